@@ -43,6 +43,7 @@ struct ctl_options {
     uint64_t grace_s, window_s, wait_s;
     uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
     const char *key, *response, *refused;              /* task resolve; NULL: not given */
+    const char *at, *request;                          /* task repair; NULL: not given */
     const char *reader;                                /* sql; NULL: not given */
     const char *lang;                                  /* app new, app example; NULL: not given */
     const char *step;                                  /* cert rotate; NULL: not given */

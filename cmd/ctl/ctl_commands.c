@@ -339,6 +339,17 @@ const struct ctl_command ctl_commands[] = {
      TASK_CHANGE({"--reconciled",
                   "After a restore, also send the external calls of the calls that these calls "
                   "start. They have new keys, so first resolve those that the old cluster made."})},
+    {.name = "task repair",
+     .summary = "Continue durable calls in fixed code",
+     .description =
+         "Restarts each call from its last checkpoint in the active version, without running its "
+         "compensations. It skips and lists the calls that have committed work since "
+         "then." SELECTION,
+     .examples = {"task repair --stage paused", "task repair 4711 --at Shop/Recover"},
+     TASK_CHANGE(
+         {"--at",
+          "Continue paused calls with this durable method instead, whatever they have done."},
+         {"--request", "The request for that method. The default is each call's stored request."})},
     {.name = "task move",
      .summary = "Restart durable calls in the active version",
      .description = "Runs the calls' compensations, and then restarts each call from the beginning "

@@ -14,6 +14,7 @@
 
 #define SHOWN 100
 #define METHOD_BYTES 200
+#define WAITS_BYTES 200
 #define SEARCH_MS 3000 /* for one pass over the calls, in `status` and `app deploy` */
 #define LONG_LEAST_S 60
 #define LONG_FACTOR 4
@@ -212,10 +213,21 @@ struct listing {
     uint64_t max;
 };
 
+/* For a call that a bug or a deployment has paused, this is the first line of the error. */
+static const char *waits_for(const json_t *task, char ret_text[WAITS_BYTES]) {
+    const char *message = ctl_said(task, "message");
+    if (!*message)
+        return ctl_said(task, "waitsFor");
+    snprintf(ret_text, WAITS_BYTES, "%s: %.*s",
+             strcmp(ctl_said(task, "repair"), "possible") ? "repair --at" : "repair",
+             (int)strcspn(message, "\n"), message);
+    return ret_text;
+}
+
 /* Stops at the first call that does not fit, so that the walk tells whether there are more. */
 static bool add_row(void *user, const json_t *page, const json_t *task) {
     struct listing *listing = user;
-    char span[CTL_SPAN_BYTES], stage[64];
+    char span[CTL_SPAN_BYTES], stage[64], waits[WAITS_BYTES];
     const char *code = ctl_said(task, "code"); /* of one that has ended */
     if (json_array_size(listing->tasks) == listing->max)
         return false;
@@ -223,7 +235,7 @@ static bool add_row(void *user, const json_t *page, const json_t *task) {
     snprintf(stage, sizeof stage, "%s%s%s", ctl_text(task, "stage"), *code ? ": " : "", code);
     ctl_table_row(&listing->table, 6, ctl_text(task, "id"), ctl_text(task, "method"), stage,
                   ctl_task_span(since(page, task), span), ctl_text(task, "steps"),
-                  ctl_said(task, "waitsFor"));
+                  waits_for(task, waits));
     return true;
 }
 
@@ -423,8 +435,15 @@ static void print_choices(const json_t *answer, const json_t *externals) {
     const json_t *external;
     size_t place;
     snprintf(id, sizeof id, "%s", ctl_text(answer, "id"));
+    const char *repair = ctl_said(answer, "repair");
+    snprintf(resolve, sizeof resolve, "%s --at METHOD", id);
+    if (!strcmp(repair, "possible"))
+        print_choice(&first, "repair", id, "once the fix is deployed");
+    else if (paused && *repair && strcmp(repair, "ending") != 0)
+        print_choice(&first, "repair", resolve, "it continues with that method");
     if (paused)
-        print_choice(&first, "resume", id, "it continues");
+        print_choice(&first, "resume", id,
+                     *ctl_said(answer, "message") ? "it repeats the failed step" : "it continues");
     json_array_foreach(externals, place, external) {
         retries |= ctl_task_external_waits(external);
         snprintf(resolve, sizeof resolve, "%s --key %.64s --response JSON | --refused CODE", id,
@@ -484,6 +503,8 @@ static void print_call(const struct ctl_options *options, const json_t *answer,
     }
     if (*ctl_said(answer, "waitsFor"))
         printf("waits for   %s\n", ctl_said(answer, "waitsFor"));
+    if (*ctl_said(answer, "repair") && strcmp(ctl_said(answer, "repair"), "current") != 0)
+        printf("repair      %s\n", ctl_said(answer, "repairNote"));
     json_array_foreach(externals, place, external) {
         ctl_task_external_print(external, place ? "" : "calls");
     }

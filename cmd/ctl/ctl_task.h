@@ -26,7 +26,7 @@ const char *ctl_task_time(uint64_t us, char ret_text[CTL_SPAN_BYTES]); /* UTC */
 
 /* ---- shared by the files of `task` ---- */
 
-#define CTL_TASK_PATH_BYTES 2048
+#define CTL_TASK_PATH_BYTES 2560
 
 /* Reads a call's id. Returns false, and reports it on stderr, if `word` is not one. */
 bool ctl_task_id(const char *word, uint64_t *ret_id);
@@ -57,6 +57,16 @@ enum ctl_walked ctl_task_walk(const struct ctl_options *options, struct ctl_task
 int ctl_task_change(const struct ctl_options *options);
 int ctl_task_skip(const struct ctl_options *options);
 int ctl_task_resolve(const struct ctl_options *options);
+
+struct schema;
+/* Sends a change with these arguments in batches, and adds the changed calls to *count. False: reported. */
+bool ctl_task_send(const struct ctl_options *options, const char *change, const char *query,
+                   uint64_t *count);
+/* Returns the schema of the active version of the call's application, which the caller closes, or NULL. */
+struct schema *ctl_task_active_schema(const struct ctl_options *options, const json_t *call);
+
+/* ctl_task_repair.c: ctl_task_change has checked that the calls are named by ids or by a filter. */
+int ctl_task_repair(const struct ctl_options *options);
 
 /* ctl_task_held.c */
 int ctl_task_held(const struct ctl_options *options);

@@ -68,6 +68,14 @@ static bool change_on_nodes(struct batch *batch, const char *query) {
     return true;
 }
 
+bool ctl_task_send(const struct ctl_options *options, const char *change, const char *query,
+                   uint64_t *count) {
+    struct batch batch = {options, change, *count};
+    bool done = change_on_nodes(&batch, query);
+    *count = batch.count;
+    return done;
+}
+
 /* `task resume --reconciled` does this first, so that the resumed calls hold nothing. */
 static bool reconcile(const struct ctl_options *options, const char *query) {
     struct batch batch = {options, "reconcile", 0};
@@ -140,6 +148,15 @@ static uint64_t active_version(const struct ctl_options *options, const char *ap
     }
     json_decref(answer);
     return version;
+}
+
+struct schema *ctl_task_active_schema(const struct ctl_options *options, const json_t *call) {
+    struct schema *own = fetch_schema(options, call, ctl_number(call, "version"));
+    if (!own || !ctl_number(call, "version"))
+        return own;
+    uint64_t version = active_version(options, own->name);
+    schema_close(own);
+    return version ? fetch_schema(options, call, version) : NULL;
 }
 
 static bool has_method(const struct schema *schema, const char *full_name) {
@@ -241,7 +258,7 @@ static bool retry_reaches(const json_t *call, uint64_t id) {
     return reaches;
 }
 
-/* Why a deployment keeps the call from running, or "". An operator's pause has no reason. */
+/* Why a bug or a deployment keeps the call from running, or "". An operator's pause has no reason. */
 static const char *blocked_reason(const json_t *call) {
     return strcmp(ctl_said(call, "stage"), "paused") ? "" : ctl_said(call, "message");
 }
@@ -315,6 +332,8 @@ static int change_ids(const struct ctl_options *options, const char *change) {
             return 2;
     if (!has_no_filter(options))
         return 2;
+    if (!strcmp(change, "repair"))
+        return ctl_task_repair(options);
     if (!strcmp(change, "move") && !can_move_ids(options, ids + 2, options->word_count - 2))
         return 1;
     for (uint32_t i = 2; i < options->word_count; i++)
@@ -377,6 +396,8 @@ static int change_many(const struct ctl_options *options, const char *change, co
     }
     if (method && !check_method(options, method, query, &by_id))
         return 1;
+    if (!strcmp(change, "repair"))
+        return ctl_task_repair(options);
     if (!strcmp(change, "move") && !can_move_many(options, method, query))
         return 1;
     snprintf(question, sizeof question, "%s all durable calls%s%.300s%s%s?", change,
@@ -401,6 +422,9 @@ int ctl_task_change(const struct ctl_options *options) {
     const char *change = options->words[1];
     if (options->reconciled && strcmp(change, "resume") != 0)
         return ctl_command_misused(options->command, "--reconciled applies only to `task resume`");
+    if ((options->at && strcmp(change, "repair") != 0) || (options->request && !options->at))
+        return ctl_command_misused(
+            options->command, "--at applies only to `task repair`, and --request only with --at");
     if (options->word_count == 2)
         return options->all || options->stage || options->older
                    ? change_many(options, change, NULL)

@@ -70,10 +70,10 @@ static json_t *new_record(const char *event) {
                      "event", event);
 }
 
-/* `response` is the body of an external call's response, and so is application data. */
+/* `response` and `request` are messages of an application. */
 static bool is_secret(const char *name) {
-    return !strcasecmp(name, "response") || strcasestr(name, "token") ||
-           strcasestr(name, "secret") || strcasestr(name, "password");
+    return !strcasecmp(name, "response") || !strcasecmp(name, "request") ||
+           strcasestr(name, "token") || strcasestr(name, "secret") || strcasestr(name, "password");
 }
 
 struct arguments {

@@ -63,8 +63,10 @@ static void add_blocked_call(json_t *array, const struct mailbox_status *status)
         return;
     snprintf(cause, sizeof cause, "call %" PRIu64 ": %s", atomic_load(&status->calls.blocked_id),
              reason_text(MRN_CODE_UNKNOWN, stored, &reason));
-    add(array, "a deployment has blocked a durable call, which is paused: fix the cause and run "
-               "maroonctl task resume, or move or cancel the call, which runs its compensations");
+    add(array,
+        "a bug or a deployment has blocked a durable call, which is paused: fix the cause and "
+        "run maroonctl task repair or task resume, or cancel the call, which runs its "
+        "compensations");
     add_cause(array, cause);
 }
 

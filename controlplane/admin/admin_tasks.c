@@ -28,8 +28,19 @@ static_assert(sizeof(struct wire_order_call) + KEY_BYTES + ADMIN_TASKS_RESPONSE_
               "a resolution fits an order");
 
 static const char *const stages[] = {"unknown", "waiting", "undoing", "paused", "ended"};
-static const char *const changes[] = {"",     "cancel", "retry",   "pause",    "resume",
-                                      "move", "skip",   "resolve", "reconcile"};
+static const char *const changes[] = {"",     "cancel", "retry",   "pause",     "resume",
+                                      "move", "skip",   "resolve", "reconcile", "repair"};
+/* By enum Repair. */
+static const struct {
+    const char *name, *note;
+} REPAIRS[] = {
+    {NULL, NULL},
+    {"possible", "it can restart from its last checkpoint in the active version"},
+    {"current", "it already runs in the active version"},
+    {"committed", "it has committed work since its last checkpoint, so it needs a recovery method"},
+    {"legacy", "its version lacks (maroon.semantics) = 2, so it needs a recovery method"},
+    {"ending", "it is canceled or compensating"},
+    {"missing", "the active version lacks its method, so it needs a recovery method"}};
 
 /* Its place in `words`; 0: it is none of them. */
 static uint32_t place_of(const char *word, const char *const *words, size_t count) {
@@ -120,6 +131,17 @@ static uint64_t usual_us(const struct mailbox_status *status, const char *name) 
     return atomic_load(&wait->method) == method ? atomic_load(&wait->usual_us) : 0;
 }
 
+static void set_repair(json_t *object, const Maroon__V1__TaskLine *line) {
+    if (line->repair == 0 || (size_t)line->repair >= sizeof REPAIRS / sizeof *REPAIRS)
+        return;
+    set_text(object, "repair", REPAIRS[line->repair].name);
+    set_text(object, "repairNote", REPAIRS[line->repair].note);
+    if (!line->blocked)
+        return;
+    set_text(object, "waitsFor", "an operator");
+    set_message(object, MRN_CODE_UNKNOWN, line->waits_for);
+}
+
 static json_t *line_json(const struct mailbox_status *status, const Maroon__V1__TaskLine *line) {
     json_t *object = json_object();
     admin_number(object, "id", line->id);
@@ -130,6 +152,7 @@ static json_t *line_json(const struct mailbox_status *status, const Maroon__V1__
     admin_number(object, "changedUs", line->changed_us);
     admin_number(object, "version", line->version);
     admin_number(object, "steps", line->steps);
+    set_repair(object, line);
     admin_number(object, "usualWaitUs", usual_us(status, line->method));
     if (line->stage == MAROON__V1__STAGE__STAGE_ENDED)
         set_text(object, "code", mrn_code_text(line->code));
@@ -463,9 +486,9 @@ struct change {
 
 static enum MHD_Result check_argument(void *context, enum MHD_ValueKind kind, const char *name,
                                       size_t name_bytes, const char *value, size_t value_bytes) {
-    static const char *const NAMES[] = {"",       "change",  "nonce",   "id",    "step",
-                                        "method", "stage",   "older_s", "after", "ended",
-                                        "key",    "refused", "response"};
+    static const char *const NAMES[] = {"",       "change",  "nonce",    "id",    "step",
+                                        "method", "stage",   "older_s",  "after", "ended",
+                                        "key",    "refused", "response", "at",    "request"};
     struct admin_tasks_arguments *arguments = context;
     uint32_t place = place_of(name, NAMES, sizeof NAMES / sizeof *NAMES);
     (void)kind;
@@ -514,6 +537,29 @@ static const char *read_resolution(admin_argument argument, void *context,
     return NULL;
 }
 
+/* Likewise, for the target of a repair. `resolution` receives its request. */
+static const char *read_target(admin_argument argument, void *context,
+                               Maroon__V1__ChangeRequest *request,
+                               Maroon__V1__Resolution *resolution) {
+    const char *at = argument(context, "at"), *hex = argument(context, "request");
+    const char *slash = at ? strrchr(at, '/') : NULL;
+    if (request->change != MAROON__V1__CHANGE__CHANGE_REPAIR)
+        return at || hex ? "at and request apply only to repair" : NULL;
+    if (request->step || (hex && !at))
+        return "repair takes no step, and request only together with at";
+    if (!at)
+        return NULL;
+    if (!slash)
+        return "at is not a full method name, such as shop.v1.Shop/Recover";
+    request->step = (uint64_t)wire_name_id(at, (size_t)(slash - at)) << 32 |
+                    wire_name_id(slash + 1, strlen(slash + 1));
+    request->resolution = hex ? resolution : NULL;
+    if (hex && sodium_hex2bin(resolution->response.data, ADMIN_TASKS_RESPONSE_BYTES, hex,
+                              strlen(hex), NULL, &resolution->response.len, NULL) != 0)
+        return "request is not hexadecimal, or has more than 768 bytes";
+    return NULL;
+}
+
 /* Returns what is wrong with the arguments, or NULL. */
 static const char *read_head(admin_argument argument, void *context,
                              Maroon__V1__ChangeRequest *ret_request, uint64_t *ret_nonce) {
@@ -522,7 +568,8 @@ static const char *read_head(admin_argument argument, void *context,
     ret_request->change =
         (Maroon__V1__Change)(what ? place_of(what, changes, sizeof changes / sizeof *changes) : 0);
     if (!ret_request->change)
-        return "change is none of cancel, retry, pause, resume, move, skip, resolve, reconcile";
+        return "change is none of cancel, retry, pause, resume, move, skip, resolve, reconcile, "
+               "repair";
     if (!nonce || !decimal_read(nonce, ret_nonce) || !*ret_nonce)
         return "nonce is missing, or no number above 0";
     if (id && (!decimal_read(id, &ret_request->id) || !ret_request->id))
@@ -545,12 +592,16 @@ static const char *read_change(admin_argument argument, void *context, struct ch
     if (why || !which(argument, context, &list, &why))
         return why;
     request.which = request.id && !list.after ? NULL : &list;
+    resolution.response.data = response;
+    if ((why = read_target(argument, context, &request, &resolution)) != NULL)
+        return why;
     if (request.change == MAROON__V1__CHANGE__CHANGE_RESOLVE) {
-        resolution.response.data = response;
         request.resolution = &resolution;
         if ((why = read_resolution(argument, context, &resolution)) != NULL)
             return why;
     }
+    if (maroon__v1__change_request__get_packed_size(&request) > sizeof change->order.request)
+        return "request and method are too long together; name the calls by id";
     change->order.call = (struct wire_order_call){.head = {WIRE_ORDER_CALL, nonce},
                                                   .service = wire_name_id(SERVICE, strlen(SERVICE)),
                                                   .method = wire_name_id("Change", 6)};
@@ -561,7 +612,7 @@ static const char *read_change(admin_argument argument, void *context, struct ch
     if (!argument(context, "after"))
         snprintf(change->logged, sizeof change->logged, "change=%s id=%.24s",
                  changes[request.change], request.id ? argument(context, "id") : "-");
-    if (request.resolution)
+    if (request.change == MAROON__V1__CHANGE__CHANGE_RESOLVE)
         snprintf(change->logged, sizeof change->logged, "change=resolve id=%.24s key=%s code=%s",
                  argument(context, "id"), mrn_log_quote(resolution.key),
                  mrn_code_text(resolution.code));
@@ -623,6 +674,8 @@ static const char *level_refused(const struct admin_setup *setup, const char *wh
     if (strcmp(what, "reconcile") == 0 && !level_has(facts.level, FEATURE_INHERITED_DOUBT))
         return "reconciling needs cluster level 9, and below it a restore holds no calls; see "
                "`maroonctl upgrade --check`";
+    if (strcmp(what, "repair") == 0 && !level_has(facts.level, FEATURE_REPAIR))
+        return "repair needs cluster level 9; see `maroonctl upgrade --check`";
     if (strcmp(what, "resolve") != 0 || level_has(facts.level, FEATURE_SYSTEM_TABLES))
         return NULL;
     return "resolve needs cluster level 8: once all nodes run this version, `maroonctl upgrade` "

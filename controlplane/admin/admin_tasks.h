@@ -12,6 +12,8 @@
  *                                                        give up a compensation or an external call
  *         /v1/tasks/change?change=resolve&nonce=N&id=N&key=K&response=HEX (or &refused=CODE)
  *                                                        end an external call; HEX is protobuf
+ *         /v1/tasks/change?change=repair&nonce=N&id=N (or a filter), optionally &at=M&request=HEX
+ *                                                        continue calls in the active version
  *
  * A page whose `after` is not 0 is followed by another. S is waiting, undoing, paused or ended; without
  * it the filter selects calls that have not ended, and with &ended=1 all. M is a method
@@ -28,7 +30,8 @@
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_reads.h"
 
-#define ADMIN_TASKS_RESPONSE_BYTES 768 /* of `resolve`, as protobuf: it must fit an order */
+#define ADMIN_TASKS_RESPONSE_BYTES \
+    768 /* of `resolve` and `repair`, as protobuf: it must fit an order */
 
 /* `body` is the callee's, NULL without memory. */
 typedef void (*admin_tasks_done)(void *context, unsigned status, char *body);

@@ -195,7 +195,7 @@ groups:
         expr: maroon_alarm{alarm="durable_call_blocked"} == 1
         labels: {severity: warning}
         annotations:
-          summary: A deployment has blocked a durable call
+          summary: A bug or a deployment has blocked a durable call
           runbook: docs/reference/alarms.md#applications-and-durable-calls
       - alert: MaroonDurableCallsPaused
         expr: maroon_alarm{alarm="durable_calls_paused"} == 1

@@ -299,8 +299,8 @@ static void write_compensation(const struct capture_frame *frame, const char *st
 }
 
 static bool write_runtime_event(const struct capture_frame *frame, struct buffer *out) {
-    static const char *const ACTIONS[] = {"none", "cancel", "retry",   "pause",    "resume",
-                                          "move", "skip",   "resolve", "reconcile"};
+    static const char *const ACTIONS[] = {"none", "cancel", "retry",   "pause",     "resume",
+                                          "move", "skip",   "resolve", "reconcile", "repair"};
     switch ((enum runtime_event_kind)(frame->state & ~CAPTURE_EVENT_COMPENSATION)) {
     case RUNTIME_EVENT_WAIT:
         begin_event(out, "wait", frame);

@@ -119,7 +119,9 @@ struct mrn_context {
     uint32_t table_count;
     bool exhausted; /* wrote, allocated or answered more than allowed: undo whatever is returned */
     bool waits;     /* the call is suspended, and stored */
-    bool counts_work;       /* it is a step of a durable call */
+    bool counts_work; /* it is a step of a durable call */
+    uint32_t
+        returned; /* the code that a method last returned, as opposed to being stopped with it */
     struct task_step *step; /* of a durable method (runtime/tasks/); NULL: it may not wait */
     uint64_t spent;         /* the work of that */
     uint64_t id, logical_time_us, random;

@@ -239,7 +239,7 @@ bool stored_external_calls_next(struct stored_call_scan *scan,
         .in_doubt = call->answered == 0 && tasks_in_doubt(runtime, call),
         .compensation = call->undoes != 0};
     runtime_outside_name(runtime, call->text, call->names_bytes, ret_call->method);
-    tasks_external_key(call, ret_call->idempotency_key);
+    tasks_external_key(runtime, call, ret_call->idempotency_key);
     snprintf(ret_call->message, sizeof ret_call->message, "%s", call->message);
     return true;
 }

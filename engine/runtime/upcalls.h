@@ -61,6 +61,9 @@ const struct maroon_joined *tasks_joined(const struct runtime *runtime, const ui
 struct task_step *tasks_step_new(void);
 /* Whether the step belongs to a call that already has a row. */
 bool tasks_step_is_stored(const struct task_step *step);
+/* Whether the step's call is restartable (tasks/repair.h), and recording that it no longer is. */
+bool tasks_step_is_restartable(const struct task_step *step);
+void tasks_step_has_effect(struct task_step *step);
 /* How many steps the call has committed before this one. */
 uint32_t tasks_step_count(const struct task_step *step);
 /* Whether the step's call has collected a child's error that is stored as a reason. */

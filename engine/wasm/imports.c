@@ -382,6 +382,22 @@ static void task_expire(RUN, uint32_t place) {
     mrn_task_expire(place);
 }
 
+static void task_continue(RUN, uint32_t method, uint32_t request) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    if ((method & MRN_OUTSIDE) != 0)
+        machine_stop(run, CODE_STOP_METHOD);
+    const void *from = request_at(run, method, request);
+    work_end_step(run->machine);
+    mrn_task_continue(method, from);
+}
+
+static uint32_t task_inherited(RUN, uint32_t method, uint32_t place) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    return mrn_task_inherited(method, place);
+}
+
 typedef void (*function)(void);
 
 void (*const import_functions[IMPORT_COUNT])(void) = {
@@ -408,6 +424,8 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_task_call] = (function)task_call,
     [IMPORT_mrn_task_wait] = (function)task_wait,
     [IMPORT_mrn_task_answer] = (function)task_answer,
+    [IMPORT_mrn_task_continue] = (function)task_continue,
+    [IMPORT_mrn_task_inherited] = (function)task_inherited,
     [IMPORT_mrn_task_begin] = (function)task_begin,
     [IMPORT_mrn_task_on_failure] = (function)task_on_failure,
     [IMPORT_mrn_task_on_end] = (function)task_on_end,

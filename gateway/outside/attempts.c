@@ -503,6 +503,8 @@ static void on_task(void *context, const struct mrn_gateway_answer *a) {
     /* A call that never waited, or whose result was forgotten, has no stage. */
     bool ended = !task || task->stage == MAROON__V1__STAGE__STAGE_ENDED ||
                  (facts && task->stage == MAROON__V1__STAGE__STAGE_UNKNOWN);
+    if (facts && facts->line && *call->ask->task_method) /* it differs after a checkpoint */
+        facts->line->version = call->ask->task_version;
     messages_release(&call->messages);
     bool exact = messages_find(call->ask, ended ? NULL : task, &call->messages);
     if (facts)

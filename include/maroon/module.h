@@ -186,4 +186,24 @@ uint32_t MRN_NODE_3(mrn_task_cancel)(uint64_t id);
  * outcome must still be awaited and collected, and may be MRN_CODE_DEADLINE_EXCEEDED. */
 void MRN_NODE_3(mrn_task_expire)(uint32_t place);
 
+/* With this flag in its code, mrn_call_stop is an error of the method. Without it, it reports a bug. */
+#define MRN_DELIBERATE UINT32_C(0x100)
+
+/* Commits the step, drops the call's memory, and starts this durable method in the active version. */
+_Noreturn void MRN_NODE_3(mrn_task_continue)(uint32_t method, const void *request);
+/* Returns 1 if the call has inherited a call of this method at `place`, and 0 if it is of another method.
+ * Inherited calls have the places from 0 on; beyond them, it returns MRN_WAIT_OVER. `method` is as in
+ * mrn_task_on_failure. */
+uint32_t MRN_NODE_3(mrn_task_inherited)(uint32_t method, uint32_t place);
+
+/* Writes the first `room` places of the inherited calls of a method, and returns how many it wrote. */
+static inline uint32_t mrn_task_list_inherited(uint32_t method, uint32_t *ret_places,
+                                               uint32_t room) {
+    uint32_t count = 0, found = 0;
+    for (uint32_t place = 0; count < room && found != MRN_WAIT_OVER; place++)
+        if ((found = mrn_task_inherited(method, place)) == 1)
+            ret_places[count++] = place;
+    return count;
+}
+
 #endif

@@ -83,6 +83,30 @@ static void write_background_calls(struct rust *rust, const char *constant, cons
         type, function, constant);
 }
 
+/* Without the option, a use of these functions fails with the name of the trait. */
+#define NEEDS_OPTION "where for<'a> &'a maroon::App: internal::HasOptionMaroonSemantics2"
+
+static void write_checkpoints(struct rust *rust, bool continues, const char *constant,
+                              const char *request, const char *response) {
+    rust_print(
+        rust,
+        "\n        /// Returns the calls of this method that were open at the last checkpoint.\n"
+        "        pub fn inherited(task: &mut maroon::Task) -> Vec<maroon::Pending<%s>>\n"
+        "        " NEEDS_OPTION " {\n"
+        "            internal::inherited(task, %s)\n        }\n",
+        response, constant);
+    if (continues)
+        rust_print(rust,
+                   "\n        /// Commits the step, and continues the call with this method in the "
+                   "active\n"
+                   "        /// version. It does not return.\n"
+                   "        pub fn continue_with(task: &mut maroon::Task, request: &%s) -> "
+                   "maroon::Result<%s>\n"
+                   "        " NEEDS_OPTION " {\n"
+                   "            internal::continue_with(task, %s, request)\n        }\n",
+                   request, response, constant);
+}
+
 static void write_calls(struct rust *rust, const struct service *service, uint32_t position) {
     const struct schema_method *method = &service->methods[position];
     const char *name = module_name(rust, method->name), *constant = constant_name(rust, method);
@@ -105,6 +129,7 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
         "            internal::ask(task, %s, request)\n        }\n",
         service->external ? "an external" : "a child", name, request, response, constant, name,
         request, response, constant);
+    write_checkpoints(rust, !service->external && method->durable, constant, request, response);
     if (!service->external && !method->reads)
         write_background_calls(rust, constant, request, method->queue != NULL);
     if (service->external || (!method->durable && !method->reads))

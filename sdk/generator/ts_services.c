@@ -45,6 +45,10 @@ static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
         ts_print(ts, " & $.Compensation<%s>", request);
     if (compensates && ts->schema->semantics >= 2)
         ts_print(ts, " & $.Cleanup<%s>", request);
+    if (ts->schema->semantics >= 2 && !methods.external && method->durable)
+        ts_print(ts, " & $.Checkpoint<%s>", both_types(ts, method));
+    else if (ts->schema->semantics >= 2)
+        ts_print(ts, " & $.Inherited<%s>", ts_message_type(ts, method->response));
     ts_print(ts, ",\n");
 }
 

@@ -206,6 +206,41 @@ static void write_children(struct plugin_text *text) {
         fputs("#endif\n\n", text->out);
 }
 
+/* ---- checkpoints ---- */
+
+/* `prefix` precedes the method's position. */
+static void write_inherited(struct plugin_text *text, const struct schema_method *method,
+                            const char *prefix, uint32_t place) {
+    struct called called;
+    describe(text, method, &called);
+    if (begin_child(text, "uint32_t ", &called, "_inherited"))
+        fprintf(text->out,
+                "struct mrn_task *task, uint32_t *ret_places, uint32_t room) {\n"
+                "    (void)task;\n    return mrn_task_list_inherited(%s%u, ret_places, room);\n}\n",
+                prefix, place);
+    if (*prefix == '\0' && method->durable &&
+        begin_child(text, "enum mrn_code ", &called, "_continue_with"))
+        fprintf(text->out,
+                "struct mrn_task *task, const struct %s *request) {\n"
+                "    (void)task;\n    mrn_task_continue(%u, request);\n}\n",
+                called.request, place);
+}
+
+static void write_checkpoints(struct plugin_text *text) {
+    const struct schema *schema = text->schema;
+    fputs(
+        "/* ---- checkpoints: _continue_with commits the step, and starts that method in the "
+        "active "
+        "version. It does\n * not return. _inherited lists the places of the calls that were open "
+        "then, for _answer ---- */\n\n",
+        text->out);
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        write_inherited(text, &schema->methods[i], "", i);
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        write_inherited(text, &schema->outside[i], "MRN_OUTSIDE + ", i);
+    fputc('\n', text->out);
+}
+
 /* ---- all of it ---- */
 
 void plugin_write_waits(struct plugin_text *text) {
@@ -218,6 +253,11 @@ void plugin_write_waits(struct plugin_text *text) {
         out);
     for (uint32_t i = 0; i < schema->method_count; i++)
         write_own(text, i);
+    if (schema->semantics >= 2)
+        fputs("/* An error of the method, and not a bug that pauses its call. */\n"
+              "#define mrn_stop(code, message) mrn_call_stop((uint32_t)(code) | MRN_DELIBERATE, "
+              "message)\n\n",
+              out);
     if (!plugin_waits(schema))
         return;
     if (schema->table_count > 0)
@@ -236,4 +276,6 @@ void plugin_write_waits(struct plugin_text *text) {
     for (uint32_t i = 0; i < schema->outside_count; i++)
         write_outside(text, i);
     write_children(text);
+    if (schema->semantics >= 2)
+        write_checkpoints(text);
 }

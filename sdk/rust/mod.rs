@@ -40,7 +40,9 @@ pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
-    pub use super::task::{ask, begin, call, changed, enqueue, on_end, on_failure, watch};
+    pub use super::task::{
+        ask, begin, call, changed, continue_with, enqueue, inherited, on_end, on_failure, watch,
+    };
 
     /// The generated code implements it if the schema has `option (maroon.semantics) = 2;`.
     pub trait HasOptionMaroonSemantics2 {}

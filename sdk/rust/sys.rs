@@ -52,6 +52,8 @@ imports! {
     fn mrn_task_on_end(method: u32, request: *const u8);
     fn mrn_task_cancel(id: u64) -> u32;
     fn mrn_task_expire(place: u32);
+    fn mrn_task_continue(method: u32, request: *const u8) -> !;
+    fn mrn_task_inherited(method: u32, place: u32) -> u32;
 }
 
 pub const CALLER_MAX_BYTES: usize = 512;

@@ -258,6 +258,26 @@ pub fn ask<Q: Message, R: Message>(
     Pending::new(place)
 }
 
+pub fn continue_with<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) -> ! {
+    unsafe { flat::lend(request, |at| sys::mrn_task_continue(method.number, at)) }
+}
+
+pub fn inherited<Q, R>(task: &mut Task, method: Method<Q, R>) -> Vec<Pending<R>> {
+    let mut calls = Vec::new();
+    for place in 0.. {
+        match unsafe { sys::mrn_task_inherited(method.number, place) } {
+            sys::WAIT_OVER => break,
+            0 => continue,
+            _ => calls.push(Pending { place, response: PhantomData }),
+        }
+        match task.open.binary_search_by_key(&place, |call| call.0) {
+            Ok(position) => task.open[position].1 = State::Running,
+            Err(position) => task.open.insert(position, (place, State::Running)),
+        }
+    }
+    calls
+}
+
 pub fn call<Q: Message, R: Message>(
     task: &mut Task,
     method: Method<Q, R>,

@@ -147,6 +147,9 @@ static void obey(const char *command, uint64_t number, char *words) {
     } else if (strcmp(command, "deploy") == 0) {
         deploy(&versions[number - 1], &versions[2 - number]);
         print_results();
+    } else if (strcmp(command, "prune") == 0) {
+        print_result(0, orders_prune(feed, "plays").code, "", 0);
+        print_results();
     } else if (strcmp(command, "raise") == 0) {
         feed->controls[feed->control_count++] =
             (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, number};

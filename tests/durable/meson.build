@@ -1,8 +1,8 @@
 plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
 durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
-# With the planted bugs of offers, queues and cleanups. `make sim-mutants` builds it.
-executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, cleanup_sources,
+# With the planted bugs of offers, queues, cleanups and repair. `make sim-mutants` builds it.
+executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, cleanup_sources, repair_sources,
   task_schema[0], c_args: '-DMAROON_MUTANTS',
   include_directories: runtime_inc, dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib, build_by_default: false)
 foreach version : ['1', '2']
@@ -13,6 +13,19 @@ endforeach
 subdir('semantics_2')
 test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '100'], suite: 'sim',
   timeout: 300, env: cluster_environment, depends: durable_model)
+transfers = []
+foreach version, script : {'1': '', '2': 's|// 2: ||'}
+  name = 'transfers_' + version
+  schema = custom_target(name + '_proto', input: 'transfers/transfers.proto', output: name + '.proto', capture: true,
+    command: ['sed', '-e', script + ';', '@INPUT@'])
+  code = custom_target(name + '_maroon', input: schema, output: [name + '.h', name + '_main.c'], depends: protoc_gen_maroon,
+    depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+  transfers += custom_target(name, input: ['transfers/transfers.c', code[1]], output: name + '.wasm', build_by_default: true,
+    env: {'CFLAGS': '-O2 -DVERSION=' + version + ' -I' + meson.current_build_dir()},
+    command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
+endforeach
+test('durable_repairs', python, args: [files('repairs.py'), meson.project_build_root()], suite: 'sim', timeout: 300,
+  env: cluster_environment, depends: [durable_model[0], transfers])
 foreach level, seeds : {'newest': '200', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
     suite: level == '8' ? ['sim', 'long'] : 'sim', timeout: 300, env: cluster_environment, depends: durable_model)

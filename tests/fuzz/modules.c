@@ -159,6 +159,15 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     return method + *(const uint8_t *)request + delay_us;
 }
 
+void mrn_task_continue(uint32_t method, const void *request) {
+    (void)method, (void)request;
+    mrn_call_stop(MRN_CODE_UNIMPLEMENTED, "no checkpoints");
+}
+
+uint32_t mrn_task_inherited(uint32_t method, uint32_t place) {
+    return method + place;
+}
+
 void mrn_task_on_failure(uint32_t method, const void *request) {
     if (method == *(const uint8_t *)request)
         mrn_call_stop(MRN_CODE_INTERNAL, "no such method");

@@ -143,6 +143,7 @@ run(struct module_call *call, const struct going_on *on, void *request, void *re
     call->out = out;
     if (__builtin_setjmp(out) == 0) { /* NOLINT(cert-err52-cpp) */
         code = (enum mrn_code)enter(call, on, request, response);
+        call->context->returned = code;
         if (call->method->response->spans && code == MRN_CODE_OK)
             code = respond_spans(call->context, call->method->response, response);
     } else {
@@ -217,6 +218,8 @@ static void call_begin(struct module_call *call, struct mrn_context *context) {
     call->method = context->method->schema;
     call->writes_below = call->method->reads ? 0 : call->runtime->state.undo_limit_bytes;
     call->step = call->method->durable ? context->step : NULL; /* also when it begins by itself */
+    if (call->step != NULL && tasks_step_is_restartable(call->step))
+        call->writes_below = 0;
     call->stopped = MRN_CODE_OK;
     call->exempt_bytes = 0;
     call->changes = NULL;
@@ -357,8 +360,16 @@ void mrn_call_fail(uint32_t code, const char *message) {
 }
 
 void mrn_call_stop(uint32_t code, const char *message) {
+    if ((code & MRN_DELIBERATE) && current->application->schema->semantics >= 2 &&
+        runtime_has(current->runtime, FEATURE_REPAIR))
+        current->context->returned = code ^= MRN_DELIBERATE;
     mrn_call_fail(code, message);
     current->stopped = (enum mrn_code)code;
+    __builtin_longjmp(current->out, 1);
+}
+
+void module_leave(void) {
+    current->stopped = (enum mrn_code)RUNTIME_CALL_WAITS;
     __builtin_longjmp(current->out, 1);
 }
 

@@ -30,7 +30,9 @@ struct module_call {
     const struct schema_method *method;
     struct task_step *step; /* NULL: the method may not wait */
     uint64_t arena_bytes;   /* arena usage when the method started */
-    uint64_t writes_below;  /* the undo log size at which writes become limited; 0: read-only */
+    /* The undo log size at which writes become limited. 0: the method is read-only, or its first write
+     * is to be recorded (runtime/tasks/repair.h). */
+    uint64_t writes_below;
     enum mrn_code stopped;
     int32_t exempt_bytes;        /* growth that only wakes other calls (runtime/exec/admission.h) */
     const struct table *changes; /* the table that change_place refers to, or NULL */
@@ -111,6 +113,8 @@ enum mrn_code runtime_fail_relayed(struct mrn_context *context, enum mrn_code co
 
 /* Stops the call with an error. Its writes are rolled back. */
 _Noreturn void module_stop(enum mrn_code code, const char *message);
+/* Leaves the method as if it waited, but without saving it. Its step commits. */
+_Noreturn void module_leave(void);
 /* These stop the call because its arena or the state is full. For other errors that are new at
  * level 8, see module_stop_reason in proto/reasons.h. */
 _Noreturn void module_stop_memory(void);

@@ -280,7 +280,7 @@ static bool read_schedule(const struct runtime *runtime, uint64_t ids,
                                     ret_schedule);
 }
 
-static bool is_scheduled_run(const struct runtime *runtime, const struct maroon_task *task) {
+bool report_is_scheduled_run(const struct runtime *runtime, const struct maroon_task *task) {
     struct maroon_schedule schedule;
     return read_schedule(runtime, ids_of(task), &schedule) && schedule.running == task->id;
 }
@@ -299,9 +299,9 @@ void report_task_failed(struct runtime *runtime, const struct maroon_task *task,
         return;
     bool awaited =
         wire_tx_range(task->id) < WIRE_TASK_RANGE_FIRST || tasks_awaiting_parent(runtime, task->id);
-    enum app_log_kind kind = awaited                           ? APP_LOG_DURABLE
-                             : is_scheduled_run(runtime, task) ? APP_LOG_SCHEDULED
-                                                               : APP_LOG_BACKGROUND;
+    enum app_log_kind kind = awaited                                  ? APP_LOG_DURABLE
+                             : report_is_scheduled_run(runtime, task) ? APP_LOG_SCHEDULED
+                                                                      : APP_LOG_BACKGROUND;
     struct failure failure = task_failure(runtime, task, kind, code);
     snprintf(failure.prefix, sizeof failure.prefix, "%s call failed", app_log_kind_name(kind));
     log_stored(runtime, failure, message, message_bytes);
@@ -321,7 +321,7 @@ void report_task_ended(struct runtime *runtime, const struct maroon_task *task) 
     report_count(stats, (enum mrn_code)task->result);
     if (stats != NULL && task->result == MRN_CODE_OK &&
         atomic_load_explicit(&stats->schedule.failures, memory_order_relaxed) != 0 &&
-        is_scheduled_run(runtime, task))
+        report_is_scheduled_run(runtime, task))
         atomic_store(&stats->schedule.failures, 0);
 }
 

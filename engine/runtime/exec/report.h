@@ -65,4 +65,7 @@ void report_external(struct runtime *runtime, const struct maroon_task *task,
 /* The state had no room to start a run of the scheduled method that `schedule` stands for. */
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule);
 
+/* Whether the call is the latest run of a scheduled method. */
+bool report_is_scheduled_run(const struct runtime *runtime, const struct maroon_task *task);
+
 #endif

@@ -126,9 +126,15 @@ static bool allows_late_write(struct runtime *runtime) {
 __attribute__((noinline, cold)) static void check_late_write(void) {
     if (current->method->reads)
         module_stop(MRN_CODE_INTERNAL, "a method with NO_SIDE_EFFECTS may not write");
-    if (!allows_late_write(current->runtime))
+    const struct state *state = &current->runtime->state;
+    if (current->writes_below == 0 && current->step != NULL &&
+        current->application != tasks_application(current->runtime)) {
+        tasks_step_has_effect(current->step);
+        current->writes_below = state->undo_limit_bytes;
+    }
+    if (runtime_state_undo_full(state) && !allows_late_write(current->runtime))
         module_stop_reason(REASON_CHANGES_LIMIT, "the call changes too much at once",
-                           "%" PRIu64 "|%d", current->writes_below, ROWS_LATE_WRITES_MAX);
+                           "%" PRIu64 "|%d", state->undo_limit_bytes, ROWS_LATE_WRITES_MAX);
 }
 
 static inline void may_write(void) {

@@ -2,8 +2,10 @@
 
 #include <assert.h>
 
+#include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/observe.h"
 
 /* Whether any table has rows in an older layout. `settled` alone would not do: a node that has just
@@ -18,8 +20,28 @@ static bool rows_migrate(const struct runtime *runtime) {
 }
 
 bool tasks_may_block(const struct runtime *runtime, const struct row_application *application) {
+    if (tasks_pauses_on_bugs(runtime, application->schema))
+        return true;
     return (application->narrow || rows_migrate(runtime)) &&
            runtime_has(runtime, FEATURE_BLOCKED_CALLS);
+}
+
+bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task) {
+    return task->turn == TURN_BLOCKED && !MUTANT(workflow_blocked_call_sends_nothing) &&
+           (tasks_has_checkpoint(task) ||
+            tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task)));
+}
+
+/* A call that has committed nothing may fail if somebody starts it again: its client or its schedule. */
+static bool pauses_for_bug(const struct runtime *runtime, const struct maroon_task *task,
+                           const struct schema *schema, enum mrn_code code) {
+    if (schema == NULL)
+        return tasks_has_checkpoint(task);
+    if (!tasks_pauses_on_bugs(runtime, schema) || runtime->context.returned == code ||
+        MUTANT(workflow_bug_compensates))
+        return false;
+    return task->steps > 0 || (wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST &&
+                               !report_is_scheduled_run(runtime, task));
 }
 
 static bool is_caused_by_deployment(const struct runtime *runtime, uint32_t reason) {
@@ -55,11 +77,13 @@ static void block(void *user) {
     tasks_store(b->runtime, &task);
 }
 
-bool tasks_block(struct runtime *runtime, const struct task_step *step, enum mrn_code code) {
+bool tasks_block(struct runtime *runtime, const struct task_step *step, const struct schema *schema,
+                 enum mrn_code code) {
     const uint8_t *message = runtime->context.response + sizeof(uint32_t);
     uint32_t length_bytes = runtime->context.response_bytes;
     if (!runtime_has(runtime, FEATURE_BLOCKED_CALLS) ||
-        !is_caused_by_deployment(runtime, reason_number(message, length_bytes)))
+        (!is_caused_by_deployment(runtime, reason_number(message, length_bytes)) &&
+         !pauses_for_bug(runtime, &step->task, schema, code)))
         return false;
     assert(step->in_turn == 0); /* tasks_may_block */
     struct blocking blocking = {.runtime = runtime, .step = step};

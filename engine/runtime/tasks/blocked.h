@@ -1,4 +1,6 @@
 /* Blocked calls: from level 8 on, a step that fails because of a deployment pauses its call.
+ * From level 9 on, so does a bug in a version with (maroon.semantics) = 2: any failure other than an error
+ * that the method returns.
  *
  *   step fails --undo--> paused, with the reason --resume--> the same step runs again
  *
@@ -13,13 +15,25 @@
 
 #define TURN_BLOCKED (TURN_NEVER - 1)
 
+/* `schema` may be NULL. */
+static inline bool tasks_pauses_on_bugs(const struct runtime *runtime,
+                                        const struct schema *schema) {
+    return schema != NULL && schema->semantics >= 2 && runtime_has(runtime, FEATURE_REPAIR) &&
+           !tasks_is_legacy(runtime);
+}
+
 /* Whether a step of this application can block its call. If so, the call's memory must be stored
  * after every step, or resuming it would repeat steps that are done (inline_steps.c). */
 bool tasks_may_block(const struct runtime *runtime, const struct row_application *application);
 
 /* The step has failed and has been undone; the context has its message. Pauses the call and returns
- * true if a deployment is the cause. Not in a transaction. */
-bool tasks_block(struct runtime *runtime, const struct task_step *step, enum mrn_code code);
+ * true if a deployment or a bug is the cause. `schema` is the version that ran, or NULL. Not in a
+ * transaction. */
+bool tasks_block(struct runtime *runtime, const struct task_step *step, const struct schema *schema,
+                 enum mrn_code code);
+
+/* Whether the call is blocked, and gateways keep sending its requests so that their keys do not expire. */
+bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task);
 
 /* Within a method of maroon.v1.Tasks: a paused call is about to be resumed. */
 void tasks_unblock(const struct maroon_task *task);

@@ -6,8 +6,10 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/repair.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
@@ -86,7 +88,7 @@ void tasks_set_aside(struct runtime *runtime, uint64_t id) {
     (void)done;
 }
 
-static void resume(struct runtime *runtime, struct maroon_task *task) {
+void tasks_resume(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_held held;
     (void)maroon_held_get(task->id, &held);
     tasks_unblock(task);
@@ -102,7 +104,7 @@ static void resume(struct runtime *runtime, struct maroon_task *task) {
 /* It ends with this when its turn comes, which is at once. */
 static void end_with(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
     if (task->stage == MAROON_STAGE_PAUSED)
-        resume(runtime, task);
+        tasks_resume(runtime, task);
     task->result = code;
     tasks_wake_up(runtime, task, 0);
 }
@@ -112,19 +114,23 @@ bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task) {
     if (task->result != MRN_CODE_OK || tasks_is_compensating(task))
         return false;
     if (task->turn == TURN_BLOCKED)
-        resume(runtime, task);
+        tasks_resume(runtime, task);
     task->result = MRN_CODE_CANCELED;
     tasks_wake_up(runtime, task, 0);
     return true;
 }
 
-/* A child that its parent waits for must stay in the parent's version. Moving the parent cancels it. */
+/* A child that its parent waits for must stay in the parent's version. Moving the parent cancels it.
+ * After a checkpoint, a call would run all its compensations, and then only its last part. */
 static bool may_move(const struct runtime *runtime, const struct maroon_task *task, bool named) {
     struct maroon_child link;
     bool linked = tasks_child_link(runtime, task->id, &link) && link.state != CHILD_RELEASED;
     if (linked && named)
         module_stop_reason(REASON_MOVE_CHILD, NULL, "%" PRIu64 "|%" PRIu64, task->id, link.parent);
-    return !linked;
+    const bool advanced = tasks_checkpoint_of(runtime, task).advanced != 0;
+    if (advanced && named)
+        module_stop_reason(REASON_MOVE_CHECKPOINT, NULL, "%" PRIu64, task->id);
+    return !linked && !advanced;
 }
 
 static bool retry(struct runtime *runtime, struct maroon_task *task, bool named) {
@@ -146,6 +152,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     switch (what) {
     case MAROON_CHANGE_NONE:
     case MAROON_CHANGE_RECONCILE:
+    case MAROON_CHANGE_REPAIR:
     case MAROON_CHANGE_RESOLVE: return false;
     case MAROON_CHANGE_CANCEL:
     case MAROON_CHANGE_MOVE:
@@ -162,7 +169,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_RESUME:
         if (task->stage != MAROON_STAGE_PAUSED)
             return false;
-        resume(runtime, task);
+        tasks_resume(runtime, task);
         return true;
     case MAROON_CHANGE_SKIP: return tasks_compensation_skip(runtime, task, request->step);
     }
@@ -226,6 +233,9 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
         tasks_reconcile(request, response);
         return MRN_CODE_OK;
     }
+    if (request->change == MAROON_CHANGE_REPAIR && runtime_has(runtime, FEATURE_REPAIR) &&
+        !tasks_is_legacy(runtime))
+        return tasks_repair(request, response);
     enum maroon_change last = tasks_is_legacy(runtime) ? MAROON_CHANGE_SKIP : MAROON_CHANGE_RESOLVE;
     if (request->change == MAROON_CHANGE_NONE || request->change > last)
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,

@@ -1,6 +1,7 @@
 /* What must hold of the rows of durable calls. */
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/queues.h"
@@ -10,7 +11,7 @@
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
     uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
-    uint64_t codes_digest;
+    uint64_t codes_digest, checkpoints, pins;
 };
 
 static bool undoes(const struct runtime *runtime, const struct maroon_task *task) {
@@ -28,6 +29,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
+    sums->checkpoints += tasks_has_checkpoint(task);
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(task);
@@ -104,6 +106,19 @@ static const char *check_holds(const struct runtime *runtime) {
     return held == tasks_head(runtime)->held ? NULL : "tasks: the count of held calls is wrong";
 }
 
+/* Returns false if the pin names no version. */
+static bool add_pin(const struct runtime *runtime, struct sums *sums, uint64_t text,
+                    uint32_t method) {
+    struct pin pin;
+    if (!tasks_pin_read(runtime, text, method, &pin))
+        return true;
+    if (pin.code > UINT32_MAX || !runtime_code_number_valid(runtime, (uint32_t)pin.code))
+        return false;
+    sums->pins++;
+    sums->codes_digest += pin.code != 0 ? runtime_code_digest((uint32_t)pin.code - 1) : 0;
+    return true;
+}
+
 static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     const struct generations *tasks = &tasks_table(runtime, TASKS_TABLE_TASK)->rows;
     *sums = (struct sums){0};
@@ -121,6 +136,15 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
         sums->claimed_bytes += tasks_claimed_room(&ask);
+        if (ask.undoes == 0 && !add_pin(runtime, sums, ask.text, ask.method))
+            return "tasks: an external call is pinned to no version";
+    }
+    const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
+    for (uint64_t i = 0; i < runtime_generations_count(undos); i++) {
+        struct maroon_on_failure undo;
+        runtime_generations_at(undos, i, &undo);
+        if (!add_pin(runtime, sums, undo.text, undo.outside_place))
+            return "tasks: a compensation is pinned to no version";
     }
     const struct tasks_head *head = tasks_head(runtime);
     if (sums->parked != head->parked || sums->finished_bytes != head->finished_bytes ||
@@ -157,6 +181,9 @@ const char *tasks_check(const struct runtime *runtime) {
         return "tasks: a stored caller has no call";
     if (sums.origins != count_pieces(runtime, PIECE_ORIGIN))
         return "tasks: unreconciled calls and their origins do not match";
+    if (sums.checkpoints != count_pieces(runtime, PIECE_CHECKPOINT) ||
+        sums.pins != count_pieces(runtime, PIECE_PIN))
+        return "tasks: a checkpoint or a pin has no owner";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);

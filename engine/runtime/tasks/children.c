@@ -3,10 +3,12 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
@@ -130,6 +132,31 @@ bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_
     return over;
 }
 
+static bool is_inherited(const struct maroon_task *parent, const struct maroon_child *link) {
+    return link->place < tasks_checkpoint_of(runtime_here(), parent).inherited;
+}
+
+/* The link's position may refer to another version. */
+static const struct schema_method *inherited_method(const struct schema *schema,
+                                                    const struct maroon_child *link) {
+    const struct maroon_task child = tasks_get(runtime_here(), link->id);
+    return tasks_method_in(schema, child.service, child.method);
+}
+
+bool tasks_child_adopt(const struct task_step *step, uint32_t place,
+                       const struct schema_method *wanted) {
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    struct maroon_child link;
+    bool found = false;
+    for (enum child_state state = CHILD_RUNNING; !found && state < CHILD_RELEASED; state++)
+        found = find_at(step->task.id, state, place, &link);
+    found = found && inherited_method(application->schema, &link) == wanted;
+    if (found && link.state == CHILD_NOTIFIED)
+        set_state(&link, CHILD_ENDED);
+    (void)module_enter(application);
+    return found;
+}
+
 /* Returns the response type of the ended child at `place`, or NULL. */
 static const struct schema_message *find_ended(uint32_t place, struct maroon_child *ret_link) {
     const struct maroon_task *parent = &tasks_waiting_step()->task;
@@ -139,6 +166,10 @@ static const struct schema_message *find_ended(uint32_t place, struct maroon_chi
     bool found = find_at(parent->id, CHILD_NOTIFIED, place, ret_link) ||
                  find_at(parent->id, CHILD_ENDED, place, ret_link);
     (void)module_enter(application);
+    if (found && is_inherited(parent, ret_link)) {
+        const struct schema_method *method = inherited_method(application->schema, ret_link);
+        return method != NULL ? method->response : NULL;
+    }
     if (!found || ret_link->method >= application->schema->method_count)
         return NULL;
     return application->schema->methods[ret_link->method].response;
@@ -176,7 +207,8 @@ bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code)
     pieces_read(runtime, child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
     bytes[child.saved_bytes] = '\0';
     const struct row_application *application = module_enter(tasks_application(runtime));
-    release(runtime, parent, &link);
+    if (!is_inherited(parent, &link))
+        release(runtime, parent, &link);
     (void)module_enter(application);
     *ret_code = MRN_CODE_OK;
     if (child.result != MRN_CODE_OK) {
@@ -208,6 +240,36 @@ void tasks_child_notified(const struct maroon_task *parent, uint32_t place) {
     struct maroon_child link;
     if (tasks_open_children(parent) > 0 && find_at(parent->id, CHILD_ENDED, place, &link))
         set_state(&link, MUTANT(child_reported_twice) ? CHILD_ENDED : CHILD_NOTIFIED);
+}
+
+static int compare_places(const void *a, const void *b) {
+    const struct maroon_child *left = a, *right = b;
+    return (left->place > right->place) - (left->place < right->place);
+}
+
+uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *parent,
+                                uint32_t expired, uint32_t next) {
+    struct maroon_child links[TASKS_CHILDREN_MAX];
+    const uint32_t open = tasks_open_children(parent);
+    uint32_t count = 0;
+    assert(open <= TASKS_CHILDREN_MAX);
+    for (enum child_state state = CHILD_RUNNING; count < open && state < CHILD_RELEASED; state++) {
+        struct maroon_child_scan scan = maroon_child_by_parent(parent->id, state);
+        while (count < open && maroon_child_next(&scan, &links[count]))
+            count++;
+    }
+    qsort(links, count, sizeof *links, compare_places);
+    for (struct maroon_child *link = links; link < links + count; link++) {
+        if (link->place >= expired) {
+            link->place = next++;
+            maroon_child_save(link);
+        } else if (link->state == CHILD_RUNNING) {
+            set_state(link, abandoned(parent, !MUTANT(workflow_checkpoint_releases_child)));
+        } else {
+            release(runtime, parent, link);
+        }
+    }
+    return next;
 }
 
 void tasks_children_release(struct runtime *runtime, struct maroon_task *parent) {

@@ -12,7 +12,7 @@
  * A child that leaves work behind becomes an orphan before it is released (orphans.h).
  *
  * The outcome is not copied: the child keeps it, and is not forgotten before it is released. A child
- * runs in its parent's version, so both use the same types.
+ * starts in its parent's version, so both use the same types unless one passes a checkpoint.
  *
  * Threads, determinism: as the runtime. Functions run within module_system, unless stated otherwise. */
 #ifndef MAROON_RUNTIME_TASKS_CHILDREN_H
@@ -21,6 +21,7 @@
 #include "runtime/tasks/tasks.h"
 
 #define TASKS_CHILDREN_MAX 1000 /* open at once, per call */
+static_assert(TASKS_CHILDREN_MAX <= TASKS_OPEN_CHILDREN_MASK, "the count fits");
 
 enum child_state {
     CHILD_RUNNING,

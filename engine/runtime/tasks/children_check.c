@@ -37,7 +37,7 @@ static const char *check_link(const struct runtime *runtime, const struct maroon
     if (ended != (link->state != CHILD_RUNNING) ||
         (ended && child.turn != TURN_NEVER && turn_kind(child.turn) != TURN_WOKEN))
         return "tasks: a child call and its link disagree about its end";
-    if (child.code != parent.code)
+    if (child.code != parent.code && !((child.children | parent.children) & TASKS_CHECKPOINTED))
         return "tasks: a child call does not run in its parent's version";
     if (stage_of(runtime, &parent) == MAROON_STAGE_UNDOING &&
         (ended ||

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/actions.h"
+#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
@@ -73,7 +75,8 @@ bool tasks_externals_due(const struct runtime *runtime, uint64_t service) {
 
 bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask) {
     struct maroon_task task;
-    return tasks_read(runtime, ask->task, &task) && task.stage == MAROON_STAGE_PAUSED;
+    return tasks_read(runtime, ask->task, &task) && task.stage == MAROON_STAGE_PAUSED &&
+           !tasks_sends_while_blocked(runtime, &task);
 }
 
 /* ---- services of which no gateway takes calls ---- */
@@ -268,12 +271,20 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
 
 #define KEY_BYTES sizeof(((struct maroon_ask *)0)->key)
 
-void tasks_external_key(const struct maroon_outside *ask, char ret_key[KEY_BYTES]) {
-    uint64_t counter = ask->method >> TASKS_KEY_SHIFT;
-    bool counts = counter != 0 && counter != TASKS_KEY_MASK >> TASKS_KEY_SHIFT;
+static uint32_t method_offset(const struct runtime *runtime, const struct maroon_outside *ask) {
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    if (!(ask->method & TASKS_KEYED_BY_NAME))
+        return (ask->method & TASKS_KEY_MASK) != 0 ? tasks_external_method(ask) : 0;
+    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    return wire_name_id(name, strlen(name));
+}
+
+void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
+                        char ret_key[KEY_BYTES]) {
+    struct pin pin = {.key = tasks_key_number(ask->method, ask->place)};
+    (void)tasks_pin_read(runtime, ask->text, ask->method, &pin);
     int length = snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64,
-                          ask->cluster + (counter != 0 ? tasks_external_method(ask) : 0), ask->task,
-                          counts ? counter - 1 : counter + ask->place);
+                          ask->cluster + method_offset(runtime, ask), ask->task, pin.key);
     if (ask->undoes > 1)
         snprintf(ret_key + length, KEY_BYTES - (size_t)length, "-%" PRIu32, ask->undoes);
 }
@@ -305,9 +316,9 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     snprintf(response->service, sizeof response->service, "%s", text);
     snprintf(response->method, sizeof response->method, "%s", method);
     snprintf(response->message, sizeof response->message, "%s", ask.message);
-    tasks_external_key(&ask, response->key);
+    tasks_external_key(context->runtime, &ask, response->key);
     tasks_hold_show(&ask, response);
-    tasks_describe_owner(context->runtime, response);
+    tasks_describe_owner(context->runtime, &ask, response);
     memcpy(response->request, text + ask.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
 }
@@ -327,20 +338,18 @@ static struct answer answer_of(enum mrn_code code, const char *message) {
 /* In the schema by which the method was compiled; NULL: it is gone. */
 static const struct schema_method *outside_method(const struct maroon_task *task,
                                                   const struct maroon_outside *ask) {
-    struct method_entry method;
-    if (!tasks_method(runtime_here(), task, &method))
+    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
+    if (schema == NULL)
         return NULL;
-    const struct schema *schema = method.application->schema;
     uint32_t place = tasks_external_method(ask);
     return place < schema->outside_count ? &schema->outside[place] : NULL;
 }
 
 /* A GET is a read, whatever its idempotency_level. */
 bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask) {
-    struct method_entry method;
-    if (!tasks_method(runtime_here(), task, &method))
+    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
+    if (schema == NULL)
         return false;
-    const struct schema *schema = method.application->schema;
     uint32_t place = tasks_external_method(ask);
     return place < schema->outside_count &&
            (schema->outside[place].reads ||
@@ -453,13 +462,22 @@ void tasks_external_settled(struct maroon_task *task, const struct maroon_outsid
     tasks_store(runtime, task);
 }
 
+/* A checkpoint has given up the call, and the method keeps running. */
+static void settle_detached(struct maroon_task *task, const struct maroon_outside *ask) {
+    tasks_external_delete(ask);
+    task->asks--;
+    tasks_store(runtime_here(), task);
+}
+
 static void settle(struct maroon_outside *ask, struct answer answer) {
     struct maroon_task task;
     tasks_observe_response(runtime_here(), ask, answer.code, answer.bytes, answer.length_bytes);
     tasks_parts_drop(ask);
     bool there = maroon_task_get(ask->task, &task),
          ended = !there || task.stage == MAROON_STAGE_ENDED;
-    if (ended || ask->undoes || tasks_is_compensating(&task)) /* no method receives this result */
+    const bool detached = ask->place == TASKS_PLACE_DETACHED && (ask->method & TASKS_PINNED);
+    if (ended || detached || ask->undoes ||
+        tasks_is_compensating(&task)) /* no method receives this result */
         report_external(runtime_here(), there ? &task : NULL, ask, answer.code, answer.bytes,
                         answer.length_bytes);
     if (!there)
@@ -469,6 +487,8 @@ static void settle(struct maroon_outside *ask, struct answer answer) {
                                     (const char *)answer.bytes, answer.length_bytes);
     else if (ended || tasks_is_compensating(&task))
         tasks_external_settled(&task, ask);
+    else if (detached)
+        settle_detached(&task, ask);
     else
         keep_answer(&task, ask, answer);
 }
@@ -616,7 +636,7 @@ static void find_open(uint64_t task, const char *key, struct maroon_outside *ret
     struct maroon_outside_scan scan = maroon_outside_by_task(task);
     char has[KEY_BYTES];
     while (maroon_outside_next(&scan, ret_ask)) {
-        tasks_external_key(ret_ask, has);
+        tasks_external_key(runtime_here(), ret_ask, has);
         if (!ret_ask->answered && strcmp(has, key) == 0)
             return;
     }

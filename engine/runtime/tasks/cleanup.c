@@ -127,6 +127,7 @@ void mrn_task_expire(uint32_t place) {
     struct task_step *step = tasks_waiting_step();
     struct runtime *runtime = module_current->runtime;
     tasks_check_cleanup_allowed();
+    tasks_step_has_effect(step);
     const struct row_application *application = module_enter(tasks_application(runtime));
     if (!expire_external(step, place))
         expire_child(runtime, &step->task, place);

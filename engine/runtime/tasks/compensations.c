@@ -76,7 +76,9 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         .text = text,
         .service = wire_name_id(method->service, strlen(method->service)),
         .method = wire_name_id(method->name, strlen(method->name)),
-        .outside_place = deferred->outside ? tasks_take_key(task, deferred->outside_place) : 0,
+        .outside_place = deferred->outside ? tasks_take_key(module_current->runtime, task, text,
+                                                            deferred->outside_place)
+                                           : 0,
         .names_bytes = deferred->names_bytes,
         .request_bytes = deferred->request_bytes,
         .later = deferred->cleans ? TASKS_CLEANUP : 0};
@@ -94,6 +96,7 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
 
 static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
     task->undo_bytes -= undo->names_bytes + undo->request_bytes;
+    tasks_pin_delete(undo->text, undo->outside_place);
     pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, 0);
     (void)maroon_on_failure_delete(task->id, undo->number);
 }

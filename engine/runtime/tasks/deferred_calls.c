@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -18,6 +19,7 @@ void tasks_deferred_reset(struct task_step *step) {
     step->last_deferred = &step->first_deferred;
     step->compensation_count = step->compensation_bytes = step->deferred_bytes = 0;
     step->quiet_below = 0;
+    step->continues = false;
     step->ready = MRN_WAIT_OVER;
 }
 
@@ -95,10 +97,20 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
     }
     if (outside && step->origin != 0)
         tasks_rekey_after_race(module_current->runtime, step);
+    tasks_step_has_effect(step);
     assert(*step->last_deferred == NULL);
     *step->last_deferred = deferred;
     step->last_deferred = &deferred->next;
     return deferred;
+}
+
+static void store_checkpoint(struct runtime *runtime, struct maroon_task *task,
+                             const struct deferred_call *deferred) {
+    const struct schema_method *target = deferred->method;
+    assert(deferred->next == NULL); /* the method has been left */
+    tasks_checkpoint(runtime, task, wire_name_id(target->service, strlen(target->service)),
+                     wire_name_id(target->name, strlen(target->name)), CHECKPOINT_CONTINUED);
+    tasks_checkpoint_request(task, deferred->bytes, deferred->request_bytes);
 }
 
 void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool succeeded) {
@@ -106,6 +118,10 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
          deferred = deferred->next) {
         if (deferred->undoes && succeeded && !deferred->cleans)
             continue;
+        if (deferred->continues) {
+            store_checkpoint(runtime, &step->task, deferred);
+            continue;
+        }
         if (deferred->child) {
             tasks_child_start(runtime, &step->task, deferred, succeeded);
             continue;

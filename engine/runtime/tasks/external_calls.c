@@ -54,7 +54,7 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
         .begun_us = region(runtime)->logical_time_us,
         .text = text,
         .place = deferred->place,
-        .method = tasks_take_key(task, deferred->outside_place),
+        .method = tasks_take_key(runtime, task, text, deferred->outside_place),
         .names_bytes = deferred->names_bytes,
         .request_bytes = deferred->request_bytes,
         .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)) |
@@ -67,8 +67,10 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
 }
 
 void tasks_external_delete(const struct maroon_outside *ask) {
-    if (ask->undoes == 0) /* otherwise the compensation owns the request */
+    if (ask->undoes == 0) { /* otherwise the compensation owns the request */
         pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
+        tasks_pin_delete(ask->text, ask->method);
+    }
     pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
     tasks_hold_forget(ask);
     tasks_claim_release(ask);
@@ -136,6 +138,29 @@ void tasks_externals_end(struct maroon_task *task, enum task_end how) {
         }
     }
     task->asks = left;
+}
+
+uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next) {
+    struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
+    struct maroon_outside ask;
+    uint32_t deleted_bytes = 0;
+    while (task->asks > 0 && maroon_outside_next(&scan, &ask) &&
+           ask.place != TASKS_PLACE_DETACHED) {
+        if (ask.place < expired && (ask.answered || MUTANT(workflow_checkpoint_drops_request))) {
+            task->asks--;
+            deleted_bytes += ask.request_bytes + ask.answer_bytes;
+            if (deleted_bytes > DELETED_MAX_BYTES)
+                discard(&ask);
+            else
+                tasks_external_delete(&ask);
+            continue;
+        }
+        if (!(ask.method & TASKS_PINNED))
+            tasks_pin_external(task, &ask);
+        ask.place = ask.place < expired ? TASKS_PLACE_DETACHED : next++;
+        maroon_outside_save(&ask);
+    }
+    return next;
 }
 
 bool tasks_externals_retry(const struct maroon_task *task) {
@@ -220,6 +245,47 @@ static const struct row_application *enter_answered(uint32_t place,
     return application;
 }
 
+/* Returns the method of an external call in the running version, or NULL if that version lacks it. */
+static const struct schema_method *method_of(const struct schema *schema,
+                                             const struct maroon_outside *ask) {
+    const struct schema *pinned =
+        ask->method & TASKS_PINNED
+            ? tasks_external_schema(runtime_here(), &module_current->step->task, ask)
+            : schema;
+    const struct schema_method *method = &pinned->outside[tasks_external_method(ask)];
+    if (pinned == schema)
+        return method;
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        if (strcmp(schema->outside[i].name, method->name) == 0 &&
+            strcmp(schema->outside[i].service, method->service) == 0)
+            return &schema->outside[i];
+    return NULL;
+}
+
+static const struct schema_message *response_of(const struct schema *schema,
+                                                const struct maroon_outside *ask) {
+    const struct schema_method *method = method_of(schema, ask);
+    if (method == NULL)
+        module_stop(MRN_CODE_INTERNAL, "a service outside that the schema does not have");
+    return method->response;
+}
+
+bool tasks_external_adopt(struct task_step *step, uint32_t place,
+                          const struct schema_method *wanted) {
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
+    struct maroon_outside ask;
+    const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
+                       method_of(application->schema, &ask) == wanted;
+    if (found && ask.answered == 2 && !MUTANT(workflow_inherited_stays_notified)) {
+        ask.answered = 1;
+        maroon_outside_save(&ask);
+        step->quiet_below = 0;
+    }
+    (void)module_enter(application);
+    return found;
+}
+
 const struct schema_message *module_task_response(uint32_t place) {
     struct maroon_outside ask;
     const struct schema_message *of_child = tasks_child_response(place);
@@ -227,7 +293,7 @@ const struct schema_message *module_task_response(uint32_t place) {
         return of_child;
     const struct row_application *application = enter_answered(place, &ask);
     (void)module_enter(application);
-    return application->schema->outside[tasks_external_method(&ask)].response;
+    return response_of(application->schema, &ask);
 }
 
 static uint32_t collect(uint32_t place, void *ret_response) {
@@ -235,8 +301,7 @@ static uint32_t collect(uint32_t place, void *ret_response) {
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
     const struct row_application *application = enter_answered(place, &ask);
-    const struct schema_message *response =
-        application->schema->outside[tasks_external_method(&ask)].response;
+    const struct schema_message *response = response_of(application->schema, &ask);
     uint8_t *bytes = tasks_has_large_calls(context->runtime)
                          ? module_scratch(ask.answer_bytes + 1)
                          : mrn_alloc(context, ask.answer_bytes + 1);
@@ -244,8 +309,11 @@ static uint32_t collect(uint32_t place, void *ret_response) {
         module_stop_memory();
     pieces_read(context->runtime, ask.id, PIECE_ANSWER, 0, bytes, ask.answer_bytes);
     bytes[ask.answer_bytes] = '\0';
-    tasks_external_delete(&ask);
-    module_current->step->task.asks--;
+    struct maroon_task *task = &module_current->step->task;
+    if (place >= tasks_checkpoint_of(context->runtime, task).inherited) {
+        tasks_external_delete(&ask);
+        task->asks--;
+    }
     (void)module_enter(application);
     memset(ret_response, 0, response->bytes);
     if (ask.code != MRN_CODE_OK)

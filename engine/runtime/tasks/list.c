@@ -6,10 +6,12 @@
 #include "runtime/exec/read.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/queues.h"
+#include "runtime/tasks/repair.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -123,14 +125,31 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
     }
     char text[200]; /* keys in it may be cut */
     tasks_waits_text(runtime, task, held.turn, text);
+    line->repair = tasks_repair_verdict(runtime, task);
+    line->blocked = task->turn == TURN_BLOCKED && line->repair != MAROON_REPAIR_NONE;
+    if (line->blocked) {
+        pieces_read(runtime, task->id, PIECE_BLOCKED, 0, text, sizeof text - 1);
+        text[sizeof text - 1] = '\0';
+    }
     (void)tasks_copy_message(line->waits_for, sizeof line->waits_for, text, strlen(text));
 }
 
-void tasks_describe_owner(const struct runtime *runtime, struct maroon_ask *ask) {
+void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
+                          struct maroon_ask *ask) {
     struct maroon_task task;
+    struct pin pin;
     if (tasks_is_legacy(runtime) ||
-        ask->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes ||
-        !tasks_read(runtime, ask->task, &task) || task.stage == MAROON_STAGE_ENDED ||
+        ask->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
+        return;
+    if (tasks_pin_read(runtime, row->text, row->method, &pin) && pin.code != 0) {
+        /* Any method of the pinned version tells the gateway which application is meant. */
+        const struct schema_method *method = runtime->deployment->codes[pin.code - 1]->methods;
+        snprintf(ask->task_method, sizeof ask->task_method, TASKS_NAME_FORMAT, method->service,
+                 method->name);
+        ask->task_version = version_of(runtime, (uint32_t)pin.code);
+        return;
+    }
+    if (!tasks_read(runtime, ask->task, &task) || task.stage == MAROON_STAGE_ENDED ||
         !tasks_is_visible(runtime, &task))
         return;
     ask->task_version = version_of(runtime, task.code);

@@ -8,6 +8,7 @@
 #include "runtime/exec/report.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
@@ -20,7 +21,6 @@
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 
-#define MESSAGE_MAX_BYTES 1024
 #define COMPARED_MIN_BYTES 1024 /* a smaller saved call is written as a whole */
 
 /* ---- what a call counts ---- */
@@ -43,7 +43,7 @@ static void count_living(struct runtime *runtime, const struct maroon_task *task
         runtime_code_calls_add(runtime, head, task->code - 1, more);
 }
 
-static void change_code(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
     count_living(runtime, task, -1);
     task->code = code;
     count_living(runtime, task, 1);
@@ -65,6 +65,22 @@ bool tasks_step_is_stored(const struct task_step *step) {
     return step->stored;
 }
 
+bool tasks_step_is_restartable(const struct task_step *step) {
+    return (step->task.children & TASKS_RESTARTABLE) != 0;
+}
+
+void tasks_step_has_effect(struct task_step *step) {
+    step->task.children &= ~TASKS_RESTARTABLE;
+}
+
+/* The method starts from its request. */
+static void note_start(const struct runtime *runtime, struct task_step *step,
+                       const struct method_entry *method) {
+    tasks_step_has_effect(step);
+    if (tasks_pauses_on_bugs(runtime, method->application->schema))
+        step->task.children |= TASKS_RESTARTABLE;
+}
+
 void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_entry *method,
                       const void *request, uint32_t request_bytes,
                       const struct wire_body_extension *key) {
@@ -79,6 +95,7 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
                                       .request_bytes = request_bytes,
                                       .cluster = tasks_cluster(runtime),
                                       .children = tasks_first_key(runtime)};
+    note_start(runtime, step, method);
     tasks_deferred_reset(step);
     step->stored = false;
     step->place = 0;
@@ -130,7 +147,7 @@ void tasks_store_unstarted(struct runtime *runtime, struct task_step *step) {
     store_first(runtime, step);
     step->task.changed_us = step->task.begun_us;
     step->task.turn = TURN_NEVER;
-    tasks_reserve(runtime, &step->task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_reserve(runtime, &step->task, pieces_room(TASKS_MESSAGE_MAX_BYTES));
     tasks_store(runtime, &step->task);
 }
 
@@ -159,8 +176,8 @@ static uint32_t to_end(const struct suspension *s, const struct maroon_task *tas
     uint32_t bytes = s->method->response->bytes, has;
     if (bytes > PARTS_PART_BYTES)
         bytes = PARTS_PART_BYTES;
-    if (bytes < MESSAGE_MAX_BYTES || s->runtime->admits) /* the last step can park */
-        bytes = MESSAGE_MAX_BYTES;
+    if (bytes < TASKS_MESSAGE_MAX_BYTES || s->runtime->admits) /* the last step can park */
+        bytes = TASKS_MESSAGE_MAX_BYTES;
     has = pieces_room(task->request_bytes + task->saved_bytes);
     bytes = pieces_room(bytes);
     return bytes > has ? bytes - has : 0;
@@ -189,12 +206,12 @@ static void suspend(void *user) {
     struct runtime *runtime = s->runtime;
     struct task_step *step = runtime->deployment->step;
     struct maroon_task *task = &step->task;
-    uint32_t saved_bytes;
-    const uint8_t *buffer = save(s, &saved_bytes);
+    uint32_t saved_bytes = 0;
+    const uint8_t *buffer = step->continues ? (const uint8_t *)"" : save(s, &saved_bytes);
     if (!step->stored)
         store_first(runtime, step);
     else if (s->application->code != task->code) /* it has begun */
-        change_code(runtime, task, s->application->code);
+        tasks_change_version(runtime, task, s->application->code);
     if (step->loaded != NULL)
         pieces_update(task->id, PIECE_TASK, task->request_bytes, step->loaded, task->saved_bytes,
                       buffer, saved_bytes);
@@ -253,7 +270,7 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
         tasks_caller_store(runtime, &task);
     pieces_write(task.id, PIECE_TASK, 0, request, request_bytes);
     count_living(runtime, &task, 1);
-    tasks_reserve(runtime, &task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_reserve(runtime, &task, pieces_room(TASKS_MESSAGE_MAX_BYTES));
     if (runtime->state.budget_left_bytes < 0 && !runtime->admits)
         module_stop_reason(REASON_NO_ROOM_TO_WAIT,
                            "the state has no room for one more durable call: raise state-bytes",
@@ -271,14 +288,14 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
 static void begin_anew(struct runtime *runtime, struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
     if (active != NULL && active->application->code != task->code)
-        change_code(runtime, task, active->application->code);
+        tasks_change_version(runtime, task, active->application->code);
     tasks_child_unlink(runtime, task->id);
     task->stage = MAROON_STAGE_WAITING;
     task->result = MRN_CODE_OK;
     task->steps = 0;
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
-    tasks_reserve(runtime, task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_reserve(runtime, task, pieces_room(TASKS_MESSAGE_MAX_BYTES));
     tasks_store(runtime, task);
 }
 
@@ -298,6 +315,7 @@ void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code)
         begin_anew(runtime, task);
         return;
     }
+    tasks_checkpoint_delete(task);
     task->stage = MAROON_STAGE_ENDED;
     task->result = code;
     task->changed_us = region(runtime)->logical_time_us;
@@ -345,7 +363,7 @@ static void start_compensating(struct runtime *runtime, struct maroon_task *task
     task->result = code;
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
-    tasks_reserve(runtime, task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_reserve(runtime, task, pieces_room(TASKS_MESSAGE_MAX_BYTES));
     tasks_store(runtime, task);
 }
 
@@ -360,7 +378,8 @@ static void succeed(void *user) {
     else
         tasks_end(e->runtime, e->task, MRN_CODE_OK);
     const struct schema_message *response = e->runtime->context.method->schema->response;
-    bool unreserved = e->length_bytes > (response->spans ? MESSAGE_MAX_BYTES : PARTS_PART_BYTES);
+    bool unreserved =
+        e->length_bytes > (response->spans ? TASKS_MESSAGE_MAX_BYTES : PARTS_PART_BYTES);
     if (unreserved || e->runtime->admits)
         tasks_check_room(e->runtime);
     if (tasks_has_key(e->task) && e->runtime->admits && e->runtime->deployment->step->stored)
@@ -462,16 +481,19 @@ static enum mrn_code go_on(struct mrn_context *context, const void *request, siz
     struct runtime *runtime = context->runtime;
     struct task_step *step = context->step;
     struct maroon_task *task = &step->task;
-    uint32_t length_bytes = task->steps > 0 ? task->saved_bytes : task->request_bytes;
-    uint32_t from_bytes = task->steps > 0 ? task->request_bytes : 0;
+    const bool resumes = task->steps > 0 && !(task->saved_bytes == 0 && tasks_has_checkpoint(task));
+    uint32_t length_bytes = resumes ? task->saved_bytes : task->request_bytes;
+    uint32_t from_bytes = resumes ? task->request_bytes : 0;
     uint8_t *bytes = allocate(context, length_bytes);
     (void)request, (void)request_bytes;
     if (bytes == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
     tasks_lend(runtime, task);
     pieces_read(runtime, task->id, PIECE_TASK, from_bytes, bytes, length_bytes);
-    if (task->steps == 0)
+    if (!resumes) {
+        note_start(runtime, step, context->method);
         return runtime_module_call(context, bytes, length_bytes);
+    }
     enum mrn_code code = MRN_CODE_OK;
     if (length_bytes >= COMPARED_MIN_BYTES)
         step->loaded = bytes;
@@ -495,7 +517,7 @@ static void read_again(const struct runtime *runtime, struct maroon_task *task) 
 static void failed(struct execution *execution, enum mrn_code code) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
-    char message[MESSAGE_MAX_BYTES + 1];
+    char message[TASKS_MESSAGE_MAX_BYTES + 1];
     struct maroon_task task;
     uint32_t length_bytes = tasks_copy_message(
         message, sizeof message, context->response + sizeof(uint32_t), context->response_bytes);
@@ -618,10 +640,15 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     if (step_other(execution, &step->task, woken))
         return;
     context->response_bytes = 0;
+    context->returned = MRN_CODE_OK;
     step->parks = 0;
+    step->in_turn = 0;
+    step->woken = woken;
+    const struct schema *schema = NULL;
     enum mrn_code code = MRN_CODE_UNIMPLEMENTED;
     runtime_state_transaction_begin(&runtime->state);
     if (tasks_method(runtime, &step->task, &method)) {
+        schema = method.application->schema;
         method.handler = go_on;
         runtime_context_begin(context, &method, id, execution->epoch->logical_time_us,
                               execution->seed + step->task.steps);
@@ -631,13 +658,13 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         step->plain = step->task.watches == 0 && step->task.asks == 0 &&
                       tasks_open_children(&step->task) == 0 &&
                       !tasks_may_block(runtime, method.application);
-        step->in_turn = 0;
         step->made = ret_step;
-        step->woken = woken;
         step->loaded = NULL;
         step->watch_count = 0;
         tasks_deferred_reset(step);
         code = runtime_handle(context, NULL, 0);
+    } else if (tasks_has_checkpoint(&step->task)) {
+        code = runtime_fail_reason(context, REASON_CHECKPOINT_GONE, NULL, "%" PRIu64, id);
     } else {
         (void)mrn_fail(context, code, "its method is gone");
     }
@@ -656,7 +683,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
     if (!waits && code != MRN_CODE_OK && !tasks_park(runtime, step, code) &&
-        !tasks_block(runtime, step, code))
+        !tasks_block(runtime, step, schema, code))
         failed(execution, code);
     if (!waits)
         tasks_tell(execution, id);

@@ -12,7 +12,7 @@
  *   place  the number by which a wait identifies a watched row, external call or child
  *   ask    the stored row of an external call
  *
- * Every step runs in the version in which its call started.
+ * Every step runs in the version in which its call started, or passed its last checkpoint (checkpoints.h).
  *
  * An epoch executes controls, row expiry, steps whose timers have expired, transactions, and
  * steps that an event has woken, in that order. It runs a limited number of each kind of step,
@@ -37,11 +37,14 @@
 #define TASKS_WAIT_PLACES (UINT32_C(1) << 24)         /* MRN_WAIT_FOR keeps a place modulo this */
 #define TASKS_WATCHES_MAX 100                         /* watched rows per wait */
 #define TASKS_RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
+#define TASKS_MESSAGE_MAX_BYTES 1024                  /* of a failed call */
 #define TASKS_SCHEDULE 100 /* a pseudo-stage: the row represents a scheduled method */
 
 /* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
-#define TASKS_OPEN_CHILDREN_MASK UINT32_C(0xffff) /* children.h */
-#define TASKS_KEY_SHIFT 16                        /* keys.h */
+#define TASKS_OPEN_CHILDREN_MASK UINT32_C(0x3ff) /* children.h */
+#define TASKS_CHECKPOINTED (UINT64_C(1) << 14)   /* checkpoints.h */
+#define TASKS_RESTARTABLE (UINT64_C(1) << 15)    /* repair.h */
+#define TASKS_KEY_SHIFT 16                       /* keys.h */
 #define TASKS_KEY_MASK (UINT32_C(0xffff) << TASKS_KEY_SHIFT)
 #define TASKS_RELAYS (UINT64_C(1) << 32)       /* it has collected a child's stored reason */
 #define TASKS_ADOPTS (UINT64_C(1) << 33)       /* it may have orphans (orphans.h) */
@@ -67,6 +70,7 @@ struct deferred_call {
     const struct schema_method *method;
     bool outside, undoes, child;
     bool cleans;            /* a compensation that also runs on success */
+    bool continues;         /* it is the target of a checkpoint */
     uint32_t outside_place; /* the method's index in schema.outside */
     uint32_t place;         /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
@@ -80,6 +84,7 @@ struct task_step {
     bool stored;                           /* the call has a row */
     uint64_t place;                        /* the row's offset, from tasks_find; 0: unknown */
     bool plain;                            /* the row needs no update between inline steps */
+    bool continues;                        /* it ends with a checkpoint */
     uint32_t in_turn;                      /* steps completed in this turn */
     struct runtime_step *made;             /* the report of the running step */
     const void *request;                   /* set only for a transaction */
@@ -160,12 +165,14 @@ uint32_t tasks_copy_message(char *ret_text, size_t room_bytes, const void *bytes
 
 #define PIECE_KIND_SHIFT 24 /* in struct maroon_piece.place */
 enum piece_kind {
-    PIECE_TASK,    /* the request followed by the saved memory; or the result */
-    PIECE_ASK,     /* the bytes of a deferred call */
-    PIECE_ANSWER,  /* the response of an external call */
-    PIECE_BLOCKED, /* why the runtime paused a call (blocked.h) */
-    PIECE_CALLER,  /* callers.h */
-    PIECE_ORIGIN   /* restored.h */
+    PIECE_TASK,       /* the request followed by the saved memory; or the result */
+    PIECE_ASK,        /* the bytes of a deferred call */
+    PIECE_ANSWER,     /* the response of an external call */
+    PIECE_BLOCKED,    /* why the runtime paused a call (blocked.h) */
+    PIECE_CALLER,     /* callers.h */
+    PIECE_ORIGIN,     /* restored.h */
+    PIECE_CHECKPOINT, /* checkpoints.h */
+    PIECE_PIN         /* checkpoints.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is
@@ -203,6 +210,13 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
 /* Finds the call's method in the call's own version. Returns false if it no longer exists. */
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method);
+/* Returns the schema of the call's version; NULL: it no longer exists. */
+const struct schema *tasks_schema_of(const struct runtime *runtime, const struct maroon_task *task);
+/* Finds a method by the ids of its names. `schema` may be NULL. */
+const struct schema_method *tasks_method_in(const struct schema *schema, uint32_t service,
+                                            uint32_t method);
+/* Counts a call that has not ended for another version. */
+void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* Precedes tasks_step. Returns false if the call's version must be loaded first, which takes until the
  * next epoch. */
 bool tasks_version_load(struct runtime *runtime, uint64_t id);
@@ -396,7 +410,8 @@ bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
 
 /* Writes the call's Idempotency-Key. */
-void tasks_external_key(const struct maroon_outside *ask, char ret_key[65]);
+void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
+                        char ret_key[65]);
 
 /* Whether the method has no side effects. */
 bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
@@ -430,7 +445,8 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
 #define TASKS_BESIDE_PART_BYTES 1024 /* the other fields of a response that carries a part */
 
 /* Adds the method and version of a running durable call, if the caller may see them and they fit. */
-void tasks_describe_owner(const struct runtime *runtime, struct maroon_ask *ask);
+void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
+                          struct maroon_ask *ask);
 
 /* ---- select.c: within a method of maroon.v1.Tasks ---- */
 
@@ -449,6 +465,8 @@ void tasks_selector_check(const struct runtime *runtime, const char *selector,
 
 /* Sets the call's next turn. For a paused call, it takes effect on resumption. */
 void tasks_turn(struct maroon_task *task, uint64_t turn);
+/* Resumes a paused call. */
+void tasks_resume(struct runtime *runtime, struct maroon_task *task);
 /* Whether the call has been woken, but has not run yet. */
 bool tasks_woken(const struct maroon_task *task);
 /* Whether the call is running its compensations or cleanups, even if it is paused. */

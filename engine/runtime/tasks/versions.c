@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/legacy.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
@@ -105,8 +106,8 @@ bool tasks_version_load(struct runtime *runtime, uint64_t id) {
 
 /* ---- a call's method ---- */
 
-static const struct schema_method *method_in(const struct schema *schema, uint32_t service,
-                                             uint32_t method) {
+const struct schema_method *tasks_method_in(const struct schema *schema, uint32_t service,
+                                            uint32_t method) {
     for (uint32_t i = 0; schema != NULL && i < schema->method_count; i++) {
         const struct schema_method *m = &schema->methods[i];
         if (wire_name_id(m->name, strlen(m->name)) == method &&
@@ -121,12 +122,32 @@ const struct schema_method *tasks_method_of(const struct runtime *runtime, uint3
     const struct method_entry *active = runtime_method_find(runtime, service, method);
     if (active != NULL || code == 0)
         return active != NULL ? active->schema : NULL;
-    return method_in(runtime->deployment->codes[code - 1], service, method);
+    return tasks_method_in(runtime->deployment->codes[code - 1], service, method);
+}
+
+const struct schema *tasks_schema_of(const struct runtime *runtime,
+                                     const struct maroon_task *task) {
+    if (task->code != 0)
+        return runtime->deployment->codes[task->code - 1];
+    const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
+    return active != NULL && active->schema != NULL ? active->application->schema : NULL;
 }
 
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method) {
-    const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
+    uint32_t service = task->service, method = task->method;
+    if (tasks_has_checkpoint(task)) {
+        const struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
+        service = checkpoint.service;
+        method = checkpoint.method;
+    }
+    if (tasks_has_checkpoint(task) && task->saved_bytes == 0) {
+        const struct method_entry *target = tasks_target(runtime, task, service, method);
+        if (target != NULL)
+            *ret_method = *target;
+        return target != NULL;
+    }
+    const struct method_entry *active = runtime_method_find(runtime, service, method);
     struct maroon_child link; /* a child starts in its parent's version */
     if (active != NULL && (active->application->code == task->code ||
                            (task->steps == 0 && !tasks_child_link(runtime, task->id, &link)))) {
@@ -143,9 +164,8 @@ bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
         return false;
     }
     view_refresh(runtime, *view);
-    *ret_method =
-        (struct method_entry){.ids = (uint64_t)task->service << 32 | task->method,
-                              .schema = method_in((*view)->schema, task->service, task->method),
-                              .application = *view};
+    *ret_method = (struct method_entry){.ids = (uint64_t)service << 32 | method,
+                                        .schema = tasks_method_in((*view)->schema, service, method),
+                                        .application = *view};
     return ret_method->schema != NULL;
 }

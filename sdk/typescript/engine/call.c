@@ -140,16 +140,18 @@ static void warn_of_lost_writes(JSValueConst error) {
 /* ---- the call ---- */
 
 /* Takes the pending exception, and returns its code. */
-static uint32_t describe(bool unhandled, const char **ret_text) {
+static uint32_t describe(bool unhandled, const char **ret_text, bool *ret_is_bug) {
     JSValue arguments[] = {JS_GetException(ctx), engine.method->function,
                            JS_NewBool(ctx, unhandled)};
     JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
     uint32_t code = MRN_CODE_INTERNAL;
     char *text = NULL;
+    *ret_is_bug = true;
     if (!JS_IsException(outcome)) {
         struct qjs_string string;
         qjs_string_of(JS_ToString(ctx, JS_GetPropertyUint32(ctx, outcome, 1)), &string);
         code = (uint32_t)JS_VALUE_GET_INT(JS_GetPropertyUint32(ctx, outcome, 0));
+        *ret_is_bug = JS_ToBool(ctx, JS_GetPropertyUint32(ctx, outcome, 2));
         uint32_t max_bytes = text_max_bytes(&string);
         text = mrn_call_alloc(max_bytes + 1);
         (void)text_encode(&string, max_bytes, (uint8_t *)text);
@@ -158,17 +160,21 @@ static uint32_t describe(bool unhandled, const char **ret_text) {
     return code;
 }
 
-/* Reports the pending exception, and returns its code. */
+/* Reports the pending exception, and returns its code. The node takes a stop for a bug. */
 __attribute__((noinline)) static uint32_t fail(bool unhandled) {
     const char *text;
-    uint32_t code = describe(unhandled, &text);
+    bool is_bug;
+    uint32_t code = describe(unhandled, &text, &is_bug);
+    if (is_bug)
+        mrn_call_stop(code, text);
     mrn_call_fail(code, text);
     return code;
 }
 
 void call_stop(uint32_t code) {
     const char *text;
-    (void)describe(false, &text);
+    bool is_bug;
+    (void)describe(false, &text, &is_bug);
     mrn_call_stop(code, text);
 }
 

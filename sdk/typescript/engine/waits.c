@@ -227,7 +227,7 @@ static bool watch_rows(void) {
 
 /* ---- calls ---- */
 
-enum action { ACTION_CALL, ACTION_BEGIN, ACTION_COMPENSATE, ACTION_CLEAN_UP };
+enum action { ACTION_CALL, ACTION_BEGIN, ACTION_COMPENSATE, ACTION_CLEAN_UP, ACTION_CONTINUE };
 
 static const struct method *method_of(int magic) {
     return magic & EXTERNAL ? &layout.externals[magic & ~EXTERNAL] : &layout.methods[magic];
@@ -252,6 +252,8 @@ static JSValue submit(int magic, enum action action, const char *request, uint64
     uint32_t position = (uint32_t)(magic & ~EXTERNAL);
     uint32_t method = magic & EXTERNAL ? MRN_OUTSIDE + position : position;
     engine.write_count += action == ACTION_BEGIN || action == ACTION_CALL;
+    if (action == ACTION_CONTINUE)
+        mrn_task_continue(position, request);
     if (action == ACTION_BEGIN)
         return begin(position, request, delay_us);
     if (action == ACTION_COMPENSATE) {
@@ -325,6 +327,34 @@ static JSValue native_cancel(NATIVE_PARAMETERS) {
     return JS_NewBool(ctx, canceled);
 }
 
+/* As at the end of a method, an error that nobody has handled is thrown. */
+static JSValue client_continue_with(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_DURABLE, method_of(magic)->name, "continueWith") ||
+        !call_check_rejections(true))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_CONTINUE, argv[0], 0);
+}
+
+static JSValue client_inherited(NATIVE_PARAMETERS) {
+    const uint32_t method = (uint32_t)(magic & ~EXTERNAL) + (magic & EXTERNAL ? MRN_OUTSIDE : 0);
+    if (!call_allows(NEED_DURABLE, method_of(magic)->name, "inherited"))
+        return JS_EXCEPTION;
+    JSValue promises = JS_NewArray(ctx);
+    uint32_t count = 0, found;
+    for (uint32_t place = 0; (found = mrn_task_inherited(method, place)) != MRN_WAIT_OVER;
+         place++) {
+        if (!found)
+            continue;
+        struct waiter *waiter = add_waiter(NEVER, 0);
+        if (waiter == NULL)
+            return JS_EXCEPTION;
+        waiter->response = method_of(magic)->response;
+        waiter->place = place;
+        JS_SetPropertyUint32(ctx, promises, count++, promise_for(waiter));
+    }
+    return promises;
+}
+
 /* `magic`: EXTERNAL or 0. */
 static JSValue native_client(NATIVE_PARAMETERS) {
     int target = magic | JS_VALUE_GET_INT(argv[0]);
@@ -340,6 +370,11 @@ static JSValue native_client(NATIVE_PARAMETERS) {
         engine_define(client, "onFailure", client_on_failure, 1, target);
     if (compensates && layout.semantics >= 2)
         engine_define(client, "onEnd", client_on_end, 1, target);
+    if (layout.semantics < 2)
+        return client;
+    engine_define(client, "inherited", client_inherited, 0, target);
+    if (magic != EXTERNAL && method->durable)
+        engine_define(client, "continueWith", client_continue_with, 1, target);
     return client;
 }
 

@@ -25,7 +25,7 @@ export const hooks: { onFailure?: (failure: Failure) => void } = {};
 
 /**
  * An error whose code and message reach the caller. A failed external call or child call throws one.
- * Any other exception fails the call as `Code.Internal`.
+ * Any other exception is a bug: it pauses a durable call, and fails any other call as `Code.Internal`.
  */
 export class Failure extends Error {
   declare readonly code: Code;

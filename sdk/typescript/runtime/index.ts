@@ -4,7 +4,7 @@ import { native } from "./native";
 export { type Caller, caller } from "./caller";
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
-export type { Callable, Cleanup, Compensation, Startable } from "./methods";
+export type { Callable, Checkpoint, Cleanup, Compensation, Inherited, Startable } from "./methods";
 export type { Index, Scan, ScanOptions, Table, UniqueIndex } from "./tables";
 
 /** Returns the call's id. It is unique, the same in all steps of a call, and does not increase with time. */

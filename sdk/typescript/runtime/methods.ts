@@ -23,6 +23,19 @@ export interface Cleanup<Request> {
   onEnd(...request: Arguments<Request>): void;
 }
 
+export interface Inherited<Response> {
+  /** Returns the calls of this method that were still open at the last checkpoint, oldest first. */
+  inherited(): Promise<Response>[];
+}
+
+export interface Checkpoint<Request, Response> extends Inherited<Response> {
+  /**
+   * Commits the step, and continues the current call with this method in the active version. It does not return,
+   * so variables and timers are lost, and `finally` blocks do not run.
+   */
+  continueWith(...request: Arguments<Request>): Promise<[keyof Response] extends [never] ? never : Response>;
+}
+
 export type Handler<Request, Response> = (request: Request) => Init<Response>;
 export type DurableHandler<Request, Response> = (request: Request) => Promise<Init<Response>> | Init<Response>;
 /** The functions for a response without fields. */
@@ -43,14 +56,13 @@ function declarationOf(method: Function): string {
   return fileName === undefined ? "" : `\n    at ${originalName(method.name) || "<anonymous>"} (${fileName}:${lineNumber})`;
 }
 
-function describe(error: unknown, method: Function, unhandled: boolean): [Code, string] {
-  if (error instanceof Failure && !unhandled && typeof error.code === "number" && error.code in Code) {
-    return [error.code, error.message];
-  }
+function describe(error: unknown, method: Function, unhandled: boolean): [Code, string, isBug: boolean] {
+  const isFailure = error instanceof Failure && typeof error.code === "number" && error.code in Code;
+  if (isFailure && !unhandled) return [error.code, error.message, false];
   const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
   const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
   const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;
-  return [code ?? Code.Internal, text];
+  return [code ?? Code.Internal, text, !isFailure];
 }
 
 /** Takes the exported name and the function of each method, in the order of the layout. */

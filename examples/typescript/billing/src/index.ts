@@ -3,6 +3,7 @@ import {
   billing,
   type ChangePlanRequest,
   Code,
+  type Cycle,
   Failure,
   id,
   type Invoice,
@@ -10,7 +11,6 @@ import {
   type ListInvoicesRequest,
   type ListInvoicesResponse,
   payments,
-  sleep,
   sleepUntil,
   Status,
   type SubscribeRequest,
@@ -21,7 +21,7 @@ import {
 
 const DAY_MS = 24 * 3600_000;
 const TRIAL_MS = 14 * DAY_MS;
-const ATTEMPT_DELAYS_MS = [0, DAY_MS, 3 * DAY_MS, 5 * DAY_MS];
+const ATTEMPT_DAYS = [0, 1, 4, 9]; // after the invoice
 const PRICES = new Map([
   ["basic", new Decimal("9.99")],
   ["pro", new Decimal("29.99")],
@@ -29,14 +29,15 @@ const PRICES = new Map([
 
 export function subscribe({ customer, plan }: SubscribeRequest): Subscription {
   if (!PRICES.has(plan)) throw unknownPlan(plan);
-  billing.renew.begin({ id: id() });
+  const trialEnd = new Date(Date.now() + TRIAL_MS);
+  billing.renew.begin({ id: id(), trialEnd });
   return subscriptions.insert({
     id: id(),
     customer,
     plan,
     status: Status.Trial,
     periodStart: new Date(),
-    periodEnd: new Date(Date.now() + TRIAL_MS),
+    periodEnd: trialEnd,
     balance: "0.00",
   });
 }
@@ -63,54 +64,63 @@ export function listInvoices({ customer, before }: ListInvoicesRequest): ListInv
   return { invoices: invoices.byCustomer({ customer }, { reverse: true, before, limit: 100 }).toArray() };
 }
 
-export async function renew(key: SubscriptionKey): Promise<void> {
-  const trialEnd = getSubscription(key).periodEnd!;
-  for (let month = 0; ; month++) {
-    const periodStart = addMonths(trialEnd, month);
-    await sleepUntil(periodStart);
+// Each of these three methods waits first, then acts, and ends with a checkpoint. So the call takes up new code
+// every month, and if a bug pauses it, `maroonctl task repair` can always continue it.
 
-    // The customer may have changed the plan or canceled during the wait.
-    const subscription = getSubscription(key);
-    if (subscription.status === Status.Canceled) return;
-    const due = priceOf(subscription.plan).plus(subscription.balance);
-    subscriptions.save({
-      ...subscription,
-      status: Status.Active,
-      periodStart,
-      periodEnd: addMonths(trialEnd, month + 1),
-      balance: Decimal.min(due, 0).toFixed(2),
-    });
-    if (due.lte(0)) continue;
+export async function renew(cycle: Cycle): Promise<void> {
+  const periodStart = addMonths(cycle.trialEnd!, cycle.month);
+  await sleepUntil(periodStart);
 
-    const invoice = invoices.insert({
-      subscription: key.id,
-      number: month + 1,
-      customer: subscription.customer,
-      issued: new Date(),
-      amount: due.toFixed(2),
-    });
-    if (!(await collect(invoice))) {
-      cancel(key);
-      return;
-    }
-  }
+  const subscription = getSubscription(cycle);
+  if (subscription.status === Status.Canceled) return;
+  const due = priceOf(subscription.plan).plus(subscription.balance);
+  subscriptions.save({
+    ...subscription,
+    status: Status.Active,
+    periodStart,
+    periodEnd: addMonths(cycle.trialEnd!, cycle.month + 1),
+    balance: Decimal.min(due, 0).toFixed(2),
+  });
+  if (due.lte(0)) return renewNextMonth(cycle);
+
+  invoices.insert({
+    subscription: cycle.id,
+    number: cycle.month + 1,
+    customer: subscription.customer,
+    issued: new Date(),
+    amount: due.toFixed(2),
+  });
+  return billing.collect.continueWith(cycle);
 }
 
-/** Charges the card, with retries over several days. Returns whether the invoice was paid. */
-async function collect(invoice: Invoice): Promise<boolean> {
-  for (const delay of ATTEMPT_DELAYS_MS) {
-    await sleep(delay);
-    if (getSubscription({ id: invoice.subscription }).status === Status.Canceled) break;
-    try {
-      const { reference } = await payments.charge({ customer: invoice.customer, amount: invoice.amount });
-      invoices.save({ ...invoice, receipt: reference, declineReason: undefined });
-      return true;
-    } catch (error) {
-      if (!(error instanceof Failure)) throw error;
-      invoice = invoices.save({ ...invoice, declineReason: error.message });
-    }
+export async function collect(cycle: Cycle): Promise<void> {
+  const { issued, customer, amount } = invoiceOf(cycle);
+  await sleepUntil(issued!.getTime() + ATTEMPT_DAYS[cycle.attempt] * DAY_MS);
+
+  if (getSubscription(cycle).status === Status.Canceled) return;
+  void payments.charge({ customer, amount });
+  return billing.settle.continueWith(cycle);
+}
+
+export async function settle(cycle: Cycle): Promise<void> {
+  const [charge] = await Promise.allSettled(payments.charge.inherited());
+
+  if (charge.status === "fulfilled") {
+    invoices.save({ ...invoiceOf(cycle), receipt: charge.value.reference, declineReason: undefined });
+    return renewNextMonth(cycle);
   }
-  return false;
+  invoices.save({ ...invoiceOf(cycle), declineReason: (charge.reason as Failure).message });
+  const attempt = cycle.attempt + 1;
+  if (attempt < ATTEMPT_DAYS.length) return billing.collect.continueWith({ ...cycle, attempt });
+  cancel(cycle);
+}
+
+function renewNextMonth(cycle: Cycle): Promise<void> {
+  return billing.renew.continueWith({ ...cycle, month: cycle.month + 1, attempt: 0 });
+}
+
+function invoiceOf({ id, month }: Cycle): Invoice {
+  return invoices.get(id, month + 1)!;
 }
 
 function priceOf(plan: string): Decimal {

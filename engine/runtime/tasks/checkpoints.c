@@ -1,0 +1,182 @@
+#include "runtime/tasks/checkpoints.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "common/mutant.h"
+#include "runtime/exec/module.h"
+#include "runtime/tasks/blocked.h"
+#include "runtime/tasks/keys.h"
+
+#define COUNTING (UINT32_C(1) << TASKS_KEY_SHIFT) /* a key counter that is not 0 (keys.h) */
+
+struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
+                                      const struct maroon_task *task) {
+    struct checkpoint checkpoint = {.service = task->service, .method = task->method};
+    if (tasks_has_checkpoint(task))
+        pieces_read(runtime, task->id, PIECE_CHECKPOINT, 0, &checkpoint, sizeof checkpoint);
+    return checkpoint;
+}
+
+static void store(const struct maroon_task *task, const struct checkpoint *checkpoint) {
+    pieces_write(task->id, PIECE_CHECKPOINT, 0, checkpoint, sizeof *checkpoint);
+}
+
+void tasks_checkpoint_delete(const struct maroon_task *task) {
+    if (tasks_has_checkpoint(task))
+        pieces_cut(task->id, PIECE_CHECKPOINT, sizeof(struct checkpoint), 0);
+}
+
+const struct method_entry *tasks_target(const struct runtime *runtime,
+                                        const struct maroon_task *task, uint32_t service,
+                                        uint32_t method) {
+    const struct method_entry *target = runtime_method_find(runtime, service, method);
+    const struct schema *schema = tasks_schema_of(runtime, task);
+    if (target == NULL || target->schema == NULL || schema == NULL ||
+        strcmp(target->application->schema->name, schema->name) != 0)
+        return NULL;
+    const struct schema_method *own =
+        tasks_method_of(runtime, task->code, task->service, task->method);
+    return own == NULL || strcmp(own->response->name, target->schema->response->name) == 0 ? target
+                                                                                           : NULL;
+}
+
+/* ---- pins ---- */
+
+static void count_pin(const struct pin *pin, int32_t more) {
+    struct runtime *runtime = module_current->runtime;
+    if (pin->code != 0)
+        runtime_code_calls_add(runtime, tasks_head_write(runtime), (uint32_t)pin->code - 1, more);
+}
+
+static void pin_store(uint64_t text, struct pin pin) {
+    pieces_write(text, PIECE_PIN, 0, &pin, sizeof pin);
+    count_pin(&pin, 1);
+}
+
+bool tasks_pin_read(const struct runtime *runtime, uint64_t text, uint32_t method,
+                    struct pin *ret_pin) {
+    if (method & TASKS_PINNED)
+        pieces_read(runtime, text, PIECE_PIN, 0, ret_pin, sizeof *ret_pin);
+    return (method & TASKS_PINNED) != 0;
+}
+
+void tasks_pin_delete(uint64_t text, uint32_t method) {
+    struct pin pin;
+    if (!tasks_pin_read(module_current->runtime, text, method, &pin))
+        return;
+    count_pin(&pin, -1);
+    pieces_cut(text, PIECE_PIN, sizeof pin, 0);
+}
+
+uint32_t tasks_pin_new(const struct maroon_task *task, uint64_t text, uint32_t position) {
+    const struct runtime *runtime = module_current->runtime;
+    struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
+    pin_store(text,
+              (struct pin){checkpoint.next_key++, runtime->context.method->application->code});
+    store(task, &checkpoint);
+    return COUNTING | TASKS_PINNED | position;
+}
+
+void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask) {
+    const uint64_t key = tasks_key_number(ask->method, ask->place);
+    pin_store(ask->text, (struct pin){key + MUTANT(workflow_checkpoint_changes_key), task->code});
+    ask->method |= TASKS_PINNED;
+}
+
+/* A compensation without a counter would get its key from a place, so it gets a new number. */
+static void pin_compensations(const struct maroon_task *task, struct checkpoint *checkpoint) {
+    for (uint32_t i = 0; i < task->undos; i++) {
+        struct maroon_on_failure undo;
+        (void)maroon_on_failure_get(task->id, i, &undo);
+        if (undo.names_bytes == 0)
+            continue;
+        const uint64_t key = tasks_key_counts(undo.outside_place)
+                                 ? tasks_key_number(undo.outside_place, 0)
+                                 : checkpoint->next_key++;
+        pin_store(undo.text, (struct pin){key, task->code});
+        undo.outside_place |= COUNTING | TASKS_PINNED;
+        maroon_on_failure_save(&undo);
+    }
+}
+
+const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
+                                           const struct maroon_outside *ask) {
+    struct method_entry method;
+    struct pin pin;
+    if (tasks_pin_read(runtime, ask->text, ask->method, &pin) && pin.code != 0)
+        return runtime->deployment->codes[pin.code - 1];
+    return tasks_method(runtime, task, &method) ? method.application->schema : NULL;
+}
+
+/* ---- setting a checkpoint ---- */
+
+void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_t service,
+                      uint32_t method, enum checkpoint_kind kind) {
+    struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
+    const uint32_t expired = kind == CHECKPOINT_CONTINUED || MUTANT(workflow_repair_drops_inherited)
+                                 ? checkpoint.inherited
+                                 : 0;
+    assert(task->saved_bytes == 0 && task->watches == 0);
+    if (!tasks_has_checkpoint(task)) {
+        checkpoint.next_key = tasks_key_number((uint32_t)task->children, task->places);
+        pin_compensations(task, &checkpoint);
+    }
+    if (MUTANT(workflow_checkpoint_reuses_keys))
+        checkpoint.next_key = 0;
+    task->places = tasks_externals_inherit(task, expired, 0);
+    task->places = tasks_children_inherit(runtime, task, expired, task->places);
+    task->waits_for = MRN_WAIT_FOR(MRN_WAIT_OVER);
+    task->children |= TASKS_CHECKPOINTED;
+    checkpoint.service = service;
+    checkpoint.method = method;
+    checkpoint.inherited = task->places;
+    checkpoint.advanced |= kind != CHECKPOINT_REPEATED;
+    store(task, &checkpoint);
+}
+
+void tasks_checkpoint_request(struct maroon_task *task, const void *request,
+                              uint32_t request_bytes) {
+    pieces_cut(task->id, PIECE_TASK, task->request_bytes, request_bytes);
+    pieces_write(task->id, PIECE_TASK, 0, request, request_bytes);
+    task->request_bytes = request_bytes;
+}
+
+/* ---- functions that methods call ---- */
+
+static struct task_step *continuing_step(void) {
+    struct task_step *step = tasks_waiting_step();
+    if (!tasks_pauses_on_bugs(module_current->runtime, module_current->application->schema))
+        module_stop(MRN_CODE_UNIMPLEMENTED,
+                    "checkpoints need cluster level 9 and option (maroon.semantics) = 2");
+    return step;
+}
+
+void mrn_task_continue(uint32_t method, const void *request) {
+    struct task_step *step = continuing_step();
+    const struct schema *schema = module_current->application->schema;
+    if (method >= schema->method_count)
+        module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
+    const struct schema_method *target = &schema->methods[method], *own = module_current->method;
+    if (!target->durable || strcmp(target->response->name, own->response->name) != 0)
+        module_stop_reason(REASON_CHECKPOINT_TARGET, NULL, "%.200s|%.200s", own->response->name,
+                           target->name);
+    tasks_defer(step, target, false, request)->continues = true;
+    step->continues = true;
+    step->limit_us = 0;
+    step->watch_count = 0;
+    module_leave();
+}
+
+uint32_t mrn_task_inherited(uint32_t method, uint32_t place) {
+    struct task_step *step = continuing_step();
+    const struct schema *schema = module_current->application->schema;
+    const bool outside = (method & MRN_OUTSIDE) != 0;
+    const uint32_t position = method & ~MRN_OUTSIDE;
+    if (position >= (outside ? schema->outside_count : schema->method_count))
+        module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
+    if (place >= tasks_checkpoint_of(module_current->runtime, &step->task).inherited)
+        return MRN_WAIT_OVER;
+    return outside ? tasks_external_adopt(step, place, &schema->outside[position])
+                   : tasks_child_adopt(step, place, &schema->methods[position]);
+}

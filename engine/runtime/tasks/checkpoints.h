@@ -1,0 +1,99 @@
+/* Checkpoints: a durable call drops its memory and starts a method in the active version (level 9).
+ *
+ *   continueWith or `task repair` --> no saved memory --next step--> the target method starts
+ *
+ * The call keeps its row, so clients and parents see one call of the original method. From its first
+ * checkpoint until it ends, it has a piece of the kind PIECE_CHECKPOINT that names the target.
+ *
+ * The external and child calls that are open at a checkpoint are *inherited*. They are renumbered from
+ * place 0, so a call never runs out of places. Collecting one does not delete it, because a repair may
+ * start the method again. The next checkpoint deletes those that have finished. Of the others, children
+ * become orphans (orphans.h) and external calls move to TASKS_PLACE_DETACHED, so compensations still
+ * wait for both.
+ *
+ * Such a call can change its version and its places, so each of its external calls and external
+ * compensations has a *pin*: a piece with the number in its idempotency key, and the version that
+ * describes its request. A pin counts as a call of that version, and so keeps it from being deleted.
+ *
+ * Threads, determinism: as the runtime. Functions run within module_system or module_enter, unless
+ * stated otherwise. */
+#ifndef MAROON_RUNTIME_TASKS_CHECKPOINTS_H
+#define MAROON_RUNTIME_TASKS_CHECKPOINTS_H
+
+#include "runtime/tasks/tasks.h"
+
+#define TASKS_PLACE_DETACHED (MRN_WAIT_OVER - 1)
+
+/* Both structs are stored as they are. */
+struct checkpoint {
+    uint64_t next_key;        /* the number of the next external call or compensation */
+    uint32_t service, method; /* the target: wire_name_id of each */
+    uint32_t inherited;       /* the places below this one */
+    uint32_t advanced;        /* 1: the call no longer has its first method and request */
+};
+
+struct pin {
+    uint64_t key;
+    uint64_t code; /* as in Task */
+};
+
+enum checkpoint_kind {
+    CHECKPOINT_CONTINUED, /* by the method */
+    CHECKPOINT_FORCED,    /* by an operator; inherited calls stay */
+    CHECKPOINT_REPEATED   /* a repair; the target and inherited calls stay */
+};
+
+static inline bool tasks_has_checkpoint(const struct maroon_task *task) {
+    return (task->children & TASKS_CHECKPOINTED) != 0 && task->stage != MAROON_STAGE_ENDED;
+}
+
+/* Returns the call's checkpoint. Without one, the target is the call's own method. Anywhere. */
+struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
+                                      const struct maroon_task *task);
+
+/* Returns this method of the active version, or NULL if the call cannot continue in it: it must belong to
+ * the call's application, and have the response type of the call's own method. Anywhere. */
+const struct method_entry *tasks_target(const struct runtime *runtime,
+                                        const struct maroon_task *task, uint32_t service,
+                                        uint32_t method);
+
+/* Sets a checkpoint on a call that has no saved memory. The caller stores the call.
+ * O(its external calls, children and compensations). */
+void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_t service,
+                      uint32_t method, enum checkpoint_kind kind);
+/* Replaces the request of such a call. */
+void tasks_checkpoint_request(struct maroon_task *task, const void *request,
+                              uint32_t request_bytes);
+/* The call is about to end. */
+void tasks_checkpoint_delete(const struct maroon_task *task);
+
+/* ---- pins: `text` and `method` are the fields of Outside, or their equivalents in OnFailure ---- */
+
+/* Pins a new external call or compensation of a call with a checkpoint. Returns its `method`. */
+uint32_t tasks_pin_new(const struct maroon_task *task, uint64_t text, uint32_t position);
+/* Pins an external call that has no pin. The caller saves it. */
+void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask);
+/* Returns false if there is no pin. Anywhere. */
+bool tasks_pin_read(const struct runtime *runtime, uint64_t text, uint32_t method,
+                    struct pin *ret_pin);
+void tasks_pin_delete(uint64_t text, uint32_t method);
+
+/* Returns the schema in which tasks_external_method(ask) is a position; NULL: it is gone. */
+const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
+                                           const struct maroon_outside *ask);
+
+/* ---- external_calls.c and children.c ---- */
+
+/* These two give up the calls below the place `expired`, and renumber the others from `next` on. They
+ * return the next free place. */
+uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next);
+uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *parent,
+                                uint32_t expired, uint32_t next);
+/* Within the method: whether the inherited call at `place` is one of `wanted`. If so, its outcome ends a
+ * wait for any event again. */
+bool tasks_external_adopt(struct task_step *step, uint32_t place,
+                          const struct schema_method *wanted);
+bool tasks_child_adopt(const struct task_step *step, uint32_t place,
+                       const struct schema_method *wanted);
+
+#endif
