@@ -73,6 +73,19 @@
 /* Whether the call is still waiting. Does not advance the time. */
 #define mrn_waits(task) (!mrn_test_ended(task))
 
+/* Returns the error that has paused the call or a child that it waits for, or NULL. mrn_await fails the
+ * test with this text. Here and in the repairs, the task 0 stands for all calls. */
+#define mrn_paused(task) mrn_test_paused(task)
+
+/* Repairs those paused calls, or else the call itself, as `maroonctl task repair` does. A call that cannot be
+ * repaired fails the test. */
+#define mrn_repair(task) mrn_test_repair(MRN_TEST_PLACE, task, (char *)0, (void *)0)
+
+/* mrn_repair_at(task, shop_recover, &request): the same with --at. A NULL request keeps the stored one. */
+#define mrn_repair_at(task, method, ...)        \
+    ((void)sizeof(method##_begin(__VA_ARGS__)), \
+     mrn_test_repair(MRN_TEST_PLACE, task, #method, __VA_ARGS__))
+
 /* ---- rows and versions: these need the module, so they fail with --native ---- */
 
 /* mrn_seed(shop_item, &item): stores a row, or replaces the one with its key. */
@@ -160,6 +173,8 @@ void mrn_test_answer(const char *place, const char *method, enum mrn_code code, 
                      const void *response);
 uint32_t mrn_test_asked(const char *place, const char *method);
 void mrn_test_request(const char *place, const char *method, uint32_t number, void *ret_request);
+const char *mrn_test_paused(uint64_t task);
+void mrn_test_repair(const char *place, uint64_t task, const char *method, const void *request);
 void mrn_test_seed(const char *place, const char *table, const void *row);
 void mrn_test_start_with(const char *place, const char *version);
 int mrn_test_deploy(const char *place, const char *version, const char *allow, int required);

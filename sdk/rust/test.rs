@@ -230,7 +230,7 @@ impl Sandbox {
         Call { id: reply.number("call"), method, response: PhantomData }
     }
 
-    /// Advances the time until the call ends, and returns its outcome.
+    /// Advances the time until the call ends, and returns its outcome. Panics if it pauses.
     #[track_caller]
     pub fn finish<R: Message>(&mut self, call: Call<R>) -> Result<R> {
         let Call { id, method, .. } = call;
@@ -247,6 +247,39 @@ impl Sandbox {
     #[track_caller]
     pub fn cancel<R>(&mut self, call: &Call<R>) {
         self.command(&format!(r#""op":"cancel","call":"{}""#, call.id));
+    }
+
+    /// The error that has paused the call, or a child that it waits for.
+    #[track_caller]
+    pub fn paused<R>(&mut self, call: &Call<R>) -> Option<String> {
+        let reply = self.command(&format!(r#""op":"paused","call":"{}""#, call.id));
+        Some(reply.text("message").to_owned()).filter(|message| !message.is_empty())
+    }
+
+    /// Repairs those paused calls, or else the call itself, as `maroonctl task repair` does.
+    /// Panics if one cannot be repaired.
+    #[track_caller]
+    pub fn repair<R>(&mut self, call: &Call<R>) {
+        self.command(&format!(r#""op":"repair","call":"{}""#, call.id));
+    }
+
+    /// The same for all paused calls, including background calls.
+    #[track_caller]
+    pub fn repair_all(&mut self) {
+        self.command(r#""op":"repair","call":0"#);
+    }
+
+    /// Like `repair`, but they continue in `method`. `None` keeps their stored request.
+    #[track_caller]
+    pub fn repair_at<Q: Message, R, S>(
+        &mut self,
+        call: &Call<R>,
+        method: Method<Q, S>,
+        request: Option<&Q>,
+    ) {
+        let (id, method) = (call.id, position(method, false));
+        let request = request.map_or(String::new(), |it| format!(r#","request":"{}""#, encode(it)));
+        self.command(&format!(r#""op":"repair","call":"{id}","method":{method}{request}"#));
     }
 
     /// Advances the time, and runs the timers and scheduled methods that become due, in order.

@@ -18,6 +18,7 @@
 
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
 #define ENCODED_MAX_BYTES SCHEMA_VALUE_MAX_BYTES  /* also the default max-transaction-bytes */
+#define ERROR_BYTES 2048
 #define EPOCHS_PER_CPU_CHECK 16
 
 struct app_calls {
@@ -36,7 +37,7 @@ struct app_calls {
     size_t text_bytes;
     struct mrn_gateway_caller caller;
     char message[REASON_TEXT_BYTES];
-    char error[SCHEMA_ERROR_BYTES + APPLICATIONS_ERROR_BYTES];
+    char error[ERROR_BYTES];
 };
 
 /* Returns a stream for a text of any length. Once it is closed, `calls->text` has the text. */
@@ -186,7 +187,7 @@ const char *app_calls_deploy(struct app_calls *calls, const char *version, const
                              bool *ret_deployed, const char **ret_plan) {
     uint32_t allowed = 0;
     if (*allow && !schema_allow_parse(allow, &allowed))
-        return "allow must be a comma-separated list of package, stored-values and waiting-calls";
+        return "allow must list values of --allow, such as waiting-calls, separated by commas";
     const struct app_version *next = app_versions_named(version, calls->error);
     if (!next)
         return calls->error;
@@ -307,13 +308,38 @@ static bool waits_until(struct app_calls *calls, uint64_t id) {
     return waits;
 }
 
+const char *app_calls_paused(struct app_calls *calls, uint64_t id) {
+    FILE *text = start_text(calls);
+    const bool paused = app_repair_describe(calls->epochs, id, text);
+    (void)fclose(text);
+    return paused ? calls->text : NULL;
+}
+
+const char *app_calls_repair(struct app_calls *calls, const struct app_repair *repair) {
+    FILE *refusal = start_text(calls);
+    int error = app_repair(calls->epochs, repair, refusal);
+    (void)fclose(refusal);
+    return error ? explain(calls, error) : *calls->text ? calls->text : app_calls_skip(calls, 0);
+}
+
+/* The call may be waiting for something that a paused call would do. */
+static const char *add_paused_call(struct app_calls *calls) {
+    const char *paused = app_calls_paused(calls, 0);
+    const size_t length = strlen(calls->error);
+    if (paused)
+        snprintf(calls->error + length, sizeof calls->error - length, "; %s", paused);
+    return calls->error;
+}
+
 const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_outcome *ret_outcome) {
     uint64_t end_us = app_calls_now_us(calls) + AWAIT_MAX_US;
     const struct app_result *result;
     while (!(result = app_epochs_result(calls->epochs, id))) {
+        if (app_calls_paused(calls, id))
+            return calls->text;
         uint64_t due_us = runtime_due_us(app_epochs_runtime(calls->epochs));
         if (due_us > end_us && (!waits_until(calls, id) || due_us > INT64_MAX))
-            return calls->error;
+            return add_paused_call(calls);
         if (due_us > end_us)
             end_us = due_us + AWAIT_MAX_US;
         const char *error = pass(calls, due_us);

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "ctl/app/app_outside.h"
+#include "ctl/app/app_repair.h"
 #include "ctl/app/app_versions.h"
 #include "schema/spans.h"
 
@@ -70,8 +70,14 @@ uint32_t app_calls_method_of(const struct app_calls *calls, uint64_t id);
 
 bool app_calls_ended(const struct app_calls *calls, uint64_t id);
 
-/* Advances the time until the call has ended. The outcome's message is valid until the next call. */
+/* Advances the time until the call has ended. It is an error if the call or a child pauses. The outcome's message is valid until the next call. */
 const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_outcome *ret_outcome);
+
+/* Describes the first paused call that `id` selects (app_repair.h). Returns NULL if there is none. */
+const char *app_calls_paused(struct app_calls *calls, uint64_t id);
+
+/* Repairs calls, and runs them as far as they get without time passing. */
+const char *app_calls_repair(struct app_calls *calls, const struct app_repair *repair);
 
 /* Cancels any waiting call, and runs its compensations as far as they get without time passing. */
 const char *app_calls_cancel(struct app_calls *calls, uint64_t id);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/text.h"
+#include "ctl/ctl.h"
 
 #define PROCESSOR_MAX_S 60 /* of a test: a year may pass in 10, more is a loop without end */
 #define TEXT_BYTES 1100
@@ -58,7 +59,7 @@ static void crashed(int signal) {
     _exit(1);
 }
 
-_Noreturn void app_checks_run(const struct mrn_test *test, struct app_calls *calls) {
+_Noreturn void app_checks_run(const struct mrn_test *test, struct app_calls *calls, bool notes) {
     static uint8_t stack[1 << 16]; /* its own may be used up */
     stack_t other = {.ss_sp = stack, .ss_size = sizeof stack};
     struct sigaction action = {.sa_handler = crashed, .sa_flags = SA_ONSTACK};
@@ -77,6 +78,9 @@ _Noreturn void app_checks_run(const struct mrn_test *test, struct app_calls *cal
     all_calls = calls;
     schema_heap_open(&heap, HEAP_MAX_BYTES);
     test->run();
+    const char *paused = notes ? app_calls_paused(all_calls, 0) : NULL;
+    if (paused)
+        printf("note: at the end of %s, %s\n", test->name, paused);
     fflush(stdout);
     _exit(APP_CHECKS_PASSED);
 }
@@ -342,4 +346,24 @@ void mrn_test_seed(const char *place, const char *table, const void *row) {
         place, table,
         app_calls_encode(all_calls, schema->tables[position].message, row, &heap.memory, &bytes));
     check_made(place, table, app_calls_seed(all_calls, position, bytes));
+}
+
+/* ---- paused calls ---- */
+
+const char *mrn_test_paused(uint64_t task) {
+    const char *paused = app_calls_paused(all_calls, task);
+    return paused ? ctl_must(strdup(paused)) : NULL;
+}
+
+void mrn_test_repair(const char *place, uint64_t task, const char *method, const void *request) {
+    struct app_bytes bytes;
+    struct app_repair repair = {.id = task, .request = request ? &bytes : NULL};
+    uint32_t position;
+    last_place = place;
+    if (method)
+        repair.at = find(place, method, false, &position);
+    if (method && request)
+        check_made(place, method,
+                   app_calls_encode(all_calls, repair.at->request, request, &heap.memory, &bytes));
+    check_made(place, "mrn_repair", app_calls_repair(all_calls, &repair));
 }

@@ -169,15 +169,15 @@ static int change(struct app_outside *outside, const char *name, const ProtobufC
     return error;
 }
 
-static void *look(struct app_outside *outside, const char *name, const ProtobufCMessage *request,
-                  const ProtobufCMessageDescriptor *type) {
+void *app_outside_read(struct app_epochs *epochs, const char *name, const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *type) {
     static const char SERVICE[] = "maroon.v1.Tasks";
     struct app_transaction transaction;
     struct runtime_result result;
     pack(request, &transaction);
-    int error = runtime_read(
-        app_epochs_runtime(outside->epochs), wire_name_id(SERVICE, strlen(SERVICE)),
-        wire_name_id(name, strlen(name)), transaction.bytes, transaction.length_bytes, &result);
+    int error = runtime_read(app_epochs_runtime(epochs), wire_name_id(SERVICE, strlen(SERVICE)),
+                             wire_name_id(name, strlen(name)), transaction.bytes,
+                             transaction.length_bytes, &result);
     return !error && result.code == MRN_CODE_OK
                ? protobuf_c_message_unpack(type, NULL, result.length_bytes, result.bytes)
                : NULL;
@@ -229,7 +229,7 @@ bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
     Maroon__V1__TaskKey key = MAROON__V1__TASK_KEY__INIT;
     key.id = task;
     Maroon__V1__TaskFacts *facts =
-        look(outside, "Show", &key.base, &maroon__v1__task_facts__descriptor);
+        app_outside_read(outside->epochs, "Show", &key.base, &maroon__v1__task_facts__descriptor);
     bool waits = facts && facts->line && *facts->line->waits_for;
     const Maroon__V1__Undo *undo = facts && facts->n_undo ? facts->undo[0] : NULL;
     bool undoes = undo && undo->attempts > 0; /* it failed so often */
@@ -279,8 +279,8 @@ static uint8_t *copy_request(struct app_outside *outside, const Maroon__V1__Ask 
         memcpy(bytes, ask->request.data, ask->request.len);
     request.ask = ask->id;
     while (request.offset_bytes < ask->long_request_bytes) {
-        Maroon__V1__PartResponse *part =
-            ctl_must(look(outside, "Part", &request.base, &maroon__v1__part_response__descriptor));
+        Maroon__V1__PartResponse *part = ctl_must(app_outside_read(
+            outside->epochs, "Part", &request.base, &maroon__v1__part_response__descriptor));
         memcpy(bytes + request.offset_bytes, part->data.data, part->data.len);
         request.offset_bytes += (uint32_t)part->data.len;
         maroon__v1__part_response__free_unpacked(part, NULL);
@@ -407,8 +407,8 @@ static int claim(struct app_outside *outside) {
     int error = change(outside, "Claim", &request.base, &maroon__v1__claim_response__descriptor,
                        (void **)&response);
     for (size_t i = 0; response && i < response->n_asks && !error; i++) {
-        Maroon__V1__Ask *ask =
-            look(outside, "Asked", &response->asks[i]->base, &maroon__v1__ask__descriptor);
+        Maroon__V1__Ask *ask = app_outside_read(outside->epochs, "Asked", &response->asks[i]->base,
+                                                &maroon__v1__ask__descriptor);
         if (ask)
             error = take(outside, ask);
         if (ask)
@@ -424,8 +424,8 @@ static bool is_asked(struct app_outside *outside) {
     Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
     request.services = services;
     request.n_services = name_services(outside, services);
-    Maroon__V1__WaitingResponse *response =
-        look(outside, "Waiting", &request.base, &maroon__v1__waiting_response__descriptor);
+    Maroon__V1__WaitingResponse *response = app_outside_read(
+        outside->epochs, "Waiting", &request.base, &maroon__v1__waiting_response__descriptor);
     bool asked = response && response->count > 0;
     if (response)
         maroon__v1__waiting_response__free_unpacked(response, NULL);

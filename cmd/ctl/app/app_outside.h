@@ -56,6 +56,10 @@ bool app_outside_respond(struct app_outside *outside, uint32_t method, uint32_t 
 bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
                            char ret_text[APP_OUTSIDE_TEXT_BYTES]);
 
+/* Calls a read method of maroon.v1.Tasks. Returns the response, which the caller frees, or NULL. */
+void *app_outside_read(struct app_epochs *epochs, const char *name, const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *type);
+
 /* Cancels a durable call, as an operator does. */
 int app_outside_cancel(struct app_outside *outside, uint64_t task, bool *ret_cancelled);
 

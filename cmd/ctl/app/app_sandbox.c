@@ -263,6 +263,34 @@ static bool op_cancel(struct sandbox *sandbox, const json_t *command, json_t *re
            succeeded(sandbox, app_calls_cancel(sandbox->calls, id));
 }
 
+static bool op_paused(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    uint64_t id;
+    if (!read_number(sandbox, command, "call", &id))
+        return false;
+    const char *paused = app_calls_paused(sandbox->calls, id);
+    set(reply, "message", text_value(paused ? paused : ""));
+    return true;
+}
+
+static bool op_repair(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    struct app_repair repair = {0};
+    struct app_bytes request;
+    uint32_t method;
+    (void)reply;
+    if (!read_number(sandbox, command, "call", &repair.id))
+        return false;
+    if (json_object_get(command, "method") || json_object_get(command, "request")) {
+        if (!read_method(sandbox, command, false, &method))
+            return false;
+        repair.at = &sandbox->schema->methods[method];
+        repair.request = json_object_get(command, "request") ? &request : NULL;
+        if (repair.request &&
+            !read_message(sandbox, command, "request", repair.at->request, &request))
+            return false;
+    }
+    return succeeded(sandbox, app_calls_repair(sandbox->calls, &repair));
+}
+
 static bool op_as(struct sandbox *sandbox, const json_t *command, json_t *reply) {
     static const char CLAIM[] = "claim:";
     const char *id, *roles, *member, *text;
@@ -485,7 +513,8 @@ static operation find_operation(const json_t *command) {
         {"time", op_time},       {"mock", op_mock},     {"intercept", op_intercept},
         {"respond", op_respond}, {"asked", op_asked},   {"request", op_request},
         {"log", op_log},         {"reset", op_reset},   {"as", op_as},
-        {"deploy", op_deploy},   {"seed", op_seed},
+        {"deploy", op_deploy},   {"seed", op_seed},     {"paused", op_paused},
+        {"repair", op_repair},
     };
     for (size_t i = 0; i < sizeof OPERATIONS / sizeof *OPERATIONS; i++)
         if (is_op(command, OPERATIONS[i].name))

@@ -63,7 +63,7 @@ static bool passes(const struct mrn_test *test, struct app_calls *calls, enum ap
                    bool *hid_failure) {
     pid_t pid = app_fork();
     if (pid == 0)
-        app_checks_run(test, calls);
+        app_checks_run(test, calls, shown != APP_LOGS_NONE);
     int status = app_wait(pid);
     if (status < 0)
         fprintf(stderr, "maroonctl: cannot start a process for a test: %s\n", strerror(errno));

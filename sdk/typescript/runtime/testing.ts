@@ -12,7 +12,7 @@ export { dateOfNs, nsOfDate } from "./images";
 /** A call that has begun. */
 export interface Call<Response> {
   readonly id: bigint;
-  /** Advances the time until the call ends. Rejects with a `Failure` if the call fails. */
+  /** Advances the time until the call ends. Rejects with a `Failure` if the call fails, and with an `Error` if it pauses. */
   result(): Promise<Response>;
   /** Returns whether the call has not ended yet. Does not advance the time. */
   waits(): Promise<boolean>;
@@ -55,6 +55,13 @@ export interface Sandbox<Tables = unknown> {
    * See `StartOptions.version`.
    */
   deploy(version?: string, options?: { allow?: readonly ("package" | "stored-values" | "waiting-calls" | "workers")[] }): Promise<string>;
+  /** Returns the error that has paused the call, or a child that it waits for. Without `call`, it looks at all calls. */
+  paused(call?: { readonly id: bigint }): Promise<string | undefined>;
+  /**
+   * Repairs those paused calls, or else `call` itself, as `maroonctl task repair` does. Rejects if one cannot be repaired.
+   * With `at`, they continue in that method, by default with their stored request.
+   */
+  repair<Request>(call?: { readonly id: bigint }, options?: { at: TestMethod<Request, unknown>; request?: Init<Request> }): Promise<void>;
 }
 
 export interface StartOptions {
@@ -77,6 +84,7 @@ const idle: Connection[] = [];
 
 class Session {
   private readonly functions = new Map<number, (request: unknown) => unknown>();
+  private readonly positions = new Map<unknown, number>();
   private ended = false;
   /** The log line about cleanup that a throw has rolled back. */
   private lostWrites: string | undefined;
@@ -128,6 +136,13 @@ class Session {
       if (deployed !== true) throw new Error(`cannot deploy ${version}:\n${plan}`);
       return String(plan);
     },
+    paused: async (call) => String((await this.send({ op: "paused", call: String(call?.id ?? 0) }))["message"]) || undefined,
+    repair: async (call, options) => {
+      const method = this.positions.get(options?.at);
+      if (options !== undefined && method === undefined) throw new TypeError("repair: `at` must be a method of this test's application");
+      const request = options?.request === undefined ? undefined : encodeImage(this.layout, this.layout.methods[method!]!.request, options.request);
+      await this.send({ op: "repair", call: String(call?.id ?? 0), method, request });
+    },
   };
 
   /** The failure is created before the command, so that its stack has the line of the test. */
@@ -155,6 +170,7 @@ class Session {
         cancel: async () => void (await this.send({ op: "cancel", call: id })),
       };
     };
+    this.positions.set(call, position);
     return call;
   }
 

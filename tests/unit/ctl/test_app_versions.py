@@ -19,17 +19,21 @@ PACKAGES = typescript.download(CTL.parent) if "TypeScript" in sys.argv else None
 SCHEMA = (HERE / "depot/depot.proto").read_text()
 SCHEMAS = {"old": re.sub(r" index \{.*?\}|  string note = 3;\n", "", SCHEMA),
            "rekeyed": SCHEMA.replace("string sku = 1", "string sku = 9"),
+           "legacy": SCHEMA.replace("option (maroon.semantics) = 2;", "option (maroon.abi) = 2;"),
            "moved": SCHEMA.replace("package depot.v1", "package acme.depot.v1")}
 
 
 class Case(unittest.TestCase):
-    def prepare(self, language, source, correct, buggy):
-        """In the version `old`, the file `source` has `buggy` instead of `correct`."""
+    def create(self, name, language):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="maroon-versions.")))
-        self.project = self.home / "depot"
+        self.project = self.home / name
         if language == "ts":
             (self.home / "node_modules").symlink_to(PACKAGES)
-        self.app("new", "depot", "--lang", language, directory=self.home)
+        self.app("new", name, "--lang", language, directory=self.home)
+
+    def prepare(self, language, source, correct, buggy):
+        """In the versions `old` and `legacy`, the file `source` has `buggy` instead of `correct`."""
+        self.create("depot", language)
         shutil.copytree(HERE / "depot" / language, self.project, dirs_exist_ok=True)
         (self.project / "depot.proto").write_text(SCHEMA)
         for name, schema in SCHEMAS.items():
@@ -37,6 +41,7 @@ class Case(unittest.TestCase):
         text = (self.project / source).read_text()
         self.assertIn(correct, text)
         self.write(f"versions/old/{source}", text.replace(correct, buggy))
+        self.write(f"versions/legacy/{source}", text.replace(correct, buggy))
         self.write(f"versions/broken/{source}", "this is not a program\n")
 
     def write(self, path, text):
@@ -54,8 +59,11 @@ class Case(unittest.TestCase):
 class C(Case):
     def test_kit(self):
         self.prepare("c", "depot.c", "item.stock -= 1;", "item.stock -= 1 / request->stock;")
-        self.assertRegex(self.app("test", "depot", "good_*", directory=self.home), r"\n([1-9]) of \1 tests passed")
+        shown = self.app("test", "depot", "good_*", directory=self.home)
+        self.assertRegex(shown, r"\n([1-9]) of \1 tests passed")
+        self.assertEqual(re.findall(r"note: at the end of (\w+), call", shown), ["good_but_left_paused"])
         shown = self.app("test", ".", "bad_*", status=1)
+        self.assertRegex(shown, r"depot_test.c:\d+: depot_ship: call \d+ of depot.v1.Depot/Ship is paused: .*divides by zero, in \w")
         for part in ('mrn_deploy: there is no version "versions/missing"', "the version versions/broken does not build",
                      "nothing was changed: the plan cannot be carried out", "depot_item: cannot store the row: ", "0 of "):
             self.assertIn(part, shown)
@@ -68,6 +76,18 @@ class TypeScript(Case):
         self.app("build")
         shutil.copy(self.project / "depot.wasm", self.project / "versions/released.wasm")
         self.assertRegex(self.app("test"), r"pass [1-9]")
+
+    def test_released_sources_still_compensate(self):
+        self.create("claims", "ts")
+        released = HERE.parents[1] / "released/ec82abc2"
+        shutil.copytree(released / "claims", self.project, dirs_exist_ok=True)
+        shutil.copy(released / "claims.wasm", self.project / "released.wasm")
+        shutil.copy(HERE / "depot/claims.test.ts", self.project / "test")
+        buggy = (self.project / "src/index.ts").read_text().replace('kept.get("text")', 'kept.get("txet")')
+        self.write("versions/typo/src/index.ts", buggy)
+        self.write("versions/opted-in/src/index.ts", buggy)
+        self.write("versions/opted-in/claims.proto", (self.project / "claims.proto").read_text() + "option (maroon.semantics) = 2;")
+        self.assertIn("pass 3", self.app("test"))
 
 
 class Rust(Case):

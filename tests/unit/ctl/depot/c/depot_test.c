@@ -29,6 +29,49 @@ MRN_TEST(good_deployments_check_rows) {
     mrn_check_equal(found.stock, 5);
 }
 
+static uint64_t pause_swap(void) {
+    mrn_start_with("versions/old");
+    mrn_seed(depot_item, &tea);
+    uint64_t task = mrn_begin(depot_swap, &TEA);
+    mrn_check(!mrn_paused(task));
+    mrn_time_skip(4 * 86400 * MRN_SECOND);
+    mrn_check(strstr(mrn_paused(task), "Depot/Ship is paused: the call divides by zero"));
+    mrn_check(mrn_try_deploy(".", "waiting-calls"));
+    return task;
+}
+
+MRN_TEST(good_repairs_reach_children) {
+    struct depot_item left;
+    uint64_t task = pause_swap();
+    mrn_repair(task);
+    mrn_check_code(mrn_await(depot_swap, task, &left), MRN_CODE_OK);
+    mrn_check_equal(left.stock, 5);
+}
+
+MRN_TEST(good_repairs_at_a_method) {
+    struct depot_item left;
+    uint64_t task = pause_swap();
+    mrn_repair_at(task, depot_recover, &(struct depot_item){.stock = 77});
+    mrn_check_code(mrn_await(depot_swap, task, &left), MRN_CODE_OK);
+    mrn_check_equal(left.stock, 77);
+}
+
+MRN_TEST(good_but_left_paused) {
+    (void)pause_swap();
+}
+
+MRN_TEST(good_bugs_fail_without_semantics_2) {
+    struct depot_item left;
+    mrn_start_with("versions/legacy");
+    mrn_check_code(mrn_await(depot_ship, mrn_begin(depot_ship, &TEA), &left), MRN_CODE_INTERNAL);
+}
+
+MRN_TEST(bad_await) {
+    struct depot_item left;
+    mrn_start_with("versions/old");
+    mrn_await(depot_ship, mrn_begin(depot_ship, &TEA), &left);
+}
+
 MRN_TEST(bad_name) {
     mrn_deploy("versions/missing");
 }

@@ -15,3 +15,33 @@ fn a_deployment_checks_and_migrates_rows() {
     app.deploy(".");
     assert_eq!(app.call(depot::FIND, &item("tea", 0, 0)), Ok(item("tea", 5, 1)));
 }
+
+#[test]
+fn paused_calls_are_repaired() {
+    let mut app = Sandbox::new().starting_with("versions/old");
+    app.seed(&item("tea", 5, 1));
+    let [first, second, third] = [(); 3].map(|_| app.begin(depot::SHIP, &item("tea", 0, 0)));
+    assert_eq!(app.paused(&first), None);
+    app.skip(Duration::from_secs(4 * 86_400));
+    assert!(app.paused(&first).unwrap().contains("divide by zero"));
+    assert!(app.try_deploy(".", &["waiting-calls"]).is_ok());
+    app.repair(&first);
+    assert_eq!(app.finish(first), Ok(item("tea", 4, 1)));
+    app.repair_at(&second, depot::RECOVER, Some(&item("other", 0, 0)));
+    assert_eq!(app.finish(second), Ok(item("other", 0, 0)));
+    app.repair_all();
+    assert_eq!(app.finish(third), Ok(item("tea", 3, 1)));
+}
+
+#[test]
+#[should_panic(expected = "src/lib.rs:18")]
+fn waiting_for_a_paused_call_panics() {
+    let _ = Sandbox::new().starting_with("versions/old").call(depot::SHIP, &item("tea", 0, 0));
+}
+
+#[test]
+fn a_panic_fails_the_call_without_semantics_2() {
+    let mut app = Sandbox::new().starting_with("versions/legacy");
+    let failure = app.call(depot::SHIP, &item("tea", 0, 0)).unwrap_err();
+    assert_eq!(failure.code(), maroon::Code::Internal);
+}

@@ -30,3 +30,47 @@ test("the plan can refuse a version", async (t) => {
   await sandbox.deploy("versions/moved", { allow: ["package"] });
   await assert.rejects(sandbox.deploy("package.json"), /package\.json: /);
 });
+
+const DAY = 86_400_000;
+const WAITING = { allow: ["waiting-calls"] } as const; // for the new unique index
+
+for (const crash of [false, true])
+  test(`a paused child fails the wait, and can be repaired (crash: ${crash})`, async (t) => {
+    const { depot, sandbox } = await start(t, { version: "versions/old", crash });
+    await sandbox.seed({ items: [tea] });
+    const call = await depot.swap.begin(tea);
+    assert.equal(await sandbox.paused(call), undefined);
+    await assert.rejects(call.result(), /Depot\/Ship is paused: SyntaxError: [^]*at ship \(src\/index\.ts:10:/);
+    const other = await depot.ship.begin(tea);
+    assert.deepEqual([await sandbox.paused(other), await sandbox.paused()], [undefined, await sandbox.paused(call)]);
+    await sandbox.deploy(".", WAITING);
+    await sandbox.repair(call);
+    await sandbox.repair(other); // It has not reached the bug yet.
+    assert.deepEqual([(await call.result()).stock, (await other.result()).stock].sort(), [4n, 5n]);
+  });
+
+test("calls are repaired together, or at a method", async (t) => {
+  const { depot, sandbox } = await start(t, { version: "versions/old" });
+  await sandbox.seed({ items: [{ ...tea, stock: 150n }] });
+  const [stored, given, ...rest] = await Promise.all(Array.from({ length: 152 }, () => depot.ship.begin(tea)));
+  await sandbox.skip(4 * DAY);
+  await sandbox.deploy(".", WAITING);
+  await assert.rejects(sandbox.repair(stored, { at: depot.find }), /must be a durable method/);
+  await sandbox.repair(stored, { at: depot.recover });
+  await sandbox.repair(given, { at: depot.recover, request: { stock: 77n } });
+  assert.deepEqual([(await stored!.result()).stock, (await given!.result()).stock], [5n, 77n]);
+  await sandbox.repair();
+  await Promise.all(rest.map((call) => call.result()));
+  assert.equal((await depot.find(tea)).stock, 0n);
+  await assert.rejects(sandbox.repair(), /no call is paused/);
+});
+
+test("a repair says why it skips a call", async (t) => {
+  const { depot, sandbox } = await start(t, { version: "versions/old" });
+  const call = await depot.swap.begin(tea);
+  await assert.rejects(sandbox.repair(call), /already runs in the active version/);
+  await assert.rejects(sandbox.deploy(), /needs allow "waiting-calls"/);
+  await sandbox.deploy(".", WAITING);
+  await assert.rejects(sandbox.repair(call), /has committed work/);
+  await assert.rejects(sandbox.repair(call, { at: depot.recover }), /only a paused call/);
+});
