@@ -262,13 +262,13 @@ pub fn continue_with<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request:
     unsafe { flat::lend(request, |at| sys::mrn_task_continue(method.number, at)) }
 }
 
-pub fn inherited<Q, R>(task: &mut Task, method: Method<Q, R>) -> Vec<Pending<R>> {
+pub fn inherited<Q, R: Message>(task: &mut Task, method: Method<Q, R>) -> Vec<Pending<R>> {
     let mut calls = Vec::new();
     for place in 0.. {
         match unsafe { sys::mrn_task_inherited(method.number, place) } {
             sys::WAIT_OVER => break,
             0 => continue,
-            _ => calls.push(Pending { place, response: PhantomData }),
+            _ => calls.push(Pending::new(place)),
         }
         match task.open.binary_search_by_key(&place, |call| call.0) {
             Ok(position) => task.open[position].1 = State::Running,
