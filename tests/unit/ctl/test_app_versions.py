@@ -20,6 +20,7 @@ SCHEMA = (HERE / "depot/depot.proto").read_text()
 SCHEMAS = {"old": re.sub(r" index \{.*?\}|  string note = 3;\n", "", SCHEMA),
            "rekeyed": SCHEMA.replace("string sku = 1", "string sku = 9"),
            "legacy": SCHEMA.replace("option (maroon.semantics) = 2;", "option (maroon.abi) = 2;"),
+           "queued": SCHEMA.replace("true; }", "true; option (maroon.queue) = {concurrency: 1}; }", 1),
            "moved": SCHEMA.replace("package depot.v1", "package acme.depot.v1")}
 
 
@@ -32,7 +33,7 @@ class Case(unittest.TestCase):
         self.app("new", name, "--lang", language, directory=self.home)
 
     def prepare(self, language, source, correct, buggy):
-        """In the versions `old` and `legacy`, the file `source` has `buggy` instead of `correct`."""
+        """In the versions `old`, `legacy` and `queued`, the file `source` has `buggy` instead of `correct`."""
         self.create("depot", language)
         shutil.copytree(HERE / "depot" / language, self.project, dirs_exist_ok=True)
         (self.project / "depot.proto").write_text(SCHEMA)
@@ -40,8 +41,8 @@ class Case(unittest.TestCase):
             self.write(f"versions/{name}/depot.proto", schema)
         text = (self.project / source).read_text()
         self.assertIn(correct, text)
-        self.write(f"versions/old/{source}", text.replace(correct, buggy))
-        self.write(f"versions/legacy/{source}", text.replace(correct, buggy))
+        for name in ("old", "legacy", "queued"):
+            self.write(f"versions/{name}/{source}", text.replace(correct, buggy))
         self.write(f"versions/broken/{source}", "this is not a program\n")
 
     def write(self, path, text):
@@ -58,7 +59,7 @@ class Case(unittest.TestCase):
 
 class C(Case):
     def test_kit(self):
-        self.prepare("c", "depot.c", "item.stock -= 1;", "item.stock -= 1 / request->stock;")
+        self.prepare("c", "depot.c", "item.stock -= 1;", "item.stock -= 100 / request->stock;")
         shown = self.app("test", "depot", "good_*", directory=self.home)
         self.assertRegex(shown, r"\n([1-9]) of \1 tests passed")
         self.assertEqual(re.findall(r"note: at the end of (\w+), call", shown), ["good_but_left_paused"])

@@ -74,3 +74,13 @@ test("a repair says why it skips a call", async (t) => {
   await assert.rejects(sandbox.repair(call), /has committed work/);
   await assert.rejects(sandbox.repair(call, { at: depot.recover }), /only a paused call/);
 });
+
+test("a call that is queued behind a paused one names the bug", async (t) => {
+  const { depot, sandbox } = await start(t, { version: "versions/queued" });
+  await sandbox.seed({ items: [tea] });
+  const [first, second] = [await depot.ship.begin(tea), await depot.ship.begin(tea)];
+  await assert.rejects(second.result(), new RegExp(`does not finish: .*; call ${first.id} of .* is paused: SyntaxError`));
+  await sandbox.deploy();
+  await sandbox.repair();
+  assert.deepEqual([(await first.result()).stock, (await second.result()).stock].sort(), [3n, 4n]);
+});
