@@ -35,7 +35,7 @@ static uint64_t pause_swap(void) {
     uint64_t task = mrn_begin(depot_swap, &TEA);
     mrn_check(!mrn_paused(task));
     mrn_time_skip(4 * 86400 * MRN_SECOND);
-    mrn_check(strstr(mrn_paused(task), "Depot/Ship is paused: the call divides by zero"));
+    mrn_check(strstr(mrn_paused(task), "Depot/Ship is paused: the method divides by zero"));
     mrn_check(mrn_try_deploy(".", "waiting-calls"));
     return task;
 }
