@@ -157,6 +157,7 @@ foreach name, scenario : {
   'rust_tutorial': ['tutorials/rust_tutorial.py', 600, []],
   'orders': ['workflows/orders.py', 900, []],
   'orders_readme': ['tutorials/orders_readme.py', 600, []],
+  'repair': ['workflows/repair.py', 600, []],
   'actions': ['workflows/actions.py', 400, []],
   'actions_rollout': ['workflows/actions.py', 900, ['--rollout']],
   'actions_kills': ['workflows/actions_kills.py', 400, []],

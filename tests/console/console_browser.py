@@ -12,7 +12,7 @@ import threading
 import time
 
 from lib import cluster as c
-from lib import clients, http, members, mock, scenario
+from lib import buggy, clients, http, members, mock, scenario
 from lib.identities import write_private
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -73,8 +73,10 @@ class Stage:
         self.shop = cluster.copy_application(c.ROOT / "examples/shop")
         cluster.start_network()
         payments = mock.Server(pay, cluster.network.hosts["client"])
+        bank = mock.Server(lambda request: request.reply(200, {}), cluster.network.hosts["client"])
         services = cluster.workdir / "services"
-        services.write_text(f"[shop.v1.Payments]\nurl = {payments.url}\ntimeout-ms = 600000\n")
+        services.write_text(f"[shop.v1.Payments]\nurl = {payments.url}\ntimeout-ms = 600000\n"
+                            f"[buggy.v1.Bank]\nurl = {bank.url}\nprotocol = rest\n")
         cluster.compilers = dict.fromkeys(range(4), "tcc") if shutil.which("tcc") else {}
         self.node_keys = {**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data", "zone": "east",
                           "memory-budget": "128M"}
@@ -127,6 +129,14 @@ class Stage:
         self.loaded = threading.Event()
         for _ in range(running * (3 if SHOTS else 1)):
             threading.Thread(target=shop, args=[self.loaded], daemon=True).start()
+
+    def pause_by_bugs(self):
+        """Deploys the fix afterwards. Returns the call that cannot restart."""
+        self.ctl("app", "deploy", buggy.write(self.cluster.workdir, 1), "--yes")
+        calls = [http.call_until(http.was_sent, self.cluster.gateway_addresses[0], buggy.SERVICE, "Order", {"id": number, "count": number // 3},
+                                 {"prefer": "respond-async"}).json()["id"] for number in (1, 2, 3)]
+        self.ctl("app", "deploy", buggy.write(self.cluster.workdir, 2), "--yes")
+        return calls[-1]
 
     def add_member(self):
         self.ctl("member", "add", 3)

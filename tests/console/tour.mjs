@@ -488,6 +488,29 @@ await step(
 );
 
 await step(
+  "repairing calls",
+  async () => {
+    const committed = await stage("pause_by_bugs");
+    await go("calls?method=buggy.v1&stage=paused");
+    await seeCount(rows("Durable calls"), 3);
+    await see(/repairable.*unreachable/, rows("Durable calls"));
+    await shot("calls-paused");
+    await labeled("Repair all matching calls").click();
+    await see(new RegExp(`Skips 1 call: it has committed work.*${committed}`), dialog);
+    await shot("repair");
+    await button("Repair 2 calls").click();
+    await seeToast("Repaired 2 calls");
+    await openCall(committed, "paused");
+    await button("Repair…").click();
+    await field("Recovery method").selectOption("buggy.v1.Jobs/Finish");
+    await shot("repair-at");
+    await button("Repair call").click();
+    await see(/repair.*Completed/s, labeled("Timeline"));
+  },
+  /502.*api\/nodes/,
+);
+
+await step(
   "the nodes and the reader are gone",
   async () => {
     await stage("kill_nodes");

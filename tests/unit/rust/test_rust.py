@@ -66,6 +66,14 @@ class Sdk(Case):
         replies = self.app("sandbox", "kinds/target/kinds.wasm", text_input=json.dumps(command, separators=",:") + "\n")
         self.assertIn("a Duration is negative", replies)
 
+    def test_checkpoints(self):
+        self.app("new", "checkpoints", "--lang", "rust")
+        shutil.copytree(ROOT / "tests/unit/rust/checkpoints", self.home / "checkpoints", dirs_exist_ok=True)
+        shutil.copy(ROOT / "tests/unit/typescript/checkpoints/checkpoints.proto", self.home / "checkpoints")
+        self.check_and_test("checkpoints")
+        self.edit("checkpoints/checkpoints.proto", "option (maroon.semantics) = 2;", "")
+        self.assertIn("HasOptionMaroonSemantics2", self.app("build", "checkpoints", succeeds=False))
+
     def test_cleanup(self):
         self.app("new", "cleanup", "--lang", "rust")
         shutil.copytree(ROOT / "tests/unit/rust/cleanup", self.home / "cleanup", dirs_exist_ok=True)

@@ -83,6 +83,14 @@ class Sdk(Case):
     def test_races(self):
         self.run_project("races")
 
+    def test_checkpoints(self):
+        project = self.run_project("checkpoints")
+        schema = project / "checkpoints.proto"
+        schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
+        output = self.check(project, CTL, "app", "build", status=1)
+        for name in ("continueWith", "inherited"):
+            self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
+
     def test_cleanup(self):
         project = self.run_project("cleanup")
         output = self.check(project, "env", "LOSE_WRITES=1", CTL, "app", "test", ".", "cleanup in finally", status=1)

@@ -205,6 +205,9 @@ export interface CallLine {
   version: string;
   steps: string;
   code?: string;
+  message?: string;
+  repair?: string;
+  repairNote?: string;
 }
 
 export interface CallPage {

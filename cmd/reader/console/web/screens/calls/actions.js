@@ -62,7 +62,7 @@ export const CHANGES = [
 ];
 
 /** @param {Query} query @returns {Promise<{count: string, after: string}>} */
-const sendChange = async (query) => JSON.parse(await command("/v1/tasks/change", query));
+export const sendChange = async (query) => JSON.parse(await command("/v1/tasks/change", query));
 
 /** Nodes would run the compensations of such a call, and then restart it in its own version. @param {CallLine[]} calls */
 async function checkMovable(calls) {
@@ -120,7 +120,7 @@ export function skipStep(id, { step, warning }) {
 }
 
 /** Lists all calls that a filter selects. @param {Query} filter */
-async function listAll(filter) {
+export async function listAll(filter) {
   /** @type {CallLine[]} */
   const calls = [];
   for (let [pages, after] = [0, "0"]; pages < COUNT_PAGES_MAX; pages++) {
@@ -135,9 +135,9 @@ async function listAll(filter) {
 
 /**
  * Goes stage by stage, because `pause` without any filter would pause the whole cluster.
- * @param {Change} change @param {Query} filter @param {(text: string) => void} progress
+ * @param {Pick<Change, "name" | "done" | "stages">} change @param {Query} filter @param {(text: string) => void} progress
  */
-async function changeInBatches({ name, done, stages }, filter, progress) {
+export async function changeInBatches({ name, done, stages }, filter, progress) {
   let total = 0;
   for (const stage of stages.filter((candidate) => candidate === (filter.stage ?? candidate))) {
     let after = "";

@@ -13,6 +13,7 @@ import { badge, button, card, codeBadge, emptyState, facts, notice, pageHead, qu
 import { CHANGES, changeCall, skipStep, skippable } from "./actions.js";
 import { stageBadge } from "./list.js";
 import { overview } from "./overview.js";
+import { canRepair, repairCall } from "./repair.js";
 import { timeline } from "./timeline.js";
 
 const EXTERNALS_MAX = 10;
@@ -79,12 +80,13 @@ function stateCards(call, externals) {
 }
 
 /** @param {Call} call */
-const waitNotice = ({ stage, waitsFor, message }) =>
+const waitNotice = ({ stage, waitsFor, message, repairNote }) =>
   notice(
     stage === "waiting" ? "info" : "warn",
     h("strong", { paused: "Paused", undoing: "Compensating" }[stage] ?? "Waiting"),
     waitsFor && h("div", `Waits for: ${visible(waitsFor)}`),
     h("div", visible(message)),
+    stage === "paused" && repairNote && h("div", `Repair: ${repairNote}.`),
   );
 
 /** Why the timeline is incomplete, if it is. @param {State} state */
@@ -105,6 +107,12 @@ function actionButtons(call, externals, refresh) {
   const run = (change) => () => act(() => change().then(refresh));
   const target = skippable(call, externals);
   return [
+    canRepair(call) &&
+      button(
+        "Repair…",
+        "repair",
+        run(() => repairCall(call)),
+      ),
     CHANGES.filter((change) => change.stages.includes(call.stage)).map((change) =>
       button(
         change.danger ? `${change.label}…` : change.label,

@@ -11,6 +11,7 @@ import { icon } from "../../ui/icons.js";
 import { live } from "../../ui/live.js";
 import { methodFilter } from "../../ui/method-filter.js";
 import {
+  badge,
   button,
   card,
   codeBadge,
@@ -25,6 +26,7 @@ import {
   wordBadge,
 } from "../../ui/widgets.js";
 import { CHANGES, changeCalls, resumeCluster } from "./actions.js";
+import { repairCalls } from "./repair.js";
 
 const PAGE_CALLS = 50;
 const REQUESTS_MAX = 20; // a node looks at a limited number of calls for each
@@ -57,6 +59,18 @@ async function loadPage(filter, after) {
   }
 }
 
+/** For a call that a bug has paused, the first line of the error. @param {CallLine} call */
+const waitsFor = ({ waitsFor, message, repair, repairNote }) =>
+  message
+    ? h(
+        "span",
+        { title: repairNote },
+        repair === "possible" ? badge("repairable", "info") : badge("needs recovery", "bad"),
+        " ",
+        visible(message.split("\n")[0]),
+      )
+    : visible(waitsFor);
+
 /** @param {CallPage} page */
 const callTable = ({ tasks, logicalTimeUs }) =>
   table(
@@ -65,7 +79,7 @@ const callTable = ({ tasks, logicalTimeUs }) =>
       ["ID", (call) => callLink(call.id)],
       ["Method", (call) => h("span", { title: call.method }, shortName(call.method)), "mono"],
       ["Stage", stageBadge],
-      ["Waits for", (call) => visible(call.waitsFor), "wrap"],
+      ["Waits for", waitsFor, "wrap"],
       ["Version", (call) => (call.version === "0" ? "–" : `v${call.version}`), "number"],
       ["Steps", (call) => integer(call.steps), "number"],
       ["Age", (call) => h("span", { title: dateTime(call.begunUs) }, age(call.begunUs, logicalTimeUs)), "number"],
@@ -200,7 +214,17 @@ export function callList({ query, signal }) {
         ),
       ],
       page.tasks.some((call) => call.stage !== "ended") &&
-        h("div.actions", "All matching calls:", CHANGES.map(bulkButton)),
+        h(
+          "div.actions",
+          "All matching calls:",
+          button(
+            "Repair",
+            "repair",
+            run(() => repairCalls(selection, description)),
+            { class: "small", "aria-label": "Repair all matching calls" },
+          ),
+          CHANGES.map(bulkButton),
+        ),
     );
 
   /** @type {Live} */

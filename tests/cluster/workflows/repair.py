@@ -1,0 +1,133 @@
+"""Bugs pause durable calls, and `maroonctl task repair` continues them, through a node, a gateway and a provider. Open calls and
+compensations keep their routes and keys. A call of ABI 1 gets a forced checkpoint, and one command repairs 10,000 calls."""
+import collections
+import json
+
+from lib import buggy, http, local, mock, scenario
+from lib.process import wait_until
+from lib.solo import Solo
+
+MANY = 10000
+OLD_PROTO = """message Job { uint32 id = 1; }
+service Jobs { rpc Run(Job) returns (Job) { option (maroon.durable) = true; } }
+"""
+OLD_SOURCE = """enum mrn_code jobs_run(struct mrn_task *task, const struct old_job *job, struct old_job *response) {
+    mrn_sleep(task, DELAY);
+    *response = *job;
+    return MRN_CODE_OK;
+}
+"""
+
+
+class Bank(mock.Server):
+    """A payment has an unknown outcome while its id is in `stalled`."""
+    stalled = {3, 4}
+    requests = collections.defaultdict(list)  # by id: (path, key)
+
+    def respond(self, request):
+        number = request.json()["id"]
+        self.requests[number].append((request.path, request.headers["Idempotency-Key"]))
+        request.reply(500 if number in self.stalled else 200, {"id": number})
+
+
+class Site(Solo):
+    def begin(self, method, message, service=buggy.SERVICE):
+        return self.call(service, method, message, {"Prefer": "respond-async"}).headers["maroon-tx-id"]
+
+    def show(self, call):
+        return json.loads(self.ctl("task", "show", call, "--json").stdout)
+
+    def wait_paused(self, call):
+        return wait_until(lambda: (facts := self.show(call))["stage"] == "paused" and facts, 120, f"call {call} is paused")
+
+    def end(self, call):
+        def ended():
+            answer = http.request(self.address, f"/v1/tx/{call}", headers={"Prefer": "wait=5"})
+            return answer.status == 200 and answer.json()["state"] == "executed" and answer.json()
+        return wait_until(ended, 120, f"call {call} ends")
+
+    def refused(self, *words):
+        done = self.ctl("task", *words, "--yes", check=False)
+        assert done.returncode == 1, done
+        return done.stdout + done.stderr
+
+    def done(self):
+        return self.call(buggy.SERVICE, "Count", {}).json().get("count", 0)
+
+    def is_alarmed(self):
+        return any("has blocked a durable call" in alarm for alarm in self.alarms())
+
+
+def pause_calls(site, bank):
+    site.deploy(buggy.write(site.workdir, 1))
+    assert "the target must be durable, and have the response type" in site.call(buggy.SERVICE, "Other", {}).json()["message"]
+    orders = {number: site.begin("Order", {"id": number, "count": int(number == 2)}) for number in range(1, 5)}
+    queued = [site.begin("Queued", {"id": number}) for number in (5, 6)]
+    for first in range(100, 100 + MANY, 1000):
+        site.call(buggy.SERVICE, "Start", {"id": first, "count": 1000}).expect(200)
+    assert [site.wait_paused(call)["repair"] for call in (orders[1], orders[2], queued[0])] == ["possible", "committed", "possible"]
+    assert site.show(queued[1])["steps"] == "0", "a paused call has lost its slot"
+    wait_until(lambda: len(json.loads(site.ctl("task", "list", "--stage", "paused", "--json").stdout)) == MANY + 3, 300, "all are paused")
+    wait_until(lambda: site.is_alarmed() and bank.requests[3] and bank.requests[4], 120, "the alarm and the payments")
+    site.restart()
+    listed = site.ctl("task", "list", f"{buggy.SERVICE}/Order").stdout
+    assert "repair: the method reaches code" in listed and "repair --at: the method reaches code" in listed, listed
+    shown = site.ctl("task", "show", orders[2]).stdout
+    assert "it has committed work" in shown and f"task repair {orders[2]} --at METHOD" in shown, shown
+    site.ctl("task", "resume", orders[1])
+    site.wait_paused(orders[1])
+    assert "has passed a checkpoint" in site.refused("move", orders[1])
+    assert site.done() == 0
+    return orders, queued
+
+
+def repair_calls(site, bank, orders, queued):
+    site.deploy(buggy.write(site.workdir, 2))
+    output = site.ctl("task", "repair", "--all", "--yes").stdout
+    assert f"skipped {orders[2]} {buggy.SERVICE}/Order: it has committed work" in output, output
+    assert f"repaired: {MANY + 4} calls, skipped: 1" in output, output
+    assert [site.end(call)["result"]["id"] for call in (orders[1], *queued)] == [1, 5, 6]
+
+    assert "skipped" in site.refused("repair", orders[2])
+    assert "no such durable method" in site.refused("repair", orders[2], "--at", "Jobs/Count")
+    assert "with the same response type" in site.refused("repair", orders[2], "--at", "Jobs/Other")
+    assert "is not a request of Finish" in site.refused("repair", orders[2], "--at", "Jobs/Finish", "--request", '{"id": "x"}')
+    assert "only to paused calls" in site.refused("repair", orders[3], "--at", "Jobs/Finish")
+    site.ctl("task", "repair", orders[2], "--at", "Jobs/Finish", "--request", '{"id": 2, "count": 77}', "--yes")
+    assert site.end(orders[2])["result"] == {"id": 2, "count": 77}
+
+    wait_until(lambda: site.done() == MANY + 4 and not site.is_alarmed(), 300, "all repaired calls end")
+    assert site.ctl("app", "prune", "buggy", "--yes", check=False).returncode == 1, "open payments do not keep their version"
+    site.gateway.kill()
+    site.gateway.start()
+    site.wait_ready()
+    site.ctl("task", "cancel", orders[4])
+    assert "canceled or compensating" in site.refused("repair", orders[4])
+    bank.stalled.clear()
+    assert site.end(orders[3])["result"]["id"] == 3
+    assert site.end(orders[4])["code"] == "canceled"
+    for number, paths in {1: ["/v1/pay"], 2: ["/v1/pay"], 3: ["/v1/pay"], 4: ["/v1/pay", "/v1/refund"]}.items():
+        assert sorted(path for path, _ in set(bank.requests[number])) == paths, bank.requests[number]
+    site.ctl("app", "prune", "buggy", "--yes")
+
+
+def older_application(site):
+    site.deploy(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "MRN_FOREVER")))
+    call = site.begin("Run", {"id": 7}, "old.v1.Jobs")
+    site.deploy(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "1000")))
+    assert "lacks (maroon.semantics) = 2" in site.refused("repair", call)
+    site.ctl("task", "pause", call)
+    site.ctl("task", "repair", call, "--at", "old.v1.Jobs/Run", "--yes")
+    assert site.end(call)["result"] == {"id": 7}
+
+
+def run(cluster):
+    bank, outside = Bank(), cluster.workdir / "outside.conf"
+    outside.write_text(f"[buggy.v1.Bank]\nurl = {bank.url}\nprotocol = rest\npause-max-ms = 1000\n")
+    site = Site(cluster, local.free_port(), gateway_flags=("--outside-file", outside))
+    repair_calls(site, bank, *pause_calls(site, bank))
+    older_application(site)
+
+
+if __name__ == "__main__":
+    scenario.application(run, root=False)

@@ -1,0 +1,48 @@
+import { bank, Code, Failure, type Job, jobs, notes, sleep, withTimeout } from "../gen";
+
+const ENDINGS: Record<string, () => unknown> = {
+  failure: () => child({ name: "fail", count: 0 }),
+  declined: () => bank.pay({}),
+  unawaited: () => (void bank.pay({}), sleep(1000)),
+  unawaitedAtCheckpoint: () => (void bank.pay({}), sleep(1000).then(() => jobs.repeat.continueWith({}))),
+  childFailure: () => jobs.child({ name: "fail" }),
+  exception: () => child({ name: "bug", count: 0 }),
+  rejection: () => (void Promise.reject(new RangeError("lost")), sleep(1000)),
+  constraint: () => [notes.insert({ id: 1 }), notes.insert({ id: 1 })],
+  childBug: () => jobs.child({ name: "bug" }),
+};
+
+export async function run(job: Job): Promise<Job> {
+  bank.refund.onFailure(job);
+  await sleep(1000);
+  await ENDINGS[job.name]();
+  return job;
+}
+
+export async function scatter(job: Job): Promise<Job> {
+  bank.refund.onFailure(job);
+  bank.release.onEnd(job);
+  void bank.pay({ name: "first" });
+  void jobs.child({ name: "child" });
+  void bank.pay({ name: "second" });
+  void sleep(10).then(() => child({ name: "fail", count: 0 }));
+  return jobs.gather.continueWith(job);
+}
+
+export async function gather(job: Job): Promise<Job> {
+  await sleep(1000);
+  const calls = [...bank.pay.inherited(), ...jobs.child.inherited(), ...bank.refund.inherited()];
+  const results = await Promise.all(job.name === "timeout" ? calls.map((call) => withTimeout(call, 1000)) : calls);
+  const again = await Promise.all(jobs.child.inherited());
+  return { name: [...results, ...again].map(({ name }) => name).join(), count: job.count };
+}
+
+export async function repeat({ count }: Job): Promise<Job> {
+  return count > 0 ? jobs.repeat.continueWith({ count: count - 1 }) : { name: "done", count };
+}
+
+export function child(job: Job): Job {
+  if (job.name === "bug") throw new TypeError("a typo");
+  if (job.name === "fail") throw new Failure(Code.Aborted, "as planned");
+  return job;
+}
