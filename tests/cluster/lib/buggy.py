@@ -1,6 +1,8 @@
 """An application in C whose first version has a bug after every wait, for scenarios that repair durable calls."""
 import pathlib
 
+from . import maroonctl
+
 SERVICE = "buggy.v1.Jobs"
 
 PROTO = """syntax = "proto3";
@@ -91,7 +93,9 @@ enum mrn_code jobs_count(const struct buggy_job *job, struct buggy_job *response
 def write(parent: pathlib.Path, version: int) -> pathlib.Path:
     """Returns the project's folder."""
     folder = parent / "buggy"
-    folder.mkdir(exist_ok=True)
+    if not folder.exists():
+        maroonctl.run("app", "new", "buggy", cwd=parent)
+        (folder / "buggy_test.c").unlink()
     for name, text in (("buggy.proto", PROTO), ("buggy.c", SOURCE)):
         (folder / name).write_text(text.replace("VERSION", str(version)))
     return folder
