@@ -33,7 +33,8 @@ def main():
     old = options.level != "newest"
     with tempfile.TemporaryDirectory() as cache:
         driver = folder / ("driver-mutant" if options.mutant else "driver")
-        runtime = Runtime(driver, cache, *(folder / ("semantics_2" if options.cleanup else "") / f"plays_{n}.wasm" for n in (1, 2)))
+        modules = folder / "semantics_2" if options.cleanup else folder
+        runtime = Runtime(driver, cache, *(modules / f"plays_{n}.wasm" for n in (1, 2)))
         if not options.cleanup:
             offers.check_capacity(runtime)
             offers.check_paused_epochs(runtime)

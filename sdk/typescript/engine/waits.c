@@ -412,6 +412,8 @@ __attribute__((noinline)) static bool deliver_response(const struct waiter *wait
     return true;
 }
 
+/* NOLINTBEGIN(clang-analyzer-core.NullDereference): each link leads to a waiter */
+
 /* Takes the value. An exception rejects the promise. */
 static void end_wait(struct waiter **link, JSValue value, bool reject) {
     reject |= JS_IsException(value);
@@ -474,7 +476,7 @@ static bool deliver_place(uint32_t place) {
 /* The callback may clear timers, so the list is updated first. */
 static bool deliver_timer(struct waiter **link) {
     struct waiter *waiter = *link;
-    if (waiter->table != NULL) // NOLINT(clang-analyzer-core.NullDereference): a link of the list
+    if (waiter->table != NULL)
         return deliver_row(link, false);
     if (waiter->timer_id == 0) {
         end_wait(link, JS_UNDEFINED, false);
@@ -591,6 +593,8 @@ bool waits_next(void) {
         return deliver_place(place);
     return timer == NULL || ((*timer)->expires ? expire(timer) : deliver_timer(timer));
 }
+
+/* NOLINTEND(clang-analyzer-core.NullDereference) */
 
 void waits_define(JSValueConst native) {
     engine_define(native, "sleep", native_sleep, 1, false);

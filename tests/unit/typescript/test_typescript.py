@@ -97,7 +97,7 @@ class Sdk(Case):
         self.assertRegex(output, r"Error: .*a throw rolled back writes .* clean up with onEnd")
 
         schema = project / "cleanup.proto"
-        schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
+        schema.write_text(re.sub(r"option \(maroon.(semantics|queue)\).*", "", schema.read_text()))
         output = self.check(project, CTL, "app", "build", status=1)
         for name in ("cancel", "withTimeout", "onEnd"):
             self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
