@@ -270,6 +270,7 @@ pub fn inherited<Q, R: Message>(task: &mut Task, method: Method<Q, R>) -> Vec<Pe
             0 => continue,
             _ => calls.push(Pending::new(place)),
         }
+        ABANDONED.with(|abandoned| abandoned.borrow_mut().retain(|call| call.0 != place));
         match task.open.binary_search_by_key(&place, |call| call.0) {
             Ok(position) => task.open[position].1 = State::Running,
             Err(position) => task.open.insert(position, (place, State::Running)),

@@ -42,6 +42,23 @@ const JOBS: Record<string, (job: Job) => unknown> = {
     void jobs.run({ name: "wait" });
     return "result";
   },
+  checkpoint() {
+    register();
+    bank.release.onEnd({});
+    void bank.quote({});
+    void jobs.run({ name: "sleep" });
+    return jobs.run.continueWith({ name: "timeInherited" });
+  },
+  async timeInherited() {
+    const waits = [...bank.quote.inherited(), ...jobs.run.inherited()];
+    return (await Promise.all(waits.map((wait) => outcome(withTimeout(wait, 1000))))).join();
+  },
+  async bug() {
+    register();
+    await sleep(1);
+    throw new Error("a bug");
+  },
+  timeBug: () => outcome(withTimeout(jobs.run({ name: "bug" }), 1000)),
   self: () => cancel(id()),
   later: () => jobs.write.later(HOUR_MS, { name: "reminder" }),
   async cancelAndFail({ call }) {

@@ -70,6 +70,24 @@ test("queued calls can be canceled and time out, and a cleanup keeps its slot", 
   await sandbox.log();
 });
 
+test("cleanups survive a checkpoint, and inherited calls can time out", async (t) => {
+  const { jobs, bank, sandbox } = await start(t, { crash: true });
+  await bank.release.mock({});
+  assert.equal((await jobs.run({ name: "checkpoint" })).name, "DeadlineExceeded,DeadlineExceeded");
+  assert.equal((await jobs.listNotes({})).name, "second,first");
+  assert.equal((await bank.release.requests()).length, 1);
+  await sandbox.log();
+});
+
+test("a timeout ends a child that a bug has paused", async (t) => {
+  const { jobs, sandbox } = await start(t, { crash: true });
+  const call = await jobs.run.begin({ name: "timeBug" });
+  await sandbox.skip(2000);
+  assert.equal((await call.result()).name, "DeadlineExceeded");
+  assert.equal((await jobs.listNotes({})).name, "second,undo,first");
+  assert.match(await sandbox.log(), /paused.*a bug/);
+});
+
 const OUTCOMES = {
   timeQuote: /^DeadlineExceeded$/,
   timeRow: /^DeadlineExceeded$/,
