@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include <maroon/code.h>
 
@@ -426,6 +427,23 @@ static bool read_fallback(struct reading *r) {
 
 /* ---- the interface ---- */
 
+/* `paths` is one file, or else several that are separated by commas. */
+static bool read_files(struct reading *r, const char *paths) {
+    char path[INI_PATH_BYTES];
+    for (const char *separators = access(paths, F_OK) == 0 ? "" : ",";; paths++) {
+        const size_t length = strcspn(paths, separators);
+        snprintf(path, sizeof path, "%.*s", (int)length, paths);
+        r->service = NULL;
+        r->method = NULL;
+        r->ini.line = 0;
+        if (!ini_read(&r->ini, path, take_section, take_key, r) || !check_services(r))
+            return false;
+        paths += length;
+        if (!*paths)
+            return true;
+    }
+}
+
 struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYTES]) {
     struct services *services = calloc(1, sizeof *services);
     if (!services) {
@@ -437,8 +455,7 @@ struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYT
                                 .secrets = &services->secrets,
                                 .error = ret_text,
                                 .warning = services->warning}};
-    if (ini_read(&r.ini, path, take_section, take_key, &r) && read_fallback(&r) &&
-        check_services(&r))
+    if (read_files(&r, path) && read_fallback(&r) && check_services(&r))
         return services;
     services_close(services);
     return NULL;

@@ -59,6 +59,24 @@ static struct services *open_text(const char *bytes) {
     return services_open(path, text);
 }
 
+static void test_several_files(void **state) {
+    (void)state;
+    char second[INI_PATH_BYTES], both[2 * INI_PATH_BYTES];
+    snprintf(second, sizeof second, "%s.2", path);
+    snprintf(both, sizeof both, "%s,%s", path, second);
+    write_file(path, "[a.B]\nurl = http://a\n");
+    write_file(second, "[c.D]\nurl = http://c\n");
+    struct services *services = services_open(both, text);
+    assert_non_null(services_find(services, "a.B"));
+    assert_non_null(services_find(services, "c.D"));
+    write_file(second, "at-once = 3\n");
+    assert_true(services_changed(services));
+    services_close(services);
+    assert_null(services_open(both, text));
+    assert_non_null(strstr(text, ".2:1: first a line [package.Service]"));
+    assert_int_equal(unlink(second), 0);
+}
+
 static void test_a_file(void **state) {
     (void)state;
     char bytes[1024];
@@ -321,6 +339,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_secrets_are_hidden),
         cmocka_unit_test(test_a_file),
+        cmocka_unit_test(test_several_files),
         cmocka_unit_test(test_files_as_editors_save_them),
         cmocka_unit_test(test_comments),
         cmocka_unit_test(test_semicolons),
