@@ -8,7 +8,7 @@ unit_dir = get_option('systemd_unit_dir')
 if unit_dir == ''
   unit_dir = get_option('prefix') / 'lib' / 'systemd' / 'system'
 endif
-foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-hugepages', 'maroon-nic@'] + (libpq_dep.found() ? ['maroon-sink'] : [])
+foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-hugepages', 'maroon-nic@', 'maroon-worker@'] + (libpq_dep.found() ? ['maroon-sink'] : [])
   configure_file(input: 'systemd' / unit + '.service.in', output: unit + '.service', configuration: deploy_paths,
     install_dir: unit_dir)
 endforeach
@@ -25,6 +25,7 @@ endforeach
 install_data('../examples/messenger/README.md', '../examples/messenger/index.html',
   install_dir: get_option('datadir') / 'doc' / 'maroon' / 'examples' / 'messenger')
 install_data('etc/node.conf', 'etc/gateway.conf', 'etc/reader.conf', install_dir: get_option('sysconfdir') / 'maroon')
+install_data('docker/worker.Dockerfile', install_dir: get_option('datadir') / 'doc' / 'maroon')
 install_data('monitoring/alerts.yml', 'monitoring/dashboard.json', install_dir: get_option('datadir') / 'maroon' / 'monitoring')
 if libpq_dep.found()
   install_data('etc/sink.conf', install_dir: get_option('sysconfdir') / 'maroon')

@@ -28,6 +28,7 @@ for entry in deploy/*; do
     *) cp -R "$entry" "$context/tree/deploy" ;;
     esac
 done
+install -D -m 644 -t "$context/tree/deploy/docker" deploy/docker/worker.Dockerfile # meson installs it
 cp deploy/docker/Dockerfile "$context"
 mkdir "$context/s3"
 cp tests/store/package.json tests/store/package-lock.json "$context/s3"

@@ -14,9 +14,15 @@ EVERYTHING = {
               "extraVolumes": [{"name": "extra", "emptyDir": {}}], "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}]},
     "gateways": {"config": {"http-import": True}, "outsideSecret": "outside", "antiAffinity": "required"},
     "reader": {"enabled": True},
+    "workers": [{"name": "shop", "services": ["shop.v1.Actions"], "image": "shop:1", "secret": "shop-worker", "envSecret": "keys",
+                 "maxReplicas": 5, "resources": {"requests": {"cpu": 1}}, "config": {"timeout-ms": 600000}},
+                {"name": "mail", "services": ["mail.v1.Send", "mail.v1.Render"], "image": "mail:1", "secret": "mail-worker"}],
 }
 EXPECTED = ['"--state-bytes=4294967296"', '"--http-import=on"', '"s3://bucket/$$(prefix)"', 'MAROON_CLUSTER, value: "123"',
-            "MAROON_IDENTITY_FILE, value: /etc/maroon/identity}", "MAROON_DUMP_KEY_FILE", "MAROON_OUTSIDE_FILE", "AWS_SECRET_ACCESS_KEY"]
+            "MAROON_IDENTITY_FILE, value: /etc/maroon/identity}", "MAROON_DUMP_KEY_FILE", "AWS_SECRET_ACCESS_KEY",
+            'MAROON_OUTSIDE_FILE, value: "/etc/maroon/outside/outside.conf,/etc/maroon/workers/workers.conf"', "timeout-ms = 600000",
+            "[mail.v1.Render]", "${file:/etc/maroon/worker-shop/secret}", "mountPath: /etc/maroon/worker-shop,", "maxReplicas: 5"]
+WORKER = "workers[0].name=a,workers[0].services={a.Actions},workers[0].image=a"
 # Bad settings, and a part of the error for each.
 REFUSED = {
     "image.repository=": "image.repository is empty",
@@ -27,6 +33,8 @@ REFUSED = {
     "cluster.name=Main": "name",
     "store.url=bucket": "url",
     "nodes.config.index=1": "cannot set index",
+    WORKER: "secret",
+    WORKER + ",workers[0].secret=a,workers[0].maxReplicas=3": "resources.requests.cpu",
     "reader.enabled=true,security.enabled=false": "security.tokenSecret",
 }
 
@@ -48,6 +56,8 @@ def main():
     manifests = render(values=EVERYTHING)
     for text in EXPECTED:
         assert text in manifests, f"{text} is not in the manifests"
+    worker = render("--show-only=templates/workers.yaml", values=EVERYTHING)
+    assert not any(text in worker for text in ("identity", "maroon/token", "maroon-server")), "a worker has the cluster's credentials"
     assert "kind: ClusterRole" not in render("--set=zones.enabled=false")
     for setting, error in REFUSED.items():
         done = helm("template", *REQUIRED, f"--set={setting}")

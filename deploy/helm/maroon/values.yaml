@@ -148,6 +148,25 @@ gateways:
   tolerations: []
   priorityClassName: ""
 
+# The workers that run actions (docs/how-to/actions.md). The first four keys of an entry are required.
+workers: []
+#  - name: shop
+#    # The services with (maroon.actions) that the worker runs.
+#    services: [shop.v1.Actions]
+#    # Built with deploy/docker/worker.Dockerfile.
+#    image: example/shop-worker:1.4.0
+#    # A Secret with the key `secret`. Gateways send its first line, and the worker accepts a second one too.
+#    secret: shop-worker
+#    # A Secret whose keys become the worker's environment variables.
+#    envSecret: shop-credentials
+#    replicas: 2
+#    # Adds an autoscaler that aims at 70 % of the requested CPU, with at least `replicas` pods.
+#    maxReplicas: 10
+#    resources: {requests: {cpu: 500m, memory: 256Mi}}
+#    # More keys for the services' sections of the outside-file.
+#    config: {at-once: 100}
+#    # Also serviceAccountName, and the keys from extraEnv to priorityClassName that gateways have.
+
 # SQL, the change feed and the console.
 reader:
   enabled: false

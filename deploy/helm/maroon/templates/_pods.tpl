@@ -17,7 +17,11 @@ annotations:
 # A Service's variables, such as MAROON_PORT, would be taken for configuration keys.
 enableServiceLinks: false
 automountServiceAccountToken: {{ eq .component "scaler" }}
+{{- if hasPrefix "worker-" .component }}
+serviceAccountName: {{ .values.serviceAccountName | default "default" | quote }}
+{{- else }}
 serviceAccountName: {{ include "maroon.fullname" .root }}-{{ eq .component "scaler" | ternary "scaler" "server" }}
+{{- end }}
 securityContext:
   {{- toYaml .root.Values.podSecurityContext | nindent 2 }}
 {{- with .root.Values.image.pullSecrets }}
@@ -34,7 +38,7 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "maroon.containerSettings" -}}
-image: {{ include "maroon.image" .root | quote }}
+image: {{ .values.image | default (include "maroon.image" .root) | quote }}
 imagePullPolicy: {{ .root.Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -117,10 +121,12 @@ args:
 {{- define "maroon.secrets" -}}
 {{- $all := .root.Values -}}
 {{- $secrets := dict -}}
-{{- if $all.security.enabled -}}
+{{- if hasPrefix "worker-" .component -}}
+{{- $_ := set $secrets "worker" (list .values.secret "secret") -}}
+{{- else if $all.security.enabled -}}
 {{- $_ := set $secrets "identity" (list (include "maroon.identitySecret" .)) -}}
 {{- end -}}
-{{- if ne .component "gateway" -}}
+{{- if has .component (list "node" "reader" "scaler") -}}
 {{- if or (ne .component "scaler") (not $all.security.enabled) -}}
 {{- $_ := set $secrets "token" (list $all.security.tokenSecret "token") -}}
 {{- end -}}
@@ -135,6 +141,9 @@ args:
 {{- $_ := set $secrets "tls" (list .values.tlsSecret "tls.crt" "tls.key") -}}
 {{- $_ := set $secrets "auth" (list .values.authSecret) -}}
 {{- $_ := set $secrets "outside" (list .values.outsideSecret) -}}
+{{- range $all.workers -}}
+{{- $_ := set $secrets (print "worker-" .name) (list .secret "secret") -}}
+{{- end -}}
 {{- end -}}
 {{- range $directory, $secret := $secrets }}
 {{- if first $secret }}
@@ -156,10 +165,9 @@ args:
   "etcd-ca" (dict "ETCD_CA" "ca.crt")
   "etcd-client" (dict "ETCD_CERTIFICATE" "tls.crt" "ETCD_KEY" "tls.key")
   "tls" (dict "HTTP_CERTIFICATE" "tls.crt" "HTTP_KEY" "tls.key")
-  "auth" (dict "AUTH" "auth.conf")
-  "outside" (dict "OUTSIDE" "outside.conf") -}}
+  "auth" (dict "AUTH" "auth.conf") -}}
 {{- range $directory, $_ := include "maroon.secrets" . | fromYaml }}
-{{- range $key, $file := get $files $directory }}
+{{- range $key, $file := get $files $directory | default dict }}
 - {name: MAROON_{{ $key }}_FILE, value: {{ printf "/etc/maroon/%s/%s" $directory (default "" $file) | clean }}}
 {{- end }}
 {{- end }}

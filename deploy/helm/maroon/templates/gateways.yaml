@@ -35,6 +35,9 @@ spec:
             - {name: MAROON_HTTP_ADDRESS, value: 0.0.0.0}
             - {name: MAROON_FABRIC, value: udp}
             - {name: MAROON_HUGEPAGES, value: "off"}
+            {{- with compact (list (and .Values.gateways.outsideSecret "/etc/maroon/outside/outside.conf") (and .Values.workers "/etc/maroon/workers/workers.conf")) }}
+            - {name: MAROON_OUTSIDE_FILE, value: {{ join "," . | quote }}}
+            {{- end }}
             {{- include "maroon.env" $gateway | trim | nindent 12 }}
           ports:
             - {name: api, containerPort: 5000}
@@ -44,5 +47,11 @@ spec:
               sleep: {seconds: {{ .Values.gateways.drainSeconds }}}
           volumeMounts:
             {{- include "maroon.volumeMounts" $gateway | nindent 12 }}
+            {{- if .Values.workers }}
+            - {name: workers, mountPath: /etc/maroon/workers, readOnly: true}
+            {{- end }}
       volumes:
         {{- include "maroon.volumes" $gateway | nindent 8 }}
+        {{- if .Values.workers }}
+        - {name: workers, configMap: {name: {{ include "maroon.fullname" . }}-workers}}
+        {{- end }}
