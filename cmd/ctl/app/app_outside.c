@@ -402,6 +402,7 @@ static int claim(struct app_outside *outside) {
     request.gateway = GATEWAY;
     request.max = CLAIM_MAX;
     request.long_messages = true;
+    request.actions = true;
     request.services = services;
     request.n_services = name_services(outside, services);
     int error = change(outside, "Claim", &request.base, &maroon__v1__claim_response__descriptor,
