@@ -17,7 +17,7 @@ install_data('systemd/maroon-node.service.d/af_packet.conf', 'systemd/maroon-nod
   'systemd/maroon-node.service.d/shared-cores.conf',
   'systemd/maroon-node.service.d/pci.conf', 'systemd/README.md',
   install_dir: get_option('datadir') / 'doc' / 'maroon' / 'systemd')
-foreach example : ['counter', 'shop', 'orderbook', 'bank', 'reminder', 'jobs', 'messenger', 'transfer', 'tpcc']
+foreach example : ['counter', 'shop', 'orderbook', 'bank', 'reminder', 'messenger', 'transfer', 'tpcc']
   foreach file : ['Makefile', example + '.proto', example + '.c', example + '_test.c']
     install_data('../examples' / example / file, install_dir: get_option('datadir') / 'doc' / 'maroon' / 'examples' / example)
   endforeach

@@ -167,6 +167,9 @@ class Examples(Case):
     def test_agent(self):
         self.run_example("agent")
 
+    def test_webhooks(self):
+        self.run_example("webhooks")
+
     def test_orders(self):
         self.run_example("orders")
 
