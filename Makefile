@@ -87,7 +87,7 @@ deps-compose:
 build-mn: deps-compose ## builds the images of docker-compose.yml (settings in .env)
 	@DOCKER_HOST=$${DOCKER_HOST:-$$(sh deploy/docker/daemon.sh host)} sh deploy/docker/build.sh
 
-run-compose: build-mn ## starts three nodes, etcd, two gateways, a reader, S3 and Prometheus in containers; FABRIC=vhost|memif, SECURE=1
+run-compose: build-mn ## starts three nodes, etcd, two gateways, a reader, S3 and Prometheus in containers; FABRIC=vhost|memif, SECURE=1, WORKER=DIR
 	@sh deploy/docker/compose.sh up
 
 stop-compose: ## stops the containers and keeps their volumes (sh deploy/docker/compose.sh clean deletes them)

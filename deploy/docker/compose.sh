@@ -2,7 +2,7 @@
 # docker-compose on our file, with the daemon and the fabric that were chosen.
 #   compose.sh up|down|clean|logs|status|ctl ARGS...|identities|token|OTHER...     (OTHER goes to docker-compose as it is)
 # environment: FABRIC=vhost or memif (deploy/docker/FABRIC.yml goes over docker-compose.yml), SECURE=1 (so does secure.yml),
-#              DOCKER, and all that .env sets
+#              WORKER=DIR (worker.yml, for a built project with actions), DOCKER, and all that .env sets
 set -eu
 cd "$(dirname "$0")/../.."
 . deploy/docker/environment.sh
@@ -23,6 +23,14 @@ fi
 private=$PWD/.maroon/compose/$COMPOSE_PROJECT_NAME # secure.yml and tests/cluster/lib/stack.py use the same path
 certs=$private/certs
 
+if [ -n "${WORKER:-}" ]; then
+    [ -f "$WORKER/dist/worker.mjs" ] || { echo "compose: $WORKER has no dist/worker.mjs; run maroonctl app build there" >&2 && exit 2; }
+    WORKER=$(realpath "$WORKER")
+    WORKER_ENV_FILE=$WORKER/.env
+    [ -f "$WORKER_ENV_FILE" ] || WORKER_ENV_FILE=/dev/null
+    export WORKER WORKER_ENV_FILE
+fi
+
 compose() {
     files="-f docker-compose.yml"
     case ${FABRIC:-} in
@@ -31,6 +39,7 @@ compose() {
     *) echo "compose: FABRIC is af_packet, memif or vhost, not $FABRIC" >&2 && exit 2 ;;
     esac
     [ "${SECURE:-}" != 1 ] || files="$files -f deploy/docker/secure.yml"
+    [ -z "${WORKER:-}" ] || files="$files -f deploy/docker/worker.yml"
     if $DOCKER compose version >/dev/null 2>&1; then
         $DOCKER compose $files "$@"
     else
@@ -75,6 +84,17 @@ identities() {
     done
 }
 
+# Writes the worker's secret once, and an outside-file with each service of the project that has actions.
+worker_files() {
+    install -d -m 700 "$private"
+    install -d -m 755 "$private/mounts/worker"
+    [ -s "$private/mounts/worker/secret" ] || od -An -N24 -tx1 -w24 /dev/urandom | tr -d ' ' >"$private/mounts/worker/secret"
+    node -p '[...new Set(require(process.argv[1]).actions.map(({ name }) => name.replace(/\.\w+$/, "")))].join(" ")' "$WORKER/gen/manifest.json" |
+        xargs printf '[%s]\nurl = http://worker:7000\nheader = Authorization: Bearer ${file:/etc/maroon/worker/secret}\n' \
+            >"$private/mounts/worker/outside.conf"
+    chmod 644 "$private"/mounts/worker/*
+}
+
 # Runs the image's maroonctl against all nodes, in a temporary container. It uses the admin identity if the nodes are secured.
 ctl() {
     set -- "$MAROON_IMAGE" maroonctl --admin "$NODE_0:9100,$NODE_1:9100,$NODE_2:9100" "$@"
@@ -87,6 +107,7 @@ ctl() {
 case "${1:-}" in
 up)
     [ "${SECURE:-}" != 1 ] || identities
+    [ -z "${WORKER:-}" ] || { worker_files && compose build worker; }
     failed=
     output=$(compose up -d 2>&1) || failed=1
     printf '%s\n' "$output" | grep -vE '^(Creating|Starting) .*\.\.\.[[:space:]]*$' || true

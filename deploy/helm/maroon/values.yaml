@@ -148,7 +148,7 @@ gateways:
   tolerations: []
   priorityClassName: ""
 
-# The workers that run actions (docs/how-to/actions.md). The first four keys of an entry are required.
+# The workers that run actions (docs/how-to/run-actions.md). The first four keys of an entry are required.
 workers: []
 #  - name: shop
 #    # The services with (maroon.actions) that the worker runs.
