@@ -13,6 +13,7 @@
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
+#include "controlplane/admin/admin_queues.h"
 #include "controlplane/admin/admin_security.h"
 #include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
@@ -126,6 +127,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
         add(array, dumps);
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     admin_usage_alarms(setup, array);
+    admin_queues_alarms(status, array);
     if (lately(&status->keys_full_ns))
         add(array, "no room for idempotency keys or their results: requests with a new key get "
                    "HTTP 429 until the oldest key expires; raise idempotency-keys or "

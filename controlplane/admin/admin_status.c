@@ -18,6 +18,7 @@
 #include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_members.h"
+#include "controlplane/admin/admin_queues.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
@@ -216,6 +217,7 @@ static json_t *calls_json(const struct mailbox_status *page) {
     admin_number(calls, "lateAnswers", atomic_load(&page->calls.late_answers));
     set(calls, "untaken", admin_text(service));
     set(calls, "paused", json_boolean(atomic_load(&page->calls.paused)));
+    set(calls, "queues", admin_queues_json(page));
     return calls;
 }
 
@@ -433,6 +435,7 @@ char *admin_metrics_text(const struct admin_setup *setup) {
         return NULL;
     write_metrics(setup, out);
     admin_usage_metrics(setup, out);
+    admin_queues_metrics(mailbox_status(setup->mailbox), out);
     admin_calls_metrics(setup, out);
     admin_bootstrap_metrics(setup, out);
     admin_dumps_metrics(setup, out);

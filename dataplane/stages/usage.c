@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "runtime/runtime.h"
+#include "runtime/stored_queues.h"
 
 #define SMALL_TABLE_ROWS 100 /* a smaller max_rows describes the data, and is meant to be reached */
 
@@ -93,6 +94,32 @@ static void publish_parked(uint64_t parked, uint64_t now_ns, struct mailbox_stat
     atomic_store(&status->calls.parked, parked);
 }
 
+static void publish_queue(const struct stored_queue *queue, struct mailbox_queue *page) {
+    static_assert(sizeof queue->method == sizeof page->method, "a name fits");
+    atomic_store(&page->figures[MAILBOX_QUEUED], queue->queued);
+    atomic_store(&page->figures[MAILBOX_RUNNING], queue->running);
+    atomic_store(&page->figures[MAILBOX_OLDEST_S], queue->oldest_us / 1000000);
+    atomic_store(&page->figures[MAILBOX_BACKLOG_PERCENT], queue->percent);
+    mailbox_text_store(page->method, queue->method, sizeof queue->method);
+}
+
+static void publish_queues(const struct runtime *runtime, struct mailbox_status *status) {
+    struct stored_queue queue, rest = {.method = "other"};
+    uint32_t count = 0;
+    for (; count < MAILBOX_QUEUES - 1 && stored_queue_at(runtime, count, &queue); count++)
+        publish_queue(&queue, &status->queues[count]);
+    uint64_t position = count;
+    for (; stored_queue_at(runtime, position, &queue); position++) {
+        rest.queued += queue.queued;
+        rest.running += queue.running;
+        rest.oldest_us = queue.oldest_us > rest.oldest_us ? queue.oldest_us : rest.oldest_us;
+        rest.percent = queue.percent > rest.percent ? queue.percent : rest.percent;
+    }
+    if (position == count)
+        rest.method[0] = '\0';
+    publish_queue(&rest, &status->queues[count]);
+}
+
 void usage_publish(struct usage *usage, const struct runtime *runtime, uint64_t now_ns,
                    struct mailbox_status *status) {
     struct runtime_capacity capacity;
@@ -106,5 +133,6 @@ void usage_publish(struct usage *usage, const struct runtime *runtime, uint64_t 
 #define STATE_KIND(label, description) \
     atomic_store(&status->state_bytes.label, capacity.label##_bytes);
 #include "common/state_kinds.def"
+    publish_queues(runtime, status);
     publish_parked(capacity.parked_calls, now_ns, status);
 }

@@ -136,6 +136,20 @@ groups:
         annotations:
           summary: Durable calls wait for room in the state
           runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonQueueFilling
+        expr: maroon_alarm{alarm="queue_filling"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue's backlog is 80% full, and a full one refuses calls
+          runbook: docs/how-to/queue-calls.md#watch-a-queue
+      - alert: MaroonQueueStalled
+        expr: maroon_alarm{alarm="queue_stalled"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A queued call has waited 15 minutes for its start
+          runbook: docs/how-to/queue-calls.md#watch-a-queue
       - alert: MaroonTableLow
         expr: maroon_alarm{alarm="table_low"} == 1
         for: 5m

@@ -7,7 +7,7 @@
 #include "runtime/stored_rows.h"
 #include "sql/types.h"
 
-#define SQL_SYSTEM_TABLES 5
+#define SQL_SYSTEM_TABLES 7
 
 struct sql_column {
     const char *name;

@@ -5,6 +5,7 @@
 
 #include "maroon/code.h"
 #include "runtime/stored_calls.h"
+#include "runtime/stored_queues.h"
 #include "sql/pushdown.h"
 
 #define US_PER_S 1000000
@@ -29,6 +30,7 @@ struct cursor {
     struct runtime_code code;
     struct stored_call call;
     struct stored_external_call external;
+    struct stored_queue queue;
     struct stored_call_scan scan;
 };
 
@@ -203,6 +205,8 @@ enum {
     TASK_EXTERNAL_CALLS,
     TASK_COMPENSATIONS,
     TASK_WATCHED_ROWS,
+    TASK_QUEUE_KEY,
+    TASK_HOLDS_SLOT,
     TASK_SAVED_BYTES
 };
 
@@ -230,6 +234,8 @@ static const struct sql_column TASK_COLUMNS[] = {
     [TASK_EXTERNAL_CALLS] = COLUMN("external_calls", UINT32),
     [TASK_COMPENSATIONS] = COLUMN("compensations", UINT32),
     [TASK_WATCHED_ROWS] = COLUMN("watched_rows", UINT32),
+    [TASK_QUEUE_KEY] = NULLABLE("queue_key", STRING),
+    [TASK_HOLDS_SLOT] = NULLABLE("holds_slot", BOOL),
     [TASK_SAVED_BYTES] = COLUMN("saved_bytes", UINT32),
 };
 
@@ -251,6 +257,18 @@ static void result_call_text(sqlite3_context *context, const struct cursor *curs
     char text[STORED_CALL_TEXT_BYTES];
     stored_call_text(&cursor->scan, which, text);
     result_text(context, text);
+}
+
+static void result_queue_of_call(sqlite3_context *context, const struct cursor *cursor,
+                                 int column) {
+    char key[STORED_QUEUE_KEY_BYTES];
+    bool holds_slot;
+    if (!stored_queue_of_call(cursor->catalog->runtime, cursor->call.id, key, &holds_slot))
+        return;
+    if (column == TASK_QUEUE_KEY)
+        sqlite3_result_text(context, key, -1, SQLITE_TRANSIENT);
+    else
+        sqlite3_result_int(context, holds_slot);
 }
 
 static void task_value(const struct cursor *cursor, sqlite3_context *context, int column) {
@@ -279,6 +297,8 @@ static void task_value(const struct cursor *cursor, sqlite3_context *context, in
     case TASK_EXTERNAL_CALLS: sql_result_uint64(context, call->external_calls); break;
     case TASK_COMPENSATIONS: sql_result_uint64(context, call->compensations); break;
     case TASK_WATCHED_ROWS: sql_result_uint64(context, call->watched_rows); break;
+    case TASK_QUEUE_KEY:
+    case TASK_HOLDS_SLOT: result_queue_of_call(context, cursor, column); break;
     default: sql_result_uint64(context, call->saved_bytes); break; /* the last column */
     }
 }
@@ -352,6 +372,69 @@ static void external_call_value(const struct cursor *cursor, sqlite3_context *co
     }
 }
 
+/* ---- maroon_queues, maroon_queue_keys ---- */
+
+enum { QUEUE_METHOD, QUEUE_QUEUED, QUEUE_RUNNING, QUEUE_OLDEST, QUEUE_PERCENT, QUEUE_SHARED };
+enum { QUEUE_CONCURRENCY = QUEUE_SHARED, QUEUE_RATE, QUEUE_BACKLOG, QUEUE_TOTAL_BACKLOG };
+
+static const struct sql_column QUEUE_COLUMNS[] = {
+    [QUEUE_METHOD] = KEY("method", STRING, 1),
+    [QUEUE_QUEUED] = COLUMN("queued", UINT32),
+    [QUEUE_RUNNING] = COLUMN("running", UINT32),
+    [QUEUE_OLDEST] = COLUMN("oldest_s", DOUBLE),
+    [QUEUE_PERCENT] = COLUMN("backlog_percent", UINT32),
+    [QUEUE_CONCURRENCY] = NULLABLE("concurrency", UINT32),
+    [QUEUE_RATE] = NULLABLE("rate_per_s", DOUBLE),
+    [QUEUE_BACKLOG] = NULLABLE("backlog", UINT32),
+    [QUEUE_TOTAL_BACKLOG] = NULLABLE("total_backlog", UINT32),
+};
+
+static const struct sql_column QUEUE_KEY_COLUMNS[] = {
+    [QUEUE_METHOD] = KEY("method", STRING, 1),
+    [QUEUE_QUEUED] = COLUMN("queued", UINT32),
+    [QUEUE_RUNNING] = COLUMN("running", UINT32),
+    [QUEUE_OLDEST] = COLUMN("oldest_s", DOUBLE),
+    [QUEUE_PERCENT] = COLUMN("backlog_percent", UINT32),
+    [QUEUE_SHARED] = KEY("queue_key", STRING, 2),
+};
+
+static int next_queue(struct cursor *cursor) {
+    return stored_queue_at(cursor->catalog->runtime, cursor->next++, &cursor->queue) ? SQLITE_ROW
+                                                                                     : SQLITE_DONE;
+}
+
+static int next_queue_key(struct cursor *cursor) {
+    while (stored_queue_key_at(cursor->catalog->runtime, cursor->next++, &cursor->queue))
+        if (cursor->queue.queued + cursor->queue.running > 0)
+            return SQLITE_ROW;
+    return SQLITE_DONE;
+}
+
+static void queue_value(const struct cursor *cursor, sqlite3_context *context, int column) {
+    const struct stored_queue *queue = &cursor->queue;
+    switch (column) {
+    case QUEUE_METHOD: result_text(context, queue->method); break;
+    case QUEUE_QUEUED: sql_result_uint64(context, queue->queued); break;
+    case QUEUE_RUNNING: sql_result_uint64(context, queue->running); break;
+    case QUEUE_OLDEST: sqlite3_result_double(context, (double)queue->oldest_us / US_PER_S); break;
+    case QUEUE_PERCENT: sql_result_uint64(context, queue->percent); break;
+    case QUEUE_CONCURRENCY: result_nonzero(context, queue->concurrency); break;
+    case QUEUE_RATE:
+        if (queue->interval_us != 0)
+            sqlite3_result_double(context, US_PER_S / (double)queue->interval_us);
+        break;
+    case QUEUE_BACKLOG: result_nonzero(context, queue->backlog); break;
+    default: result_nonzero(context, queue->total_backlog); break; /* the last column */
+    }
+}
+
+static void queue_key_value(const struct cursor *cursor, sqlite3_context *context, int column) {
+    if (column < QUEUE_SHARED)
+        queue_value(cursor, context, column);
+    else
+        sqlite3_result_text(context, cursor->queue.key, -1, SQLITE_TRANSIENT);
+}
+
 /* ---- maroon_versions ---- */
 
 enum {
@@ -413,7 +496,10 @@ static const struct sql_system_table SYSTEM_TABLES[SQL_SYSTEM_TABLES] = {
      .ordered = true, .next = next_task, .value = task_value},
     {"maroon_external_calls", COLUMNS(EXTERNAL_COLUMNS), .start = start_external_calls,
      .owner_column = EXTERNAL_TASK, .next = next_external_call, .value = external_call_value},
-    {"maroon_versions", COLUMNS(VERSION_COLUMNS), .next = next_version, .value = version_value}};
+    {"maroon_versions", COLUMNS(VERSION_COLUMNS), .next = next_version, .value = version_value},
+    {"maroon_queues", COLUMNS(QUEUE_COLUMNS), .next = next_queue, .value = queue_value},
+    {"maroon_queue_keys", COLUMNS(QUEUE_KEY_COLUMNS), .next = next_queue_key,
+     .value = queue_key_value}};
 
 void sql_system_table_init(struct sql_table *table, uint32_t index) {
     table->system = &SYSTEM_TABLES[index];

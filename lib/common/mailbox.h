@@ -357,6 +357,19 @@ struct mailbox_gateway {
 #define MAILBOX_BLOCKED_BYTES 448
 #define MAILBOX_SERVICE_BYTES 200 /* with its zero */
 
+#define MAILBOX_QUEUES 64 /* if there are more, the last entry combines the rest */
+enum mailbox_queue_figure {
+    MAILBOX_QUEUED,
+    MAILBOX_RUNNING,
+    MAILBOX_OLDEST_S,
+    MAILBOX_BACKLOG_PERCENT,
+    MAILBOX_QUEUE_FIGURES
+};
+struct mailbox_queue {
+    _Atomic uint64_t method[MAILBOX_SERVICE_BYTES / 8]; /* a text; "" ends the list */
+    _Atomic uint64_t figures[MAILBOX_QUEUE_FIGURES];
+};
+
 /* How long a durable method usually waits, by mailbox_wait_place; another one may have its place. */
 #define MAILBOX_WAITS 256
 struct mailbox_wait {
@@ -431,6 +444,7 @@ struct mailbox_status {
     } settings[WIRE_SETTINGS_COUNT];
     struct mailbox_usage usage[MAILBOX_USAGE_COUNT];
     _Atomic uint64_t tightest_table[MAILBOX_TABLE_NAME_BYTES / 8]; /* a text */
+    struct mailbox_queue queues[MAILBOX_QUEUES];
     struct {
 #define STATE_KIND(label, description) _Atomic uint64_t label;
 #include "common/state_kinds.def"

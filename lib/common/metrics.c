@@ -30,6 +30,7 @@ void metrics_print_markdown(FILE *out) {
 #define METRICS_NODE
 #define METRICS_CALLS
 #define METRICS_USAGE
+#define METRICS_QUEUES
 #define METRICS_BOOTSTRAP
 #define METRICS_DUMPS
 #define METRICS_GATEWAY

@@ -127,6 +127,10 @@ void changes_actions(struct changes *c);
 void changes_routes(struct changes *c); /* c->active may be NULL */
 void changes_access(struct changes *c); /* also for a first version */
 
+/* changes_queues.c: compares the queues of a method's active and next version. */
+void changes_queue(struct changes *c, const char *name, const struct schema_method *active,
+                   const struct schema_method *next);
+
 /* changes_clients.c: "Shop.Cancel" */
 void changes_method_name(const struct schema_method *method, char ret_name[SCHEMA_SUBJECT_BYTES]);
 

@@ -224,6 +224,7 @@ static void compare_methods(struct changes *c, const struct schema_method *a,
         return;
     }
     compare_kinds(c, name, a, n);
+    changes_queue(c, name, a, n);
     if (a->internal || n->internal)
         return; /* no client knows it */
     if (a->reads && !n->reads)

@@ -20,6 +20,10 @@ struct schema_queue {
     char rate[16];        /* as declared */
 };
 
+static inline uint32_t schema_queue_key_number(const struct schema_queue *queue) {
+    return queue->key != NULL ? queue->key->number : 0;
+}
+
 /* Reads the option from a method's descriptor `options`. The method's other members must be set.
  * Returns false, and writes the reason and the fix, if the option is invalid. */
 bool schema_queue_read(const void *options, const struct schema_method *method,

@@ -37,6 +37,16 @@ C_EDITS = {
     "    shop_customer_insert(response);":
         '    mrn_log(MRN_LOG_INFO, "registered %s", request->email);\n    shop_customer_insert(response);',
 }
+MAIL_PROTO = """syntax = "proto3"; package mail.v1; import "maroon/options.proto"; option (maroon.semantics) = 2;
+message Letter { string tenant = 1; }
+service Mail {
+  rpc Send(Letter) returns (Letter) { option (maroon.durable) = true; option (maroon.queue) = {key: "tenant" concurrency: 1 backlog: 5}; }
+}"""
+MAIL_SOURCE = """#include "mail.h"
+enum mrn_code mail_send(struct mrn_task *task, const struct mail_letter *request, struct mail_letter *response) {
+    mrn_sleep(task, 3600 * MRN_SECOND);
+    return MRN_CODE_OK;
+}"""
 
 
 def pay(request):
@@ -137,6 +147,22 @@ class Stage:
                                  {"prefer": "respond-async"}).json()["id"] for number in (1, 2, 3)]
         self.ctl("app", "deploy", buggy.write(self.cluster.workdir, 2), "--yes")
         return calls[-1]
+
+    def fill_queue(self):
+        """Leaves one running and four queued calls of another application."""
+        folder = self.cluster.workdir / "mail"
+        folder.mkdir()
+        (folder / "mail.proto").write_text(MAIL_PROTO)
+        (folder / "mail.c").write_text(MAIL_SOURCE)
+        self.ctl("app", "deploy", folder, "--yes")
+        for _ in range(5):
+            http.call_until(http.was_sent, self.cluster.gateway_addresses[0], "mail.v1.Mail", "Send", {"tenant": "acme"},
+                            {"prefer": "respond-async"})
+
+    def remove_queue(self):
+        self.ctl("task", "cancel", "mail.v1", "--yes")
+        wait_until(lambda: "mail.v1" not in self.ctl("task", "list").stdout, 120, "the calls end")
+        self.ctl("app", "remove", "mail", "--yes")
 
     def add_member(self):
         self.ctl("member", "add", 3)

@@ -358,6 +358,17 @@ await step("changing one call, by keyboard", async () => {
   await shot("call-moved", true);
 });
 
+await step("queues", async () => {
+  await stage("fill_queue");
+  await go("calls?method=mail.v1");
+  await see(/Mail\/Send\s*1\s*4.*80 %/, rows("Queues"));
+  await see("queue (key acme)", rows("Durable calls"));
+  await shot("queues");
+  await link("Show keys").click();
+  await see(/acme\s*4\s*1/, page.locator("tbody tr"));
+  await stage("remove_queue");
+});
+
 await step("shortcuts and themes", async () => {
   await page.reload();
   await heading.waitFor();

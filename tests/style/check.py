@@ -164,7 +164,8 @@ def check_operations():
     for file in ("admin_members.c", "admin_usage.c", "admin_damage.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], r"add\(alarms,"))
     alarms += list(literals(sources[ROOT / "controlplane/admin/admin_health.c"], r"(?:json_string\(|sizeof text,)"))
-    alarms += list(literals(sources[ROOT / "controlplane/admin/admin_clock.c"], r'json_sprintf\((?="[a-z])'))
+    for file in ("admin_clock.c", "admin_queues.c"):
+        alarms += list(literals(sources[ROOT / "controlplane/admin" / file], r'json_sprintf\((?="[a-z])'))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     alarms += list(literals((ROOT / "lib/security/summary.c").read_text(), r"add_alarm\(summary,"))
     alarms += list(literals((ROOT / "lib/security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))

@@ -10,6 +10,8 @@
 #include "schema/pb_reader.h"
 
 #define CARRY_US 100000 /* of the rate that a late start has left unused */
+#define REFUSAL_BYTES 448
+#define SHOWN_BYTES 54  /* of a key; a longer one gets a suffix that tells it from others */
 #define REFIT_KEYS 250  /* per epoch */
 
 /* ---- keys ---- */
@@ -116,23 +118,28 @@ static void print_number(const struct schema_field *field, uint64_t bits, char *
         snprintf(ret_text, room_bytes, "%" PRId64, is_narrow ? (int32_t)bits : (int64_t)bits);
 }
 
-/* Returns the bytes that identify the key, and writes its text. `field` may be NULL. */
-static struct bytes read_key(const struct schema_field *field, struct bytes request,
-                             struct maroon_queue_key *key) {
-    if (field == NULL)
-        return bytes_of(NULL, 0);
-    const struct pb_value value = find_value(field, request);
-    if (field->coding != SCHEMA_DELIMITED) {
-        print_number(field, value.bits, key->text, sizeof key->text);
-        return bytes_of(key->text, strlen(key->text));
+/* Sets the key's text, and its id to the hash of its value. `field` may be NULL. */
+static void read_key(const struct schema_field *field, struct bytes request,
+                     struct maroon_queue_key *key) {
+    struct bytes value = bytes_of(NULL, 0);
+    size_t shown_bytes = 0;
+    if (field != NULL && field->coding != SCHEMA_DELIMITED) {
+        print_number(field, find_value(field, request).bits, key->text, sizeof key->text);
+        value = bytes_of(key->text, shown_bytes = strlen(key->text));
+    } else if (field != NULL && field->kind != SCHEMA_BYTES && field->span != SCHEMA_SPAN_BYTES) {
+        value = pb_bytes(find_value(field, request));
+        (void)tasks_copy_message(key->text, SHOWN_BYTES + 1, value.at, pb_length(value));
+        shown_bytes = strlen(key->text);
+    } else if (field != NULL) {
+        value = pb_bytes(find_value(field, request));
+        for (; shown_bytes < pb_length(value) && shown_bytes < SHOWN_BYTES / 2; shown_bytes++)
+            snprintf(key->text + 2 * shown_bytes, 3, "%02x", value.at[shown_bytes]);
     }
-    const struct bytes bytes = pb_bytes(value);
-    if (field->kind != SCHEMA_BYTES && field->span != SCHEMA_SPAN_BYTES)
-        (void)tasks_copy_message(key->text, sizeof key->text, bytes.at, pb_length(bytes));
-    else
-        for (size_t i = 0; i < pb_length(bytes) && 2 * i + 2 < sizeof key->text; i++)
-            snprintf(key->text + 2 * i, 3, "%02x", bytes.at[i]);
-    return bytes;
+    const struct wire_hash hash = wire_hash_blake2b(value.at, pb_length(value));
+    memcpy(&key->id, hash.bytes, sizeof key->id);
+    if (shown_bytes < pb_length(value))
+        snprintf(key->text + strlen(key->text), sizeof key->text - SHOWN_BYTES, "#%08" PRIx32,
+                 (uint32_t)key->id);
 }
 
 /* The request may be that of another version, in which the field is absent or not a key. */
@@ -161,10 +168,8 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
     if (!ret_ticket->has_queue)
         return;
     struct maroon_queue_key fresh = {.method = queue->method, .due_us = QUEUE_NEVER};
-    const struct bytes value = read_key(key_field(method->request, queue->key_number),
-                                        bytes_of(request, request_bytes), &fresh);
-    const struct wire_hash hash = wire_hash_blake2b(value.at, pb_length(value));
-    memcpy(&fresh.id, hash.bytes, sizeof fresh.id);
+    read_key(key_field(method->request, queue->key_number), bytes_of(request, request_bytes),
+             &fresh);
     fresh.id = later_of(fresh.id ^ queue->method, 1);
     while (tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, fresh.id, key) &&
            key->method != queue->method) /* a collision must not mix the counts of two queues */
@@ -177,13 +182,13 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
         key->queued >= queue->backlog + slots || queue->queued >= queue->total_backlog + slots;
 }
 
-uint32_t tasks_queue_refusal(const struct queue_ticket *ticket,
-                             char ret_text[QUEUE_REFUSAL_BYTES]) {
+/* Returns the length. Methods read this text, so it is not a stored reason. */
+static uint32_t describe_full(const struct queue_ticket *ticket, char ret_text[REFUSAL_BYTES]) {
     const struct maroon_queue *queue = &ticket->queue;
     const bool of_key =
         queue->backlog < queue->total_backlog && ticket->key.queued >= queue->backlog;
     const bool names_key = of_key && queue->key_number != 0;
-    return (uint32_t)snprintf(ret_text, QUEUE_REFUSAL_BYTES,
+    return (uint32_t)snprintf(ret_text, REFUSAL_BYTES,
                               "the queue of %s is full%s%s%s: its %s is %" PRIu32 "; retry later",
                               queue->name, names_key ? " for the key \"" : "",
                               names_key ? ticket->key.text : "", names_key ? "\"" : "",
@@ -192,8 +197,8 @@ uint32_t tasks_queue_refusal(const struct queue_ticket *ticket,
 }
 
 void tasks_queue_refuse(struct runtime *runtime, const struct queue_ticket *ticket) {
-    char text[QUEUE_REFUSAL_BYTES];
-    (void)tasks_queue_refusal(ticket, text);
+    char text[REFUSAL_BYTES];
+    (void)describe_full(ticket, text);
     (void)runtime_fail(&runtime->context, MRN_CODE_RESOURCE_EXHAUSTED, text);
     runtime->deployment->refused_call = runtime->context.id + 1;
 }
@@ -246,8 +251,8 @@ static void enqueue(void *user) {
     tasks_queue_look(runtime, method, step->request, request_bytes, &ticket);
     if (ticket.is_full) {
         tasks_queue_refuse(runtime, &ticket);
-        (void)tasks_queue_refusal(&ticket, text);
-        module_stop(MRN_CODE_RESOURCE_EXHAUSTED, text);
+        (void)describe_full(&ticket, text);
+        module_stop_reason(REASON_QUEUE_FULL, NULL, "%s", text);
     }
     tasks_store_unstarted(runtime, step);
     add(runtime, &ticket, step->task.id, false);
@@ -295,8 +300,8 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
     struct maroon_queue_call above;
     tasks_queue_look(runtime, deferred->method, deferred->bytes, deferred->request_bytes, &ticket);
     if (ticket.is_full) {
-        char text[QUEUE_REFUSAL_BYTES];
-        const uint32_t text_bytes = tasks_queue_refusal(&ticket, text);
+        char text[REFUSAL_BYTES];
+        const uint32_t text_bytes = describe_full(&ticket, text);
         ticket.has_queue = false;
         struct maroon_task child =
             tasks_get(runtime, tasks_queue_begin(runtime, &ticket, deferred->method, code, text,
@@ -314,7 +319,7 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
 }
 
 bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task *task) {
-    char text[QUEUE_REFUSAL_BYTES] = "";
+    char text[REFUSAL_BYTES] = "";
     if (task->result != MRN_CODE_RESOURCE_EXHAUSTED || task->request_bytes >= sizeof text)
         return false;
     pieces_read(runtime, task->id, PIECE_TASK, 0, text, task->request_bytes);

@@ -21,7 +21,6 @@
 #include "runtime/tasks/tasks.h"
 
 #define QUEUE_NEVER UINT64_MAX
-#define QUEUE_REFUSAL_BYTES 448
 
 enum queue_state {
     QUEUE_IN_LINE,
@@ -65,9 +64,7 @@ struct queue_ticket {
 void tasks_queue_look(const struct runtime *runtime, const struct schema_method *method,
                       const uint8_t *request, uint32_t request_bytes,
                       struct queue_ticket *ret_ticket);
-/* For a full backlog: writes the error message, and returns its length. */
-uint32_t tasks_queue_refusal(const struct queue_ticket *ticket, char ret_text[QUEUE_REFUSAL_BYTES]);
-/* Gives the running transaction that error. If it then fails, the result is not stored under its key. */
+/* For a full backlog: sets the context's error. If its transaction then fails, the result is not stored under its key. */
 void tasks_queue_refuse(struct runtime *runtime, const struct queue_ticket *ticket);
 /* Like tasks_begin, but the call joins the ticket's queue, if any, even if that is full. */
 uint64_t tasks_queue_begin(struct runtime *runtime, struct queue_ticket *ticket,

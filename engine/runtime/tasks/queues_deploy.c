@@ -10,10 +10,6 @@ static bool is_occupied(const struct maroon_queue *queue) {
     return queue->queued > 0 || queue->running > 0;
 }
 
-static uint32_t key_number(const struct schema_queue *declared) {
-    return declared->key != NULL ? declared->key->number : 0;
-}
-
 static void set_limits(struct runtime *runtime, struct maroon_queue *queue,
                        const struct schema_queue *limits) {
     if (is_occupied(queue) &&
@@ -57,7 +53,7 @@ static void fit(void *user) {
             continue;
         (void)maroon_queue_get(entry->ids, &queue);
         set_limits(runtime, &queue, method->queue);
-        queue.key_number = key_number(method->queue);
+        queue.key_number = schema_queue_key_number(method->queue);
         queue.position = (uint32_t)(method - entry->application->schema->methods) + 1;
         snprintf(queue.name, sizeof queue.name, TASKS_NAME_FORMAT, method->service, method->name);
         maroon_queue_save(&queue);
@@ -83,7 +79,8 @@ bool tasks_queues_allow(const struct runtime *runtime, const struct schema *next
     for (uint32_t i = 0; tasks_has_queues(runtime) && i < next->method_count; i++) {
         if (!find_queue(runtime, &next->methods[i], &queue))
             continue;
-        if (is_occupied(&queue) && queue.key_number != key_number(next->methods[i].queue)) {
+        if (is_occupied(&queue) &&
+            queue.key_number != schema_queue_key_number(next->methods[i].queue)) {
             reason_print(ret_reason, REASON_QUEUE_REKEYED, "%s", queue.name);
             return false;
         }

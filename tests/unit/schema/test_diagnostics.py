@@ -350,10 +350,32 @@ service T {{ option (maroon.external) = true; {read} rpc J(M) returns (stream M)
         assert "shop.v1.S" in code and not re.search(r"\bfollow[(:]", code), "a stream needs no handler"
 
 
+def queues():
+    def queue(name, fields, request="M"):
+        return f"rpc {name}({request}) returns (M) {{ option (maroon.durable) = true; option (maroon.queue) = {{{fields}}}; }}"
+
+    message = "message M { string a = 1; repeated int32 b = 2; double c = 3; oneof o { bool d = 4; } }"
+    check_annotated(f"""option (maroon.semantics) = 2; {message} service S {{
+  {queue("Good", 'key: "a" concurrency: 1 rate: "1000000/h" backlog: 10000')}
+  {queue("A", 'key: "z" concurrency: 1')}  // is not a field of shop.v1.M
+  {queue("B", 'key: "b" concurrency: 1')}  // must be a single string
+  {queue("C", 'key: "c" concurrency: 1')}  // must be a single string
+  {queue("D", 'key: "d" concurrency: 1')}  // outside any oneof
+  {queue("E", 'rate: "10/min"')}  // must be a number from 1 to 1000000 and a unit
+  {queue("F", 'rate: "0/s"')}  // must be a number
+  {queue("G", 'rate: "1000001/s"')}  // must be a number
+  {queue("H", 'key: "a" backlog: 5')}  // it limits nothing
+  {queue("I", 'concurrency: 1 backlog: 10001')}  // raise total_backlog
+  rpc J(M) returns (M) {{ option (maroon.queue).concurrency = 1; }}  // only durable methods
+}}
+service T {{ option (maroon.external) = true; rpc K(M) returns (M) {{ option (maroon.queue).rate = "1/s"; }} }}  // move it""")
+    expect(generate(f"{message} service S {{ {queue('Do', 'concurrency: 1')} }}")[1], ("in.proto", "(maroon.semantics) = 2"))
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
         for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, zones, names,
-                     access_rules, unreadable_options, streams):
+                     access_rules, unreadable_options, streams, queues):
             test()
 
 

@@ -139,12 +139,20 @@ export interface NodeStatus {
   execSeq: string;
   transactionsCommitted: string;
   journal: { bytes: string };
-  durableCalls: { living: string; undoing: string; held: string; parked?: string; paused: boolean };
+  durableCalls: { living: string; undoing: string; held: string; parked?: string; paused: boolean; queues?: Queue[] };
   usage?: { limits: Limit[]; stateBytes: Record<string, string> };
   ranges: { range: string; received: number; committed: number }[];
   peers: { node: number; admin: string; delayNs?: string }[];
   alarms: string[];
   notes: string[];
+}
+
+export interface Queue {
+  method: string;
+  queued: string;
+  running: string;
+  oldestS: string;
+  backlogPercent: string;
 }
 
 export interface Epoch {

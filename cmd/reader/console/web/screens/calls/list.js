@@ -27,6 +27,7 @@ import {
 } from "../../ui/widgets.js";
 import { CHANGES, changeCalls, resumeCluster } from "./actions.js";
 import { repairCalls } from "./repair.js";
+import { queueCard } from "./queues.js";
 
 const PAGE_CALLS = 50;
 const REQUESTS_MAX = 20; // a node looks at a limited number of calls for each
@@ -251,6 +252,7 @@ export function callList({ query, signal }) {
             ),
           ),
         ),
+      queueCard(status.durableCalls.queues ?? []),
       callsCard(page),
       clock.methods.length > 0 && scheduleCard(clock.methods),
     ],

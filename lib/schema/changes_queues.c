@@ -1,0 +1,58 @@
+/* Lists the changes of queues. The nodes refuse those that are unsafe while a queue has calls, because
+ * only they know at the moment of the activation. */
+#include <string.h>
+
+#include "schema/changes.h"
+#include "schema/queue.h"
+
+static void describe(const struct schema_queue *queue, char ret_text[SCHEMA_WHAT_BYTES]) {
+    char key[80] = "", concurrency[32] = "", rate[32] = "";
+    if (queue->key != NULL)
+        snprintf(key, sizeof key, "key %.60s, ", queue->key->name);
+    if (queue->concurrency != 0)
+        snprintf(concurrency, sizeof concurrency, "concurrency %u, ", queue->concurrency);
+    if (queue->interval_us != 0)
+        snprintf(rate, sizeof rate, "rate %s, ", queue->rate);
+    snprintf(ret_text, SCHEMA_WHAT_BYTES, "%s%s%sbacklog %u of %u", key, concurrency, rate,
+             queue->backlog, queue->total_backlog);
+}
+
+/* Returns a queue that follows this one in the active version, and precedes it in the next; or NULL. */
+static const struct schema_method *find_overtaker(const struct changes *c,
+                                                  const struct schema_method *active,
+                                                  const struct schema_method *next) {
+    for (const struct schema_method *other = c->next->methods; other < next; other++) {
+        const struct schema_method *was =
+            other->queue != NULL
+                ? changes_find_method(c->active->methods, c->active->method_count, other)
+                : NULL;
+        if (was != NULL && was->queue != NULL && was > active)
+            return other;
+    }
+    return NULL;
+}
+
+void changes_queue(struct changes *c, const char *name, const struct schema_method *active,
+                   const struct schema_method *next) {
+    char before[SCHEMA_WHAT_BYTES], after[SCHEMA_WHAT_BYTES];
+    if (next->queue == NULL) {
+        if (active->queue != NULL)
+            changes_add(c, 0, name, "queued calls start at once", "- queue");
+        return;
+    }
+    describe(next->queue, after);
+    if (active->queue == NULL) {
+        changes_add(c, 0, name, "calls that have started don't count", "+ queue %s", after);
+        return;
+    }
+    describe(active->queue, before);
+    const bool rekeys =
+        schema_queue_key_number(active->queue) != schema_queue_key_number(next->queue);
+    if (rekeys || strcmp(before, after) != 0)
+        changes_add(c, 0, name, rekeys ? "another key: refused while the queue has calls" : "",
+                    "now queue %s", after);
+    const struct schema_method *overtaker = find_overtaker(c, active, next);
+    if (overtaker != NULL)
+        changes_add(c, 0, name, "refused while either queue has calls",
+                    "queue now follows that of %.100s", overtaker->name);
+}
