@@ -9,13 +9,14 @@ import random
 import sys
 import tempfile
 
+from repairs import name_id
 from runtime import Runtime, decode, fields, items
 
 JOBS, TASKS = "queued.v1.Jobs", "maroon.v1.Tasks"
 SECOND = 1_000_000
 CARRY_US = SECOND // 10
 OK, EXHAUSTED, CODES = 0, 8, 17
-CANCEL, PAUSE, RESUME, MOVE = 1, 3, 4, 5  # enum Change
+CANCEL, PAUSE, RESUME, MOVE, REPAIR = 1, 3, 4, 5, 9  # enum Change
 PAUSED = 3  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
 OUTER, PLAIN, INNER, PACED = range(4)
@@ -32,6 +33,7 @@ class Call:
     tenant: int
     accepted_us: int
     delay_us: int = 0
+    has_bug: bool = False
     started: bool = False
     paused: bool = False
     ending: bool = False
@@ -57,16 +59,16 @@ class World:
         self.epoch()
 
     def run(self):
-        faults = [self.cancel, self.pause, self.pause, self.resume, self.resume, self.move, self.pause_all, self.deploy, self.crash,
+        faults = [self.cancel, self.pause, self.pause, self.resume, self.resume, self.move, self.repair, self.repair, self.pause_all, self.deploy, self.crash,
                   self.outage, self.dump, self.restore]
-        for action in self.random.choices([self.submit] * 5 + [self.burst] * 2 + self.random.sample(faults, 8), k=70):
+        for action in self.random.choices([self.submit] * 5 + [self.burst] * 2 + self.random.sample(faults, 9), k=70):
             action()
             self.advance(self.random.choice((1, 1000, 50_000, SECOND // 3, SECOND)))
         if self.all_paused:
             self.pause_all()
         for _ in range(100):
             for call in [call for call, state in self.calls.items() if state.paused]:
-                self.random.choice((self.resume, self.cancel))(call)
+                self.random.choice((self.resume, self.repair, self.cancel))(call)
             self.advance(20 * SECOND)
             if not self.calls and not self.runtime.command("rows")[0][0]:
                 return
@@ -84,7 +86,7 @@ class World:
             for event in page:
                 if event[3]:
                     self.adopt(event[2] + 1, event[4])
-                elif not self.calls[event[4]].started:  # a moved call starts again in its slot
+                elif not self.calls[event[4]].started:  # it may start again in its slot
                     self.calls[event[4]].started = True
                     started.append(self.calls[event[4]])
         for call, code, _ in results:
@@ -162,7 +164,7 @@ class World:
         is_full = bool(limits) and (sum(call.key == key for call in queued) >= limits.backlog + self.free_slots(key) or
                                     len(queued) >= limits.total + self.free_slots(key))
         request = {1: job, 2: tenant, 3: route, 4: self.random.choice((0, 1, 400, 3000)), 5: delay_ms,
-                   6: int(self.random.random() < 0.15), 7: int(self.random.random() < 0.1)}
+                   6: int(self.random.random() < 0.15), 7: int(self.random.random() < 0.1), 8: int(self.random.random() < 0.3)}
         sent = self.runtime.submit(JOBS, "Spawn" if spawns else METHODS[route[0]], request)
 
         def accept(results):
@@ -170,7 +172,7 @@ class World:
             assert (code == EXHAUSTED) == is_full, f"the code is {code} with {len(queued)} calls queued for {key[0]}"
             self.seen["refused"] += is_full
             if not is_full:
-                self.calls[decode(data)[4] if spawns else sent] = Call(route[:1], tenant, self.now_us, delay_ms * 1000)
+                self.calls[decode(data)[4] if spawns else sent] = Call(route[:1], tenant, self.now_us, delay_ms * 1000, bool(request[7]))
         self.epoch(accept=accept)
 
     def burst(self):
@@ -180,8 +182,8 @@ class World:
 
     # ---- operators and failures ----
 
-    def change(self, change, call=0):
-        self.runtime.submit(TASKS, "Change", {1: change, 2: call})
+    def change(self, change, call=0, target=0):
+        self.runtime.submit(TASKS, "Change", {1: change, 2: call, 4: target})
         self.epoch()
 
     def any_call(self, wanted=lambda call: True):
@@ -201,9 +203,13 @@ class World:
             self.change(RESUME, call)
 
     def move(self):
-        if call := self.any_call(lambda call: len(call.route) == 1 and not call.delay_us):
+        if call := self.any_call(lambda call: len(call.route) == 1 and not call.delay_us and not call.has_bug):
             self.calls[call].quiet_us = self.now_us + 1
             self.change(MOVE, call)
+
+    def repair(self, call=0):
+        if call := call or self.any_call(lambda call: call.paused or self.random.random() < 0.2):
+            self.change(REPAIR, call, self.random.choice((0, name_id(JOBS) << 32 | name_id("Plain"))))
 
     def pause_all(self):
         self.all_paused = not self.all_paused

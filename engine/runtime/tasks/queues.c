@@ -11,8 +11,8 @@
 
 #define CARRY_US 100000 /* of the rate that a late start has left unused */
 #define REFUSAL_BYTES 448
-#define SHOWN_BYTES 54  /* of a key; a longer one gets a suffix that tells it from others */
-#define REFIT_KEYS 250  /* per epoch */
+#define SHOWN_BYTES 54 /* of a key; a longer one gets a suffix that tells it from others */
+#define REFIT_KEYS 250 /* per epoch */
 
 /* ---- keys ---- */
 
@@ -458,9 +458,11 @@ static void give_up_slot(void *user) {
     count_call(module_current->runtime, &call, 1, -1);
 }
 
-void tasks_queue_started(struct runtime *runtime, uint64_t id) {
-    const struct maroon_task task = tasks_get(runtime, id);
-    if (task.stage == MAROON_STAGE_PAUSED && task.steps == 0 && !MUTANT(queue_bug_keeps_slot))
+void tasks_queue_stepped(struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    if (runtime->deployment->step->task.steps == 0 && find_call(runtime, id, &call) &&
+        call.state == QUEUE_RUNNING && tasks_get(runtime, id).stage == MAROON_STAGE_PAUSED &&
+        !MUTANT(queue_bug_keeps_slot))
         (void)tasks_try(runtime, give_up_slot, &id);
 }
 

@@ -183,6 +183,7 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     runtime->deployment->step->origin = 0;
     runtime_caller_end(&runtime->context);
     tasks_set_aside(runtime, id);
+    tasks_queue_stepped(runtime, id);
     if (runtime->stepped != NULL)
         runtime->stepped(runtime->stepped_user, &step);
 }
@@ -206,10 +207,8 @@ static void run_changed(struct execution *execution, uint64_t row) {
 
 static void run_queued(struct execution *execution) {
     const uint64_t id = tasks_queues_serve(execution->runtime);
-    if (id == 0)
-        return;
-    run_step(execution, id, 0);
-    tasks_queue_started(execution->runtime, id);
+    if (id != 0)
+        run_step(execution, id, 0);
 }
 
 /* ---- an epoch's share ---- */

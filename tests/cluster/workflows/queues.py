@@ -121,7 +121,8 @@ class Queues(SharedCluster):
         assert self.sql("select id from maroon_tasks where holds_slot and queue_key = 'acme'") == [[ids[0]]]
         self.drain()
         for number in (4, 5):
-            assert self.call("Send", f"send-{number}", tenant="acme", count=number).expect(200).json() == {"count": number}
+            answer = self.call("Send", f"send-{number}", tenant="acme", count=number).expect(200)
+            assert answer.json()["count"] == number, answer
         self.call("Post", "post", tenant="acme", delay_s=1).expect(200)
 
     def test_an_invalid_request_is_not_queued(self):
@@ -184,6 +185,19 @@ class Queues(SharedCluster):
             steps = self.metric("durable_steps_total") - steps - 10  # the first ten waited at the gate
             print(f"{jobs} jobs: {steps} steps, {cpu_s() - before_s:.2f} s of the node's CPU")
             assert steps == 2 * jobs
+
+    def test_a_full_state_refuses_new_jobs_and_finishes_the_others(self):
+        solo = Solo(self.cluster, local.free_port(), "--state-bytes", "4M", folder="small")
+        solo.deploy(solo.write("mail", PROTO % ("", SEND, BULK), SOURCE))
+        accepted = 0
+        for count in (500, 20, 1):
+            while (answer := solo.call(SERVICE, "Flood", {"count": count})).status == 200:
+                accepted += count
+        for refusal in (answer, solo.call(SERVICE, "Bulk", {})):
+            assert "state-bytes" in refusal.expect(429).json()["message"], refusal
+        solo.call(SERVICE, "Open", {"count": 1}).expect(200)
+        succeeded = f'maroon_calls_total{{method="{SERVICE}/Bulk",code="ok"}}'
+        wait_until(lambda: http.metrics(solo.admin).get(succeeded) == accepted, PATIENCE_S, f"{accepted} jobs succeed")
 
     def test_the_first_queue_needs_three_table_numbers(self):
         solo = Solo(self.cluster, local.free_port(), folder="crowded")

@@ -38,6 +38,11 @@ static enum mrn_code work(struct mrn_task *task, const struct queued_job *job) {
     if (job->fails)
         jobs_undo_on_failure(task, &(struct queued_event){.time_us = mrn_time_us() + MRN_SECOND});
     mrn_sleep(task, job->sleep_ms * MILLISECOND);
+    if (job->continues) {
+        struct queued_job rest = *job;
+        rest.continues = false;
+        return jobs_plain_continue_with(task, &rest);
+    }
     if (job->route_count > 1)
         call_child(task, job);
     return job->fails ? mrn_fail(MRN_CODE_ABORTED, "as planned") : MRN_CODE_OK;
