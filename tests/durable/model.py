@@ -39,7 +39,8 @@ def main():
             offers.check_capacity(runtime)
             offers.check_paused_epochs(runtime)
         for seed in range(options.first, options.first + options.seeds):
-            world = (cleanup.CleanupWorld if options.cleanup else World)(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
+            kind = cleanup.CleanupWorld if options.cleanup else World
+            world = kind(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
             try:
                 rows = world.run()
                 found = guarantees.violations(world)
