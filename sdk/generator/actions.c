@@ -1,6 +1,17 @@
 /* The option (maroon.actions). */
 #include "schema/build.h"
+#include "schema/http_rule.h"
 #include "sdk/generator/plugin.h"
+
+static bool has_route(const Schema__Service *service) {
+    bool is_get;
+    for (size_t m = 0; m < service->n_method; m++) {
+        const Schema__MethodOptions *options = service->method[m]->options;
+        if (options != NULL && http_rule_is_declared(&options->base, &is_get))
+            return true;
+    }
+    return false;
+}
 
 static void mark_service(struct plugin_report *report, const Schema__File *file,
                          Schema__Service *service, bool has_worker) {
@@ -13,6 +24,8 @@ static void mark_service(struct plugin_report *report, const Schema__File *file,
         wrong = "(maroon.actions) needs `option (maroon.semantics) = 2;` in the application's file";
     else if (service->options->external)
         wrong = "a service cannot have both (maroon.actions) and (maroon.external); remove one";
+    else if (has_route(service))
+        wrong = "an action cannot have a route; remove its option (google.api.http)";
     if (wrong != NULL)
         plugin_diagnose(report, PLUGIN_ERROR, name, "%s: %s", name, wrong);
     service->options->has_external = service->options->external = true;

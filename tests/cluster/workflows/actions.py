@@ -1,5 +1,6 @@
 """Actions on one node: every cell of the outcome table, also when the worker or the gateway is killed around the provider's commit.
-With --rollout: updates of workers and of the application in either order, secrets, TLS, and a gateway of the last release."""
+With --rollout: updates of workers and of the application in either order, secrets, TLS, and a gateway of the last release.
+With --dev: `app dev` runs and reloads the worker."""
 import base64
 import concurrent.futures
 import itertools
@@ -84,9 +85,11 @@ class Site(payout.Client):
 def waits_for_a_worker(site):
     """The wait uses up none of a read's attempts."""
     names = site.begin_each("down") + site.begin_each("down, then flaky", *["throw"] * 4, "ok", kinds=["read"])
+    site.begin("rushed", "once", method="Rush")
+    site.outcomes(["rushed"])
     wait_until(site.has_alarm, 60, "the alarm")
     site.start_worker()
-    site.expect(names, [("ok", 1, 1)] * 3 + [("ok", 5, 1)])
+    site.expect([*names, "rushed"], [("ok", 1, 1)] * 3 + [("ok", 5, 1), ("deadline_exceeded", 0, 0)])
 
 
 def follows_the_table(site):
@@ -119,12 +122,15 @@ def compensates(site):
 
 
 def times_out(site):
+    """withTimeout does not hide a payment in flight."""
+    site.begin("rushed in flight", "once", "slow", method="Rush")
     names = site.begin_each("timeout", "commit hang", kinds=("hastyOnce", "hastyKeyed", "hastyRead"))
     assert list(site.outcomes(names).values()) == ["held", "held", "deadline_exceeded"]
     assert [min(len(site.provider.requests[name]), 2) for name in names] == [1, 2, 2]
     assert all(site.provider.ledger[name] == 1 for name in names)
     wait_until(lambda: site.provider.aborted >= set(names), 60, "the signals abort")
     site.provider.release()
+    site.expect(["rushed in flight"], [("ok", 1, 1)])
 
 
 def dies_while_blocked(site):
@@ -259,17 +265,55 @@ def rotates_the_secret_over_tls(site):
     site.expect(site.begin_each("empty file"), [("ok", 1, 1)] * 3)
 
 
+def stops_waiting_if_told(site):
+    site.worker.stop()
+    site.outside.write_text(payout.sections(f"http://{site.address}", more="wait-for-s = 1\n"))
+    site.expect(site.begin_each("gives up"), [("unavailable", 0, 0)] * 3)
+
+
 def rollout(cluster):
     site = Site(cluster)
     names = site.begin_each("released", kinds=["once"])
     skips_the_released_gateway(site)
     site.start_worker()
     site.expect(names, [("ok", 1, 1)])
-    for check in (restarts_under_load, updates_the_application_first, updates_the_workers_first, rotates_the_secret_over_tls):
+    for check in (restarts_under_load, updates_the_application_first, updates_the_workers_first, rotates_the_secret_over_tls,
+                  stops_waiting_if_told):
         check(site)
     assert not site.held()
 
 
+# ---- app dev ----
+
+def dev(cluster):
+    folder, provider, port = payout.create(cluster.workdir), payout.Provider(), local.free_port()
+    (folder / "outside.conf").write_text("[payout.v1.Hasty]\ntimeout-ms = 500\n")
+    process = Process("dev", [c.absolute(c.CTL), "app", "dev", folder], cluster.workdir, environment={
+        "PORT": str(port), "GATEWAY_PORT": str(port), "READER_PORT": "0", "TMPDIR": str(cluster.workdir), "PROVIDER_URL": provider.url})
+    cluster.others.append(process.start())
+    client = payout.Client(f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}", provider)
+
+    def wait_served(count):
+        wait_until(lambda: process.tail(1000).count("is served after") >= count, 300, "it is served", alive=[process])
+
+    wait_served(1)
+    client.begin("long", "once", "slow")
+    client.begin("hasty", "hastyOnce", "hang")
+    assert client.outcomes(["hasty"]) == {"hasty": "held"}
+    wait_until(lambda: provider.requests["long"], 60, "the provider has the request")
+    edit(folder / "payout.proto", "uint32 delay_ms = 3;", "uint32 delay_ms = 3; string memo = 4;")
+    wait_served(2)
+    client.begin("new", "once", memo="x")
+    assert client.outcomes(["new"]) == {"new": "ok"} and provider.requests["new"][0]["memo"] == "x"
+    provider.release()
+    assert client.outcomes(["long"]) == {"long": "ok"}, "the old worker finishes its attempt"
+    address = re.findall(r"serves version 1 on (\S+)", process.tail(1000))[-1]
+    process.popen.terminate()
+    assert process.popen.wait(60) == 0 and not payout.is_listening(address)
+    assert process.tail(1000).count("is served after") == 2 and "has no entry" not in process.tail(1000)
+
+
 if __name__ == "__main__":
     typescript.download(c.absolute(c.BUILD))
-    scenario.application(rollout if "--rollout" in sys.argv else table, root=False)
+    scenario.application(dev if "--dev" in sys.argv else rollout if "--rollout" in sys.argv else table, root=False,
+                         secure="--dev" not in sys.argv)

@@ -1,10 +1,11 @@
 """The example `agent` runs 200 turns against a mock model, and its node is killed in the middle. Each request carries the whole
-conversation, each turn has one idempotency key, and the stored transcript has each message once."""
-import collections
+conversation, and the stored transcript has each message once."""
+import json
 import threading
+import urllib.parse
 
 from lib import cluster as c
-from lib import http, local, mock, scenario, typescript
+from lib import http, local, mock, payout, scenario, typescript
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -21,8 +22,8 @@ def expected_transcript():
     for turn in range(1, TURNS + 1):
         messages.append({"role": "ROLE_ASSISTANT", "text": f"Turn {turn}: ".ljust(REPLY_BYTES, "x")})
         if turn < TURNS:
-            messages[-1]["toolCalls"] = [{"name": "search", "input": {"query": f"hotel {turn}"}}]
-            messages.append({"role": "ROLE_TOOL", "text": f"found hotel {turn}"})
+            messages[-1]["toolCalls"] = [{"id": f"call {turn}", "name": "search", "arguments": json.dumps({"query": f"hotel {turn}"})}]
+            messages.append({"role": "ROLE_TOOL", "text": f"found hotel {turn}", "toolCallId": f"call {turn}"})
     return messages
 
 
@@ -34,28 +35,29 @@ def without_defaults(messages):
 
 
 class Services(mock.Server):
-    """Serves Llm and Web. The reply of KILL_TURN waits until `killed` is set."""
+    """Serves the model and the search. The reply of KILL_TURN waits until `killed` is set."""
 
     def __init__(self):
         super().__init__()
-        self.keys, self.wrong_turns = collections.defaultdict(set), []
+        self.wrong_turns = []
         self.halfway, self.killed = threading.Event(), threading.Event()
 
     def respond(self, request):
-        if request.path == "/agent.v1.Web/Search":
-            request.reply(200, {"summary": f"found {request.json()['query']}"})
+        if request.path.startswith("/search?q="):
+            request.reply(200, f"found {urllib.parse.unquote_plus(request.path.partition('=')[2])}")
         else:
-            request.reply(200, self.complete(request.headers["Idempotency-Key"], request.json()["messages"]))
+            request.reply(200, {"choices": [{"message": self.complete(request.json()["messages"])}]})
 
-    def complete(self, key, messages):
+    def complete(self, messages):
         turn = (len(messages) + 1) // 2
-        self.keys[turn].add(key)
-        if without_defaults(messages) != TRANSCRIPT[:2 * turn - 1]:
+        if [message["content"] for message in messages] != [message["text"] for message in TRANSCRIPT[:2 * turn - 1]]:
             self.wrong_turns.append(turn)
         if turn == KILL_TURN:
             self.halfway.set()
             self.killed.wait()
-        return TRANSCRIPT[2 * turn - 1]
+        reply = TRANSCRIPT[2 * turn - 1]
+        return {"content": reply["text"],
+                "tool_calls": [{"id": call["id"], "type": "function", "function": call} for call in reply.get("toolCalls", [])]}
 
 
 def stored_transcript(solo):
@@ -71,11 +73,13 @@ def stored_transcript(solo):
 def run(cluster):
     typescript.prepare(c.absolute(c.BUILD), cluster.workdir)
     services = Services()
-    outside = cluster.workdir / "outside.conf"
-    outside.write_text("".join(f"[agent.v1.{name}]\nurl = http://127.0.0.1:{services.server_port}\n" for name in ("Llm", "Web")))
+    outside, address = cluster.workdir / "outside.conf", payout.free_address()
+    outside.write_text(f"[agent.v1.Actions]\nurl = http://{address}\nheader = Authorization: Bearer {payout.SECRET}\n")
     solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", outside))
     solo.ctl("app", "example", "agent", "--lang", "ts")
     solo.deploy("agent")
+    payout.start_worker(cluster, cluster.workdir / "agent", address, services, OPENAI_API_KEY="sk-test", OPENAI_BASE_URL=services.url,
+                        SEARCH_URL=f"{services.url}/search")
 
     started = solo.call(SERVICE, "Run", {"conversation": "trip", "prompt": PROMPT}, {"Prefer": "respond-async"})
     assert started.status == 202, started
@@ -94,7 +98,6 @@ def run(cluster):
     state = wait_until(ended, 400, "the agent ends", interval=0.5, alive=[solo.node])
     assert state.get("result") == {"answer": TRANSCRIPT[-1]["text"], "turns": TURNS}, state
     assert not services.wrong_turns, services.wrong_turns
-    assert {turn: len(keys) for turn, keys in services.keys.items()} == dict.fromkeys(range(1, TURNS + 1), 1), services.keys
     assert stored_transcript(solo) == TRANSCRIPT
 
 

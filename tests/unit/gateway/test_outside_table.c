@@ -469,10 +469,54 @@ static void test_no_sequence_loses_doubt(void **state) {
     }
 }
 
+/* ---- actions ---- */
+
+static void test_action_classes(void **state) {
+    (void)state;
+    static const struct row rows[] = {
+        {{.action = true, .status = 200, .outcome = "done"}, JUDGE_SUCCESS, MRN_CODE_OK},
+        {{.action = true, CODED(500, "internal"), .outcome = "failed"},
+         JUDGE_TURNED_AWAY,
+         MRN_CODE_INTERNAL},
+        {{.action = true, CODED(404, "not_found"), .outcome = "failed-final"},
+         JUDGE_REFUSED,
+         MRN_CODE_NOT_FOUND},
+        {{.action = true, CODED(404, "not_found"), .outcome = "failed-final", .keyless = true},
+         JUDGE_TURNED_AWAY,
+         MRN_CODE_NOT_FOUND},
+        {{.action = true, CODED(501, "unimplemented"), .outcome = "outdated"},
+         JUDGE_NOT_STARTED,
+         MRN_CODE_UNAVAILABLE},
+        {{.action = true, CODED(503, "unavailable"), .outcome = "not-started"},
+         JUDGE_NOT_STARTED,
+         MRN_CODE_UNAVAILABLE},
+        {{.action = true, CODED(400, "aborted"), .outcome = "of a later release"},
+         JUDGE_UNKNOWN,
+         MRN_CODE_ABORTED},
+    };
+    check_rows(rows, COUNT(rows), &defaults);
+}
+
+static void test_only_a_worker_ends_an_action(void **state) {
+    (void)state;
+    for (long status = 200; status < 600; status++) {
+        struct judge_reply reply = {
+            .action = true, .unread = true, CODED(status, "failed_precondition")};
+        enum judge_class class = verdict_of(reply).class;
+        assert_true(class == JUDGE_UNKNOWN ||
+                    (class == JUDGE_NOT_STARTED && status > 300 && status != 500 && status != 502 &&
+                     status != 503 && status != 504));
+        reply.withheld = true;
+        assert_int_equal(verdict_of(reply).class, JUDGE_NOT_STARTED);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rest_classes),
         cmocka_unit_test(test_rest_messages),
+        cmocka_unit_test(test_action_classes),
+        cmocka_unit_test(test_only_a_worker_ends_an_action),
         cmocka_unit_test(test_incomplete_responses),
         cmocka_unit_test(test_explicit_outcomes),
         cmocka_unit_test(test_successes),

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 PRINT_PLAN, INCLUDE = sys.argv[1:3]
-CLIENTS, PACKAGE, STORED, WAITING, REFUSED, WIDER = 1, 2, 4, 8, 16, 32
+CLIENTS, PACKAGE, STORED, WAITING, REFUSED, WIDER, WORKERS = 1, 2, 4, 8, 16, 32, 64
 FOLDER = tempfile.TemporaryDirectory()
 TEMPLATE = """syntax = "proto3"; package {package};
 import "maroon/options.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";
@@ -59,6 +59,14 @@ def wide(calls=0, **parts):
     return version(calls, abi=2, **parts)
 
 
+def acting(calls=0, number=1, method="rpc Pay(Charge) returns (Receipt) { option idempotency_level = IDEMPOTENT; }", **parts):
+    """A version whose Payments are actions, as the generator marks them. `number` is its (maroon.version)."""
+    text, _ = wide(**{"charge": "Part part = 1; Stage stage = 2;", "part": "uint32 a = 1;", **parts})
+    options = f"option (maroon.semantics) = 2; option (maroon.version) = {number};"
+    text = text.replace("rpc Pay(Charge) returns (Receipt);", f"option (maroon.actions) = true; {method}")
+    return text.replace("enum Stage", f"{options} enum Stage"), calls
+
+
 def index(fields, name="by", unique=False):
     return f'index {{name: "{name}" fields: {fields.split()} unique: {str(unique).lower()}}}'
 
@@ -75,6 +83,25 @@ class Rules(unittest.TestCase):
                 got, plan = done.stdout.split("\n", 1)
                 self.assertEqual(int(got), marks, plan)
                 self.assertRegex(re.sub(" +", " ", plan), line)
+
+    def test_actions_need_a_higher_version(self):
+        line = r"! Payments.Pay changed messages .*above 1 \[--allow workers\]"
+        for change in ({"part": "uint32 a = 1; bool b = 2;"}, {"part": ""}, {"part": "uint64 a = 1;"}, {"part": "optional uint32 a = 1;"},
+                       {"receipt": "Receipt next = 1;"}, {"stage": "OPEN = 0; PAID = 1; SENT = 2;"}):
+            self.check(WORKERS, line, acting(), acting(**change), levels=[9])
+            self.check(0, "keep working", acting(), acting(number=2, **change), levels=[9])
+        self.check(0, "keep working", acting(), acting(part="uint32 renamed = 1;"), levels=[9])
+        self.check(0, "keep working", acting(), acting(number=2, part=""), acting(), levels=[9])  # a rollback
+        self.check(WORKERS, "above 2", acting(number=2, part=""), acting(), acting(number=2), levels=[9])
+
+    def test_actions_of_waiting_calls(self):
+        for change, line in (({"method": ""}, "- action"), ({"method": "rpc Pay(Charge) returns (Receipt);"}, "- IDEMPOTENT"),
+                             ({"part": ""}, "request loses a field")):
+            changed = acting(number=2, **change)
+            self.check(WAITING, f"! Payments.Pay {line} .*3 calls", acting(3), changed, levels=[9])
+            self.check(0, "keep working", acting(0), changed, levels=[9])
+            self.check(0, "keep working", acting(3), changed, acting(number=3, **change), levels=[9])
+        self.check(WAITING, "now an action", wide(3), acting(), levels=[9])
 
     def places(self, calls=3):
         """Ways to store a field: functions from its declaration to a version."""

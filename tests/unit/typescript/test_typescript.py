@@ -102,6 +102,9 @@ class Sdk(Case):
         for name in ("cancel", "withTimeout", "onEnd"):
             self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
 
+    def test_actions(self):
+        self.run_project("acting")
+
     def test_libraries(self):
         self.run_project("libraries")
 
@@ -201,6 +204,26 @@ class Errors(Case):
                           r"src/index.ts:7:\d+: error: fetch is not available in an application; .*maroon.external",
                           r"src/index.ts:9:\d+: error TS2322")
         self.assertFalse((project / "app.wasm").exists())
+
+    def test_all_errors_of_actions_in_one_run(self):
+        services = """message M { uint64 n = 1; }
+            service App { rpc Add(M) returns (M); }
+            service Actions { option (maroon.actions) = true;
+              rpc Wrong(M) returns (M);
+              rpc Missing(M) returns (M);
+            }"""
+        project = self.project(services, 'export { wrong as add } from "./actions";')
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), r"app.proto:6:.*needs `option \(maroon.semantics\) = 2;`")
+        (project / "app.proto").write_text(f"{SCHEMA}option (maroon.semantics) = 2;{services}")
+        (project / "src/actions.ts").write_text("""import { actions } from "../gen";
+            export const wrong = () => ({ n: process.pid });
+            export const stray = actions;""")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1),
+                          r"src/index.ts:1:\d+: error: src/actions.ts runs only in the worker",
+                          r"src/actions.ts:1:\d+: error: actions cannot use tables",
+                          r"src/actions.ts:2:1: error: wrong does not fit app.v1.Actions.Wrong",
+                          r"app.proto:8:\d+: error: app.v1.Actions.Missing has no function; export `missing` from src/actions.ts")
+        self.assertFalse((project / "dist").exists())
 
     def test_top_level(self):
         project = self.project('message Row { option (maroon.table) = {key: "n"}; uint32 n = 1; }'

@@ -1,10 +1,12 @@
-import { actions, Code, Failure, hasty, type Order, payouts, sleep, type Values } from "../gen";
+import { actions, Code, Failure, hasty, type Order, payouts, sleep, type Values, withTimeout } from "../gen";
 import { describe } from "./describe";
 
 export async function pay(order: Order) {
   if (order.delayMs > 0) await sleep(order.delayMs);
   return { ...actions, ...hasty }[order.action as "once"](order);
 }
+
+export const rush = (order: Order) => withTimeout(actions.once(order), 1000);
 
 export async function regret(order: Order): Promise<never> {
   actions.keyed.onFailure({ name: `refund ${order.name}` });

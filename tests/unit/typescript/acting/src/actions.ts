@@ -1,0 +1,14 @@
+import { Code, type Context, Failure, type Script } from "../gen/actions";
+
+const attemptsByKey = new Map<string, number>();
+
+function act({ steps }: Script, { key }: Context) {
+  const attempts = (attemptsByKey.get(key) ?? 0) + 1;
+  attemptsByKey.set(key, attempts);
+  const step = steps[attempts - 1] ?? steps.at(-1);
+  if (step === "throw") throw new Error("boom");
+  if (step === "fail" || step === "final") throw new Failure(Code.NotFound, `attempt ${attempts}`, { final: step === "final" });
+  return { attempts: step === "invalid" ? -1 : attempts };
+}
+
+export { act as plainAct, act as read, act as safeAct };

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Code, start } from "../gen/testing";
+
+const CASES: [action: string, steps: string[], outcome: number | RegExp | object][] = [
+  ["plain", ["ok"], 1],
+  ["plain", ["fail"], { code: Code.NotFound, message: "attempt 1" }],
+  ["plain", ["throw", "ok"], /would hold .*Plain\/Act: Error: boom/],
+  ["idempotent", ["ok"], 2],
+  ["idempotent", ["fail"], { message: "attempt 1" }],
+  ["idempotent", ["throw", "fail", "final"], { message: "attempt 3" }],
+  ["idempotent", ["ok", "fail"], /would keep retrying/],
+  ["idempotent", ["invalid", "ok"], /would hold .*Report.attempts: expected an integer/],
+  ["read", ["invalid", "throw", "ok"], 3],
+  ["read", ["throw"], { code: Code.Internal, message: "Error: boom" }],
+];
+
+for (const [action, steps, outcome] of CASES) {
+  test(`${action}: ${steps.join(", ")}`, async (t) => {
+    const { app } = await start(t, { actions: true });
+    if (typeof outcome === "number") assert.deepEqual(await app.run({ action, steps }), { attempts: outcome });
+    else await assert.rejects(app.run({ action, steps }), outcome);
+  });
+}
+
+test("a mock replaces an action", async (t) => {
+  const { app, plain } = await start(t, { actions: true });
+  await plain.act.mock({ attempts: 7 });
+  assert.deepEqual(await app.run({ action: "plain", steps: ["throw"] }), { attempts: 7 });
+});
+
+test("actions run only on request", async (t) => {
+  const { app } = await start(t);
+  const call = await app.run.begin({ action: "plain", steps: ["ok"] });
+  assert.equal(await call.waits(), true);
+});
