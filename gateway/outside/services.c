@@ -436,7 +436,8 @@ static bool read_files(struct reading *r, const char *paths) {
         r->service = NULL;
         r->method = NULL;
         r->ini.line = 0;
-        if (!ini_read(&r->ini, path, take_section, take_key, r) || !check_services(r))
+        if (!ini_read(&r->ini, path, take_section, take_key, r) || !read_fallback(r) ||
+            !check_services(r))
             return false;
         paths += length;
         if (!*paths)
@@ -455,7 +456,7 @@ struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYT
                                 .secrets = &services->secrets,
                                 .error = ret_text,
                                 .warning = services->warning}};
-    if (read_files(&r, path) && read_fallback(&r) && check_services(&r))
+    if (read_files(&r, path))
         return services;
     services_close(services);
     return NULL;

@@ -19,8 +19,8 @@ class Provider(mock.Server):
     """Each request for a name takes the next step of that name's script, and the last step repeats. "commit STEP" moves the money
     first, as "ok" does. "hang" responds with "lost" after release(), and "slow" with "ok". Other steps are for the action."""
 
-    def __init__(self):
-        super().__init__()
+    def __init__(self, host="127.0.0.1"):
+        super().__init__(host=host)
         self.lock, self.released = threading.Lock(), threading.Event()
         self.scripts, self.requests, self.keys = {}, collections.defaultdict(list), set()
         self.ledger, self.aborted = collections.Counter(), set()

@@ -50,13 +50,14 @@ def check_ledger(client, orders):
         paid = {"ok": [1], "aborted": [1], "failed_precondition": [0], None: [0, 1] if action == "once" else []}[results[name]]
         assert ledger[name] in paid, (name, action, results[name], client.provider.requests[name])
         assert ledger[f"refund {name}"] == (method == "Regret" and results[name] is not None), (name, results[name])
-    print(collections.Counter(results.values()), flush=True)
+    print(collections.Counter(results.values()), collections.Counter(call["message"] for call in client.all_held()), flush=True)
 
 
 def kills(cluster):
     print(f"--seed {arguments.seed}", flush=True)
-    chance, folder, provider = random.Random(arguments.seed), payout.create(cluster.workdir), SlowProvider()
+    chance, folder = random.Random(arguments.seed), payout.create(cluster.workdir)
     cluster.start_network()
+    provider = SlowProvider(cluster.network.hosts["client"])
     address, outside = payout.free_address(cluster.network.hosts["client"]), cluster.workdir / "outside.conf"
     outside.write_text(payout.sections(f"http://{address}"))
     cluster.start_rest(nodes=3, gateways=2, etcd=1, gateway_keys={"outside-file": outside}, node_keys=c.CALM)
