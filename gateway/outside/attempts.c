@@ -632,7 +632,9 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
                                       .held = outside_hold_of(ask),
                                       .forced = ask->released,
                                       .attempts = ask->attempts};
-    snprintf(call->last_failure, sizeof call->last_failure, "%s", ask->message);
+    /* In the reason for a hold, this would suggest that the work was not done. */
+    if (strncmp(ask->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) != 0)
+        snprintf(call->last_failure, sizeof call->last_failure, "%s", ask->message);
     if (ask->long_request_bytes)
         fetch_long_request(call);
     else
