@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/cluster"))
 from lib import cluster as c  # noqa: E402
 from lib import http  # noqa: E402
-from lib.apps import drop_semantics
+from lib.apps import drop_semantics  # noqa: E402
 
 SHOP = "shop.v1.Shop"
 ORDERS = 10
