@@ -17,6 +17,23 @@ OLD_SOURCE = """enum mrn_code jobs_run(struct mrn_task *task, const struct old_j
     return MRN_CODE_OK;
 }
 """
+GONE_PROTO = """option (maroon.semantics) = 2;
+message Job { string name = 1; }
+message Short { string name = 1 [(maroon.max_bytes) = 2]; }
+service Jobs {
+  rpc Run(Job) returns (Job) { option (maroon.durable) = true; }
+  rpc Next(REQUEST) returns (Job) { option (maroon.durable) = true; }
+}
+"""
+GONE_SOURCE = """enum mrn_code jobs_run(struct mrn_task *task, const struct gone_job *job, struct gone_job *response) {
+    (void)response;
+    return jobs_next_continue_with(task, (const void *)job);
+}
+enum mrn_code jobs_next(struct mrn_task *task, const struct REQUEST *job, struct gone_job *response) {
+    (void)task, (void)job, (void)response;
+    return MRN_CODE_OK;
+}
+"""
 
 
 class Bank(mock.Server):
@@ -98,7 +115,7 @@ def repair_calls(site, bank, orders, queued):
 
     wait_until(lambda: site.done() == MANY + 4 and not site.is_alarmed(), 300, "all repaired calls end")
     assert site.ctl("app", "prune", "buggy", "--yes", check=False).returncode == 1, "open payments do not keep their version"
-    site.gateway.kill()
+    site.gateway.stop()
     site.gateway.start()
     site.wait_ready()
     site.ctl("task", "cancel", orders[4])
@@ -121,12 +138,34 @@ def older_application(site):
     assert site.end(call)["result"] == {"id": 7}
 
 
+def changed_target(site):
+    """The checkpoint's method is removed, and returns with a request that is too narrow."""
+    def deploy(request="Job", method="Next"):
+        source = GONE_SOURCE.replace("REQUEST", f"gone_{request.lower()}").replace("next", method.lower())
+        site.deploy(site.write("gone", GONE_PROTO.replace("REQUEST", request).replace("Next", method), source), "--allow", "waiting-calls")
+
+    deploy()
+    site.ctl("task", "pause", "--all", "--yes")
+    call = site.begin("Run", {"name": "too long"}, "gone.v1.Jobs")
+    deploy(method="Other")
+    site.ctl("task", "resume", "--all", "--yes")
+    assert "the active version lacks the method" in site.wait_paused(call)["message"]
+    assert "the active version lacks its method" in site.refused("repair", call)
+    deploy("Short")
+    site.ctl("task", "repair", call)
+    wait_until(lambda: "the stored request does not fit" in site.show(call)["message"], 120, "the call pauses again")
+    deploy()
+    site.ctl("task", "repair", call)
+    assert "result" in site.end(call)
+
+
 def run(cluster):
     bank, outside = Bank(), cluster.workdir / "outside.conf"
     outside.write_text(f"[buggy.v1.Bank]\nurl = {bank.url}\nprotocol = rest\npause-max-ms = 1000\n")
     site = Site(cluster, local.free_port(), gateway_flags=("--outside-file", outside))
     repair_calls(site, bank, *pause_calls(site, bank))
     older_application(site)
+    changed_target(site)
 
 
 if __name__ == "__main__":

@@ -46,3 +46,7 @@ export function child(job: Job): Job {
   if (job.name === "fail") throw new Failure(Code.Aborted, "as planned");
   return job;
 }
+
+export function daily(): void {
+  notes.insert({ id: 2 });
+}

@@ -40,8 +40,10 @@ for (const [name, text] of Object.entries({ exception: "a typo", rejection: "los
   });
 }
 
-test("a bug before the first commit fails the client's call", async (t) => {
-  const { jobs } = await open(t);
+test("a bug before the first commit fails a client's or scheduled call", async (t) => {
+  const { jobs, sandbox } = await open(t, false);
+  await sandbox.skip(3 * 24 * 3600_000);
+  assert.equal((await sandbox.log()).match(/scheduled call failed/g)?.length, 2);
   await assert.rejects(jobs.child({ name: "bug" }), { code: Code.Internal, message: /TypeError: a typo/ });
 });
 
