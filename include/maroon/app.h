@@ -144,7 +144,7 @@ static inline uint64_t mrn_task_id(struct mrn_task *task) {
 }
 
 /* Commits the current step and sleeps. Time passes even while the cluster is down. A sleep of 0 starts
- * the next step at once, but after 0.1 ms of such steps other calls may run in between, so read rows
+ * the next step at once, but other calls may run in between, so read rows
  * again afterwards. */
 static inline void mrn_sleep(struct mrn_task *task, uint64_t time_us) {
     (void)task;

@@ -143,7 +143,8 @@ class Stage:
     def pause_by_bugs(self):
         """Deploys the fix afterwards. Returns the call that cannot restart."""
         self.ctl("app", "deploy", buggy.write(self.cluster.workdir, 1), "--yes")
-        calls = [http.call_until(http.was_sent, self.cluster.gateway_addresses[0], buggy.SERVICE, "Order", {"id": number, "count": number // 3},
+        gateway = self.cluster.gateway_addresses[0]
+        calls = [http.call_until(http.was_sent, gateway, buggy.SERVICE, "Order", {"id": number, "count": number // 3},
                                  {"prefer": "respond-async"}).json()["id"] for number in (1, 2, 3)]
         self.ctl("app", "deploy", buggy.write(self.cluster.workdir, 2), "--yes")
         return calls[-1]

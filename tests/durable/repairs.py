@@ -96,7 +96,7 @@ class Transfers(World):
         self.seen["repaired"] += self.order({1: REPAIR})[1]
         for line in self.lines():
             if line[11] == ENDING:
-                assert self.order({1: REPAIR, 2: line[1], 4: name_id(PLAYS) << 32 | name_id("Count")})[1] == 0, "an ending call was repaired"
+                assert self.order({1: REPAIR, 2: line[1], 4: name_id(PLAYS) << 32 | name_id("Count")})[1] == 0, "it was ending"
                 self.seen["ending"] += 1
             elif line[10] and line[11] == COMMITTED and line in self.lines():
                 target = "Count" if self.books(self.roots[line[1]])[4] else "Settle"

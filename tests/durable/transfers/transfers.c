@@ -1,4 +1,7 @@
-#if VERSION == 1
+#ifndef VERSION /* as the linter compiles it */
+#    define VERSION 1
+#    include "transfers.h"
+#elif VERSION == 1
 #    include "transfers_1.h"
 #else
 #    include "transfers_2.h"
