@@ -41,7 +41,7 @@ const AGES = [
   ["604800", "1 week"],
 ];
 
-/** @typedef {{method: string, every: string, nextUs: string, running: string}} Schedule */
+/** @typedef {{method: string, every: string, zone?: string, nextUs: string, running: string}} Schedule */
 
 /** @param {Pick<CallLine, "stage" | "code">} call */
 export const stageBadge = ({ stage, code }) => (code ? codeBadge(code) : wordBadge(stage));
