@@ -12,7 +12,7 @@ from lib.apps import drop_semantics
 from lib.paths import cache
 
 ORDERS_STATE_BYTES = 1 << 29  # orders that nobody wants stay in the book
-CONFIGURED = ("examples/bank", "examples/orderbook", "examples/tpcc")  # nodes load these by the key `applications`, which needs ABI 1
+CONFIGURED = ("examples/bank", "examples/orderbook", "examples/tpcc")  # nodes load these by the key `applications`, before level 9
 
 
 def scratch() -> pathlib.Path:
