@@ -12,7 +12,7 @@ import threading
 import time
 
 from lib import cluster as c
-from lib import buggy, clients, http, members, mock, scenario
+from lib import buggy, clients, http, maroonctl, members, mock, scenario
 from lib.identities import write_private
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -152,7 +152,8 @@ class Stage:
     def fill_queue(self):
         """Leaves one running and four queued calls of another application."""
         folder = self.cluster.workdir / "mail"
-        folder.mkdir()
+        maroonctl.run("app", "new", "mail", cwd=folder.parent)
+        (folder / "mail_test.c").unlink()
         (folder / "mail.proto").write_text(MAIL_PROTO)
         (folder / "mail.c").write_text(MAIL_SOURCE)
         self.ctl("app", "deploy", folder, "--yes")
@@ -162,7 +163,7 @@ class Stage:
 
     def remove_queue(self):
         self.ctl("task", "cancel", "mail.v1", "--yes")
-        wait_until(lambda: "mail.v1" not in self.ctl("task", "list").stdout, 120, "the calls end")
+        wait_until(lambda: "mail.v1" not in self.ctl("task", "list"), 120, "the calls end")
         self.ctl("app", "remove", "mail", "--yes")
 
     def add_member(self):

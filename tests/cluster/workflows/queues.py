@@ -23,6 +23,7 @@ service Mail {
   %s
   rpc Post(Letter) returns (Letter);
   rpc Flood(Letter) returns (Letter);
+  rpc Spread(Letter) returns (Letter);
   rpc Open(Letter) returns (Letter);
 }
 """
@@ -47,6 +48,13 @@ enum mrn_code mail_post(const struct mail_letter *request, struct mail_letter *r
 enum mrn_code mail_flood(const struct mail_letter *request, struct mail_letter *response) {
     while (response->count < request->count && mail_bulk_begin(request))
         response->count++;
+    return MRN_CODE_OK;
+}
+enum mrn_code mail_spread(const struct mail_letter *request, struct mail_letter *response) {
+    for (uint32_t i = 0; i < request->count; i++) {
+        char name[] = {'a' + i % 26, 'a' + i / 26 % 26, 0};
+        response->count += mail_send_begin(&(struct mail_letter){.tenant = {name, 2}}) != 0;
+    }
     return MRN_CODE_OK;
 }
 enum mrn_code mail_open(const struct mail_letter *request, struct mail_letter *response) {
@@ -130,6 +138,10 @@ class Queues(SharedCluster):
                               headers={"content-type": "application/proto"})
         assert answer.status == 400, answer
 
+    def test_one_transaction_cannot_add_any_number_of_jobs(self):
+        self.call("Flood", count=100_000).expect(422)
+        assert "not ended: 0" in self.solo.ctl("task", "list").stdout
+
     def test_long_keys_stay_apart(self):
         for end in "aab":
             self.send(tenant="x" + "é" * 500 + end)
@@ -158,6 +170,12 @@ class Queues(SharedCluster):
         assert self.sql("select * from maroon_queues") == []
         self.setUp()
 
+    def test_new_limits_reach_many_keys(self):
+        self.call("Spread", count=3 * 676).expect(200)
+        self.expect_counts("Send", 676, 2 * 676)
+        assert self.deploy(SEND.replace("concurrency: 1", "concurrency: 2"))[0]
+        self.expect_counts("Send", 2 * 676, 676)
+
     def test_delayed_calls_join_a_queue_that_came_later(self):
         assert self.deploy("")[0]
         self.solo.ctl("task", "pause", "--all", "--yes")
@@ -185,6 +203,17 @@ class Queues(SharedCluster):
             steps = self.metric("durable_steps_total") - steps - 10  # the first ten waited at the gate
             print(f"{jobs} jobs: {steps} steps, {cpu_s() - before_s:.2f} s of the node's CPU")
             assert steps == 2 * jobs
+
+    def test_metrics_have_at_most_64_labels(self):
+        proto = "option (maroon.semantics) = 2; message M {} service Many {"
+        source = ""
+        for name in (first + second for first in "abcdefg" for second in "abcdefghij"):
+            proto += f"rpc {name.title()}(M) returns (M) {{ option (maroon.durable) = true; option (maroon.queue).concurrency = 1; }}"
+            source += f"enum mrn_code many_{name}(struct mrn_task *task, const struct many_m *in, struct many_m *out) {{ return 0; }}"
+        self.solo.deploy(self.solo.write("many", proto + "}", source))
+        wait_until(lambda: 'maroon_queue_calls_queued{method="other"}' in http.metrics(self.solo.admin), PATIENCE_S, "they are published")
+        assert sum(name.startswith("maroon_queue_calls_queued") for name in http.metrics(self.solo.admin)) == 64
+        self.solo.ctl("app", "remove", "many", "--yes")
 
     def test_a_full_state_refuses_new_jobs_and_finishes_the_others(self):
         solo = Solo(self.cluster, local.free_port(), "--state-bytes", "4M", folder="small")

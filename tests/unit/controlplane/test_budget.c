@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/forecast.h"
+#include "controlplane/admin/admin_queues.h"
 #include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/arbiter/budget.h"
@@ -125,6 +126,7 @@ static void expect_alarm(struct mailbox *mailbox, const char *text) {
     struct admin_setup setup = {.config = &config, .arbiter = &arbiter, .mailbox = mailbox};
     json_t *alarms = json_array();
     admin_usage_alarms(&setup, alarms);
+    admin_queues_alarms(mailbox_status(mailbox), alarms);
     assert_int_equal(json_array_size(alarms), text != NULL);
     if (text)
         assert_non_null(strstr(json_string_value(json_array_get(alarms, 0)), text));
@@ -149,6 +151,25 @@ static void test_alarms_rise_early_and_for_parked_calls(void **state) {
     mailbox_destroy(mailbox);
 }
 
+static void test_alarms_name_the_worst_queue(void **state) {
+    static const char NAMES[2][MAILBOX_SERVICE_BYTES] = {"Mail/Send", "Mail/Bulk"};
+    (void)state;
+    struct mailbox *mailbox = mailbox_create(64);
+    struct mailbox_queue *queues = mailbox_status(mailbox)->queues;
+    for (int i = 0; i < 2; i++) {
+        mailbox_text_store(queues[i].method, NAMES[i], sizeof NAMES[i]);
+        queues[i].figures[MAILBOX_OLDEST_S] = 899;
+        queues[i].figures[MAILBOX_BACKLOG_PERCENT] = 79;
+    }
+    expect_alarm(mailbox, NULL);
+    queues[1].figures[MAILBOX_OLDEST_S] = 900;
+    expect_alarm(mailbox, "the oldest call of Mail/Bulk has waited for 15 min");
+    queues[1].figures[MAILBOX_OLDEST_S] = 0;
+    queues[0].figures[MAILBOX_BACKLOG_PERCENT] = 80;
+    expect_alarm(mailbox, "Mail/Send uses 80% of a backlog");
+    mailbox_destroy(mailbox);
+}
+
 static void test_dumps_are_overdue_only_with_an_interval(void **state) {
     (void)state;
     const uint64_t minute_ns = UINT64_C(60000000000);
@@ -165,6 +186,7 @@ int main(void) {
         cmocka_unit_test_setup(test_nodes_share_their_host_and_their_cgroup, reset),
         cmocka_unit_test_setup(test_an_explicit_value_leaves_the_rest_of_the_budget, reset),
         cmocka_unit_test(test_the_lowest_limit_names_the_cgroup),
+        cmocka_unit_test_setup(test_alarms_name_the_worst_queue, reset),
         cmocka_unit_test_setup(test_alarms_rise_early_and_for_parked_calls, reset),
         cmocka_unit_test_setup(test_dumps_are_overdue_only_with_an_interval, reset),
     };
