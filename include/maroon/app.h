@@ -171,8 +171,9 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
 
 #if defined(MRN_SEMANTICS_1) && defined(__has_attribute) /* from the generated header */
 #    if __has_attribute(unavailable)
-#        define MRN_NEEDS_SEMANTICS_2 \
-            __attribute__((unavailable("add `option (maroon.semantics) = 2;` to the .proto file")))
+#        define MRN_NEEDS_SEMANTICS_2                                                        \
+            __attribute__((unavailable("add `option (maroon.semantics) = 2;` to the .proto " \
+                                       "file")))
 #    endif
 #endif
 #ifndef MRN_NEEDS_SEMANTICS_2

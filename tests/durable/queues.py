@@ -59,8 +59,8 @@ class World:
         self.epoch()
 
     def run(self):
-        faults = [self.cancel, self.pause, self.pause, self.resume, self.resume, self.move, self.repair, self.repair, self.pause_all, self.deploy, self.crash,
-                  self.outage, self.dump, self.restore]
+        faults = [self.cancel, self.pause, self.pause, self.resume, self.resume, self.move, self.repair, self.repair,
+                  self.pause_all, self.deploy, self.crash, self.outage, self.dump, self.restore]
         for action in self.random.choices([self.submit] * 5 + [self.burst] * 2 + self.random.sample(faults, 9), k=70):
             action()
             self.advance(self.random.choice((1, 1000, 50_000, SECOND // 3, SECOND)))

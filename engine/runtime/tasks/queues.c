@@ -349,7 +349,7 @@ static void join_line(void *user) {
         maroon_queue_call_save(&call);
         count_call(runtime, &call, 0, 0);
     } else {
-        struct queue_ticket ticket;
+        struct queue_ticket ticket = {0};
         const uint64_t mark = module_scratch_mark();
         uint8_t *request = module_scratch(task->request_bytes);
         pieces_read(runtime, task->id, PIECE_TASK, 0, request, task->request_bytes);

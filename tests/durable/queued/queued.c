@@ -1,4 +1,7 @@
-#if VERSION == 1
+#ifndef VERSION /* for the linter */
+#    define VERSION 1
+#    include "queued.h"
+#elif VERSION == 1
 #    include "queued_1.h"
 #else
 #    include "queued_2.h"
