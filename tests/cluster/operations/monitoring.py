@@ -15,10 +15,17 @@ from lib.solo import Solo
 RULES = c.ROOT / "deploy/monitoring/alerts.yml"
 PANELS = json.loads((c.ROOT / "deploy/monitoring/dashboard.json").read_text())["panels"]
 PROTO = """message Row { option (maroon.table) = {key: "id" max_rows: 1}; uint64 id = 1; }
-service Tiny { rpc Add(Row) returns (Row); }"""
+option (maroon.semantics) = 2;
+service Tiny {
+  rpc Add(Row) returns (Row);
+  rpc Job(Row) returns (Row) { option (maroon.durable) = true; option (maroon.queue).concurrency = 1; }
+}"""
 SOURCE = """enum mrn_code tiny_add(const struct tiny_row *request, struct tiny_row *response) {
     *response = *request;
     tiny_row_save(request);
+    return MRN_CODE_OK;
+}
+enum mrn_code tiny_job(struct mrn_task *task, const struct tiny_row *request, struct tiny_row *response) {
     return MRN_CODE_OK;
 }"""
 
