@@ -31,7 +31,8 @@ TABLE = {
     ("commit long",): [("held", 1, 1), ("held", 1, 1), ("resource_exhausted", 5, 1)],
 }
 VALUES = {"flag": True, "small": -2 ** 31, "large": str(2 ** 64 - 1), "smallZigzag": -3, "zigzags": [str(-2 ** 63), "5"], "smallFixed": -7,
-          "fixed": [str(2 ** 64 - 2), "0"], "floats": [1.5, -0.25], "real": 1e-300, "text": "\ufeff\U0001f914" * 20000, "words": ["", "tea"],
+          "fixed": [str(2 ** 64 - 2), "0"], "floats": [1.5, -0.25], "real": 1e-300,
+          "text": "\ufeff\U0001f914" * 20000, "words": ["", "tea"],
           "blob": base64.b64encode(bytes(range(256))).decode(), "colors": ["COLOR_RED", "COLOR_UNSPECIFIED"], "maybe": 0, "number": "0",
           "orders": {"-1": {"name": "a"}, "0": {}}, "inner": {"order": {"delayMs": 9}, "inner": {}}, "time": "1969-12-31T23:59:58.500Z",
           "span": "-1.500s", "json": {"a": [None, 1, "x", False, {}], "b": {"c": []}}, "wrapped": "-1"}

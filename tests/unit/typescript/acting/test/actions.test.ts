@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type {} from "../gen/maroon/worker"; // Nothing else checks its types.
 import { Code, start } from "../gen/testing";
 
 const CASES: [action: string, steps: string[], outcome: number | RegExp | object][] = [
