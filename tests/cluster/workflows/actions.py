@@ -10,7 +10,7 @@ import signal
 import sys
 
 from lib import cluster as c
-from lib import errand, http, local, payout, released, scenario, typescript
+from lib import errand, http, local, maroonctl, payout, released, scenario, typescript
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -41,9 +41,10 @@ VALUES = {"flag": True, "small": -2 ** 31, "large": str(2 ** 64 - 1), "smallZigz
 class Site(payout.Client):
     def __init__(self, cluster):
         self.cluster, self.folder, self.outside = cluster, payout.create(cluster.workdir), cluster.workdir / "outside.conf"
-        self.address = payout.free_address()
+        self.address, self.store = payout.free_address(), f"dir:{cluster.workdir}/store"
+        (cluster.workdir / "store").mkdir()
         self.outside.write_text(payout.sections(f"http://{self.address}"))
-        self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", self.outside))
+        self.solo = Solo(cluster, local.free_port(), "--store-url", self.store, gateway_flags=("--outside-file", self.outside))
         super().__init__(self.solo.address, self.solo.admin, payout.Provider())
         self.solo.deploy(self.folder)
         self.worker = None
@@ -161,6 +162,29 @@ def is_killed(site, victim):
     site.provider.release()
 
 
+def is_restored(site):
+    """The dump does not know that the calls were sent."""
+    solo = site.solo
+    site.worker.stop()
+    names = site.begin_each("restored")
+    solo.ctl("dump", "now")
+    site.start_worker()
+    site.expect(names, [("ok", 1, 1)] * 3)
+    solo.node.kill()
+    solo.gateway.kill()
+    shutil.rmtree(solo.workdir / "data")
+    maroonctl.run("restore", "--store-url", site.store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
+    identities = site.cluster._identities_for("second")
+    site.cluster.use_admin_identity(solo.admin)
+    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
+    solo.gateway.command += ["--identity-file", str(identities.gateway)]
+    solo.node.start()
+    solo.gateway.start()
+    solo.wait_ready()
+    solo.ctl("task", "resume", "--all", "--yes")
+    site.expect(names, [("held", 1, 1), ("ok", 2, 1), ("ok", 2, 1)])
+
+
 def table(cluster):
     site = Site(cluster)
     for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out, dies_while_blocked,
@@ -169,6 +193,7 @@ def table(cluster):
     is_killed(site, site.worker)
     is_killed(site, site.solo.gateway)
     wait_until(lambda: not site.has_alarm(), 60, "the alarm ends")
+    is_restored(site)
 
 
 # ---- rollouts ----
