@@ -159,6 +159,18 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     return method + *(const uint8_t *)request + delay_us;
 }
 
+void mrn_task_on_end(uint32_t method, const void *request) {
+    mrn_task_on_failure(method, request);
+}
+
+uint32_t mrn_task_cancel(uint64_t id) {
+    return id != 0;
+}
+
+void mrn_task_expire(uint32_t place) {
+    (void)place;
+}
+
 void mrn_task_continue(uint32_t method, const void *request) {
     (void)method, (void)request;
     mrn_call_stop(MRN_CODE_UNIMPLEMENTED, "no checkpoints");

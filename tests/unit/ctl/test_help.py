@@ -96,7 +96,7 @@ def fish_offers(script, line):
 
 def test_completion():
     examples = " ".join(line.split()[0] for line in ctl("app", "example").stdout.splitlines())
-    cases = {"sta": "status", "ap": "app", "app de": "deploy dev", "--admin 127.0.0.1:9100 task re": "resolve resume retry",
+    cases = {"sta": "status", "ap": "app", "app de": "deploy dev", "--admin 127.0.0.1:9100 task re": "repair resolve resume retry",
              "help dump ve": "verify", "--admin app task li": "list", "dump prune --ke": "--keep", "status --kee": "",
              "app deploy shop --all": "--allow", "task list --stage ": "waiting undoing paused ended", "task list --stage=pa": "paused",
              "completion ": "bash zsh fish", "app example ": examples, "app deploy ": "FILES", "status --config ": "FILES", "status ": ""}
