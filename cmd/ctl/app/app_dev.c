@@ -527,7 +527,7 @@ static bool watch(struct dev *dev) {
             read(dev->signals, &signal, sizeof signal) > 0) {
             if (signal.ssi_signo != SIGCHLD)
                 return true;
-            app_worker_reap(&dev->worker);
+            app_worker_reap(&dev->worker, dev->directory);
             if (ended(dev->node) || ended(dev->gateway)) {
                 fprintf(stderr, "%s exited: waiting for a change\n",
                         ended(dev->node) ? "the node" : "the gateway");

@@ -47,8 +47,8 @@ static int test(const char *directory, const char *pattern) {
     return run_builder(directory, "test", pattern, app_run_in) ? 0 : 1;
 }
 
-static const char *const WATCHED[] = {"*.proto", "*.ts",  "*.mts",  "*.js",
-                                      "*.mjs",   "*.cjs", "*.json", NULL};
+static const char *const WATCHED[] = {"*.proto", "*.ts",   "*.mts", "*.js", "*.mjs",
+                                      "*.cjs",   "*.json", ".env",  NULL};
 static const char *const IGNORED[] = {
     "gen", "build", "test", "dist/worker.mjs", "package-lock.json", NULL};
 

@@ -198,7 +198,8 @@ static void scan_tree(const struct app_watch *watch, const char *folder, json_t 
     free(path);
     for (const struct dirent *entry; entries && (entry = readdir(entries));) {
         struct stat file;
-        if (*entry->d_name == '.' || !strcmp(entry->d_name, "node_modules"))
+        const bool hidden = *entry->d_name == '.' && strcmp(entry->d_name, ".env") != 0;
+        if (hidden || !strcmp(entry->d_name, "node_modules"))
             continue;
         char *name = join(folder, entry->d_name);
         bool ignored = matches(watch->language->ignored, name);

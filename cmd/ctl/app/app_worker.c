@@ -14,12 +14,16 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/lines.h"
 #include "ctl/app/app_process.h"
 #include "ctl/ctl_app.h"
 #include "gateway/outside/services.h"
 
 #define RELEASE_MS 2000 /* for a worker to close its port */
 #define AT_ONCE 256
+#define STARTED_MS 2000 /* a worker that exits earlier would only fail again */
+#define ENV_FILE ".env"
+#define ENV_FILE_MAX_BYTES 65536
 
 /* Returns the port if it is free, or 0. For port 0, the kernel picks one. */
 static uint16_t try_port(uint16_t port) {
@@ -95,20 +99,51 @@ static bool write_file(const struct app_worker *worker, const char *store,
     return has_actions;
 }
 
+/* Adds the variables of the project's .env file that the environment lacks. */
+static void load_environment(void) {
+    static char text[ENV_FILE_MAX_BYTES + 1];
+    char why[LINES_WHY_BYTES];
+    unsigned number = 0;
+    if (access(ENV_FILE, F_OK))
+        return;
+    if (lines_load(ENV_FILE, text, ENV_FILE_MAX_BYTES, why)) {
+        fprintf(stderr, "maroonctl: " ENV_FILE ": %s\n", why);
+        return;
+    }
+    for (char *rest = text, *line; (line = lines_next(&rest, &number));) {
+        char *value = strchr(line, '=');
+        if (value)
+            *value++ = '\0';
+        const char *wrong =
+            value ? lines_value(value = lines_trim(value), NULL) : "expected NAME=VALUE";
+        if (wrong)
+            fprintf(stderr, "maroonctl: " ENV_FILE ":%u: %s\n", number, wrong);
+        else
+            (void)setenv(lines_trim(line + (strncmp(line, "export ", 7) ? 0 : 7)), value, 0);
+    }
+}
+
 static _Noreturn void run(const struct app_worker *worker, const char *directory) {
     char address[32];
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (chdir(directory)) {
+        fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));
+        _exit(1);
+    }
+    load_environment();
     snprintf(address, sizeof address, "127.0.0.1:%u", worker->port);
     (void)setenv("MAROON_WORKER_LISTEN", address, 1);
     (void)setenv("MAROON_WORKER_SECRET", worker->secret, 1);
     (void)unsetenv("MAROON_WORKER_SECRET_FILE");
     (void)unsetenv("MAROON_WORKER_TLS_CERT");
     (void)unsetenv("MAROON_WORKER_TLS_KEY");
-    if (chdir(directory)) {
-        fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));
-        _exit(1);
-    }
     app_exec((char *[]){"node", "dist/worker.mjs", NULL});
+}
+
+static void start(struct app_worker *worker, const char *directory) {
+    worker->started_ms = clock_now_ms();
+    if ((worker->pid = app_fork()) == 0)
+        run(worker, directory);
 }
 
 void app_worker_restart(struct app_worker *worker, const char *directory, const char *store,
@@ -121,8 +156,8 @@ void app_worker_restart(struct app_worker *worker, const char *directory, const 
         randombytes_buf(bytes, sizeof bytes);
         sodium_bin2hex(worker->secret, sizeof worker->secret, bytes, sizeof bytes);
     }
-    if (write_file(worker, store, schema) && (worker->pid = app_fork()) == 0)
-        run(worker, directory);
+    if (write_file(worker, store, schema))
+        start(worker, directory);
 }
 
 static bool reap(pid_t *pid) {
@@ -132,11 +167,16 @@ static bool reap(pid_t *pid) {
     return true;
 }
 
-void app_worker_reap(struct app_worker *worker) {
+void app_worker_reap(struct app_worker *worker, const char *directory) {
     for (size_t i = 0; i < APP_WORKER_DRAINING_MAX; i++)
         (void)reap(&worker->draining[i]);
-    if (reap(&worker->pid))
-        fputs("the worker exited: actions wait for a change\n", stderr);
+    if (!reap(&worker->pid))
+        return;
+    const bool restarts = clock_now_ms() - worker->started_ms >= STARTED_MS;
+    fprintf(stderr, "the worker exited: %s\n",
+            restarts ? "restarting it" : "actions wait for a change");
+    if (restarts)
+        start(worker, directory);
 }
 
 void app_worker_stop(struct app_worker *worker) {

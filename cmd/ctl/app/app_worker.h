@@ -16,6 +16,7 @@ struct app_worker { /* starts as all zeros */
     pid_t pid;
     /* Earlier workers that are finishing their actions, newest first. One more kills the oldest. */
     pid_t draining[APP_WORKER_DRAINING_MAX];
+    uint64_t started_ms;
     uint16_t port;
     char secret[33];
 };
@@ -25,8 +26,9 @@ struct app_worker { /* starts as all zeros */
 void app_worker_restart(struct app_worker *worker, const char *directory, const char *store,
                         const struct schema *schema);
 
-/* Collects the workers that have exited. Call it after SIGCHLD. */
-void app_worker_reap(struct app_worker *worker);
+/* Collects the workers that have exited, and restarts the current one unless it failed at its start.
+ * Call it after SIGCHLD. */
+void app_worker_reap(struct app_worker *worker, const char *directory);
 
 /* Kills all workers. */
 void app_worker_stop(struct app_worker *worker);

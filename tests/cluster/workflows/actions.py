@@ -7,7 +7,9 @@ import itertools
 import re
 import shutil
 import signal
+import subprocess
 import sys
+import time
 
 from lib import cluster as c
 from lib import errand, http, local, maroonctl, payout, released, scenario, typescript
@@ -315,7 +317,8 @@ def dev(cluster):
     folder, provider, port = payout.create(cluster.workdir), payout.Provider(), local.free_port()
     (folder / "outside.conf").write_text("[payout.v1.Hasty]\ntimeout-ms = 500\n")
     process = Process("dev", [c.absolute(c.CTL), "app", "dev", folder], cluster.workdir, environment={
-        "PORT": str(port), "GATEWAY_PORT": str(port), "READER_PORT": "0", "TMPDIR": str(cluster.workdir), "PROVIDER_URL": provider.url})
+        "PORT": str(port), "GATEWAY_PORT": str(port), "READER_PORT": "0", "TMPDIR": str(cluster.workdir)})
+    (folder / ".env").write_text(f'# The provider\r\nexport PROVIDER_URL="{provider.url}"\r\n')
     cluster.others.append(process.start())
     client = payout.Client(f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}", provider)
 
@@ -333,6 +336,11 @@ def dev(cluster):
     assert client.outcomes(["new"]) == {"new": "ok"} and provider.requests["new"][0]["memo"] == "x"
     provider.release()
     assert client.outcomes(["long"]) == {"long": "ok"}, "the old worker finishes its attempt"
+    time.sleep(2)  # a worker that exits sooner after its start is not restarted
+    subprocess.run(["pkill", "-KILL", "-n", "-P", str(process.pid), "-f", "dist/worker.mjs"], check=True)
+    wait_until(lambda: process.tail(1000).count("serves version 1 on") == 3, 120, "the worker restarts", alive=[process])
+    client.begin("again", "once")
+    assert client.outcomes(["again"]) == {"again": "ok"}
     address = re.findall(r"serves version 1 on (\S+)", process.tail(1000))[-1]
     process.popen.terminate()
     assert process.popen.wait(60) == 0 and not payout.is_listening(address)
