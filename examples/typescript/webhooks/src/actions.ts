@@ -1,4 +1,4 @@
-// Runs in Node.js. The worker's environment has WEBHOOK_KEY, and for development may have WEBHOOK_ALLOW_PRIVATE=1.
+// Runs in Node.js. README.md describes its environment variables.
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import * as http from "node:http";
@@ -7,11 +7,13 @@ import { useAgent } from "request-filtering-agent";
 import type { PostRequest } from "../gen/actions";
 
 const TIMEOUT_MS = 15_000;
+const KEY = process.env.WEBHOOK_KEY ?? "";
+if (!KEY) throw new Error("set WEBHOOK_KEY, for example in .env");
 
 const hmac = (key: string, text: string) => createHmac("sha256", key).update(text).digest("hex");
 
 /** The secret with which a customer verifies its events. It is derived, so that no node stores it. */
-export const secretOf = (customer: string) => hmac(process.env.WEBHOOK_KEY!, customer);
+export const secretOf = (customer: string) => hmac(KEY, customer);
 
 export async function post({ id, endpoint, body }: PostRequest) {
   const { customer, url } = endpoint!;

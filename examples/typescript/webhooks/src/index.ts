@@ -2,7 +2,6 @@ import {
   actions,
   Code,
   deliveries,
-  type DeliverRequest,
   type Delivery,
   type DeliveryKey,
   type Endpoint,
@@ -25,10 +24,9 @@ export function setEndpoint(endpoint: Endpoint): Endpoint {
   return endpoints.save({ ...endpoints.get(endpoint.customer), ...endpoint });
 }
 
-export function publish({ customer, body }: Event): Delivery {
+export function publish({ customer, body }: Event): DeliveryKey {
   if (!endpoints.get(customer)) throw new Failure(Code.NotFound, `${customer} has no endpoint`);
-  webhooks.deliver.begin({ id: id(), customer, body });
-  return deliveries.insert({ id: id(), state: State.Pending });
+  return { id: webhooks.deliver.begin({ customer, body }) };
 }
 
 export function getDelivery({ id }: DeliveryKey): Delivery {
@@ -37,13 +35,15 @@ export function getDelivery({ id }: DeliveryKey): Delivery {
   return delivery;
 }
 
-export async function deliver({ id, customer, body }: DeliverRequest): Promise<void> {
-  webhooks.close.onEnd({ id });
+export async function deliver({ customer, body }: Event): Promise<void> {
+  const key = { id: id() };
+  deliveries.insert({ ...key, state: State.Pending });
+  webhooks.close.onEnd(key);
   for (const [attempt, pauseMs] of PAUSES_MS.entries()) {
     if (pauseMs > 0) await sleep(pauseMs);
     // Each attempt reads the endpoint again, so that a customer can correct its URL.
-    const { error } = await actions.post({ id, endpoint: endpoints.get(customer), body });
-    deliveries.save({ ...getDelivery({ id }), attempts: attempt + 1, error, state: error ? State.Pending : State.Delivered });
+    const { error } = await actions.post({ ...key, endpoint: endpoints.get(customer), body });
+    deliveries.save({ ...getDelivery(key), attempts: attempt + 1, error, state: error ? State.Pending : State.Delivered });
     if (!error) return;
   }
 }
