@@ -274,9 +274,10 @@ static void print_waiting(const struct ctl_options *options, const json_t *plan)
     uint64_t count = is_checked(plan) ? ctl_number(plan, "waitingCalls")
                                       : ctl_task_count(options, ctl_said(plan, "name"), &more);
     if (count == 1 && !more)
-        printf("  1 call waits, and will finish in the version that it started in\n");
+        printf("  1 call waits, and stays in its version until a checkpoint or a repair\n");
     else if (count > 0)
-        printf("  %" PRIu64 "%s calls wait, and will finish in the version that they started in\n",
+        printf("  %" PRIu64
+               "%s calls wait, and stay in their versions until a checkpoint or a repair\n",
                count, more ? " or more" : "");
 }
 

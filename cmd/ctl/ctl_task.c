@@ -455,7 +455,10 @@ static void print_choices(const json_t *answer, const json_t *externals) {
     if (retries && !paused)
         print_choice(&first, "retry", id, "the next attempt is made now");
     if (undoing && !awaits_children)
-        print_choice(&first, "skip", id, "gives up on the current compensation");
+        print_choice(&first, "skip", id,
+                     json_array_size(externals)
+                         ? "gives up on the external call, but runs the other compensations"
+                         : "gives up on the current compensation");
     if (lives && !undoing)
         print_choice(&first, "cancel", id, "it fails, and its compensations run");
     if (lives && !undoing && !json_is_true(json_object_get(answer, "parentWaits")))

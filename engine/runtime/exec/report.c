@@ -311,7 +311,8 @@ void report_task_failed(struct runtime *runtime, const struct maroon_task *task,
 
 void report_task_blocked(struct runtime *runtime, const struct maroon_task *task, uint32_t code) {
     struct failure failure = task_failure(runtime, task, APP_LOG_BLOCKED, code);
-    snprintf(failure.prefix, sizeof failure.prefix, "call paused until an operator resumes it");
+    snprintf(failure.prefix, sizeof failure.prefix,
+             "call paused for an operator to repair or resume");
     log_stored(runtime, failure, runtime->context.response + sizeof(uint32_t),
                runtime->context.response_bytes);
 }

@@ -41,7 +41,7 @@ def deploy(folder, solo, version):
     source = (c.ROOT / "tests/cluster/apps/journey/journey.c").read_text()
     (folder / "journey.c").write_text(f"#define VERSION {version}\n#define STEPS {steps}\n{source}")
     plan = solo.deploy(folder)
-    assert version == 0 or "calls wait, and will finish in the version that they started in" in plan, plan
+    assert version == 0 or "calls wait, and stay in their versions" in plan, plan
 
 
 def go(address, number, headers=None):
