@@ -21,12 +21,13 @@
 #define WIRE_APPLICATION_NAME_BYTES 64
 
 enum wire_order_kind {
-    WIRE_ORDER_OFFER = 1,    /* announces a module's hash and length */
-    WIRE_ORDER_PIECE = 2,    /* the module's next bytes, in sequence */
-    WIRE_ORDER_ACTIVATE = 3, /* makes the module its application's active version */
-    WIRE_ORDER_PRUNE = 4,    /* drops old versions, and tables that the active one lacks */
-    WIRE_ORDER_CALL = 5,     /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
-    WIRE_ORDER_REMOVE = 6,   /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    WIRE_ORDER_OFFER = 1,      /* announces a module's hash and length */
+    WIRE_ORDER_PIECE = 2,      /* the module's next bytes, in sequence */
+    WIRE_ORDER_ACTIVATE = 3,   /* makes the module its application's active version */
+    WIRE_ORDER_PRUNE = 4,      /* drops old versions, and tables that the active one lacks */
+    WIRE_ORDER_CALL = 5,       /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
+    WIRE_ORDER_REMOVE = 6,     /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    WIRE_ORDER_CONFIGURE = 10, /* FEATURE_ABI_3: changes an application's configuration */
     /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
     WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
     WIRE_ORDER_REWIND = 8        /* back */
@@ -70,6 +71,14 @@ struct wire_order_call {
     uint32_t service, method; /* wire_name_id of each */
 };
 
+/* Followed by `field_count` field numbers as uint32_t, and then by the configuration message as
+ * protobuf. Each of those fields gets its value from the message, where it may be unset. */
+struct wire_order_configure {
+    struct wire_order_head head;
+    struct wire_hash code; /* the module that must be active now */
+    uint16_t field_count;
+};
+
 #pragma pack(pop)
 
 static_assert(sizeof(struct wire_order_head) == 10, "on the wire");
@@ -78,6 +87,7 @@ static_assert(sizeof(struct wire_order_piece) == 46, "on the wire");
 static_assert(sizeof(struct wire_order_activate) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_prune) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_call) == 18, "on the wire");
+static_assert(sizeof(struct wire_order_configure) == 44, "on the wire");
 
 /* Whether the bytes are a command of a known kind and a valid length. */
 static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
@@ -92,6 +102,7 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_PRUNE:
     case WIRE_ORDER_REMOVE: return length_bytes == sizeof(struct wire_order_prune);
     case WIRE_ORDER_CALL: return length_bytes >= sizeof(struct wire_order_call);
+    case WIRE_ORDER_CONFIGURE: return length_bytes >= sizeof(struct wire_order_configure);
     case WIRE_ORDER_CONFIRM_JUMP:
     case WIRE_ORDER_REWIND: return length_bytes == sizeof head;
     }

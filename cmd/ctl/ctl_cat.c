@@ -97,6 +97,7 @@ static const char *order_name(const void *epoch) {
     case WIRE_ORDER_PRUNE: return "prune";
     case WIRE_ORDER_CALL: return "call";
     case WIRE_ORDER_REMOVE: return "remove";
+    case WIRE_ORDER_CONFIGURE: return "configure";
     case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
     case WIRE_ORDER_REWIND: return "rewind";
     }

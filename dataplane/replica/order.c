@@ -452,6 +452,8 @@ void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t lengt
         return;
     if (wire_order_sets_time(wire_order_kind(bytes)) && !level_has(r->level, FEATURE_GUARDED_TIME))
         return;
+    if (wire_order_kind(bytes) == WIRE_ORDER_CONFIGURE && !level_has(r->level, FEATURE_ABI_3))
+        return;
     struct order *order =
         &r->lead.orders[(r->lead.order_head + r->lead.order_count++) % ORDERS_WAITING_MAX];
     order->length_bytes = length_bytes;
