@@ -21,13 +21,13 @@
 #define WIRE_APPLICATION_NAME_BYTES 64
 
 enum wire_order_kind {
-    WIRE_ORDER_OFFER = 1,      /* announces a module's hash and length */
-    WIRE_ORDER_PIECE = 2,      /* the module's next bytes, in sequence */
-    WIRE_ORDER_ACTIVATE = 3,   /* makes the module its application's active version */
-    WIRE_ORDER_PRUNE = 4,      /* drops old versions, and tables that the active one lacks */
-    WIRE_ORDER_CALL = 5,       /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
-    WIRE_ORDER_REMOVE = 6,     /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
-    WIRE_ORDER_CONFIGURE = 10, /* FEATURE_ABI_3: changes an application's configuration */
+    WIRE_ORDER_OFFER = 1,     /* announces a module's hash and length */
+    WIRE_ORDER_PIECE = 2,     /* the module's next bytes, in sequence */
+    WIRE_ORDER_ACTIVATE = 3,  /* makes the module its application's active version */
+    WIRE_ORDER_PRUNE = 4,     /* drops old versions, and tables that the active one lacks */
+    WIRE_ORDER_CALL = 5,      /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
+    WIRE_ORDER_REMOVE = 6,    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    WIRE_ORDER_CONFIGURE = 9, /* FEATURE_ABI_3: changes an application's configuration */
     /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
     WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
     WIRE_ORDER_REWIND = 8        /* back */
