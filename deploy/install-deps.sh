@@ -55,7 +55,7 @@ rust) packages=$rust_packages ;;
 engine) packages="$run_packages $engine_packages" ;;
 typescript) packages="$engine_packages $node_packages" ;;
 browser) packages=chromium ;;
-servers) packages="postgresql pgbouncer prometheus" ;;
+servers) packages="postgresql pgbouncer prometheus nginx" ;;
 peers) packages=$peer_packages ;;
 kubernetes) packages=$kubernetes_packages ;;
 compose)

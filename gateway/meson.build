@@ -26,6 +26,7 @@ gateway_server_sources = gateway_text_sources + gateway_transport_sources + file
   'server/body.c',
   'server/calls.c',
   'server/connections.c',
+  'server/cookies.c',
   'server/facts.c',
   'server/fields.c',
   'server/head.c',

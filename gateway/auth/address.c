@@ -23,42 +23,57 @@ static bool parse_ipv4(const char *text, size_t length, uint32_t *ret_ipv4) {
     return good;
 }
 
+struct in6_addr address_of_ipv4(uint32_t ipv4) {
+    struct in6_addr address = {0};
+    address.s6_addr32[2] = htonl(0xffff);
+    address.s6_addr32[3] = htonl(ipv4);
+    return address;
+}
+
+static struct in6_addr first_bits(struct in6_addr address, uint32_t bits) {
+    for (uint32_t i = bits / 8; i < sizeof address.s6_addr; i++)
+        address.s6_addr[i] &= (uint8_t)(i == bits / 8 ? 0xff00 >> bits % 8 : 0);
+    return address;
+}
+
+struct in6_addr address_owner(struct in6_addr address) {
+    return IN6_IS_ADDR_V4MAPPED(&address) ? address : first_bits(address, 64);
+}
+
 const char *address_read_proxies(const char *text, struct address_proxies *ret_proxies) {
     ret_proxies->count = 0;
     for (; *(text += strspn(text, SEPARATORS)); text += strcspn(text, SEPARATORS)) {
         size_t length = strcspn(text, SEPARATORS), host = strcspn(text, "/" SEPARATORS);
-        unsigned long bits = 32;
         uint32_t ipv4;
+        bool is_ipv4 = parse_ipv4(text, host, &ipv4);
+        struct in6_addr network = address_of_ipv4(ipv4);
+        unsigned long all_bits = is_ipv4 ? 32 : 128, bits = all_bits;
         if (host < length) {
             size_t digits = strspn(text + host + 1, DIGITS);
-            bits = digits && host + 1 + digits == length ? strtoul(text + host + 1, NULL, 10) : 33;
+            bits = digits && host + 1 + digits == length ? strtoul(text + host + 1, NULL, 10)
+                                                         : all_bits + 1;
         }
-        if (bits > 32 || !parse_ipv4(text, host, &ipv4) ||
+        if (bits > all_bits || (!is_ipv4 && !parse(AF_INET6, text, host, &network)) ||
             ret_proxies->count == ADDRESS_PROXIES_MAX)
             return text;
-        uint32_t mask = bits ? UINT32_MAX << (32 - bits) : 0;
-        ret_proxies->list[ret_proxies->count].network = ipv4 & mask;
-        ret_proxies->list[ret_proxies->count++].mask = mask;
+        bits += 128 - all_bits;
+        ret_proxies->list[ret_proxies->count].network = first_bits(network, (uint32_t)bits);
+        ret_proxies->list[ret_proxies->count++].bits = (uint32_t)bits;
     }
     return NULL;
 }
 
-bool address_is_proxy(const struct address_proxies *proxies, uint32_t ipv4) {
-    for (uint32_t i = 0; i < proxies->count; i++)
-        if ((ipv4 & proxies->list[i].mask) == proxies->list[i].network)
+bool address_is_proxy(const struct address_proxies *proxies, struct in6_addr address) {
+    for (uint32_t i = 0; i < proxies->count; i++) {
+        struct in6_addr network = first_bits(address, proxies->list[i].bits);
+        if (IN6_ARE_ADDR_EQUAL(&network, &proxies->list[i].network))
             return true;
+    }
     return false;
 }
 
-struct address address_of_ipv4(uint32_t ipv4) {
-    struct address address = {0};
-    address.ip.s6_addr32[2] = htonl(0xffff);
-    address.ip.s6_addr32[3] = htonl(ipv4);
-    return address;
-}
-
 /* Some proxies add a port: "192.0.2.1:4711" or "[2001:db8::1]:4711". */
-static bool parse_entry(const char *text, size_t length, struct address *ret_address) {
+static bool parse_entry(const char *text, size_t length, struct in6_addr *ret_address) {
     const char *colon = memchr(text, ':', length), *bracket = memchr(text, ']', length);
     uint32_t ipv4;
     if (parse_ipv4(text, colon ? (size_t)(colon - text) : length, &ipv4)) {
@@ -67,29 +82,24 @@ static bool parse_entry(const char *text, size_t length, struct address *ret_add
     }
     if (*text == '[' && bracket)
         length = (size_t)(bracket - ++text);
-    if (!parse(AF_INET6, text, length, &ret_address->ip))
-        return false;
-    if (!IN6_IS_ADDR_V4MAPPED(&ret_address->ip))
-        memset(ret_address->ip.s6_addr + 8, 0, 8);
-    return true;
+    return parse(AF_INET6, text, length, ret_address);
 }
 
-void address_forwarded(const struct address_proxies *proxies, const char *header, uint32_t peer,
-                       struct address *client) {
+void address_forwarded(const struct address_proxies *proxies, const char *header,
+                       struct in6_addr peer, struct in6_addr *client) {
     for (; *(header += strspn(header, SEPARATORS)); header += strcspn(header, SEPARATORS)) {
-        struct address entry;
+        struct in6_addr entry;
         if (!parse_entry(header, strcspn(header, SEPARATORS), &entry))
-            *client = address_of_ipv4(peer);
-        else if (!IN6_IS_ADDR_V4MAPPED(&entry.ip) ||
-                 !address_is_proxy(proxies, ntohl(entry.ip.s6_addr32[3])))
+            *client = peer;
+        else if (!address_is_proxy(proxies, entry))
             *client = entry;
     }
 }
 
-const char *address_format(const struct address *address, char ret_text[INET6_ADDRSTRLEN]) {
-    if (IN6_IS_ADDR_V4MAPPED(&address->ip))
-        return inet_ntop(AF_INET, address->ip.s6_addr + 12, ret_text, INET6_ADDRSTRLEN);
-    return inet_ntop(AF_INET6, &address->ip, ret_text, INET6_ADDRSTRLEN);
+const char *address_format(const struct in6_addr *address, char ret_text[INET6_ADDRSTRLEN]) {
+    if (IN6_IS_ADDR_V4MAPPED(address))
+        return inet_ntop(AF_INET, address->s6_addr + 12, ret_text, INET6_ADDRSTRLEN);
+    return inet_ntop(AF_INET6, address, ret_text, INET6_ADDRSTRLEN);
 }
 
 bool address_url_is_https(const char *url) {

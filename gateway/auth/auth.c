@@ -15,6 +15,7 @@
 #include "gateway/auth/refresh.h"
 #include "gateway/auth/token.h"
 #include "gateway/server/connections.h"
+#include "gateway/server/cookies.h"
 #include "gateway/server/server.h"
 #include "gateway/server/shares.h"
 #include "proto/caller.h"
@@ -64,9 +65,9 @@ bool auth_open(const struct config *config, char ret_error[AUTH_ERROR_BYTES]) {
     if (entry)
         snprintf(
             ret_error, AUTH_ERROR_BYTES,
-            "http-trusted-proxies: \"%.*s\" is not an IPv4 address or a network such as 10.0.0.0/8",
+            "http-trusted-proxies: \"%.*s\" is not an IP address or a network such as 10.0.0.0/8",
             (int)strcspn(entry, "," BLANKS), entry);
-    else if (setup.dev && strncmp(config->http_address, "127.", 4) != 0)
+    else if (setup.dev && !config->http_is_loopback)
         snprintf(ret_error, AUTH_ERROR_BYTES,
                  "auth-dev-tokens lets any client choose its caller, so http-address must be a "
                  "loopback address, not %s",
@@ -124,24 +125,35 @@ static void take_snapshot(void) {
 /* ---- addresses ---- */
 
 struct forwarded {
-    uint32_t peer;
-    struct address client;
+    struct in6_addr peer, client;
+    bool tls;
 };
 
+/* The client may have written all but the last entry of X-Forwarded-Proto. */
 static void read_forwarded(void *user, const char *name, const char *value) {
     struct forwarded *forwarded = user;
     if (!strcasecmp(name, "X-Forwarded-For"))
         address_forwarded(&setup.proxies, value, forwarded->peer, &forwarded->client);
+    else if (!strcasecmp(name, "X-Forwarded-Proto")) {
+        const char *comma = strrchr(value, ','), *last = comma ? comma + 1 : value;
+        forwarded->tls = head_list_has(last, strlen(last), "https");
+    }
 }
 
-static struct address address_of(const struct request *r) {
-    unsigned peer;
-    if (!r->transport->peer(r, &peer))
-        peer = INADDR_LOOPBACK;
-    struct forwarded forwarded = {peer, address_of_ipv4(peer)};
+static struct forwarded forwarded_of(const struct request *r) {
+    struct in6_addr peer = r->transport->peer(r);
+    struct forwarded forwarded = {peer, peer, false};
     if (address_is_proxy(&setup.proxies, peer))
         r->transport->each(r, TRANSPORT_HEADER, read_forwarded, &forwarded);
-    return forwarded.client;
+    return forwarded;
+}
+
+static struct in6_addr address_of(const struct request *r) {
+    return forwarded_of(r).client;
+}
+
+bool auth_proxy_ended_tls(const struct request *r) {
+    return forwarded_of(r).tls;
 }
 
 static uint64_t rate_key(const void *bytes, size_t length) {
@@ -151,7 +163,7 @@ static uint64_t rate_key(const void *bytes, size_t length) {
 }
 
 static uint64_t address_key(const struct request *r) {
-    struct address address = address_of(r);
+    struct in6_addr address = address_owner(address_of(r));
     return rate_key(&address, sizeof address);
 }
 
@@ -252,6 +264,11 @@ static bool check_token(struct request *r, const char *token, size_t length,
                         struct verdict *verdict) {
     uint8_t hash[CACHE_HASH_BYTES];
     uint64_t now_s = unix_time_s();
+    if (length > TOKEN_MAX_BYTES)
+        return verdict_refuse(verdict, VERDICT_TOO_LARGE,
+                              "the token has %zu bytes; the limit is %d", length, TOKEN_MAX_BYTES);
+    r->auth.token = token;
+    r->auth.token_bytes = (uint32_t)length;
     crypto_generichash_blake2b_salt_personal(hash, sizeof hash, (const uint8_t *)token, length,
                                              NULL, 0, setup.token_salt, NULL);
     struct auth_identity *identity = cache_find(hash, snapshot->generation, now_s);
@@ -283,46 +300,81 @@ static bool check_token(struct request *r, const char *token, size_t length,
     return false;
 }
 
-/* Returns the token of "Bearer TOKEN", or NULL. */
-static const char *bearer_token(const char *header, size_t *ret_length_bytes) {
+/* Returns what follows the scheme of an Authorization header, or NULL unless that is Bearer or an issuer's `scheme`. */
+static const char *after_scheme(const char *header) {
     header += strspn(header, BLANKS);
-    if (strncasecmp(header, "Bearer ", 7) != 0)
-        return NULL;
-    header += 7 + strspn(header + 7, BLANKS);
-    size_t length = strlen(header);
-    while (length && strchr(BLANKS, header[length - 1]))
+    size_t length = strcspn(header, BLANKS);
+    bool known = (length == 6 && !strncasecmp(header, "Bearer", 6)) ||
+                 (snapshot && auth_file_has_scheme(snapshot->file, header, length));
+    return known ? header + length + strspn(header + length, BLANKS) : NULL;
+}
+
+/* Returns true if the request waits. */
+static bool check_authorization(struct request *r, struct verdict *verdict) {
+    const char *token = after_scheme(r->head.values[HEAD_AUTHORIZATION]);
+    size_t length = token ? strlen(token) : 0;
+    while (length && strchr(BLANKS, token[length - 1]))
         length--;
-    *ret_length_bytes = length;
-    return length ? header : NULL;
+    if (setup.dev && length && !strncmp(token, TOKEN_DEV_PREFIX, strlen(TOKEN_DEV_PREFIX))) {
+        struct auth_identity found = {.expires_s = UINT64_MAX};
+        if (token_read_dev(token, length, &found.caller, verdict))
+            (void)admit(r, &found);
+        return false;
+    }
+    if (setup.dev && (!snapshot || snapshot->file->issuer_count + snapshot->file->key_count == 0))
+        return false; /* Nothing can verify the header, so it is ignored, as without an auth-file. */
+    if (!length || head_differs(&r->head, HEAD_AUTHORIZATION))
+        return verdict_refuse(verdict, VERDICT_MALFORMED,
+                              "send one Authorization header, of the form `Bearer TOKEN`");
+    return check_token(r, token, length, verdict);
+}
+
+/* Returns true if the request waits. An invalid cookie counts as absent, so that its owner can sign in again. One that could
+ * not be checked may be valid, so it fails the request. */
+static bool check_cookies(struct request *r, struct verdict *verdict) {
+    for (uint32_t i = 0; snapshot && i < snapshot->file->issuer_count; i++) {
+        const char *name = snapshot->file->issuers[i]->cookie;
+        size_t length = 0, other_bytes = 0;
+        const char *token = name ? cookies_find(r->head.values[HEAD_COOKIE], name, &length) : NULL;
+        if (!token)
+            continue;
+        verdict->kind = VERDICT_OK;
+        if (cookies_find(token + length, name,
+                         &other_bytes)) /* A sibling domain may have set one. */
+            (void)verdict_refuse(verdict, VERDICT_MALFORMED,
+                                 "the request has several cookies named %.60s; delete them", name);
+        else if (check_token(r, token, length, verdict))
+            return true;
+        if (!verdict->kind || verdict->kind == VERDICT_UNAVAILABLE ||
+            verdict->kind == VERDICT_THROTTLED)
+            return false;
+    }
+    r->auth.bad_cookie = verdict->kind != VERDICT_OK;
+    return false;
 }
 
 bool auth_identify(struct request *r) {
     if ((!setup.required && !setup.dev) || r->auth.identified || !strcmp(r->method, "OPTIONS"))
         return false;
     struct verdict verdict;
-    size_t length = 0;
-    const char *token = bearer_token(r->head.values[HEAD_AUTHORIZATION], &length);
     verdict.kind = VERDICT_OK;
     take_snapshot();
-    if (setup.dev && token && !strncmp(token, TOKEN_DEV_PREFIX, strlen(TOKEN_DEV_PREFIX))) {
-        struct auth_identity found = {.expires_s = UINT64_MAX};
-        if (token_read_dev(token, length, &found.caller, &verdict))
-            (void)admit(r, &found);
-    } else if (setup.dev &&
-               (!snapshot || snapshot->file->issuer_count + snapshot->file->key_count == 0))
-        return false; /* Nothing can verify the header, so it is ignored, as without an auth-file. */
-    else if (!token || head_differs(&r->head, HEAD_AUTHORIZATION))
-        (void)verdict_refuse(&verdict, VERDICT_MALFORMED,
-                             "send one Authorization header, of the form `Bearer TOKEN`");
-    else if (length > TOKEN_MAX_BYTES)
-        (void)verdict_refuse(&verdict, VERDICT_TOO_LARGE,
-                             "the token has %zu bytes; the limit is %d", length, TOKEN_MAX_BYTES);
-    else if (check_token(r, token, length, &verdict))
+    if (r->head.values[HEAD_AUTHORIZATION] ? check_authorization(r, &verdict)
+                                           : check_cookies(r, &verdict))
         return true;
     r->auth.identified = true;
     if (verdict.kind)
         set_failure(r, &verdict);
     return false;
+}
+
+bool auth_uses_cookies(void) {
+    take_snapshot();
+    return snapshot && snapshot->file->has_cookies;
+}
+
+bool auth_is_cookie(const char *name, size_t name_bytes) {
+    return auth_uses_cookies() && auth_file_has_cookie(snapshot->file, name, name_bytes);
 }
 
 bool auth_has_secret(const struct request *r) {
@@ -350,7 +402,7 @@ static bool refuse_excess(struct request *r) {
     if (!wait_s)
         return false;
     char text[160], address[INET6_ADDRSTRLEN];
-    struct address client = address_of(r);
+    struct in6_addr client = address_of(r);
     snprintf(text, sizeof text,
              "%s may send %" PRIu32 " requests per %s%s; retry after %" PRIu32 " s",
              identity ? "this caller" : "this address", rate.count,
@@ -368,7 +420,7 @@ static bool refuse_excess(struct request *r) {
 
 void auth_refuse_share(struct request *r, const char *limit) {
     char text[160], address[INET6_ADDRSTRLEN];
-    struct address client = address_of(r);
+    struct in6_addr client = address_of(r);
     snprintf(text, sizeof text,
              "this client has used up its share of %s; retry when some of its requests have ended",
              limit);
@@ -382,7 +434,7 @@ void auth_refuse_share(struct request *r, const char *limit) {
 
 static void refuse_credential(struct request *r, const struct verdict *failure) {
     char address[INET6_ADDRSTRLEN];
-    struct address client = address_of(r);
+    struct in6_addr client = address_of(r);
     counts.failures[failure->kind]++;
     mrn_log_at(setup.dev ? MRN_LOG_WARNING : MRN_LOG_INFO, "credential_refused",
                "reason=%s address=%s why=%s", verdict_name(failure->kind),
@@ -401,9 +453,11 @@ static bool refuse_unadmitted(struct request *r) {
     if (r->auth.no_memory)
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
                               "the gateway has no memory to check the credential; try again");
-    else if (r->auth.failure)
+    else if (r->auth.failure && !r->auth.bad_cookie)
         refuse_credential(r, r->auth.failure);
-    return r->auth.no_memory || r->auth.failure;
+    else
+        return false;
+    return true;
 }
 
 static bool matches(const struct request *r, const char *rule) {
@@ -414,15 +468,13 @@ static bool matches(const struct request *r, const char *rule) {
 /* The client learns its roles, but only the log says how the auth-file arrived at them. The token is read again, so that
  * admitted requests and the cache pay nothing for this. */
 static void log_lost_roles(const struct request *r) {
-    const char *header = r->head.values[HEAD_AUTHORIZATION];
-    size_t length = 0;
-    const char *token = header && auth_has_secret(r) ? bearer_token(header, &length) : NULL;
-    if (!token)
+    if (!auth_has_secret(r) || !r->auth.token)
         return;
     struct jwt jwt;
     struct verdict verdict;
     char why[JWT_EXPLANATION_BYTES];
-    if (jwt_open(&jwt, snapshot->file, token, length, unix_time_s(), &verdict) &&
+    if (jwt_open(&jwt, snapshot->file, r->auth.token, r->auth.token_bytes, unix_time_s(),
+                 &verdict) &&
         jwt_explain_roles(&jwt, why))
         mrn_log_at(setup.dev ? MRN_LOG_WARNING : MRN_LOG_INFO, "token_roles_ignored",
                    "caller=%s issuer=%s why=%s",
@@ -445,6 +497,10 @@ static bool deny(struct request *r, const char *what) {
         snprintf(text, sizeof text, "the caller %.63s may not %s",
                  caller_id(r->caller->bytes, r->caller->length_bytes), what);
         return forbid(r, text);
+    }
+    if (r->auth.bad_cookie && r->auth.failure) {
+        refuse_credential(r, r->auth.failure);
+        return true;
     }
     counts.failures[VERDICT_MISSING]++;
     if (setup.dev && r->head.values[HEAD_AUTHORIZATION]) /* auth_identify has ignored it */
@@ -613,13 +669,11 @@ bool auth_lease_ended(struct auth_lease lease) {
 
 bool auth_renew(struct request *r, struct verdict *ret_verdict) {
     struct auth_identity *old = r->auth.identity;
-    size_t length = 0;
-    const char *token = bearer_token(r->head.values[HEAD_AUTHORIZATION], &length);
     ret_verdict->kind = VERDICT_OK;
     take_snapshot();
     r->auth.identity = NULL;
     r->auth.refresh = REFRESH_DONE; /* so that it does not wait */
-    bool waits = check_token(r, token, length, ret_verdict);
+    bool waits = check_token(r, r->auth.token, r->auth.token_bytes, ret_verdict);
     assert(!waits);
     const struct auth_identity *renewed = r->auth.identity;
     if (!renewed) {

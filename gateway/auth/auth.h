@@ -10,6 +10,7 @@
 #define MAROON_GATEWAY_AUTH_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "gateway/auth/verdict.h"
@@ -26,8 +27,11 @@ struct target;
 struct auth_request {
     struct auth_identity *identity;
     struct verdict *failure; /* NULL unless the credential is bad */
-    uint8_t refresh;         /* enum refresh_outcome of its last wait for keys */
+    const char *token;       /* that the auth-file was asked about; points into a header */
+    uint32_t token_bytes;
+    uint8_t refresh; /* enum refresh_outcome of its last wait for keys */
     bool identified, counted, no_memory;
+    bool bad_cookie; /* `failure` only explains why the request is anonymous */
 };
 
 /* ---- the process ---- */
@@ -52,12 +56,19 @@ void auth_facts(struct auth_facts *ret_facts);
 
 /* ---- a request ---- */
 
-/* For a request with an Authorization header. Returns true if it waits for an issuer's keys; route it again then. */
+/* For a request with an Authorization header or cookies. Returns true if it waits for an issuer's keys; route it again then. */
 bool auth_identify(struct request *r);
 void auth_request_free(struct request *r);
 
+/* Whether any cookie is a credential, and whether this one is. Such a cookie must never reach a node. */
+bool auth_uses_cookies(void);
+bool auth_is_cookie(const char *name, size_t name_bytes);
+
 /* Whether the caller sent a token or an API key that the auth-file verifies. Anybody can make up a development token. */
 bool auth_has_secret(const struct request *r);
+
+/* Whether a trusted proxy says that the client used TLS. */
+bool auth_proxy_ended_tls(const struct request *r);
 
 /* Returns the holder (gateway/server/shares.h) for the request's caller, or for its address while it has no caller. Without an
  * auth-file, it returns SHARES_NOBODY. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/lines.h"
 #include "common/text.h"
@@ -30,8 +31,10 @@ struct reading {
 static const struct {
     const char *name, *keys;
 } kinds[] = {
-    [AUTH_ISSUER] = {"issuer",
-                     "url, audience, roles, roles-claim, claims, jwks-file, ca-file, rate"},
+    [AUTH_ISSUER] =
+        {"issuer",
+         "url, audience, audience-claim, require, tenants, roles, roles-claim, roles-format, "
+         "claims, scheme, cookie, jwks-file, jwks-url, ca-file, rate"},
     [AUTH_KEY] = {"key", "sha256, roles, claims, rate"},
     [AUTH_WEBHOOK] = {"webhook", "scheme, secret, rate"},
 };
@@ -126,13 +129,80 @@ static bool take_claims(struct reading *r, const char *value) {
            check_names(r, &r->section->claims, BLANKS ";|");
 }
 
-static bool take_roles_claim(struct reading *r, const char *value) {
+static bool take_claim_name(struct reading *r, const char *key, const char *value, char **to) {
     if (!*value || (!r->ini.quoted && strpbrk(value, BLANKS ",;")))
         return refuse(r,
-                      "roles-claim = %.60s: expected the name of one claim; if this is one, put "
+                      "%s = %.60s: expected the name of one claim; if this is one, put "
                       "quotes around it",
-                      value);
-    return take_text(r, value, &r->section->roles_claim);
+                      key, value);
+    return take_text(r, value, to);
+}
+
+static bool take_roles_claim(struct reading *r, const char *value) {
+    return take_claim_name(r, "roles-claim", value, &r->section->roles_claim);
+}
+
+static bool take_audience_claim(struct reading *r, const char *value) {
+    return take_claim_name(r, "audience-claim", value, &r->section->audience_claim);
+}
+
+static bool take_roles_format(struct reading *r, const char *value) {
+    r->section->roles_format = !strcmp(value, "keys")    ? AUTH_ROLES_KEYS
+                               : !strcmp(value, "flags") ? AUTH_ROLES_FLAGS
+                                                         : AUTH_ROLES_LIST;
+    return r->section->roles_format || !strcmp(value, "list") ||
+           refuse(r, "roles-format = %.40s: expected list, keys or flags", value);
+}
+
+/* A misspelled CLAIM!=VALUE would admit every token, so the syntax is strict. */
+static bool take_require(struct reading *r, const char *value) {
+    struct auth_list *required = &r->section->required;
+    if (!take_list(r, value, required))
+        return false;
+    for (uint32_t i = 0; i < required->count; i++) {
+        const char *item = required->items[i], *sign = item + strcspn(item, "!=" BLANKS);
+        const char *equals = sign + (*sign == '!');
+        if (sign == item || *equals != '=' || strchr("='" BLANKS, equals[1]))
+            return refuse(
+                r, "\"%.60s\" is not CLAIM=VALUE or CLAIM!=VALUE, without blanks or quotes", item);
+    }
+    return check_names(r, required, BLANKS ";");
+}
+
+static bool take_tenants(struct reading *r, const char *value) {
+    struct auth_list *tenants = &r->section->tenants;
+    if (!take_list(r, value, tenants))
+        return false;
+    for (uint32_t i = 0; i < tenants->count; i++)
+        if (strcmp(tenants->items[i], "*") != 0 &&
+            !auth_is_name(tenants->items[i], AUTH_NAME_MAX_BYTES))
+            return refuse(
+                r, "\"%.60s\" is not a tenant's id: use " AUTH_NAME_RULE ", or * for all tenants",
+                tenants->items[i]);
+    return true;
+}
+
+static bool take_issuer_scheme(struct reading *r, const char *value) {
+    if (!auth_is_name(value, AUTH_NAME_MAX_BYTES))
+        return refuse(r, "scheme = %.40s: expected one word, such as Token", value);
+    return take_text(r, value, &r->section->scheme);
+}
+
+static bool take_cookie(struct reading *r, const char *value) {
+    if (!auth_is_name(value, SIZE_MAX))
+        return refuse(r, "cookie = %.60s: expected one name of " AUTH_NAME_RULE, value);
+    r->file->has_cookies = true;
+    return take_text(r, value, &r->section->cookie);
+}
+
+static bool take_jwks_url(struct reading *r, const char *value) {
+    if (strlen(value) > URL_MAX_BYTES || strpbrk(value, BLANKS) ||
+        (!address_url_is_https(value) && !address_url_is_loopback(value)))
+        return refuse(r,
+                      "jwks-url must be an https:// URL of at most %d bytes; http:// is allowed "
+                      "only for a loopback address",
+                      URL_MAX_BYTES);
+    return take_text(r, value, &r->section->jwks_url);
 }
 
 static bool take_url(struct reading *r, const char *value) {
@@ -247,6 +317,13 @@ static const struct key {
 } keys[] = {
     {"url", take_url, ISSUER, false},
     {"audience", take_audience, ISSUER, false},
+    {"audience-claim", take_audience_claim, ISSUER, false},
+    {"require", take_require, ISSUER, false},
+    {"tenants", take_tenants, ISSUER, false},
+    {"scheme", take_issuer_scheme, ISSUER, false},
+    {"cookie", take_cookie, ISSUER, false},
+    {"jwks-url", take_jwks_url, ISSUER, false},
+    {"roles-format", take_roles_format, ISSUER, false},
     {"roles", take_roles, ISSUER | KEY, false},
     {"roles-claim", take_roles_claim, ISSUER, false},
     {"claims", take_claims, ISSUER | KEY, false},
@@ -361,8 +438,18 @@ static bool check_issuer(struct reading *r, const struct auth_section *issuer) {
         return refuse(r,
                       "the issuer %s has a roles-claim, but no roles; list those that it may grant",
                       issuer->name);
-    if (issuer->jwks)
+    if (!strstr(issuer->url, AUTH_TENANT) != !issuer->tenants.count)
+        return refuse(
+            r, "the issuer %s needs both `tenants` and " AUTH_TENANT " in its url, or neither",
+            issuer->name);
+    if (issuer->jwks && issuer->jwks_url)
+        return refuse(r, "the issuer %s has both a jwks-file and a jwks-url; remove one",
+                      issuer->name);
+    if (issuer->jwks || issuer->jwks_url)
         return true;
+    if (issuer->tenants.count)
+        return refuse(r, "the issuer %s has tenants, so it needs a jwks-url or a jwks-file",
+                      issuer->name);
     if ((!address_url_is_https(issuer->url) && !address_url_is_loopback(issuer->url)) ||
         strpbrk(issuer->url, "?#"))
         return refuse(r,
@@ -433,6 +520,12 @@ void auth_file_release(struct auth_file *file) {
         list_free(&section->roles);
         list_free(&section->audiences);
         list_free(&section->claims);
+        list_free(&section->tenants);
+        list_free(&section->required);
+        free(section->scheme);
+        free(section->cookie);
+        free(section->audience_claim);
+        free(section->jwks_url);
         free(section->claim_values);
         free(section->url);
         free(section->roles_claim);
@@ -458,6 +551,24 @@ const struct auth_section *auth_file_find_issuer(const struct auth_file *file, c
         if (file->issuers[i]->url && !strcmp(file->issuers[i]->url, url))
             return file->issuers[i];
     return NULL;
+}
+
+bool auth_file_has_scheme(const struct auth_file *file, const char *name, size_t name_bytes) {
+    for (uint32_t i = 0; i < file->issuer_count; i++) {
+        const char *scheme = file->issuers[i]->scheme;
+        if (scheme && !strncasecmp(scheme, name, name_bytes) && !scheme[name_bytes])
+            return true;
+    }
+    return false;
+}
+
+bool auth_file_has_cookie(const struct auth_file *file, const char *name, size_t name_bytes) {
+    for (uint32_t i = 0; i < file->issuer_count; i++) {
+        const char *cookie = file->issuers[i]->cookie;
+        if (cookie && !strncasecmp(cookie, name, name_bytes) && !cookie[name_bytes])
+            return true;
+    }
+    return false;
 }
 
 const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,

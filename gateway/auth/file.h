@@ -16,6 +16,14 @@
 
 #define AUTH_ISSUERS_MAX 16
 
+#define AUTH_TENANT "{tid}" /* in the url of an issuer that has tenants */
+
+enum auth_roles_format {
+    AUTH_ROLES_LIST = 0, /* an array, or a string with spaces */
+    AUTH_ROLES_KEYS,     /* the keys of an object */
+    AUTH_ROLES_FLAGS     /* the keys of an object whose value is true */
+};
+
 enum auth_kind { AUTH_ISSUER, AUTH_KEY, AUTH_WEBHOOK };
 
 struct auth_list {
@@ -35,8 +43,11 @@ struct auth_section {
     /* Of an issuer */
     uint32_t index; /* in `issuers` */
     char *url, *roles_claim, *ca_file;
-    struct auth_list audiences;
-    struct jwks *jwks; /* from jwks-file; NULL: the keys come by discovery */
+    char *scheme, *cookie, *audience_claim, *jwks_url; /* each may be NULL */
+    enum auth_roles_format roles_format;
+    struct auth_list audiences, tenants;
+    struct auth_list required; /* CLAIM=VALUE or CLAIM!=VALUE */
+    struct jwks *jwks;         /* from jwks-file; NULL: the keys are fetched */
     /* Of an API key */
     uint8_t hashes[2][32];
     uint32_t hash_count;
@@ -50,6 +61,7 @@ struct auth_file {
     struct auth_section *sections;
     struct auth_section *issuers[AUTH_ISSUERS_MAX];
     uint32_t issuer_count, key_count, webhook_count;
+    bool has_cookies;
     struct ini_files files;
 };
 
@@ -61,6 +73,9 @@ void auth_file_release(struct auth_file *file); /* accepts NULL */
 const struct auth_section *auth_file_find(const struct auth_file *file, enum auth_kind kind,
                                           const char *name);
 const struct auth_section *auth_file_find_issuer(const struct auth_file *file, const char *url);
+/* Whether a name is the `scheme`, or the `cookie`, of any issuer. */
+bool auth_file_has_scheme(const struct auth_file *file, const char *name, size_t name_bytes);
+bool auth_file_has_cookie(const struct auth_file *file, const char *name, size_t name_bytes);
 /* Compares with every key, in constant time. */
 const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,
                                               size_t token_bytes);

@@ -81,9 +81,16 @@ static bool is_for_signatures(const json_t *jwk) {
     return verifies && (!json_object_get(jwk, "use") || !strcmp(text_of(jwk, "use"), "sig"));
 }
 
+static void free_key(struct jwks_key *key) {
+    cjose_jwk_release(key->key);
+    free(key->id);
+    free(key->issuer);
+}
+
 static bool read_key(const json_t *jwk, struct jwks_key *ret_key) {
     const char *algorithm = text_of(jwk, "alg"), *type = text_of(jwk, "kty");
     const char *id = json_string_value(json_object_get(jwk, "kid"));
+    const char *issuer = json_string_value(json_object_get(jwk, "issuer"));
     *ret_key = (struct jwks_key){0};
     if (!is_for_signatures(jwk) || (*algorithm && !jwks_is_algorithm(algorithm)))
         return false;
@@ -94,14 +101,14 @@ static bool read_key(const json_t *jwk, struct jwks_key *ret_key) {
         read_ec(jwk, ret_key);
     if (!ret_key->key)
         return false;
-    if (!id || (ret_key->id = strdup(id)))
+    if ((!id || (ret_key->id = strdup(id))) && (!issuer || (ret_key->issuer = strdup(issuer))))
         return true;
-    cjose_jwk_release(ret_key->key);
+    free_key(ret_key);
     return false;
 }
 
 static void add_to_hash(struct jwks *set, const json_t *jwk) {
-    static const char *const names[] = {"kid", "alg", "kty", "crv", "n", "e", "x", "y"};
+    static const char *const names[] = {"kid", "alg", "kty", "crv", "n", "e", "x", "y", "issuer"};
     crypto_hash_sha256_state state;
     uint8_t hash[sizeof set->hash];
     crypto_hash_sha256_init(&state);
@@ -138,10 +145,8 @@ struct jwks *jwks_hold(struct jwks *set) {
 void jwks_release(struct jwks *set) {
     if (!set || atomic_fetch_sub(&set->holders, 1) > 1)
         return;
-    for (uint32_t i = 0; i < set->count; i++) {
-        cjose_jwk_release(set->keys[i].key);
-        free(set->keys[i].id);
-    }
+    for (uint32_t i = 0; i < set->count; i++)
+        free_key(&set->keys[i]);
     free(set);
 }
 

@@ -17,6 +17,7 @@
 
 struct jwks_key {
     cjose_jwk_t *key;
+    char *issuer;      /* Entra limits a key to the tokens with this `iss`; may be NULL */
     char *id;          /* NULL if the key has no `kid` */
     char algorithm[6]; /* "": any RS or PS algorithm */
     size_t signature_bytes;

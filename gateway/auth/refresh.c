@@ -270,6 +270,11 @@ static void fetch_if_due(struct source *source, uint64_t now_ms) {
         return;
     if (wanted && source->keys)
         source->on_demand_ms = now_ms + ON_DEMAND_MS;
+    if (issuer->jwks_url) {
+        snprintf(source->url, sizeof source->url, "%s", issuer->jwks_url);
+        get(source, on_keys);
+        return;
+    }
     size_t length = strlen(issuer->url);
     snprintf(source->url, sizeof source->url, "%.*s" DISCOVERY_PATH,
              (int)(length - (issuer->url[length - 1] == '/')), issuer->url);

@@ -17,6 +17,22 @@ static const char *text_of(const json_t *object, const char *name) {
     return json_string_value(json_object_get(object, name));
 }
 
+/* Follows a path such as realm_access.roles. A name may itself contain periods, as a URL does. */
+static const json_t *find_claim(const json_t *object, const char *path) {
+    for (;;) {
+        const json_t *value = json_object_get(object, path), *inner = NULL;
+        if (value)
+            return value;
+        const char *period = path;
+        while (!json_is_object(inner) && (period = strchr(period, '.')))
+            inner = json_object_getn(object, path, (size_t)(period++ - path));
+        if (!period)
+            return NULL;
+        object = inner;
+        path = period;
+    }
+}
+
 /* ---- values in messages ---- */
 
 /* Values from a token, as JSON strings that are separated by commas. "..." stands for what does not fit. */
@@ -96,9 +112,60 @@ static bool has_string(const json_t *value, const char *wanted) {
     return json_is_string(value) && !strcmp(json_string_value(value), wanted);
 }
 
+/* Whether `url` is `pattern`, with `tenant` in the place of `mark` if the pattern has one. */
+static bool url_fits(const char *url, const char *pattern, const char *mark, const char *tenant) {
+    const char *at = strstr(pattern, mark);
+    if (!at)
+        return !strcmp(url, pattern);
+    size_t before = (size_t)(at - pattern), length = strlen(tenant);
+    return !strncmp(url, pattern, before) && !strncmp(url + before, tenant, length) &&
+           !strcmp(url + before + length, at + strlen(mark));
+}
+
+static bool lists_tenant(const struct auth_list *tenants, const char *tenant) {
+    for (uint32_t i = 0; i < tenants->count; i++)
+        if (!strcmp(tenants->items[i], "*") || !strcmp(tenants->items[i], tenant))
+            return true;
+    return false;
+}
+
+/* An issuer with exactly this url precedes one that has tenants. */
+static bool find_issuer(struct jwt *jwt, const struct auth_file *file, struct verdict *verdict) {
+    const char *url = text_of(jwt->claims, "iss"), *tenant = text_of(jwt->claims, "tid");
+    jwt->issuer = url ? auth_file_find_issuer(file, url) : NULL;
+    if (jwt->issuer && !jwt->issuer->tenants.count)
+        return true;
+    bool has_tenant = url && tenant && auth_is_name(tenant, AUTH_NAME_MAX_BYTES);
+    for (uint32_t i = 0; has_tenant && i < file->issuer_count; i++) {
+        if (!url_fits(url, file->issuers[i]->url, AUTH_TENANT, tenant))
+            continue;
+        jwt->issuer = file->issuers[i];
+        jwt->tenant = tenant;
+        return lists_tenant(&jwt->issuer->tenants, tenant) ||
+               verdict_refuse(
+                   verdict, VERDICT_ISSUER,
+                   "the token's tenant, \"%s\", is not in the `tenants` of the issuer %s", tenant,
+                   jwt->issuer->name);
+    }
+    return verdict_refuse(
+        verdict, VERDICT_ISSUER,
+        "the token's `iss`, \"%.160s\", is not the url of an issuer in the auth-file",
+        url ? url : "");
+}
+
+/* Cognito's access tokens have no `aud`. */
+static const char *audience_claim_of(const struct jwt *jwt) {
+    if (jwt->issuer->audience_claim)
+        return jwt->issuer->audience_claim;
+    return !json_object_get(jwt->claims, "aud") && json_object_get(jwt->claims, "client_id")
+               ? "client_id"
+               : "aud";
+}
+
 static bool check_audience(const struct jwt *jwt, struct verdict *verdict) {
     const struct auth_list *accepted = &jwt->issuer->audiences;
-    const json_t *claim = json_object_get(jwt->claims, "aud");
+    const char *name = audience_claim_of(jwt);
+    const json_t *claim = find_claim(jwt->claims, name);
     for (uint32_t i = 0; i < accepted->count; i++)
         if (has_string(claim, accepted->items[i]))
             return true;
@@ -111,8 +178,36 @@ static bool check_audience(const struct jwt *jwt, struct verdict *verdict) {
             quote(&found, json_string_value(item), json_string_length(item));
     }
     return verdict_refuse(verdict, VERDICT_AUDIENCE,
-                          "the token's `aud` must include \"%.120s\", but it has %s",
+                          "the token's `%.40s` must include \"%.120s\", but it has %s", name,
                           accepted->items[0], *found.text ? found.text : "no audience");
+}
+
+/* Whether a claim is this string, an array with this string, or a number or boolean that is written so. */
+static bool has_value(const json_t *claim, const char *wanted) {
+    char text[32];
+    if (!json_is_number(claim) && !json_is_boolean(claim))
+        return has_string(claim, wanted);
+    size_t length = json_dumpb(claim, text, sizeof text, JSON_ENCODE_ANY);
+    return length <= sizeof text && length == strlen(wanted) && !memcmp(text, wanted, length);
+}
+
+static bool check_required(const struct jwt *jwt, struct verdict *verdict) {
+    const struct auth_list *required = &jwt->issuer->required;
+    for (uint32_t i = 0; i < required->count; i++) {
+        const char *rule = required->items[i];
+        size_t name_bytes = strcspn(rule, "!=");
+        char *name = strndup(rule, name_bytes);
+        if (!name)
+            return verdict_refuse(verdict, VERDICT_UNAVAILABLE,
+                                  "the gateway has no memory to check the credential");
+        bool equal = has_value(find_claim(jwt->claims, name), strchr(rule, '=') + 1);
+        free(name);
+        if (equal != (rule[name_bytes] == '='))
+            return verdict_refuse(verdict, VERDICT_CLAIM,
+                                  "the issuer %s requires tokens with %.160s", jwt->issuer->name,
+                                  rule);
+    }
+    return true;
 }
 
 static bool check_times(struct jwt *jwt, uint64_t now_s, struct verdict *verdict) {
@@ -140,15 +235,10 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
                               "the token is neither a known API key nor a signed JWT");
     if (!check_header(jwt, ret_verdict))
         return false;
-    const char *url = text_of(jwt->claims, "iss"), *subject = text_of(jwt->claims, "sub");
-    jwt->issuer = url ? auth_file_find_issuer(file, url) : NULL;
-    if (!jwt->issuer)
-        return verdict_refuse(
-            ret_verdict, VERDICT_ISSUER,
-            "the token's `iss`, \"%.160s\", is not the url of an issuer in the auth-file",
-            url ? url : "");
-    if (!check_audience(jwt, ret_verdict))
+    if (!find_issuer(jwt, file, ret_verdict) || !check_audience(jwt, ret_verdict) ||
+        !check_required(jwt, ret_verdict))
         return false;
+    const char *subject = text_of(jwt->claims, "sub");
     if (!subject || !*subject)
         return verdict_refuse(ret_verdict, VERDICT_MALFORMED, "the token needs a string in `sub`");
     return check_times(jwt, now_s, ret_verdict);
@@ -174,24 +264,14 @@ static int start_caller(struct mrn_gateway_caller *caller, const char *issuer,
     return mrn_gateway_caller_init(caller, id);
 }
 
-/* Follows a path such as realm_access.roles. A name may itself contain periods, as a URL does. */
-static const json_t *find_claim(const json_t *object, const char *path) {
-    for (;;) {
-        const json_t *value = json_object_get(object, path), *inner = NULL;
-        if (value)
-            return value;
-        const char *period = path;
-        while (!json_is_object(inner) && (period = strchr(period, '.')))
-            inner = json_object_getn(object, path, (size_t)(period++ - path));
-        if (!period)
-            return NULL;
-        object = inner;
-        path = period;
-    }
-}
-
 /* A string holds roles that are separated by spaces, as the claim `scope` does. */
-static bool grants(const json_t *claim, const char *role) {
+static bool grants(enum auth_roles_format format, const json_t *claim, const char *role) {
+    if (format == AUTH_ROLES_FLAGS)
+        return json_is_true(json_object_get(claim, role));
+    if (format == AUTH_ROLES_KEYS) {
+        const json_t *value = json_object_get(claim, role);
+        return value && !json_is_null(value) && !json_is_false(value);
+    }
     const char *at = json_string_value(claim);
     if (!at)
         return has_string(claim, role);
@@ -218,12 +298,28 @@ static const char *roles_claim_of(const struct auth_section *issuer) {
     return issuer->roles_claim ? issuer->roles_claim : "roles";
 }
 
+/* Flags are claims of their own, unless roles-claim names the object that holds them. */
+static const json_t *roles_of(const struct jwt *jwt) {
+    if (jwt->issuer->roles_format == AUTH_ROLES_FLAGS && !jwt->issuer->roles_claim)
+        return jwt->claims;
+    return find_claim(jwt->claims, roles_claim_of(jwt->issuer));
+}
+
+/* A subject is unique only within its tenant, whose id has no colon. */
+static int start_jwt_caller(const struct jwt *jwt, struct mrn_gateway_caller *caller) {
+    char scoped[TOKEN_MAX_BYTES];
+    const char *subject = text_of(jwt->claims, "sub");
+    if (jwt->tenant)
+        snprintf(scoped, sizeof scoped, "%s:%s", jwt->tenant, subject);
+    return start_caller(caller, jwt->issuer->name, jwt->tenant ? scoped : subject);
+}
+
 static bool make_caller(const struct jwt *jwt, struct mrn_gateway_caller *caller) {
     const struct auth_section *issuer = jwt->issuer;
-    const json_t *roles = find_claim(jwt->claims, roles_claim_of(issuer));
-    bool fits = !start_caller(caller, issuer->name, text_of(jwt->claims, "sub"));
+    const json_t *roles = roles_of(jwt);
+    bool fits = !start_jwt_caller(jwt, caller);
     for (uint32_t i = 0; fits && i < issuer->roles.count; i++)
-        fits = !grants(roles, issuer->roles.items[i]) ||
+        fits = !grants(issuer->roles_format, roles, issuer->roles.items[i]) ||
                !mrn_gateway_caller_add_role(caller, issuer->roles.items[i]);
     for (uint32_t i = 0; fits && i < issuer->claims.count; i++)
         fits = add_claim(caller, issuer->claims.items[i],
@@ -258,6 +354,10 @@ bool jwt_verify(const struct jwt *jwt, const struct jwks *keys,
             ret_verdict, VERDICT_ALGORITHM,
             "the token needs a `kid`, unless the issuer %s has exactly one key for %s", issuer,
             jwt->algorithm);
+    if (jwt->tenant && key->issuer &&
+        !url_fits(text_of(jwt->claims, "iss"), key->issuer, "{tenantid}", jwt->tenant))
+        return verdict_refuse(ret_verdict, VERDICT_ISSUER,
+                              "the token's key is not for the tenant \"%s\"", jwt->tenant);
     if (!is_signed(jwt, key))
         return verdict_refuse(ret_verdict, VERDICT_SIGNATURE, "the token's signature is invalid");
     return make_caller(jwt, ret_caller) ||
@@ -281,7 +381,13 @@ static void quote_if_unlisted(struct quoted *list, const struct auth_list *liste
 bool jwt_explain_roles(const struct jwt *jwt, char ret_text[JWT_EXPLANATION_BYTES]) {
     const struct auth_list *listed = &jwt->issuer->roles;
     const char *name = roles_claim_of(jwt->issuer);
-    const json_t *claim = find_claim(jwt->claims, name);
+    const json_t *claim = roles_of(jwt);
+    if (jwt->issuer->roles_format != AUTH_ROLES_LIST) {
+        snprintf(ret_text, JWT_EXPLANATION_BYTES,
+                 "the token's claim \"%.120s\" is %s, but `roles-format` needs an object", name,
+                 claim ? "not an object" : "missing");
+        return !json_is_object(claim);
+    }
     const char *string = json_string_value(claim);
     bool readable = string || json_is_array(claim);
     struct quoted ignored = {0};

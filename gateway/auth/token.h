@@ -13,7 +13,7 @@
 #include "gateway/auth/file.h"
 #include "gateway/auth/verdict.h"
 
-#define TOKEN_MAX_BYTES 8192
+#define TOKEN_MAX_BYTES 16384
 #define TOKEN_DEV_PREFIX "dev:"
 #define JWT_SKEW_S 60
 #define JWT_EXPLANATION_BYTES 512
@@ -24,6 +24,7 @@ struct jwt {
     json_t *header, *claims;
     const char *algorithm, *key_id; /* key_id may be NULL */
     const struct auth_section *issuer;
+    const char *tenant; /* NULL unless the issuer has tenants */
     uint64_t expires_s; /* the first second in which it is refused */
 };
 

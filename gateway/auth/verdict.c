@@ -23,6 +23,7 @@ const char *verdict_name(enum verdict_kind kind) {
         [VERDICT_ALGORITHM] = "algorithm",
         [VERDICT_ISSUER] = "issuer",
         [VERDICT_AUDIENCE] = "audience",
+        [VERDICT_CLAIM] = "claim",
         [VERDICT_EXPIRED] = "expired",
         [VERDICT_UNKNOWN_KEY] = "unknown_key",
         [VERDICT_SIGNATURE] = "signature",

@@ -14,6 +14,7 @@ enum verdict_kind {
     VERDICT_ALGORITHM,
     VERDICT_ISSUER,
     VERDICT_AUDIENCE,
+    VERDICT_CLAIM,   /* `require` */
     VERDICT_EXPIRED, /* or not valid yet */
     VERDICT_UNKNOWN_KEY,
     VERDICT_SIGNATURE,

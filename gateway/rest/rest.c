@@ -28,7 +28,8 @@ static bool is_json(const char *type) {
 /* A browser sends neither of the two to another origin without a preflight. */
 static bool refuse_simple_request(struct request *r) {
     const char *type = r->head.values[HEAD_TYPE];
-    if ((type && is_json(type)) || r->head.values[HEAD_AUTHORIZATION])
+    if ((type && is_json(type)) || r->head.values[HEAD_AUTHORIZATION] ||
+        (r->route->route->service->semantics >= 2 && server_page_is_trusted(r)))
         return false;
     server_refuse(r, MRN_CODE_UNKNOWN, 415,
                   "this request needs `Content-Type: application/json` or an Authorization "

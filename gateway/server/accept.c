@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "gateway/auth/address.h"
 #include "gateway/server/connections.h"
 #include "gateway/server/http1.h"
 #include "gateway/server/http2.h"
@@ -222,13 +223,18 @@ static void on_connections(struct loop_watcher *watcher, uint32_t events) {
     for (int i = 0; i < ACCEPTS_MAX && !all.exhausted && connections_have_space(); i++) {
         struct accepted accepted = {.tls = l->tls,
                                     .deadline_ms = clock_now_ms() + ACCEPT_HANDSHAKE_MS};
-        socklen_t length = sizeof accepted.address;
-        accepted.socket = accept4(l->socket, (struct sockaddr *)&accepted.address, &length,
-                                  SOCK_CLOEXEC | SOCK_NONBLOCK);
+        union socket_address peer = {0};
+        socklen_t length = sizeof peer;
+        accepted.socket = accept4(l->socket, &peer.any, &length, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (accepted.socket < 0) {
             all.exhausted = errno != EAGAIN && errno != ECONNABORTED && errno != EINTR;
             break;
         }
+        accepted.tcp = peer.any.sa_family != AF_UNIX;
+        accepted.address = peer.any.sa_family == AF_INET6
+                               ? peer.ipv6.sin6_addr
+                               : address_of_ipv4(accepted.tcp ? ntohl(peer.ipv4.sin_addr.s_addr)
+                                                              : INADDR_LOOPBACK);
         enum choice choice = choose(&accepted);
         if (choice == CHOICE_WAIT) /* edge-triggered, because the bytes stay in the socket */
             (void)add_pending(&accepted, on_first_bytes, EPOLLIN | EPOLLRDHUP | EPOLLET);

@@ -16,11 +16,17 @@
 
 #define ACCEPT_HANDSHAKE_MS 10000
 
+union socket_address {
+    struct sockaddr any;
+    struct sockaddr_in ipv4;
+    struct sockaddr_in6 ipv6;
+};
+
 struct accepted {
     int socket;
-    bool tls;
-    struct sockaddr_in address; /* of the Unix socket, only sin_family is set */
-    uint64_t deadline_ms;       /* of the handshake */
+    bool tls, tcp;
+    struct in6_addr address; /* see `peer` in transport.h */
+    uint64_t deadline_ms;    /* of the handshake */
 };
 
 /* `local_listener` may be -1. */

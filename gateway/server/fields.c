@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "gateway/server/head.h"
 
 #define HEAD_MAX_BYTES 10944
+#define TOKEN_ALLOWANCE_BYTES 16384 /* beyond that, for one Authorization header */
 #define FIELDS_MAX 168
 #define FIELD_OVERHEAD_BYTES 4
 
@@ -103,6 +105,10 @@ static bool join_cookie(struct fields *head, const char *value, size_t value_byt
 bool fields_add(struct fields *head, const char *name, size_t name_bytes, const char *value,
                 size_t value_bytes) {
     size_t bytes = name_bytes + value_bytes + FIELD_OVERHEAD_BYTES;
+    if (name_bytes == 13 && !head->has_token && !strncasecmp(name, "authorization", 13)) {
+        head->has_token = true;
+        bytes -= value_bytes < TOKEN_ALLOWANCE_BYTES ? value_bytes : TOKEN_ALLOWANCE_BYTES;
+    }
     if (head->received_bytes + bytes > HEAD_MAX_BYTES) {
         head->too_large =
             true; /* shorter fields may follow, such as the type that the error needs */

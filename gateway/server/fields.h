@@ -18,6 +18,7 @@ struct fields {
     uint32_t field_bytes, capacity_bytes, cookie_bytes;
     uint32_t method_at, path_at; /* offsets in `fields`; 0: absent */
     uint32_t count, received_bytes;
+    bool has_token; /* an Authorization header has used its own allowance */
     bool too_large; /* fields were dropped */
     char inline_fields[FIELDS_INLINE_BYTES];
 };

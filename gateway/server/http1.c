@@ -40,7 +40,7 @@ struct http1_connection {
     struct http1_parser parser;
     struct fields fields;
     uint64_t deadline_ms; /* of the TLS handshake */
-    struct sockaddr_in address;
+    struct in6_addr address;
     LIST_ENTRY(http1_connection) all_link;
 };
 
@@ -376,12 +376,9 @@ static void each(const struct request *r, enum transport_field kind, transport_v
     fields_each(&c->fields, kind, visit, user);
 }
 
-static bool peer(const struct request *r, unsigned *ret_ipv4) {
+static struct in6_addr peer(const struct request *r) {
     const struct http1_connection *c = r->connection;
-    if (c->address.sin_family != AF_INET)
-        return false;
-    *ret_ipv4 = ntohl(c->address.sin_addr.s_addr);
-    return true;
+    return c->address;
 }
 
 static void proceed(struct request *r) {

@@ -30,7 +30,7 @@ struct http2_connection {
     struct loop_watcher watcher;
     struct connection connection;
     struct link link;
-    struct sockaddr_in address;
+    struct in6_addr address;
     nghttp2_session *session;
     LIST_ENTRY(http2_connection) all_link;
     TAILQ_ENTRY(http2_connection) due_link;

@@ -34,7 +34,7 @@ struct http2_stream {
     struct request *request;             /* NULL until the headers have arrived */
     TAILQ_ENTRY(http2_stream) link;
     TAILQ_ENTRY(http2_stream) queue_link; /* among the ready ones, or the abandoned ones */
-    struct sockaddr_in address;
+    struct in6_addr address;
     int32_t id;
     enum phase phase;
     bool abandoned; /* it was closed while it waited */
@@ -162,12 +162,9 @@ static void each(const struct request *r, enum transport_field kind, transport_v
     fields_each(&s->head, kind, visit, user);
 }
 
-static bool peer(const struct request *r, unsigned *ret_ipv4) {
+static struct in6_addr peer(const struct request *r) {
     const struct http2_stream *s = r->connection;
-    if (s->address.sin_family != AF_INET)
-        return false;
-    *ret_ipv4 = ntohl(s->address.sin_addr.s_addr);
-    return true;
+    return s->address;
 }
 
 static void proceed(struct request *r);

@@ -73,7 +73,7 @@ bool link_open(struct link *link, const struct accepted *accepted, bool http_2) 
     static unsigned char h2[] = "h2", http_1_1[] = "http/1.1", http_1_0[] = "http/1.0";
     static const gnutls_datum_t protocols[] = {{h2, 2}, {http_1_1, 8}, {http_1_0, 8}};
     *link = (struct link){.socket = accepted->socket, .established = !accepted->tls};
-    if (accepted->address.sin_family == AF_INET)
+    if (accepted->tcp)
         (void)setsockopt(link->socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (!accepted->tls)
         return true;

@@ -2,6 +2,7 @@
  * calls. */
 #include "gateway/server/server.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 
 #include "common/hangup.h"
 #include "common/log.h"
+#include "gateway/server/accept.h"
 
 static const char *advice(int error) {
     switch (error) {
@@ -19,23 +21,42 @@ static const char *advice(int error) {
         return "another program listens there, perhaps another gateway: stop it, or give another "
                "http-port";
     case EADDRNOTAVAIL: return "no interface of this machine has this http-address";
+    case EAFNOSUPPORT: return "this machine has no IPv6: give another http-address";
     case EACCES: return "ports below 1024 need a privilege: give another http-port";
     default: /* of errno's values */ return "see http-address and http-port";
     }
 }
 
+/* Returns a socket for http-address, or -1 with errno. */
+static int open_socket(const struct config *config, union socket_address *ret_address) {
+    const int type = SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK;
+    const uint16_t port = htons((uint16_t)config->http_port);
+    struct sockaddr_in6 ipv6 = {.sin6_family = AF_INET6, .sin6_port = port};
+    struct sockaddr_in ipv4 = {.sin_family = AF_INET, .sin_port = port};
+    if (inet_pton(AF_INET6, config->http_address, &ipv6.sin6_addr) == 1) {
+        int fd = socket(AF_INET6, type, 0);
+        if (fd >= 0) /* whatever net.ipv6.bindv6only says */
+            (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+        ret_address->ipv6 = ipv6;
+        if (fd >= 0 || errno != EAFNOSUPPORT || !IN6_IS_ADDR_UNSPECIFIED(&ipv6.sin6_addr))
+            return fd;
+    } else
+        (void)inet_pton(AF_INET, config->http_address, &ipv4.sin_addr);
+    ret_address->ipv4 = ipv4;
+    return socket(AF_INET, type, 0);
+}
+
 int server_listen(const struct config *config, unsigned *ret_port) {
-    struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_addr.s_addr = htonl(config->http_ipv4),
-                                  .sin_port = htons((uint16_t)config->http_port)};
+    union socket_address address;
     socklen_t length = sizeof address;
     int on = 1; /* connections of a gateway that ended may still fade away */
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = open_socket(config, &address);
     if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) &&
-        !bind(fd, (struct sockaddr *)&address, sizeof address) && !listen(fd, SOMAXCONN) &&
-        !getsockname(fd, (struct sockaddr *)&address, &length)) {
+        !bind(fd, &address.any, length) && !listen(fd, SOMAXCONN) &&
+        !getsockname(fd, &address.any, &length)) {
         hangup_keep_alive(fd);
-        *ret_port = ntohs(address.sin_port);
+        *ret_port = ntohs(address.any.sa_family == AF_INET ? address.ipv4.sin_port
+                                                           : address.ipv6.sin6_port);
         return fd;
     }
     int error = errno;

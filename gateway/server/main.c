@@ -337,8 +337,9 @@ static int serve(struct net *net, int listener, unsigned port) {
     }
     char text[NET_TEXT_BYTES], secured[SECURITY_DESCRIPTION_BYTES];
     net_describe(net, text, sizeof text);
-    mrn_log_info("started", "version=%s http=%s:%u nodes=%u %s %s", config_version(),
-                 g->http_address, port, g->node_count, text,
+    bool ipv6 = strchr(g->http_address, ':') != NULL;
+    mrn_log_info("started", "version=%s http=%s%s%s:%u nodes=%u %s %s", config_version(),
+                 ipv6 ? "[" : "", g->http_address, ipv6 ? "]" : "", port, g->node_count, text,
                  security_describe(net_security(net), secured));
     error = server_telemetry_start(&server);
     if (error) /* a gateway without it is a gateway */

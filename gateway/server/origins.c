@@ -43,12 +43,16 @@ static struct text plain(struct text origin) {
                                                                        : without_end(origin, ":80");
 }
 
-static bool listed(const char *allowed, struct text origin) {
+static bool has_entry(const char *allowed, struct text wanted) {
     struct text entry;
     while (next_entry(&allowed, &entry))
-        if (equal(entry, (struct text){"*", 1}) || equal(plain(entry), origin))
+        if (equal(plain(entry), wanted))
             return true;
     return false;
+}
+
+static bool listed(const char *allowed, struct text origin) {
+    return has_entry(allowed, origin) || has_entry(allowed, (struct text){"*", 1});
 }
 
 /* Could a stranger's DNS give this host our address? */
@@ -85,6 +89,15 @@ enum origins_page origins_judge(const char *allowed, const char *origin, const c
                    ? ORIGINS_FOREIGN
                    : ORIGINS_OWN;
     return is_own(page, host) ? ORIGINS_OWN : ORIGINS_FOREIGN;
+}
+
+bool origins_trusts(const char *allowed, const char *origin, const char *fetch_site,
+                    const char *host) {
+    if (!origin && !fetch_site)
+        return false;
+    return origins_judge("", origin, fetch_site, host) == ORIGINS_OWN ||
+           (origin && strstr(origin, "://") &&
+            has_entry(allowed, plain((struct text){origin, strlen(origin)})));
 }
 
 bool origins_may_get(const char *allowed, const char *origin, const char *fetch_site,

@@ -23,6 +23,10 @@ enum origins_page {
 enum origins_page origins_judge(const char *allowed, const char *origin, const char *fetch_site,
                                 const char *host);
 
+/* Whether the request comes from a page of the gateway's own host, or from one that is listed by name. `*` does not count. */
+bool origins_trusts(const char *allowed, const char *origin, const char *fetch_site,
+                    const char *host);
+
 /* Whether a GET may return application data. Over plain HTTP, a same-origin GET does not
  * identify its page, so a host name that could be rebound must be listed in `allowed`. */
 bool origins_may_get(const char *allowed, const char *origin, const char *fetch_site,

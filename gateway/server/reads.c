@@ -53,13 +53,13 @@ bool server_refuse_rebinding(struct request *r) {
     /* A page that an attacker's name leads here has neither our certificate nor a credential. */
     if (r->tls || auth_has_secret(r) ||
         origins_may_get(r->server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
-                        r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]))
+                        r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]) ||
+        auth_proxy_ended_tls(r))
         return false;
     server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0,
-                  r->route ? "a web page could send this GET by DNS rebinding: use TLS, or name "
-                             "this host in http-allowed-origins"
-                           : "by this name a web page of strangers could ask, too: use POST, or "
-                             "name this host in http-allowed-origins");
+                  "a web page could send this GET by DNS rebinding: use TLS, or name this host in "
+                  "http-allowed-origins; a proxy that ends TLS must send X-Forwarded-Proto and be "
+                  "in http-trusted-proxies");
     return true;
 }
 

@@ -81,6 +81,8 @@ bool server_advance(struct request *r) {
     /* Some proxies cache the response to a GET although the request had a credential. */
     if (r->caller && !r->tag && !r->response.stream && strcmp(r->method, "POST") != 0)
         server_header(r, "Cache-Control", "no-store");
+    if (r->get && auth_uses_cookies())
+        server_header(r, "Vary", "Cookie");
     server_add_origin(r);
     server_encode_response(r);
     if (r->response.no_memory)

@@ -10,6 +10,7 @@
 #include "gateway/grpc/grpc.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/connections.h"
+#include "gateway/server/cookies.h"
 #include "gateway/server/import.h"
 #include "gateway/server/learn.h"
 
@@ -20,10 +21,30 @@
 static void judge_page(struct request *r) {
     r->page = origins_judge(r->server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
                             r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]);
+    if (r->head.values[HEAD_COOKIE] && !cookies_are_allowed(r))
+        r->head.values[HEAD_COOKIE] = NULL;
+}
+
+bool server_page_is_trusted(const struct request *r) {
+    return origins_trusts(r->server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
+                          r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]);
+}
+
+bool server_is_navigation(const struct request *r) {
+    const char *destination = server_find_header(r, "Sec-Fetch-Dest");
+    return destination && !strcasecmp(destination, "document");
+}
+
+/* Whether another site links to a GET route, or embeds it as an image. Its page cannot read the response. */
+static bool is_link(const struct request *r) {
+    const char *accept = r->head.values[HEAD_ACCEPT];
+    return r->get && r->route && r->route->route->service->semantics >= 2 &&
+           (!r->head.values[HEAD_ORIGIN] || server_is_navigation(r)) &&
+           !(accept && strcasestr(accept, "text/event-stream"));
 }
 
 bool server_refuse_foreign(struct request *r) {
-    if (r->page != ORIGINS_FOREIGN)
+    if (r->page != ORIGINS_FOREIGN || is_link(r))
         return false;
     const char *origin = r->head.values[HEAD_ORIGIN];
     char text[512];
@@ -59,6 +80,8 @@ void server_add_origin(struct request *r) {
     if (!origin)
         return;
     server_header(r, "Access-Control-Allow-Origin", origin);
+    if (server_page_is_trusted(r))
+        server_header(r, "Access-Control-Allow-Credentials", "true");
     server_header(r, "Access-Control-Expose-Headers",
                   "Maroon-Tx-Id, Maroon-Epoch, Maroon-Cluster, ETag, Location, Retry-After, "
                   "Maroon-Outcome, Preference-Applied, Allow, WWW-Authenticate, "
@@ -221,7 +244,10 @@ bool server_route(struct request *r) {
     path_of(r->url, path);
     judge_page(r);
     const struct page *page = page_find(path);
-    if (r->head.values[HEAD_AUTHORIZATION] && !is_probe(page, path) && auth_identify(r))
+    if (r->head.values[HEAD_COOKIE] && (page || grpc_is_standard(path) || import_method(path)))
+        r->head.values[HEAD_COOKIE] = NULL; /* cookies are only for applications */
+    if ((r->head.values[HEAD_AUTHORIZATION] || r->head.values[HEAD_COOKIE]) &&
+        !is_probe(page, path) && auth_identify(r))
         return r->routes_again = true;
     if (page) {
         if (!method_is(r, method, page->methods, "this path is asked with GET") ||

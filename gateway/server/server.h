@@ -169,6 +169,10 @@ bool server_route(struct request *r);
 /* What was asked for, or came, may be of a version that this gateway does not know yet. True: it looks, once, and the
  * request is suspended meanwhile. Then it goes the same way again: from its route on, if routes_again is set. */
 bool server_look(struct request *r);
+/* Whether a browser says that the request comes from the gateway's own origin, or from one that is listed by name. */
+bool server_page_is_trusted(const struct request *r);
+/* Whether a browser will show the response as a page, outside any frame. */
+bool server_is_navigation(const struct request *r);
 /* Answers 403 when a page of another origin, not allowed, asks for what has an effect. */
 bool server_refuse_foreign(struct request *r);
 /* Answers 503 when too many others are served, and 429 when too many of those belong to this client. */

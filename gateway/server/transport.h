@@ -12,6 +12,7 @@
 #ifndef MAROON_SERVER_TRANSPORT_H
 #define MAROON_SERVER_TRANSPORT_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -32,8 +33,8 @@ typedef void (*transport_visitor)(void *user, const char *name, const char *valu
 struct transport {
     void (*each)(const struct request *r, enum transport_field kind, transport_visitor visit,
                  void *user);
-    /* Writes the client's IPv4 address in host byte order. Returns false for the Unix socket. */
-    bool (*peer)(const struct request *r, unsigned *ret_ipv4);
+    /* Returns the peer's address. An IPv4 address is mapped, and the Unix socket counts as 127.0.0.1. */
+    struct in6_addr (*peer)(const struct request *r);
     /* The request has been resumed (server_resume). The transport calls server_advance again, or frees the request. */
     void (*proceed)(struct request *r);
     /* Gives up a response that is being sent, to free its memory. */

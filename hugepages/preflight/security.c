@@ -160,7 +160,7 @@ static void check_http(struct preflight *p) {
         preflight_say(p, PREFLIGHT_WARN, "built-ins",
                       "every caller can fill the state through the demo bank; set "
                       "built-in-applications = off");
-    if (config->http_ipv4 >> 24 == 127) {
+    if (config->http_is_loopback) {
         preflight_say(p, PREFLIGHT_OK, "http", "%s: this machine only", config->http_address);
         return;
     }

@@ -117,7 +117,7 @@ struct config {
     uint32_t loopback_ipv4; /* that UDP sockets bind; 0: all addresses */
     uint32_t prefix_bits;   /* of `address`, else 24 */
     uint32_t next_hop_ipv4; /* 0: none */
-    uint32_t http_ipv4;     /* of http_address */
+    bool http_is_loopback;  /* of http_address */
     struct config_link link[CONFIG_LINKS_MAX];
     uint32_t link_count;
     uint32_t cpu[CONFIG_CPUS_MAX];

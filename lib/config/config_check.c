@@ -232,8 +232,8 @@ static void derive_addresses(struct config *config) {
     config->loopback_ipv4 = loopback_of(config);
     if (config->next_hop[0] != '\0')
         (void)config_ipv4_parse(config->next_hop, &config->next_hop_ipv4, NULL);
-    if (config->http_address[0] != '\0')
-        (void)config_ipv4_parse(config->http_address, &config->http_ipv4, NULL);
+    config->http_is_loopback =
+        !strncmp(config->http_address, "127.", 4) || !strcmp(config->http_address, "::1");
     config->link_count =
         (uint32_t)config_links_parse(config->links, config->link, CONFIG_LINKS_MAX);
     config->cpu_count = (uint32_t)config_cpus_parse(config->cpus, config->cpu, CONFIG_CPUS_MAX);

@@ -15,6 +15,7 @@ enum config_form { /* what the text of a key must look like */
                    CONFIG_FORM_PATH,     /* of a file or directory */
                    CONFIG_FORM_SECRET,   /* as PLAIN, never printed */
                    CONFIG_FORM_IPV4,     /* A.B.C.D */
+                   CONFIG_FORM_IP,       /* IPv4 or IPv6 */
                    CONFIG_FORM_PREFIX,   /* A.B.C.D or A.B.C.D/BITS */
                    CONFIG_FORM_URL,      /* /ip4/A/udp/P */
                    CONFIG_FORM_URLS,     /* /ip4/A/udp/P,... */

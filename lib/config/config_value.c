@@ -1,5 +1,6 @@
 #include "config/config_internal.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -244,6 +245,9 @@ static bool form_valid(enum config_form form, const char *text) {
                strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == strlen(text);
     case CONFIG_FORM_ZONE: return config_zone_is_valid(text);
     case CONFIG_FORM_IPV4: return *text == '\0' || config_ipv4_parse(text, &ipv4, NULL) == 0;
+    case CONFIG_FORM_IP:
+        return *text == '\0' || config_ipv4_parse(text, &ipv4, NULL) == 0 ||
+               inet_pton(AF_INET6, text, &(struct in6_addr){0}) == 1;
     case CONFIG_FORM_PREFIX: return *text == '\0' || config_ipv4_parse(text, &ipv4, &bits) == 0;
     case CONFIG_FORM_URL: return config_urls_parse(text, urls, 1) >= 0;
     case CONFIG_FORM_URLS: return config_urls_parse(text, urls, CONFIG_NODES_MAX) >= 0;
@@ -345,6 +349,7 @@ static const char *form_words(enum config_form form) {
     case CONFIG_FORM_PATH: return "a path";
     case CONFIG_FORM_SECRET: return "text";
     case CONFIG_FORM_IPV4: return "an IPv4 address A.B.C.D";
+    case CONFIG_FORM_IP: return "an IPv4 or IPv6 address";
     case CONFIG_FORM_PREFIX: return "A.B.C.D or A.B.C.D/BITS";
     case CONFIG_FORM_URL: return "one URL: /ip4/A.B.C.D/udp/PORT or /dns4/HOST/udp/PORT";
     case CONFIG_FORM_URLS: return "up to 7 of /ip4/A.B.C.D/udp/PORT or /dns4/HOST/udp/PORT";

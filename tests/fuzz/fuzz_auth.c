@@ -103,7 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct verdict verdict = {0};
     struct mrn_gateway_caller caller;
     struct address_proxies proxies;
-    struct address client = {0};
+    struct in6_addr client = {0};
     unsigned mode = data[0] % 9;
     if (mode == 0)
         assert(!is_accepted((const char *)data + 1, length));
@@ -119,7 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         jwks_release(jwks_parse(text, length));
     else if (mode == 5) {
         (void)address_read_proxies(text, &proxies);
-        address_forwarded(&proxies, text, 1, &client);
+        address_forwarded(&proxies, text, address_of_ipv4(1), &client);
         assert(address_format(&client, formatted));
         assert(!address_url_is_https(text) || !address_url_is_loopback(text));
     } else {

@@ -221,7 +221,7 @@ class Auth(SharedCluster):
         algorithms = [("rsa", kind + bits) for kind in ("RS", "PS") for bits in ("256", "384", "512")]
         for key, algorithm in algorithms + [("p256", "ES256"), ("p384", "ES384"), ("p521", "ES512")]:
             assert t.who(t.token(key, {"alg": algorithm}))["id"] == "acme:ann", algorithm
-        for claims in ({"aud": ["other", "app"]}, {"nbf": now + 50}, {"exp": now - 5}, {"exp": now + 99.5}, {"pad": "x" * 5900},
+        for claims in ({"aud": ["other", "app"]}, {"nbf": now + 50}, {"exp": now - 5}, {"exp": now + 99.5}, {"pad": "x" * 12000},
                        {"header": {"kid": None}}):
             assert t.who(t.token(**claims))["id"] == "acme:ann", claims
         for roles in (["boss", "staff"], "boss staff"):
@@ -252,7 +252,7 @@ class Auth(SharedCluster):
             ({"aud": "shops"}, 'include "shop", but it has "shops"'), ({"aud": ["other"]}, "`aud`"), ({"aud": None}, "`aud`"),
             ({"sub": None}, "`sub`"), ({"sub": ""}, "`sub`"), ({"sub": 7}, "`sub`"), ({"sub": "ann\0x"}, "signed JWT"),
             ({"exp": None}, "`exp`"), ({"exp": str(now + 99)}, "`exp`"), ({"exp": now - 61}, "has expired"),
-            ({"nbf": now + 600}, "not valid yet"), ({"pad": "x" * 6200}, "the limit is 8192"),
+            ({"nbf": now + 600}, "not valid yet"), ({"pad": "x" * 12400}, "the limit is 16384"),
             ({"header": {"crit": ["extension"], "extension": 1}}, "`crit`"),
             ({"key": "rsa", "header": {"alg": "HS256"}}, "must be RS, PS or ES"),
             ({"key": "rsa", "header": {"alg": "PS256", "kid": "only-rs256"}}, "is not for PS256"),

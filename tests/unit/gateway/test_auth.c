@@ -66,6 +66,20 @@ static void test_file_errors(void **state) {
         {"[key a]\nclaims = org=7 plan=pro", "org looks like several claims"},
         {"[key a]\nclaims = org=7; plan=pro", "org looks like several claims"},
         {ISSUER "roles-claim = scope", "but no roles"},
+        {ISSUER "scheme = Token, JWT", "expected one word"},
+        {ISSUER "cookie = a=b", "expected one name"},
+        {ISSUER "roles-format = object", "list, keys or flags"},
+        {ISSUER "require = verified", "is not CLAIM=VALUE"},
+        {ISSUER "require = plan != free", "is not CLAIM=VALUE"},
+        {ISSUER "require = plan!==free", "is not CLAIM=VALUE"},
+        {ISSUER "require = plan!=", "is not CLAIM=VALUE"},
+        {ISSUER "require = plan!=\"free\"", "without brackets or quotes"},
+        {ISSUER "require = plan!=free use=access", "looks like several entries"},
+        {ISSUER "jwks-url = http://keys.example", "must be an https:// URL"},
+        {ISSUER "tenants = a:b", "is not a tenant's id"},
+        {ISSUER "tenants = a", "needs both `tenants` and {tid}"},
+        {"[issuer a]\nurl = https://a/{tid}\naudience = b", "needs both `tenants` and {tid}"},
+        {"[issuer a]\nurl = https://a/{tid}\naudience = b\ntenants = *", "needs a jwks-url"},
         {ISSUER "rate = 50", "such as 50/s"},
         {ISSUER "rate = -1/s", "such as 50/s"},
         {ISSUER "jwks-file = /dev/null", "is not a JSON Web Key Set"},
@@ -231,7 +245,9 @@ static void test_forwarded_addresses(void **state) {
     static const char *const cases[][2] = {
         {"198.51.100.1, 192.0.2.1, 10.9.9.9", "192.0.2.1"},
         {"192.0.2.1:4711,::ffff:10.0.0.2", "192.0.2.1"},
-        {"[2001:db8:1:2:3::4]:4711", "2001:db8:1:2::"},
+        {"[2001:db8:1:2:3::4]:4711", "2001:db8:1:2:3::4"},
+        {"2001:db8::1, fd80::1, ::1", "2001:db8::1"},
+        {"2001:db8::1, fd00::1", "fd00::1"},
         {"192.0.2.1, unknown", "10.0.0.1"},
         {"unknown, 192.0.2.1", "192.0.2.1"},
         {"10.0.0.2, 192.0.2.7", "10.0.0.1"},
@@ -239,10 +255,12 @@ static void test_forwarded_addresses(void **state) {
     struct address_proxies proxies;
     char text[INET6_ADDRSTRLEN];
     assert_string_equal(address_read_proxies("10.0.0.0/8, 10.0.0.0/", &proxies), "10.0.0.0/");
-    assert_null(address_read_proxies("10.1.2.3/8, 192.0.2.7", &proxies));
+    assert_non_null(address_read_proxies("::/129", &proxies));
+    assert_non_null(address_read_proxies("10.0.0.0/33", &proxies));
+    assert_null(address_read_proxies("10.1.2.3/8, 192.0.2.7, fdff::/9, ::1", &proxies));
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct address client = address_of_ipv4(0x0a000001);
-        address_forwarded(&proxies, cases[i][0], 0x0a000001, &client);
+        struct in6_addr client = address_of_ipv4(0x0a000001);
+        address_forwarded(&proxies, cases[i][0], client, &client);
         assert_string_equal(address_format(&client, text), cases[i][1]);
     }
 }
