@@ -243,6 +243,7 @@ foreach name, scenario : {
   'parts': ['operations/parts.py', 180, []],
   'auth': ['security/auth.py', 900, []],
   'auth_released': ['security/auth.py', 900, ['--released']],
+  'providers': ['security/providers.py', 600, []],
   'admin_access': ['security/admin_access.py', 120, []],
   'admin_tls': ['security/admin_tls.py', 400, []],
   'admin_transfers': ['security/admin_transfers.py', 400, []],
