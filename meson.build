@@ -84,7 +84,7 @@ components = [
 foreach component : components
   subdir(component[0])
   if component[0] == 'sdk/generator' # the runtime needs it for its system tables
-    protoc_gen_maroon = executable('protoc-gen-maroon', plugin_sources, dependencies: schema_dep, install: true,
+    protoc_gen_maroon = executable('protoc-gen-maroon', plugin_sources, dependencies: [schema_dep, transcode_dep], install: true,
       implicit_include_directories: false)
   endif
 endforeach

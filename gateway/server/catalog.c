@@ -75,6 +75,7 @@ static void add_services(struct whole *w, struct part *part,
                                        .application = part->name,
                                        .version = application->version,
                                        .semantics = part->descriptors->semantics};
+        to->style = to->semantics >= 2 ? &part->descriptors->style : NULL;
         for (uint32_t b = 0; application->code && b < 32; b++)
             snprintf(to->code + 2 * b, 3, "%02x", application->code[b]);
     }
@@ -237,6 +238,11 @@ struct catalog *catalog_take(void) {
     if (catalog)
         atomic_fetch_add(&((struct whole *)catalog)->holders, 1);
     pthread_mutex_unlock(&mutex);
+    return catalog;
+}
+
+struct catalog *catalog_share(struct catalog *catalog) {
+    atomic_fetch_add(&((struct whole *)catalog)->holders, 1);
     return catalog;
 }
 

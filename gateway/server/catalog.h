@@ -15,6 +15,7 @@
 #define CATALOG_TEXT_BYTES 256
 
 struct http_rules;
+struct http_style;
 struct rest_table;
 struct schema;
 struct schema_access;
@@ -43,6 +44,7 @@ struct catalog_service {
     char code[65];      /* hexadecimal; "": built in */
 
     const struct http_rules *routes;   /* for each method: its REST routes */
+    const struct http_style *style;    /* (maroon.rest); NULL without semantics 2 */
     const struct schema_access *allow; /* for each method: its access rules */
     /* For each method: if it is a declared stream, the read method that it watches; otherwise NULL. */
     const ProtobufCMethodDescriptor *const *watches;
@@ -66,6 +68,8 @@ void catalog_use(struct catalog *catalog);
 
 /* Returns a reference to the current catalog, or NULL before the first catalog_use. */
 struct catalog *catalog_take(void);
+/* Returns another reference to a catalog that the caller holds. */
+struct catalog *catalog_share(struct catalog *catalog);
 void catalog_give(struct catalog *catalog);
 
 const struct catalog_service *catalog_find(const struct catalog *catalog, const char *service);

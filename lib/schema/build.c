@@ -1,5 +1,6 @@
 /* From a descriptor set to a schema: what is declared, by its names. */
 #include "schema/build.h"
+#include "schema/pb_reader.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -90,6 +91,22 @@ uint32_t build_option_number(const void *options, uint32_t number) {
     for (size_t i = 0; option != NULL && i < option->len && 7 * i < 32; i++)
         value |= (uint32_t)(option->data[i] & 0x7f) << 7 * i;
     return value;
+}
+
+/* The option occurs once for each statement such as `option (maroon.queue).rate = "1/s"`. */
+void build_option_fields(const void *options, uint32_t number, struct pb_value *values,
+                         uint32_t count) {
+    const ProtobufCMessage *all = options;
+    for (unsigned i = 0; all != NULL && i < all->n_unknown_fields; i++) {
+        const ProtobufCMessageUnknownField *option = &all->unknown_fields[i];
+        struct bytes in = bytes_of(option->data, option->len);
+        struct pb_value message;
+        if (option->tag != number || !pb_read_value(&in, option->wire_type, &message))
+            continue;
+        for (struct pb_reader reader = {.rest = pb_bytes(message)}; pb_next(&reader);)
+            if (reader.number < count)
+                values[reader.number] = reader.value;
+    }
 }
 
 uint32_t build_semantics(const Schema__File *file) {

@@ -107,6 +107,10 @@ const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t n
 uint32_t build_option_number(const void *options, uint32_t number);
 /* The content of a length-delimited option; NULL if it is absent or empty. */
 const uint8_t *build_option_bytes(const void *options, uint32_t number, size_t *ret_bytes);
+/* Reads the fields below `count` of an option that is a message into `values`, by their numbers. */
+struct pb_value;
+void build_option_fields(const void *options, uint32_t number, struct pb_value *values,
+                         uint32_t count);
 /* (maroon.zone), and its periods (clock.h), which the generator adds. */
 enum { OPTION_ZONE = 50709, OPTION_ZONE_PERIODS = 50791 };
 uint32_t build_semantics(const Schema__File *file); /* 1 or 2 */

@@ -3,6 +3,8 @@
 
 #include "schema/build.h"
 #include "schema/clock.h"
+#include "schema/http_options.h"
+#include "schema/http_rule.h"
 
 #define EVERY_MAX_BYTES 100 /* schedules are rows, too: runtime/tasks/tables.proto */
 
@@ -42,6 +44,24 @@ static struct schema_zone read_zone(const Schema__MethodOptions *options) {
     return schema_zone_read(name, name_bytes, periods, periods_bytes);
 }
 
+static const struct http_headers *read_headers(struct build *build, const Schema__Method *method) {
+    const struct build_message *response = build_lookup_message(build, method->output_type);
+    struct http_headers headers = {0};
+    bool is_get;
+    if (response == NULL || !http_rule_is_declared((const void *)method->options, &is_get))
+        return NULL;
+    for (size_t i = 0; i < response->declared->n_field; i++) {
+        const Schema__Field *field = response->declared->field[i];
+        size_t name_bytes;
+        const uint8_t *name = build_option_bytes(field->options, HTTP_OPTION_HEADER, &name_bytes);
+        if (name != NULL)
+            http_headers_add(&headers, (uint32_t)field->number, (const char *)name, name_bytes);
+    }
+    return headers.status == 0 && headers.count == 0
+               ? NULL
+               : memcpy(build_keep(build, 1, sizeof headers), &headers, sizeof headers);
+}
+
 static void build_method(struct build *build, const struct build_place *place, const char *service,
                          const Schema__Method *declared, int32_t at, struct schema_method *to) {
     const Schema__MethodOptions *options = declared->options;
@@ -70,6 +90,8 @@ static void build_method(struct build *build, const struct build_place *place, c
     to->request = build_used_message(build, &use, declared->input_type, 0);
     to->response = build_used_message(build, &use, declared->output_type, 0);
     build_queue(build, declared, to);
+    if (build->schema->semantics >= 2)
+        to->headers = read_headers(build, declared);
 }
 
 static bool is_external(const Schema__Service *service) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "schema/build.h"
 #include "schema/descriptor.pb-c.h"
@@ -156,6 +157,24 @@ static bool is_packed(const Schema__Field *from, ProtobufCType type, bool proto3
     return from->options != NULL && from->options->has_packed ? from->options->packed : proto3;
 }
 
+struct field_options { /* a field's `reserved3` */
+    struct descriptors_limits limits;
+    const char *header;
+};
+
+static struct field_options *describe_options(struct making *m, const Schema__FieldOptions *from) {
+    struct field_options *options = from != NULL ? keep(m, 1, sizeof *options) : NULL;
+    size_t name_bytes;
+    if (options == NULL)
+        return NULL;
+    options->limits = (struct descriptors_limits){from->max_bytes, from->max_count};
+    const uint8_t *name = build_option_bytes(from, HTTP_OPTION_HEADER, &name_bytes);
+    char *copy = name != NULL && m->d->semantics >= 2 ? keep(m, name_bytes + 1, 1) : NULL;
+    if (copy != NULL)
+        options->header = memcpy(copy, name, name_bytes);
+    return options;
+}
+
 static void describe_field(struct making *m, const Schema__Field *from, bool proto3,
                            ProtobufCFieldDescriptor *to) {
     enum { REQUIRED = 2, REPEATED = 3 };
@@ -174,13 +193,27 @@ static void describe_field(struct making *m, const Schema__Field *from, bool pro
     if (to->label == PROTOBUF_C_LABEL_REPEATED && is_packed(from, to->type, proto3))
         to->flags |= PROTOBUF_C_FIELD_FLAG_PACKED;
     to->reserved2 = places_json_name(from->name, from->json_name) ? from->json_name : NULL;
-    to->reserved3 = from->options;
+    to->reserved3 = describe_options(m, from->options);
 }
 
 struct descriptors_limits descriptors_limits(const ProtobufCFieldDescriptor *field) {
-    const Schema__FieldOptions *options = field->reserved3;
-    return options ? (struct descriptors_limits){options->max_bytes, options->max_count}
-                   : (struct descriptors_limits){0, 0};
+    const struct field_options *options = field->reserved3;
+    return options ? options->limits : (struct descriptors_limits){0, 0};
+}
+
+const char *descriptors_header(const ProtobufCFieldDescriptor *field) {
+    const struct field_options *options = field->reserved3;
+    return options ? options->header : NULL;
+}
+
+const ProtobufCFieldDescriptor *descriptors_header_field(const ProtobufCMessageDescriptor *type,
+                                                         const char *header) {
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const char *name = descriptors_header(&type->fields[i]);
+        if (name != NULL && (header == NULL || strcasecmp(name, header) == 0))
+            return &type->fields[i];
+    }
+    return NULL;
 }
 
 /* Where fields lie in a message: each has a word that says whether or how often it is there, and
@@ -342,6 +375,11 @@ struct descriptors *descriptors_open(const void *set, size_t set_bytes, void *ow
     Schema__FileSet *read = schema__file_set__unpack(NULL, set_bytes, set);
     d->set = read;
     m.failed = read == NULL || read->n_file == 0;
+    if (!m.failed) {
+        const Schema__File *last = read->file[read->n_file - 1];
+        d->semantics = build_semantics(last);
+        m.failed = d->semantics >= 2 && !http_style_read(&d->memory, last->options, &d->style);
+    }
     if (!m.failed)
         declare(&m, read);
     for (uint32_t i = 0; i < m.enum_count && !m.failed; i++)
@@ -350,10 +388,8 @@ struct descriptors *descriptors_open(const void *set, size_t set_bytes, void *ow
         describe_message(&m, m.message_from[i], m.message_proto3[i], &d->messages[i]);
     if (!m.failed)
         describe_services(&m, read);
-    if (!m.failed) {
-        d->semantics = build_semantics(read->file[read->n_file - 1]);
+    if (!m.failed)
         return d;
-    }
     descriptors_close(d);
     return NULL;
 }

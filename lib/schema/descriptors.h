@@ -17,6 +17,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "schema/access.h"
+#include "schema/http_options.h"
 #include "schema/http_rule.h"
 
 struct descriptors_service {
@@ -39,6 +40,7 @@ struct descriptors {
     ProtobufCMessageDescriptor *messages;
     uint32_t message_count;
     uint32_t semantics; /* as in struct schema */
+    struct http_style style; /* (maroon.rest) */
     void *memory, *set; /* the list of allocations; names point into the set */
 };
 
@@ -59,5 +61,11 @@ struct descriptors_limits {
 };
 /* The limits that the .proto declares for a field (kept in `reserved3`). */
 struct descriptors_limits descriptors_limits(const ProtobufCFieldDescriptor *field);
+
+/* Returns the field's (maroon.header), or NULL. It counts only at the top level of a request or response. */
+const char *descriptors_header(const ProtobufCFieldDescriptor *field);
+/* Returns the field that is this header, ignoring case, or NULL. A NULL `header` finds any. */
+const ProtobufCFieldDescriptor *descriptors_header_field(const ProtobufCMessageDescriptor *type,
+                                                         const char *header);
 
 #endif

@@ -19,20 +19,6 @@ __attribute__((format(printf, 2, 3))) static bool refuse(char ret_error[SCHEMA_E
     return false;
 }
 
-/* The option occurs once for each statement such as `option (maroon.queue).rate = "1/s"`. */
-static void read_fields(const ProtobufCMessage *options, struct pb_value ret_values[FIELD_END]) {
-    for (unsigned i = 0; i < options->n_unknown_fields; i++) {
-        const ProtobufCMessageUnknownField *option = &options->unknown_fields[i];
-        struct bytes in = bytes_of(option->data, option->len);
-        struct pb_value message;
-        if (option->tag != SCHEMA_QUEUE_OPTION || !pb_read_value(&in, option->wire_type, &message))
-            continue;
-        for (struct pb_reader reader = {.rest = pb_bytes(message)}; pb_next(&reader);)
-            if (reader.number < FIELD_END)
-                ret_values[reader.number] = reader.value;
-    }
-}
-
 static bool read_key(struct bytes name, const struct schema_message *request,
                      struct schema_queue *queue, char ret_error[SCHEMA_ERROR_BYTES]) {
     const size_t length = pb_length(name);
@@ -83,7 +69,7 @@ static bool read_rate(struct bytes text, struct schema_queue *queue,
 bool schema_queue_read(const void *options, const struct schema_method *method,
                        struct schema_queue *ret_queue, char ret_error[SCHEMA_ERROR_BYTES]) {
     struct pb_value values[FIELD_END] = {{0}};
-    read_fields(options, values);
+    build_option_fields(options, SCHEMA_QUEUE_OPTION, values, FIELD_END);
     struct schema_queue queue = {.concurrency = (uint32_t)values[FIELD_CONCURRENCY].bits,
                                  .backlog = (uint32_t)values[FIELD_BACKLOG].bits,
                                  .total_backlog = (uint32_t)values[FIELD_TOTAL].bits};

@@ -85,6 +85,7 @@ struct schema_message;
 struct schema_enum;
 struct schema_span_calls;
 struct schema_queue;
+struct http_headers;
 
 struct schema_field {
     const char *name;
@@ -238,6 +239,8 @@ struct schema_method {
     uint32_t work;                    /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */
     struct schema_access allow;       /* (maroon.allow), in either ABI; levels below 8 ignore it */
     const struct schema_queue *queue; /* queue.h; NULL: it has none */
+    const struct http_headers
+        *headers; /* http_options.h; NULL: no route, or no header in `response` */
 };
 
 struct schema {

@@ -45,6 +45,11 @@ bool plugin_declares(const struct plugin_report *report, const char *name);
 /* Returns `memory`; exits if it is NULL. */
 void *plugin_must(void *memory) __attribute__((returns_nonnull));
 
+/* ---- http_options.c ---- */
+
+struct descriptors;
+void plugin_check_http_options(struct plugin_report *report, const struct descriptors *all);
+
 /* ---- rejected.c ---- */
 
 /* For a request that does not unpack: diagnostics for its first faulty file, as plugin_report_finish

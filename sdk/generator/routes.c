@@ -143,5 +143,6 @@ void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_
         for (uint32_t m = 0; m < service->descriptor->n_methods; m++)
             check_method(&(struct method){report, all, service, m});
     }
+    plugin_check_http_options(report, all);
     descriptors_close(all);
 }
