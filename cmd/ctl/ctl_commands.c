@@ -10,6 +10,7 @@
 #include "ctl/ctl_member.h"
 #include "ctl/ctl_revoke.h"
 #include "ctl/ctl_security.h"
+#include "ctl/ctl_signing_key.h"
 #include "ctl/ctl_sql.h"
 #include "ctl/ctl_task.h"
 #include "ctl/import/import_command.h"
@@ -552,6 +553,16 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"key new billing"},
      .flags = {{.name = "--json"}},
      .run = ctl_key_new},
+    {.name = "key signing",
+     ARGUMENTS("JWKS_FILE", 1, 1),
+     .summary = "Create a key that signs tokens",
+     .description =
+         "Prints an ES256 key as the workers' environment variable SIGNING_KEY, and adds "
+         "its public part to the file, which is an issuer's `jwks-file`. The command "
+         "contacts no node.",
+     .examples = {"key signing jwks.json"},
+     .takes_paths = true,
+     .run = ctl_key_signing},
 
     {.section = "Change the membership",
      .name = "member list",

@@ -28,7 +28,9 @@ if [ -n "${WORKER:-}" ]; then
     WORKER=$(realpath "$WORKER")
     WORKER_ENV_FILE=$WORKER/.env
     [ -f "$WORKER_ENV_FILE" ] || WORKER_ENV_FILE=/dev/null
-    export WORKER WORKER_ENV_FILE
+    WORKER_AUTH_FILE=
+    [ ! -f "$WORKER/auth/auth.conf" ] || WORKER_AUTH_FILE=/etc/maroon/worker/auth/auth.conf
+    export WORKER WORKER_ENV_FILE WORKER_AUTH_FILE
 fi
 
 compose() {
@@ -84,7 +86,7 @@ identities() {
     done
 }
 
-# Writes the worker's secret once, and an outside-file with each service of the project that has actions.
+# Writes the worker's secret once, and an outside-file with each service of the project that has actions. Copies the project's auth/.
 worker_files() {
     install -d -m 700 "$private"
     install -d -m 755 "$private/mounts/worker"
@@ -92,7 +94,9 @@ worker_files() {
     node -p '[...new Set(require(process.argv[1]).actions.map(({ name }) => name.replace(/\.\w+$/, "")))].join(" ")' "$WORKER/gen/manifest.json" |
         xargs printf '[%s]\nurl = http://worker:7000\nheader = Authorization: Bearer ${file:/etc/maroon/worker/secret}\n' \
             >"$private/mounts/worker/outside.conf"
-    chmod 644 "$private"/mounts/worker/*
+    rm -rf "$private/mounts/worker/auth"
+    [ -z "$WORKER_AUTH_FILE" ] || cp -RL "$WORKER/auth" "$private/mounts/worker/auth"
+    chmod -R u=rwX,go=rX "$private/mounts/worker"
 }
 
 # Runs the image's maroonctl against all nodes, in a temporary container. It uses the admin identity if the nodes are secured.

@@ -1,7 +1,9 @@
 # Overrides docker-compose.yml when WORKER names a project with actions: adds its worker, and makes the gateways call it.
-# compose.sh writes the two mounted files. The project's .env file, if it has one, becomes the worker's environment.
+# compose.sh writes the mounted files. The project's .env file, if it has one, becomes the worker's environment; route actions
+# need MAROON_WORKER_API_KEY there, and an auth/auth.conf in the project that lists it.
 x-gateway: &gateway
-  environment: {MAROON_OUTSIDE_FILE: /etc/maroon/worker/outside.conf}
+  environment: {MAROON_OUTSIDE_FILE: /etc/maroon/worker/outside.conf, MAROON_AUTH_FILE: "${WORKER_AUTH_FILE}"}
+  networks: {fabric: {aliases: [gateways]}}
   volumes: &mounts ["./.maroon/compose/${COMPOSE_PROJECT_NAME}/mounts/worker:/etc/maroon/worker:ro"]
 
 services:
@@ -19,7 +21,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     stop_grace_period: 620s # running actions can take ten minutes
     env_file: ["${WORKER_ENV_FILE}"]
-    environment: {MAROON_WORKER_SECRET_FILE: /etc/maroon/worker/secret}
+    environment: {MAROON_WORKER_SECRET_FILE: /etc/maroon/worker/secret, MAROON_WORKER_GATEWAY_URL: "http://gateways:5000"}
     networks: [fabric]
     volumes: *mounts
     tmpfs: [/tmp]

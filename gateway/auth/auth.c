@@ -565,6 +565,7 @@ bool auth_refuse_call(struct request *r, const struct target *target) {
     if (refuse_unadmitted(r))
         return true;
     if (!setup.required && !setup.dev &&
+        !server_route_action(r, target) && /* no node checks those */
         mrn_gateway_callers(gateway) == MRN_GATEWAY_CALLERS_SUPPORTED)
         return false;
     const char *why = auth_not_ready(gateway);

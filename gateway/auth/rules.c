@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "gateway/server/catalog.h"
 #include "schema/access.h"
+#include "schema/route_actions.h"
 
 #define LOGGED_MAX 32
 
@@ -31,7 +32,8 @@ static const char *find_obstacle(const struct auth_file *file, bool dev, const c
                    ? NULL
                    : "the auth-file has no webhook of this name";
     /* A project that uses only development tokens has not chosen who grants its roles yet. */
-    if (!strcmp(rule, SCHEMA_ALLOW_ANYONE) || (dev && !has_callers))
+    if (!strcmp(rule, SCHEMA_ALLOW_ANYONE) ||
+        (dev && (!has_callers || !strcmp(rule, SCHEMA_ROLE_WORKER))))
         return NULL;
     if (!strcmp(rule, SCHEMA_ALLOW_AUTHENTICATED))
         return has_callers ? NULL : "the auth-file has no issuer and no key";

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 
 #include "common/log.h"
+#include "gateway/outside/route_calls.h"
 #include "gateway/server/catalog.h"
 
 #define TICK_MS 1000
@@ -286,8 +287,9 @@ static void drain(struct outside *o) {
     outside_claims_look(o);
     if (sent)
         mrn_log_info("outside_draining", "requests=%u", sent);
-    while (!atomic_load(&ends) && !is_idle(o) &&
-           (loop_now_ns(o->loop) < until_ns || awaits_responses(o)))
+    while (!atomic_load(&ends) &&
+           (route_calls_in_flight() ||
+            (!is_idle(o) && (loop_now_ns(o->loop) < until_ns || awaits_responses(o)))))
         loop_run_once(o->loop, TICK_MS);
     atomic_store(&drained, true);
 }
@@ -313,9 +315,13 @@ static void *run(void *context) {
     outside_claims_look(o);
     if (o->services)
         tick(o);
-    while (!atomic_load(&drains) && !atomic_load(&ends))
+    while (!atomic_load(&drains) && !atomic_load(&ends)) {
         loop_run_once(o->loop, TICK_MS);
+        route_calls_send();
+    }
+    route_calls_close();
     drain(o);
+    route_calls_abort();
     abandon_calls(o);
     close_tokens(o->services, NULL);
     http_client_destroy(o->http);
@@ -350,6 +356,8 @@ bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other
     else if (*file)
         mrn_log_warning("outside_file_refused", "why=%s", mrn_log_quote(text));
     atomic_store(&runs, !pthread_create(&thread, NULL, run, o));
+    if (atomic_load(&runs))
+        route_calls_open(o);
     return atomic_load(&runs);
 }
 

@@ -16,7 +16,8 @@ enum policy_unusable { POLICY_UNUSABLE_HOLD = 1, POLICY_UNUSABLE_EMPTY, POLICY_U
 /* In a section of the file, 0 means that the key is not set. */
 struct policy {
     uint32_t timeout_ms, attempts, pause_ms, pause_max_ms, retry_for_s;
-    uint32_t wait_for_s; /* may be set to 0; its default depends on the application */
+    uint32_t route_at_once; /* of each route action */
+    uint32_t wait_for_s;    /* may be set to 0; its default depends on the application */
     bool has_wait_for_s;
     uint32_t on_unusable; /* enum policy_unusable */
     /* For each 4xx status that the key `status` declares final, its enum mrn_code plus 1. */

@@ -15,7 +15,7 @@
 #define KEY_HEADER "Idempotency-Key"
 #define POLICY_KEYS                                                           \
     "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, wait-for-s, " \
-    "on-unusable, status, error-message"
+    "on-unusable, status, error-message, route-at-once"
 
 struct reading {
     struct services *services;
@@ -181,6 +181,7 @@ static const struct number {
     {"pause-ms", offsetof(struct policy, pause_ms), 1, 3600000},
     {"pause-max-ms", offsetof(struct policy, pause_max_ms), 1, 3600000},
     {"retry-for-s", offsetof(struct policy, retry_for_s), 1, 1000000000},
+    {"route-at-once", offsetof(struct policy, route_at_once), 1, SERVICES_AT_ONCE_MAX},
 };
 
 static bool take_on_unusable(struct reading *r, const char *value, struct policy *policy) {
@@ -527,6 +528,7 @@ static struct policy policy_of(const struct services_entry *service, const char 
                                            .pause_ms = 500,
                                            .pause_max_ms = 60000,
                                            .retry_for_s = 23 * 3600,
+                                           .route_at_once = 64,
                                            .on_unusable = POLICY_UNUSABLE_HOLD};
     const struct services_method *section = find_method(service, method);
     struct policy policy = section ? section->policy : service->policy;

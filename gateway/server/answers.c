@@ -275,11 +275,11 @@ static bool answer_call(struct request *r) {
         r->answer.bytes = NULL;
     }
     if (r->response.failed)
-        r->reason = reason_of_result(a);
+        r->reason = r->route_call && a->code ? NULL : reason_of_result(a);
     if (a->no_room)
         server_header(r, "Retry-After", "1");
     server_add_id(r);
-    if (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq) /* in doubt */
+    if (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq && !r->route_call) /* in doubt */
         add_location(r);
     return false;
 }
@@ -330,7 +330,7 @@ static bool answer_query(struct request *r) {
 
 bool server_answer(struct request *r) {
     buffers_release(&r->body_charge);
-    if (r->query && auth_refuse_result(r))
+    if ((r->query && auth_refuse_result(r)) || (r->route_call && !server_take_action_result(r)))
         return false;
     if (r->answer.error)
         answer_error(r);

@@ -233,7 +233,8 @@ static bool stores_key(const struct request *r, const struct target *target) {
 }
 
 bool server_start_call(struct request *r, const struct target *target) {
-    bool watches = watch_choose(r, target);
+    bool is_action = server_route_action(r, target) != NULL;
+    bool watches = !is_action && watch_choose(r, target);
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
     uint64_t epoch_seq;
     if (auth_refuse_call(r, target))
@@ -245,7 +246,7 @@ bool server_start_call(struct request *r, const struct target *target) {
         return start_watch(r, target, &call);
     if (server_refuse_crowded(r))
         return false;
-    if (!target->reads && watch_is_demanded(r))
+    if ((!target->reads || is_action) && watch_is_demanded(r))
         return refuse_watch(r);
     r->reads = server_is_read(r, target, &epoch_seq);
     uint8_t *bytes =
@@ -264,6 +265,8 @@ bool server_start_call(struct request *r, const struct target *target) {
     r->method_key = wire_method_key(wire_name_id(call.service, strlen(call.service)),
                                     wire_name_id(call.method, strlen(call.method)));
     r->looked = false; /* there may be a new version until it is answered */
+    if (is_action)
+        return server_start_action(r, target, bytes, call.length_bytes);
     server_hold(r);
     int error = submit(r, &call, epoch_seq);
     free(bytes);

@@ -60,6 +60,7 @@ static void add_services(struct whole *w, struct part *part,
         struct schema_error error;
         if (service->external && !part->schema)
             part->schema = schema_open(application->schema, application->schema_bytes, &error);
+        const bool is_called = service->external || service->route_actions;
         struct catalog_service *to = service->external ? &w->outside[w->catalog.outside_count++]
                                                        : &w->services[w->catalog.service_count++];
         *to = (struct catalog_service){.descriptor = service->descriptor,
@@ -69,12 +70,13 @@ static void add_services(struct whole *w, struct part *part,
                                        .routes = service->routes,
                                        .allow = service->allow,
                                        .watches = service->watches,
-                                       .schema = service->external ? part->schema : NULL,
+                                       .schema = is_called ? part->schema : NULL,
                                        .set = part->set,
                                        .set_bytes = application->schema_bytes,
                                        .application = part->name,
                                        .version = application->version,
                                        .semantics = part->descriptors->semantics};
+        to->route_actions = service->route_actions;
         to->style = to->semantics >= 2 ? &part->descriptors->style : NULL;
         for (uint32_t b = 0; application->code && b < 32; b++)
             snprintf(to->code + 2 * b, 3, "%02x", application->code[b]);

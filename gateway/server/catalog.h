@@ -35,7 +35,8 @@ struct catalog_service {
     const bool *reads;           /* for each method: it is read-only */
     const bool *internal;        /* for each method: its application alone may call it */
     const bool *durable;         /* for each method: it may wait, for days */
-    const struct schema *schema; /* of an external service's application; NULL if it has none */
+    bool route_actions;          /* a worker serves its methods */
+    const struct schema *schema; /* of the application, if the service is external or a worker's */
     const void *set;             /* the descriptor set of its application */
     size_t set_bytes;
     const char *application;

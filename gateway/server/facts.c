@@ -12,6 +12,7 @@
 #include "dataplane/net/net.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
+#include "gateway/outside/route_calls.h"
 #include "gateway/server/connections.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/members.h"

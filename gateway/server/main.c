@@ -23,6 +23,7 @@
 #include "dataplane/net/telemetry.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
+#include "gateway/outside/route_calls.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/loop.h"
 #include "gateway/server/members.h"
@@ -240,13 +241,14 @@ static bool wait_for_end(void) {
     }
 }
 
-/* Waits at most drain-s for the external calls in flight. Returns false after a second signal. */
-static bool wait_drained(void) {
+static bool has_no_route_calls(void) {
+    return !route_calls_count();
+}
+
+/* Returns false after a second signal. */
+static bool wait_drained(bool (*is_drained)(void), uint64_t until_ms) {
     struct pollfd fd = {.fd = wake_pipe[0], .events = POLLIN};
-    uint64_t until_ms = clock_now_ms() + UINT64_C(1000) * server.config.drain_s;
-    char first_signal;
-    (void)!read(wake_pipe[0], &first_signal, 1);
-    while (!outside_is_drained() && clock_now_ms() < until_ms)
+    while (!is_drained() && clock_now_ms() < until_ms)
         if (poll(&fd, 1, STOP_STEP_MS) > 0)
             return false;
     return true;
@@ -348,13 +350,17 @@ static int serve(struct net *net, int listener, unsigned port) {
     atomic_store(&server.stopping, true);
     outside_drain();
     waits_run(true);
+    uint64_t until_ms = clock_now_ms() + UINT64_C(1000) * g->drain_s;
+    char first_signal;
+    (void)!read(wake_pipe[0], &first_signal, 1);
+    /* Without a range, nothing of ours is executed any more. Route actions may still call this gateway. */
+    bool waits = !taken && wait_drained(has_no_route_calls, until_ms);
     auth_stop();
     learn_stop();
     (void)loop_drain();
     shutdown(listener, SHUT_RDWR); /* the next gateway may have the port */
     server_close_local(&server.config, local_listener);
-    bool waits =
-        !taken && wait_drained(); /* without a range, nothing of ours is executed any more */
+    waits = waits && wait_drained(outside_is_drained, until_ms);
     outside_stop();
     if (waits)
         wait_answered(STOP_MS, false);

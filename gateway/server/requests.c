@@ -35,6 +35,7 @@ struct request *server_request_new(struct server *server, const struct transport
 void server_request_free(struct request *r) {
     if (r->watch)
         watch_free(r->watch);
+    server_free_action(r);
     catalog_give(r->catalog);
     auth_request_free(r);
     free(r->malformed);

@@ -104,6 +104,7 @@ struct request {
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
     struct watch *watch;              /* NULL unless it is one; see gateway/watch/watch.h */
+    struct route_call *route_call;    /* NULL unless a worker serves it */
     struct response response;
 };
 
@@ -195,6 +196,18 @@ void server_ask(struct request *r);
 void server_take_answer(struct request *r, const struct mrn_gateway_answer *answer);
 /* mrn_gateway_on_late_as. */
 void server_on_late(void *user, const struct mrn_gateway_answer *answer, const char *caller_id);
+
+/* ---- route_actions.c ---- */
+
+/* Returns the service in r->catalog if the target is a route action, and otherwise NULL. */
+const struct catalog_service *server_route_action(const struct request *r,
+                                                  const struct target *target);
+/* Sends the request to a worker, and frees `bytes`. Returns true if the request waits. */
+bool server_start_action(struct request *r, const struct target *target, uint8_t *bytes,
+                         size_t length_bytes);
+/* Makes the worker's result r->answer. Returns false after it has made an error response instead. */
+bool server_take_action_result(struct request *r);
+void server_free_action(struct request *r);
 
 /* ---- reads.c ---- */
 

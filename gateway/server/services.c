@@ -73,6 +73,8 @@ static json_t *list_method(const struct catalog *catalog, const struct catalog_s
             json_object_set_new(method, "allow", list_rules(&service->allow[place]));
         return method;
     }
+    if (service->route_actions)
+        json_object_set_new(method, "action", json_true());
     if (service->durable[place])
         json_object_set_new(method, "durable", json_true());
     if (service->routes[place].count)
@@ -240,6 +242,29 @@ static json_t *stream(const struct document *into, const struct catalog_service 
     return json_pack("{s:o}", "post", operation);
 }
 
+static void remove_transaction_headers(json_t *response) {
+    (void)json_object_del(json_object_get(response, "headers"), "Maroon-Tx-Id");
+    (void)json_object_del(json_object_get(response, "headers"), "Maroon-Epoch");
+}
+
+/* A route action has no transaction, and decides itself what its key means. `operation` may be NULL. */
+static void describe_action(json_t *operation) {
+    json_t *responses = json_object_get(operation, "responses");
+    json_t *parameters = json_object_get(operation, "parameters"), *response;
+    const char *status;
+    (void)json_object_del(responses, "202");
+    json_object_foreach(responses, status, response) remove_transaction_headers(response);
+    for (size_t i = json_array_size(parameters); i-- > 0;) {
+        const char *name =
+            json_string_value(json_object_get(json_array_get(parameters, i), "name"));
+        if (name && (!strcmp(name, "Prefer") || !strcmp(name, "Connect-Timeout-Ms")))
+            (void)json_array_remove(parameters, i);
+        else if (name && !strcmp(name, "Idempotency-Key"))
+            (void)json_object_set_new(json_array_get(parameters, i), "description",
+                                      json_string("lets the action recognize a retry"));
+    }
+}
+
 static bool describe_service(const struct document *into, const struct catalog_service *of) {
     const ProtobufCServiceDescriptor *service = of->descriptor;
     json_t *paths = into->paths, *schemas = into->schemas;
@@ -254,6 +279,10 @@ static bool describe_service(const struct document *into, const struct catalog_s
         if (!of->watches[i])
             add_security(into, json_object_get(methods, "post"), &of->allow[i]);
         add_security(into, json_object_get(methods, "get"), &of->allow[i]);
+        if (of->route_actions) {
+            describe_action(json_object_get(methods, "post"));
+            describe_action(json_object_get(methods, "get"));
+        }
         bool added = path && gateway_schema_add(schemas, m->input) &&
                      gateway_schema_add(schemas, m->output) &&
                      !json_object_set_new(paths, json_string_value(path), methods);
@@ -314,6 +343,8 @@ static bool describe_routes(const struct document *into, const struct rest_table
         json_t *item = json_object_get(into->paths, key);
         if (!json_object_get(item, verb)) /* {x} and {x=**} look the same here */
             added = !json_object_set_new(item, verb, route_operation(into, route, naming));
+        if (route->service->route_actions)
+            describe_action(json_object_get(item, verb));
         json_decref(path);
     }
     return added;

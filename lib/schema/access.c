@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "schema/places.h"
+#include "schema/route_actions.h"
 
-static bool is_rule(const ProtobufCMessageUnknownField *field) {
-    return field->tag == SCHEMA_ACCESS_OPTION &&
-           field->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
+static bool is_rule(const ProtobufCMessageUnknownField *field, uint32_t option) {
+    return field->tag == option && field->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
 }
 
-static uint32_t count_rules(const ProtobufCMessage *options) {
+static uint32_t count_rules(const ProtobufCMessage *options, uint32_t option) {
     uint32_t count = 0;
     for (unsigned i = 0; options != NULL && i < options->n_unknown_fields; i++)
-        count += is_rule(&options->unknown_fields[i]);
+        count += is_rule(&options->unknown_fields[i], option);
     return count;
 }
 
@@ -28,9 +28,9 @@ static const char *copy_rule(void **chain, const ProtobufCMessageUnknownField *f
     return rule;
 }
 
-bool schema_access_read(void **chain, const void *options, struct schema_access *ret_access) {
-    const ProtobufCMessage *message = options;
-    uint32_t count = count_rules(message);
+static bool read_rules(void **chain, const ProtobufCMessage *message, uint32_t option,
+                       struct schema_access *ret_access) {
+    uint32_t count = count_rules(message, option);
     *ret_access = (struct schema_access){0};
     if (count == 0)
         return true;
@@ -38,7 +38,7 @@ bool schema_access_read(void **chain, const void *options, struct schema_access 
     if (rules == NULL)
         return false;
     for (unsigned i = 0, next = 0; i < message->n_unknown_fields; i++) {
-        if (!is_rule(&message->unknown_fields[i]))
+        if (!is_rule(&message->unknown_fields[i], option))
             continue;
         rules[next] = copy_rule(chain, &message->unknown_fields[i]);
         if (rules[next++] == NULL)
@@ -46,6 +46,14 @@ bool schema_access_read(void **chain, const void *options, struct schema_access 
     }
     *ret_access = (struct schema_access){rules, count};
     return true;
+}
+
+bool schema_access_read(void **chain, const void *options, struct schema_access *ret_access) {
+    return read_rules(chain, options, SCHEMA_ACCESS_OPTION, ret_access);
+}
+
+bool schema_route_access_read(void **chain, const void *options, struct schema_access *ret_access) {
+    return read_rules(chain, options, SCHEMA_ROUTE_ACCESS_OPTION, ret_access);
 }
 
 bool schema_access_has(const struct schema_access *access, const char *rule) {
@@ -71,7 +79,8 @@ bool schema_role_is_valid(const char *role) {
 static bool file_has_rules(const Schema__File *file) {
     for (size_t s = 0; s < file->n_service; s++)
         for (size_t m = 0; m < file->service[s]->n_method; m++)
-            if (count_rules((const ProtobufCMessage *)file->service[s]->method[m]->options) > 0)
+            if (count_rules((const ProtobufCMessage *)file->service[s]->method[m]->options,
+                            SCHEMA_ACCESS_OPTION) > 0)
                 return true;
     return false;
 }

@@ -4,6 +4,7 @@
 #include <maroon/caller.h>
 
 #include "schema/build.h"
+#include "schema/route_actions.h"
 
 #define WEBHOOK_NAME_MAX_BYTES (MRN_CALLER_ID_MAX_BYTES - (sizeof SCHEMA_ALLOW_WEBHOOK - 1))
 
@@ -75,6 +76,11 @@ void build_access(struct build *build, const struct build_place *place, int32_t 
         check_access(build, place, at, method, external);
     else if (schema->has_rules && method->allow.count == 0 && !external && !method->internal)
         method->allow = (struct schema_access){NOBODY, 1};
+    if (method->action &&
+        !schema_route_access_read(&schema->memory, declared->options, &method->allow))
+        build_no_memory(build);
+    if (schema_is_route_action(method) && build->reporter != NULL) /* only in the generator */
+        check_access(build, place, at, method, false);
 }
 
 bool build_has_rules(const Schema__File *file) {

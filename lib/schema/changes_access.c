@@ -2,12 +2,27 @@
 #include <string.h>
 
 #include "schema/changes.h"
+#include "schema/route_actions.h"
 
 #define LIST_BYTES 116
 #define METHODS_PER_LINE_BYTES 72
 
 static const char *const ANYONE[] = {SCHEMA_ALLOW_ANYONE};
 static const char *const AUTHENTICATED[] = {SCHEMA_ALLOW_AUTHENTICATED};
+
+/* Returns the methods, then the route actions, and then NULL. `method` is NULL at first. */
+static const struct schema_method *following(const struct schema *schema,
+                                             const struct schema_method *method) {
+    if (method == NULL)
+        return schema->method_count > 0 ? schema->methods : NULL;
+    if (!method->action && method + 1 < schema->methods + schema->method_count)
+        return method + 1;
+    for (method = method->action ? method + 1 : schema->outside;
+         method < schema->outside + schema->outside_count; method++)
+        if (schema_is_route_action(method))
+            return method;
+    return NULL;
+}
 
 static bool is_unrestricted(const struct schema_method *method) {
     return method->allow.count == 0 && !method->internal;
@@ -107,7 +122,7 @@ static bool same_access(const struct schema_method *a, const struct schema_metho
 static void list_group(struct changes *c, const struct schema_method *first) {
     char rules[LIST_BYTES], name[SCHEMA_SUBJECT_BYTES], names[SCHEMA_SUBJECT_BYTES] = "";
     list_rules(first, rules);
-    for (const struct schema_method *m = first; m < c->next->methods + c->next->method_count; m++) {
+    for (const struct schema_method *m = first; m != NULL; m = following(c->next, m)) {
         if (!same_access(first, m))
             continue;
         changes_method_name(m, name);
@@ -123,24 +138,22 @@ static void list_group(struct changes *c, const struct schema_method *first) {
 }
 
 static void list_first_version(struct changes *c) {
-    const struct schema_method *methods = c->next->methods;
-    for (uint32_t i = 0; i < c->next->method_count; i++) {
-        uint32_t first = 0;
-        while (first < i && !same_access(&methods[first], &methods[i]))
-            first++;
-        if (first == i && !methods[i].internal)
-            list_group(c, &methods[i]);
+    for (const struct schema_method *m = NULL; (m = following(c->next, m)) != NULL;) {
+        const struct schema_method *first = c->next->methods;
+        while (first != m && !same_access(first, m))
+            first = following(c->next, first);
+        if (first == m && !m->internal)
+            list_group(c, m);
     }
 }
 
 /* A method is still compared with its predecessor if the package has changed. */
 static const struct schema_method *find_predecessor(const struct schema *active,
                                                     const struct schema_method *next) {
-    for (uint32_t i = 0; i < active->method_count; i++)
-        if (strcmp(active->methods[i].name, next->name) == 0 &&
-            strcmp(changes_short_name(active->methods[i].service),
-                   changes_short_name(next->service)) == 0)
-            return &active->methods[i];
+    for (const struct schema_method *m = NULL; (m = following(active, m)) != NULL;)
+        if (strcmp(m->name, next->name) == 0 &&
+            strcmp(changes_short_name(m->service), changes_short_name(next->service)) == 0)
+            return m;
     return NULL;
 }
 
@@ -154,8 +167,7 @@ void changes_access(struct changes *c) {
         list_first_version(c);
     if (c->active == NULL || (!c->active->has_rules && !c->next->has_rules))
         return;
-    for (uint32_t i = 0; i < c->next->method_count; i++) {
-        const struct schema_method *next = &c->next->methods[i];
+    for (const struct schema_method *next = NULL; (next = following(c->next, next)) != NULL;) {
         const struct schema_method *active = find_predecessor(c->active, next);
         changes_method_name(next, name);
         if (active != NULL)

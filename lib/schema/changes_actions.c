@@ -4,6 +4,7 @@
  * a change to an action needs a higher version, and must suit the calls of older ones. changes_stored.c
  * compares the types of their fields, as for any external service. */
 #include "schema/changes.h"
+#include "schema/route_actions.h"
 
 static const struct schema_method *find_external(const struct schema *schema,
                                                  const struct schema_method *like) {
@@ -86,7 +87,9 @@ static const char *hazard(struct changes *c, const struct schema_method *old,
                           const struct schema_method *next, const char **ret_change) {
     static const char TURNED_AWAY[] = "new workers turn away the requests of waiting calls";
     c->seen_count = 0;
-    if (next == NULL || next->action != old->action) {
+    if (schema_is_route_action(old)) /* no call waits for it */
+        return NULL;
+    if (next == NULL || next->action != old->action || schema_is_route_action(next)) {
         *ret_change = old->action ? "- action" : "now an action";
         return old->action || next != NULL ? TURNED_AWAY : NULL;
     }

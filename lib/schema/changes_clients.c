@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "schema/changes.h"
+#include "schema/route_actions.h"
 #include "schema/watch.h"
 
 #define WELL_KNOWN "google.protobuf."
@@ -239,7 +240,11 @@ static void compare_outside(struct changes *c) {
     for (uint32_t i = 0; i < c->active->outside_count; i++) {
         const struct schema_method *a = &c->active->outside[i];
         changes_method_name(a, name);
-        if (changes_find_method(c->next->outside, c->next->outside_count, a) == NULL)
+        const struct schema_method *n =
+            changes_find_method(c->next->outside, c->next->outside_count, a);
+        if (schema_is_route_action(a))
+            compare_methods(c, a, n != NULL && schema_is_route_action(n) ? n : NULL);
+        else if (n == NULL)
             changes_add(c, 0, name, "", a->action ? "- action" : "- outside call");
     }
     for (uint32_t i = 0; i < c->next->outside_count; i++) {
@@ -247,8 +252,9 @@ static void compare_outside(struct changes *c) {
         changes_method_name(n, name);
         if (changes_find_method(c->active->outside, c->active->outside_count, n) == NULL)
             changes_add(c, 0, name,
-                        n->action ? "its calls wait until a worker has it"
-                                  : "gateways must know where it is",
+                        schema_is_route_action(n) ? "its requests get 503 until a worker has it"
+                        : n->action               ? "its calls wait until a worker has it"
+                                                  : "gateways must know where it is",
                         n->action ? "+ action" : "+ outside call");
     }
 }

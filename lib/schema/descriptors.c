@@ -8,6 +8,7 @@
 #include "schema/build.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/places.h"
+#include "schema/route_actions.h"
 #include "schema/schema.h"
 #include "schema/watch.h"
 
@@ -284,10 +285,16 @@ static bool is_abi_2(const Schema__FileSet *set) {
     return false;
 }
 
+static bool has_actions(const Schema__Service *service) {
+    return build_option_number(service->options, OPTION_ACTIONS) != 0;
+}
+
 static void describe_routes(struct making *m, const Schema__Service *from,
                             struct descriptors_service *to) {
     struct http_rules *routes = keep(m, from->n_method, sizeof routes[0]);
     for (size_t i = 0; i < from->n_method && !m->failed && is_abi_2(m->d->set); i++) {
+        if (to->external && has_actions(from))
+            continue;
         struct http_rule_method method = {.descriptor = &to->descriptor->methods[i],
                                           .options = (const void *)from->method[i]->options,
                                           .reads = to->reads[i],
@@ -351,17 +358,40 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
     describe_streams(m, from, to);
 }
 
+/* Lists the external service `called` again as clients see it, if it has route actions. */
+static void describe_route_actions(struct making *m, const Schema__Service *from,
+                                   const struct descriptors_service *called) {
+    bool *internal = keep(m, from->n_method, sizeof internal[0]), any = false;
+    struct schema_access *allow = keep(m, from->n_method, sizeof allow[0]);
+    for (size_t i = 0; i < from->n_method && !m->failed; i++) {
+        m->failed = !schema_route_access_read(&m->d->memory, from->method[i]->options, &allow[i]);
+        internal[i] = allow[i].count == 0;
+        any |= !internal[i];
+    }
+    if (!any || m->failed)
+        return;
+    struct descriptors_service *to = &m->d->services[m->d->service_count++];
+    *to = *called;
+    to->external = false;
+    to->route_actions = true;
+    to->internal = internal;
+    to->allow = allow;
+    describe_routes(m, from, to);
+}
+
 static void describe_services(struct making *m, const Schema__FileSet *set) {
     size_t count = 0;
     for (size_t i = 0; i < set->n_file; i++)
         count += set->file[i]->n_service;
-    m->d->services = keep(m, count, sizeof m->d->services[0]);
+    m->d->services = keep(m, 2 * count, sizeof m->d->services[0]);
     for (size_t i = 0; i < set->n_file; i++)
         for (size_t s = 0; s < set->file[i]->n_service && !m->failed; s++) {
             struct descriptors_service *to = &m->d->services[m->d->service_count++];
             const char *package = set->file[i]->package;
             to->last = i == set->n_file - 1;
             describe_service(m, set->file[i]->service[s], package != NULL ? package : "", to);
+            if (to->last && to->external && has_actions(set->file[i]->service[s]))
+                describe_route_actions(m, set->file[i]->service[s], to);
         }
 }
 

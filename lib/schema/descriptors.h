@@ -30,6 +30,8 @@ struct descriptors_service {
     bool last;                         /* declared in the set's last file, not in an import */
     bool external;                     /* an external service: called, not served */
     const struct schema_access *allow; /* for each method: its access rules */
+    /* A worker serves it, and its other actions count as internal. It is also listed as external. */
+    bool route_actions;
 
     const struct http_rules *routes; /* for each method: its option google.api.http */
 };

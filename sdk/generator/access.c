@@ -96,8 +96,10 @@ static void check_rule(struct plugin_report *report, const char *name,
 
 void plugin_check_access(struct plugin_report *report, const struct schema *schema) {
     char name[2 * PLUGIN_NAME_BYTES];
-    for (uint32_t i = 0; i < schema->method_count; i++) {
-        const struct schema_method *method = &schema->methods[i];
+    for (uint32_t i = 0; i < schema->method_count + schema->outside_count; i++) {
+        const struct schema_method *method = i < schema->method_count
+                                                 ? &schema->methods[i]
+                                                 : &schema->outside[i - schema->method_count];
         snprintf(name, sizeof name, "%s.%s", method->service, method->name);
         for (uint32_t r = 0; r < method->allow.count && r < SCHEMA_ACCESS_RULES_MAX; r++)
             check_rule(report, name, &method->allow, method->allow.rules[r]);

@@ -120,7 +120,8 @@ static const char *request_error(const struct descriptors_service *service, uint
     for (uint32_t i = 0; i < routes->count; i++)
         if (fills(&routes->list[i], field))
             return "the route also fills this field from the path or the body";
-    if (!service->external && is_among(descriptors_header(field), SECRET))
+    if (!service->external && !service->route_actions &&
+        is_among(descriptors_header(field), SECRET))
         return "requests are journaled, so a method cannot read credentials; use the caller, "
                "\"Cookie:NAME\" for another cookie, or a route action";
     if (http_rule_webhook(&service->allow[method]) != NULL)

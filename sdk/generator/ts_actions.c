@@ -1,11 +1,23 @@
 /* actions.ts, which the author's actions import, and worker.ts, which lists them. */
+#include <string.h>
+
+#include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
+
+const char *ts_route_context_name(const struct ts *ts) {
+    for (size_t i = 0; i < ts->module.count; i++)
+        if (strcmp(ts->module.names[i].name, "RouteContext") == 0)
+            return "RouteContext_";
+    return "RouteContext";
+}
 
 /* The reference gives actions the globals of Node.js, without a tsconfig.json of their own. */
 void ts_write_action_types(struct ts *ts) {
-    ts_print(ts, "/// <reference types=\"node\" />\n");
+    ts_print(ts, "/// <reference types=\"node\" />\n"
+                 "import type * as $ from \"./maroon/route-actions\";\n");
     ts_write_type_imports(ts);
     ts_print(ts, "export * from \"./maroon/actions\";\n");
+    ts_write_route_context(ts);
 }
 
 /* The builder finds an action by the text "$app.NAME " in the line of an error. */
@@ -13,6 +25,7 @@ void ts_write_worker(struct ts *ts) {
     const struct schema *schema = ts->schema;
     ts_print(ts, "import * as $app from \"../src/actions\";\n"
                  "import \"./actions\";\n"
+                 "import type * as $context from \"./actions\";\n"
                  "import { layout as $layout } from \"./layout\";\n"
                  "import type * as $ from \"./maroon/common\";\n"
                  "import type * as $attempts from \"./maroon/attempts\";\n");
@@ -24,7 +37,7 @@ void ts_write_worker(struct ts *ts) {
             continue;
         ts_print(ts,
                  "  { name: \"%s/%s\", method: $layout.externals[%u]!, idempotency: \"%s\", "
-                 "run: $app.%s satisfies $attempts.Handler<%s, %s> },\n",
+                 "run: $app.%s satisfies $attempts.Handler<%s, %s%s> },\n",
                  method->service, method->name, i,
                  method->reads        ? "NO_SIDE_EFFECTS"
                  : method->idempotent ? "IDEMPOTENT"
@@ -32,10 +45,20 @@ void ts_write_worker(struct ts *ts) {
                  ts_handler_name(ts, method), ts_message_type(ts, method->request),
                  method->response->field_count == 0
                      ? "unknown"
-                     : ts_format(ts, "$.Init<%s>", ts_message_type(ts, method->response)));
+                     : ts_format(ts, "$.Init<%s>", ts_message_type(ts, method->response)),
+                 schema_is_route_action(method)
+                     ? ts_format(ts, ", $context.%s", ts_route_context_name(ts))
+                     : "");
     }
+    ts_print(ts, "];\n\nconst $paths = [\n");
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        if (schema->methods[i].internal)
+            ts_print(ts, "  undefined,\n");
+        else
+            ts_print(ts, "  \"%s/%s\",\n", schema->methods[i].service, schema->methods[i].name);
     ts_print(ts,
-             "];\n\nexport default { version: %u, layout: $layout, actions: $actions } satisfies "
+             "];\n\nexport default { version: %u, layout: $layout, actions: $actions, paths: "
+             "$paths } satisfies "
              "$attempts.Project;\n",
              schema->version);
 }

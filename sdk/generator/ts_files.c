@@ -64,8 +64,9 @@ static void write_testing(struct ts *ts) {
              promise);
     write_string(ts, ts_format(ts, "%.*s.wasm", dot != NULL ? (int)(dot - file) : 0, file));
     ts_print(ts, ", context, options)%s as %s<$Application>;\n}\n",
-             ts->actions.count > 0 ? ".then($withActions(options, () => import(\"./worker\")))"
-                                   : "",
+             ts->actions.count > 0
+                 ? ".then($withActions($layout, options, () => import(\"./worker\")))"
+                 : "",
              promise);
 }
 

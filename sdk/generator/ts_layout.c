@@ -1,4 +1,5 @@
 /* layout.ts: the offsets of all structs, in the form of sdk/typescript/runtime/layout.ts. */
+#include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
 
 static uint32_t position_of(const struct ts *ts, const struct schema_message *message) {
@@ -95,12 +96,15 @@ static void write_table(struct ts *ts, const struct schema_table *table) {
 }
 
 static void write_methods(struct ts *ts, const struct schema_method *methods, uint32_t count) {
-    for (const struct schema_method *method = methods; method < methods + count; method++)
-        ts_print(ts,
-                 "    { name: \"%s.%s\", request: %u, response: %u, durable: %s, readOnly: %s },\n",
+    for (const struct schema_method *method = methods; method < methods + count; method++) {
+        ts_print(ts, "    { name: \"%s.%s\", request: %u, response: %u, durable: %s, readOnly: %s",
                  ts_name_of(ts, method->service), ts_camel(ts, method->name, false),
                  position_of(ts, method->request), position_of(ts, method->response),
                  method->durable ? "true" : "false", method->reads ? "true" : "false");
+        for (uint32_t i = 0; schema_is_route_action(method) && i < method->allow.count; i++)
+            ts_print(ts, "%s\"%s\"", i == 0 ? ", allow: [" : ", ", method->allow.rules[i]);
+        ts_print(ts, "%s },\n", schema_is_route_action(method) ? "]" : "");
+    }
 }
 
 void ts_write_layout(struct ts *ts) {

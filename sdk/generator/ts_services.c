@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
 
 struct methods {
@@ -35,6 +36,8 @@ static const char *both_types(struct ts *ts, const struct schema_method *method)
 static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
     const struct schema_method *method = &methods.list[i];
     const char *request = ts_message_type(ts, method->request);
+    if (schema_is_route_action(method))
+        return;
     ts_write_comment(ts, "  ", ts_method_subject(ts, method), NULL);
     ts_print(ts, "  %s: $native.%s(%u) as $.Callable<%s>", ts_camel(ts, method->name, false),
              methods.external ? "externalMethod" : "ownMethod", i, both_types(ts, method));
@@ -92,6 +95,29 @@ void ts_write_handlers(struct ts *ts) {
     ts_print(ts, "]);\n");
 }
 
+/* ---- actions.ts ---- */
+
+void ts_write_route_context(struct ts *ts) {
+    struct methods methods = methods_of(ts, false);
+    ts_print(ts,
+             "\n/** The second parameter of a route action. */\n"
+             "export type %s = $.RouteContextOf<{\n",
+             ts_route_context_name(ts));
+    for (uint32_t i = 0; i < methods.count; i++) {
+        const struct schema_method *method = &methods.list[i];
+        if (is_first(methods, i))
+            ts_print(ts, "  readonly %s: {\n", ts_name_of(ts, method->service));
+        if (!method->internal) {
+            ts_write_comment(ts, "    ", ts_method_subject(ts, method), NULL);
+            ts_print(ts, "    readonly %s: $.AppMethod<%s>;\n", ts_camel(ts, method->name, false),
+                     both_types(ts, method));
+        }
+        if (is_last(methods, i))
+            ts_print(ts, "  };\n");
+    }
+    ts_print(ts, "}>;\n");
+}
+
 /* ---- testing.ts ---- */
 
 static void write_test_clients(struct ts *ts, struct methods methods) {
@@ -103,7 +129,10 @@ static void write_test_clients(struct ts *ts, struct methods methods) {
         }
         ts_write_comment(ts, "    ", ts_method_subject(ts, method), NULL);
         ts_print(ts, "    readonly %s: $.%s<%s>;\n", ts_camel(ts, method->name, false),
-                 methods.external ? "Mock" : "TestMethod", both_types(ts, method));
+                 schema_is_route_action(method) ? "Callable"
+                 : methods.external             ? "Mock"
+                                                : "TestMethod",
+                 both_types(ts, method));
         if (is_last(methods, i))
             ts_print(ts, "  };\n");
     }

@@ -21,7 +21,8 @@ EVERYTHING = {
 EXPECTED = ['"--state-bytes=4294967296"', '"--http-import=on"', '"s3://bucket/$$(prefix)"', 'MAROON_CLUSTER, value: "123"',
             "MAROON_IDENTITY_FILE, value: /etc/maroon/identity}", "MAROON_DUMP_KEY_FILE", "AWS_SECRET_ACCESS_KEY",
             'MAROON_OUTSIDE_FILE, value: "/etc/maroon/outside/outside.conf,/etc/maroon/workers/workers.conf"', "timeout-ms = 600000",
-            "[mail.v1.Render]", "${file:/etc/maroon/worker-shop/secret}", "mountPath: /etc/maroon/worker-shop,", "maxReplicas: 5"]
+            "[mail.v1.Render]", "${file:/etc/maroon/worker-shop/secret}", "mountPath: /etc/maroon/worker-shop,", "maxReplicas: 5",
+            'MAROON_WORKER_GATEWAY_URL, value: "http', '-gateway:5000"}']
 WORKER = "workers[0].name=a,workers[0].services={a.Actions},workers[0].image=a"
 # Bad settings, and a part of the error for each.
 REFUSED = {

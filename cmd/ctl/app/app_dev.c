@@ -563,6 +563,7 @@ int app_dev(const char *directory) {
     snprintf(dev.store, sizeof dev.store, "%s/maroon-dev.XXXXXX", room && *room ? room : "/tmp");
     port_from("PORT", "3000", dev.node_port);
     port_from("GATEWAY_PORT", "5000", dev.http_port);
+    dev.worker.gateway_port = dev.http_port;
     snprintf(dev.admin, sizeof dev.admin, "127.0.0.1:%lu", strtoul(dev.node_port, NULL, 10) + 1);
     (void)setvbuf(stdout, NULL, _IOLBF, BUFSIZ); /* in order with what is an error */
     sigset_t taken;

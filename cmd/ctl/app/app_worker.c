@@ -17,7 +17,9 @@
 #include "common/lines.h"
 #include "ctl/app/app_process.h"
 #include "ctl/ctl_app.h"
+#include "ctl/ctl_signing_key.h"
 #include "gateway/outside/services.h"
+#include "schema/route_actions.h"
 
 #define RELEASE_MS 2000 /* for a worker to close its port */
 #define AT_ONCE 256
@@ -123,6 +125,19 @@ static void load_environment(void) {
     }
 }
 
+/* The key lasts as long as the tables do. Its public part is build/jwks.json. */
+static void make_signing_key(struct app_worker *worker, const char *directory,
+                             const struct schema *schema) {
+    char path[APP_PATH_BYTES + 16];
+    snprintf(path, sizeof path, "%s/build/jwks.json", directory);
+    for (uint32_t i = 0; schema && i < schema->outside_count && !*worker->signing_key; i++)
+        if (schema_is_route_action(&schema->outside[i])) {
+            char *key = ctl_signing_key_make(path, false);
+            snprintf(worker->signing_key, sizeof worker->signing_key, "%s", key ? key : "");
+            free(key);
+        }
+}
+
 static _Noreturn void run(const struct app_worker *worker, const char *directory) {
     char address[32];
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -134,6 +149,11 @@ static _Noreturn void run(const struct app_worker *worker, const char *directory
     snprintf(address, sizeof address, "127.0.0.1:%u", worker->port);
     (void)setenv("MAROON_WORKER_LISTEN", address, 1);
     (void)setenv("MAROON_WORKER_SECRET", worker->secret, 1);
+    snprintf(address, sizeof address, "http://127.0.0.1:%s", worker->gateway_port);
+    (void)setenv("MAROON_WORKER_GATEWAY_URL", address, 1);
+    (void)setenv("MAROON_WORKER_API_KEY", "dev:worker:" SCHEMA_ROLE_WORKER, 0);
+    if (*worker->signing_key)
+        (void)setenv("SIGNING_KEY", worker->signing_key, 0);
     (void)unsetenv("MAROON_WORKER_SECRET_FILE");
     (void)unsetenv("MAROON_WORKER_TLS_CERT");
     (void)unsetenv("MAROON_WORKER_TLS_KEY");
@@ -156,6 +176,7 @@ void app_worker_restart(struct app_worker *worker, const char *directory, const 
         randombytes_buf(bytes, sizeof bytes);
         sodium_bin2hex(worker->secret, sizeof worker->secret, bytes, sizeof bytes);
     }
+    make_signing_key(worker, directory, schema);
     if (write_file(worker, store, schema))
         start(worker, directory);
 }

@@ -12,13 +12,14 @@
 
 #define APP_WORKER_DRAINING_MAX 16
 
-struct app_worker { /* starts as all zeros */
+struct app_worker { /* starts as all zeros, except for `gateway_port` */
+    const char *gateway_port;
     pid_t pid;
     /* Earlier workers that are finishing their actions, newest first. One more kills the oldest. */
     pid_t draining[APP_WORKER_DRAINING_MAX];
     uint64_t started_ms;
     uint16_t port;
-    char secret[33];
+    char secret[33], signing_key[256];
 };
 
 /* Replaces the worker with that of the latest build in `directory`, or with none if the schema has no

@@ -3,6 +3,7 @@ import { type Code, Failure as BaseFailure } from "./common";
 
 export { Code } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
+export type { Caller } from "./identity";
 
 /** The second parameter of an action. */
 export interface Context {

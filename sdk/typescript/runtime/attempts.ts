@@ -8,14 +8,14 @@ import { encodeMessage } from "./protobuf";
 /** From the least to the most safe to repeat. */
 export const IDEMPOTENCY_LEVELS = ["NONE", "IDEMPOTENT", "NO_SIDE_EFFECTS"] as const;
 
-export type Handler<Request, Response> = (request: Request, context: Context) => Response | PromiseLike<Response>;
+export type Handler<Request, Response, Given = Context> = (request: Request, context: Given) => Response | PromiseLike<Response>;
 
 export interface Action {
   /** As in "shop.v1.Actions/Charge". */
   name: string;
   method: Method;
   idempotency: (typeof IDEMPOTENCY_LEVELS)[number];
-  run: Handler<never, unknown>;
+  run: Handler<never, unknown, never>;
 }
 
 /** The default export of the generated worker.ts. */
@@ -24,6 +24,8 @@ export interface Project {
   version: number;
   layout: Layout;
   actions: Action[];
+  /** For each of `layout.methods`: as in "shop.v1.Shop/Buy", or undefined if it is internal. */
+  paths: (string | undefined)[];
 }
 
 /** The values of `outcome` are those of the response header Maroon-Outcome. */
@@ -35,7 +37,7 @@ export type Result =
 export async function attempt(layout: Layout, { method, run }: Action, request: unknown, context: Context): Promise<Result> {
   let value;
   try {
-    value = await run(request as never, context);
+    value = await run(request as never, context as never);
   } catch (error) {
     if (!(error instanceof Failure && typeof error.code === "number" && error.code in Code)) return { outcome: "unknown", error };
     return { outcome: error instanceof ActionFailure && error.final ? "failed-final" : "failed", error };

@@ -74,6 +74,8 @@ export interface Method {
   response: number;
   durable: boolean;
   readOnly: boolean;
+  /** The access rules of a route action. */
+  allow?: string[];
 }
 
 export interface Layout {

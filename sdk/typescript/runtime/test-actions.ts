@@ -1,8 +1,11 @@
 // For tests: runs the project's actions as the mocks of their methods, by the outcome table of gateways.
+// Tests call route actions as they call methods.
 import { randomUUID } from "node:crypto";
 import { type Action, attempt, type Project } from "./attempts";
 import { Code, Failure } from "./common";
+import type { Layout } from "./layout";
 import { decodeMessage } from "./protobuf";
+import { routeClient } from "./test-routes";
 import type { Mock, StartOptions } from "./testing";
 
 /** The default of the key `attempts`. */
@@ -32,14 +35,18 @@ async function call({ layout }: Project, action: Action, request: unknown): Prom
 }
 
 /** Actions are loaded only on request, because their top level may need secrets. */
-export function withActions(options: StartOptions, load: () => Promise<{ default: Project }>) {
+export function withActions(layout: Layout, options: StartOptions, load: () => Promise<{ default: Project }>) {
   return async (application: unknown): Promise<unknown> => {
+    const services = application as Record<string, Record<string, unknown>>;
+    for (const method of layout.externals.filter(({ allow }) => allow !== undefined)) {
+      const [service, name] = method.name.split(".") as [string, string];
+      services[service]![name] = routeClient(services, method, load);
+    }
     if (options.actions !== true) return application;
     const { default: project } = await load();
-    const services = application as Record<string, Record<string, Mock<unknown, unknown>>>;
-    for (const action of project.actions) {
+    for (const action of project.actions.filter(({ method }) => method.allow === undefined)) {
       const [service, name] = action.method.name.split(".") as [string, string];
-      await services[service]![name]!.mock((request) => call(project, action, request) as Promise<object>);
+      await (services[service]![name] as Mock<unknown, unknown>).mock((request) => call(project, action, request) as Promise<object>);
     }
     return application;
   };

@@ -20,9 +20,12 @@ export interface Call<Response> {
   cancel(): Promise<void>;
 }
 
-export interface TestMethod<Request, Response> {
-  /** Calls the method, and advances the time until it ends. Rejects with a `Failure` if it fails. */
+export interface Callable<Request, Response> {
+  /** Calls the method or route action, and advances the time until it ends. Rejects with a `Failure` if it fails. */
   (...request: Arguments<Request>): Promise<Response>;
+}
+
+export interface TestMethod<Request, Response> extends Callable<Request, Response> {
   /** Runs the method until it waits or ends. */
   begin(...request: Arguments<Request>): Promise<Call<Response>>;
 }
@@ -82,7 +85,18 @@ export interface TestContext {
 /** Sandboxes between tests. Resetting one is faster than starting one. */
 const idle: Connection[] = [];
 
+export interface Identity {
+  id: string;
+  roles: readonly string[];
+  claims: Readonly<Record<string, string>>;
+}
+
+/** The sessions of tests, by the objects that `startApplication` returned. */
+export const sessions = new WeakMap<object, Session>();
+
 class Session {
+  /** As `actAs` has set it. */
+  identity: Identity = { id: "", roles: [], claims: {} };
   private readonly functions = new Map<number, (request: unknown) => unknown>();
   private readonly positions = new Map<unknown, number>();
   private ended = false;
@@ -101,6 +115,18 @@ class Session {
     return this.connection.send(command);
   }
 
+  private become({ id, roles, claims }: Identity): Promise<Line> {
+    const members = Object.fromEntries(Object.entries(claims).map(([name, value]) => [`claim:${name}`, value]));
+    return this.send({ op: "as", id, roles: roles.join(), ...members });
+  }
+
+  /** Queues its three commands together, so that no other call gets this identity. */
+  async callAs(identity: Identity, position: number, request: unknown): Promise<unknown> {
+    const method = this.layout.methods[position]!;
+    const command = { op: "call", method: position, request: encodeImage(this.layout, method.request, request) };
+    return (await Promise.all([this.become(identity), this.outcome(method, command), this.become(this.identity)]))[1];
+  }
+
   async end(context: TestContext): Promise<void> {
     const log = await this.sandbox.log();
     this.ended = true;
@@ -111,8 +137,7 @@ class Session {
 
   readonly sandbox: Sandbox<Record<string, object>> = {
     actAs: async (id, { roles = [], claims = {} } = {}) => {
-      const members = Object.fromEntries(Object.entries(claims).map(([name, value]) => [`claim:${name}`, value]));
-      await this.send({ op: "as", id, roles: roles.join(), ...members });
+      await this.become((this.identity = { id, roles, claims }));
     },
     skip: async (delayMs) => {
       if (!(delayMs >= 0 && Number.isFinite(delayMs))) throw new RangeError(`skip: expected milliseconds from 0 on, got ${delayMs}`);
@@ -225,5 +250,7 @@ export async function startApplication(layout: Layout, module: string, context: 
   };
   layout.methods.forEach((method, position) => add(method, session.method(method, position)));
   layout.externals.forEach((method, position) => add(method, session.mock(method, position)));
-  return { ...Object.fromEntries(services), sandbox: session.sandbox };
+  const application = { ...Object.fromEntries(services), sandbox: session.sandbox };
+  sessions.set(application, session);
+  return application;
 }

@@ -19,6 +19,13 @@ export function listenAddress(): { host: string | undefined; port: number } {
   return { host: match[1] || undefined, port: Number(match[2]) };
 }
 
+/** Where the client `app` calls, and as whom. */
+export function gatewaySettings(): { url: string | undefined; apiKey: string | undefined } {
+  const url = process.env["MAROON_WORKER_GATEWAY_URL"]?.replace(/\/+$/, "") || undefined;
+  if (url !== undefined && !/^https?:\/\/[^/]/.test(url)) throw new Error(`MAROON_WORKER_GATEWAY_URL is "${url}"; expected http://HOST:PORT or https://`);
+  return { url, apiKey: process.env["MAROON_WORKER_API_KEY"]?.trim() };
+}
+
 /** Passes the contents of the files to `use`, now and whenever they change. Only the first error is thrown. */
 function follow(paths: string[], use: (...contents: string[]) => void): void {
   const read = () => paths.map((path) => readFileSync(path, "utf8"));

@@ -10,9 +10,13 @@ import { performance } from "node:perf_hooks";
 import process from "node:process";
 import { clearTimeout, setTimeout } from "node:timers";
 import { inspect } from "node:util";
+import type { Context } from "./actions";
 import { type Action, attempt, IDEMPOTENCY_LEVELS, type Project, type Result } from "./attempts";
 import { Code } from "./common";
+import { Caller } from "./identity";
 import { decodeMessage } from "./protobuf";
+import type { RouteContextOf } from "./route-actions";
+import { connectApp, nameOfCode } from "./worker-app";
 import { followCertificate, followSecrets, listenAddress, log, maskSecrets } from "./worker-settings";
 
 /** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
@@ -51,6 +55,7 @@ function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code
 class Worker {
   private readonly actions: Map<string, Action>;
   private readonly isAuthorized = followSecrets();
+  private readonly createApp: (signal: AbortSignal) => object;
   private readonly server: http.Server;
   private readonly firstUseMs = new WeakMap<Socket, number>();
   /** Requests whose gateways wait for a response. */
@@ -59,6 +64,7 @@ class Worker {
 
   constructor(private readonly project: Project) {
     this.actions = new Map(project.actions.map((action) => [action.name, action]));
+    this.createApp = connectApp(project);
     let secure: https.Server | undefined;
     followCertificate((certificate) => (secure ? secure.setSecureContext(certificate) : (secure = https.createServer(certificate))));
     this.server = secure ?? http.createServer();
@@ -99,7 +105,8 @@ class Worker {
     if (this.draining) return notStarted(Code.Unavailable, "the worker is stopping");
     const [version, idempotency] = String(headers["maroon-action"]).split(" ");
     const level = IDEMPOTENCY_LEVELS.findIndex((name) => name === idempotency);
-    if (method !== "POST" || level < 0 || headers["idempotency-key"] === undefined) {
+    const isRoute = idempotency === "ROUTE";
+    if (method !== "POST" || (level < 0 && !isRoute) || headers["idempotency-key"] === undefined) {
       return notStarted(Code.Unavailable, "the request is not a gateway's call of an action");
     }
     if (!(Number(version) <= this.project.version)) {
@@ -108,6 +115,7 @@ class Worker {
     const name = url.split("/").slice(-2).join("/");
     const action = this.actions.get(name);
     if (action === undefined) return outdated(`the worker has no action ${name}`);
+    if (isRoute !== (action.method.allow !== undefined)) return outdated(`the worker's ${name} is ${isRoute ? "not " : ""}a route action`);
     return IDEMPOTENCY_LEVELS.indexOf(action.idempotency) < level ? outdated(`the worker's ${name} is not ${idempotency}`) : action;
   }
 
@@ -128,10 +136,18 @@ class Worker {
     });
     if (request.headers.expect !== undefined) response.writeContinue();
     const body = await readBody(request);
-    if (body !== undefined) this.respond(response, await this.run(admitted, body, String(request.headers["idempotency-key"]), abort.signal));
+    if (body !== undefined) this.respond(response, await this.run(admitted, body, this.contextOf(admitted, request, abort.signal)));
   }
 
-  private async run(action: Action, body: Buffer, key: string, signal: AbortSignal): Promise<Result | Refusal> {
+  private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context | RouteContextOf<object> {
+    const key = String(headers["idempotency-key"]);
+    if (action.method.allow === undefined) return { key, signal };
+    const caller = new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
+    return { key, signal, caller, app: this.createApp(signal) };
+  }
+
+  private async run(action: Action, body: Buffer, context: Context): Promise<Result | Refusal> {
+    const { key, signal } = context;
     const { layout } = this.project;
     let request;
     try {
@@ -139,7 +155,7 @@ class Worker {
     } catch (error) {
       return { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` };
     }
-    const result = await attempt(layout, action, request, { key, signal });
+    const result = await attempt(layout, action, request, context);
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
     if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);
@@ -155,10 +171,9 @@ class Worker {
     };
     if (result.outcome === "done") return send(200, "application/proto", result.response);
     const { code, message } = errorOf(result);
-    const name = Code[code].replace(/(?<!^)[A-Z]/g, "_$&").toLowerCase();
     // Passing through UTF-8 replaces half a surrogate pair, which is not valid in JSON.
     const text = Buffer.from(maskSecrets(String(message)).slice(0, MESSAGE_MAX_LENGTH)).toString();
-    send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: name, message: text })));
+    send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: nameOfCode(code), message: text })));
   }
 }
 

@@ -173,6 +173,9 @@ class Examples(Case):
     def test_webhooks(self):
         self.run_example("webhooks")
 
+    def test_accounts(self):
+        self.run_example("accounts")
+
     def test_orders(self):
         self.run_example("orders")
 

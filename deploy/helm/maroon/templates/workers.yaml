@@ -17,6 +17,7 @@ data:
     {{- end }}
     {{- end }}
 {{- end }}
+{{- $gatewayUrl := printf "%s://%s-gateway:%v" (empty .Values.gateways.tlsSecret | ternary "http" "https") (include "maroon.fullname" .) .Values.gateways.service.port }}
 {{- range .Values.workers }}
 {{- $values := merge (deepCopy .) (dict "podAnnotations" dict "service" (dict "type" "ClusterIP" "port" 7000)) }}
 {{- $worker := dict "root" $ "component" (print "worker-" .name) "values" $values }}
@@ -52,6 +53,7 @@ spec:
           env:
             - {name: MAROON_WORKER_LISTEN, value: "0.0.0.0:7000"}
             - {name: MAROON_WORKER_SECRET_FILE, value: /etc/maroon/worker/secret}
+            - {name: MAROON_WORKER_GATEWAY_URL, value: {{ .gatewayUrl | default $gatewayUrl | quote }}}
             {{- with .extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
