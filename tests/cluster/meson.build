@@ -29,6 +29,7 @@ cluster_programs += executable('cluster-delay-line', 'helpers/delay_line.c', inc
 cluster_programs += shared_module('cluster-wall-clock', 'helpers/wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-hung-disk', 'helpers/hung_disk.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'helpers/many_cpus.c', name_prefix: '', implicit_include_directories: false)
+cluster_programs += shared_module('cluster-no-ipv6', 'helpers/no_ipv6.c', name_prefix: '', implicit_include_directories: false)
 
 python = find_program('python3')
 cluster_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.current_source_dir()}
@@ -192,6 +193,7 @@ foreach name, scenario : {
   'watch_failover': ['consensus/workloads.py', 400, '--workloads Watches --faults KillLeader'.split()],
   'watch_released': ['gateway/watch_released.py', 900, []],
   'browser': ['gateway/browser.py', 900, []],
+  'web_pages': ['gateway/web_pages.py', 600, []],
   'generated_clients': ['tutorials/generated_clients.py', 900, []],
   'gone_clients': ['gateway/gone_clients.py', 240, []],
   'node_urls': ['gateway/node_urls.py', 240, []],

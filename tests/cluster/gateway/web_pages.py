@@ -1,0 +1,293 @@
+"""Cookies and the rules against CSRF for every verb, protocol and kind of origin; links from other sites; nginx; IPv6."""
+import contextlib
+import itertools
+import json
+import re
+import socket
+import subprocess
+import tempfile
+import time
+
+from lib import cluster as c
+from lib import http, local, mock, nginx, sse
+from lib.cases import SharedCluster
+from lib.issuer import Signer
+from lib.process import Process, wait_until
+from lib.solo import Solo
+
+HOST, LISTED, SESSION = "api.shop.example", "https://shop.example", "__Host-session"
+SERVICE = "/club.v1.Club"
+JSON, FRAME = {"Content-Type": "application/json"}, bytes(5)
+AUTH = f"""[issuer club]
+url = urn:club
+audience = club
+jwks-file = keys.json
+cookie = {SESSION}
+roles = monitor, operator
+[issuer down]
+url = DOWN
+audience = club
+cookie = other
+"""
+ANYONE, READ = 'option (maroon.allow) = "anyone";', "option idempotency_level = NO_SIDE_EFFECTS;"
+PROTO = f"""
+import "google/api/annotations.proto";
+option (maroon.semantics) = 2;
+message Counter {{ option (maroon.table) = {{key: "id"}}; uint64 id = 1; uint64 value = 2; }}
+message Ask {{}}
+message Seen {{ string id = 1 [(maroon.max_bytes) = 63]; uint32 count = 2; }}
+service Club {{
+  rpc Who(Ask) returns (Seen) {{ {ANYONE} {READ} option (google.api.http) = {{get: "/club"}}; }}
+  rpc Count(Ask) returns (Seen) {{ {ANYONE} option (google.api.http) = {{
+    post: "/club" additional_bindings [{{put: "/club"}}, {{patch: "/club"}}, {{delete: "/club"}}] }}; }}
+  rpc Mine(Ask) returns (Seen) {{ option (maroon.allow) = "authenticated"; option (google.api.http) = {{post: "/mine"}}; }}
+}}
+"""
+SOURCE = """
+enum mrn_code club_who(const struct club_ask *request, struct club_seen *seen) {
+    (void)request;
+    struct club_counter counter;
+    club_counter_get(0, &counter);
+    seen->count = counter.value;
+    mrn_copy(seen->id, mrn_caller());
+    return MRN_CODE_OK;
+}
+enum mrn_code club_count(const struct club_ask *request, struct club_seen *seen) {
+    struct club_counter counter;
+    club_counter_get(0, &counter);
+    counter.value++;
+    club_counter_save(&counter);
+    return club_who(request, seen);
+}
+enum mrn_code club_mine(const struct club_ask *request, struct club_seen *seen) { return club_who(request, seen); }
+"""
+OLD_PROTO = f"""
+import "google/api/annotations.proto";
+message Empty {{}}
+service Old {{
+  rpc Get(Empty) returns (Empty) {{ {ANYONE} {READ} option (google.api.http) = {{get: "/old"}}; }}
+  rpc Put(Empty) returns (Empty) {{ {ANYONE} option (google.api.http) = {{put: "/old"}}; }}
+}}
+"""
+OLD_SOURCE = "".join(f"enum mrn_code old_{name}(const struct old_empty *in, struct old_empty *out) {{ (void)in, (void)out; return 0; }}\n"
+                     for name in ("get", "put"))
+
+
+def page(origin=None, site=None, destination="empty"):
+    return {**({"Origin": origin} if origin else {}), **({"Sec-Fetch-Site": site, "Sec-Fetch-Dest": destination} if site else {})}
+
+
+LINK, IMAGE = page(site="cross-site", destination="document"), page(site="cross-site", destination="image")
+TRUSTED = {"absent": {}, "own": page(f"https://{HOST}", "same-origin"), "own, old browser": page(f"https://{HOST}"),
+           "listed": page(LISTED, "same-site"), "listed, old browser": page(LISTED)}
+UNTRUSTED = {"sibling": page("https://blog.shop.example", "same-site"), "foreign": page("https://other.example", "cross-site"),
+             "null": page("null", "cross-site"), "foreign, old browser": page("https://other.example"), "null, old browser": page("null"),
+             "own host without TLS": page(f"http://{HOST}"), "longer name": page(LISTED + ".other.example", "cross-site")}
+# The verb, the path, the headers and the body.
+WRITES = {**{f"REST {verb}": (verb, "/club", JSON, None) for verb in ("POST", "PUT", "PATCH", "DELETE")},
+          "Connect": ("POST", f"{SERVICE}/Count", JSON, b"{}"),
+          "Connect proto": ("POST", f"{SERVICE}/Count", {"Content-Type": "application/proto"}, b""),
+          "gRPC-Web": ("POST", f"{SERVICE}/Count", {"Content-Type": "application/grpc-web+proto"}, FRAME),
+          "gRPC": ("POST", f"{SERVICE}/Count", {"Content-Type": "application/grpc", "TE": "trailers"}, FRAME)}
+READS = {"REST GET": ("GET", "/club", {}, None), "Connect GET": ("GET", f"{SERVICE}/Who?encoding=json&message=%7B%7D", {}, None)}
+
+
+def http2(address, path, verb, body, headers):
+    words = [word for name, value in headers.items() for word in ("-H", f"{name}: {value}")]
+    words += [] if body is None else ["--data-binary", "@-"]
+    output = subprocess.run(["curl", "-gsSi", "-m", "120", "--http2-prior-knowledge", "-X", verb, *words, f"http://{address}{path}"],
+                            input=body or b"", capture_output=True, check=True).stdout
+    head, rest = output.split(b"\r\n\r\n", 1)
+    first, *lines = head.decode().split("\r\n")
+    return http.Answer(int(first.split()[1]), dict(line.split(": ", 1) for line in lines), rest)
+
+
+def outcome(answer):
+    trailer = re.search(rb"grpc-status: ?(\d+)", answer.body)
+    code = int(trailer[1] if trailer else answer.headers.get("grpc-status", 0))
+    if answer.status == 403 or code == 7:
+        return "refused"
+    assert answer.status == 200 and not code, (answer, answer.headers)
+    return "signed in" if b"club:ann" in answer.body else "anonymous"
+
+
+class WebPages(SharedCluster):
+    @classmethod
+    def start(cls, sign):
+        cls.sign = sign
+        (cls.cluster.workdir / "keys.json").write_text(json.dumps({"keys": [sign("key", name="key", curve="P-256")]}))
+        sign("key", name="wrong", curve="P-256")
+        cls.down = mock.Server(lambda request: request.reply(503)).url
+        (cls.cluster.workdir / "auth.conf").write_text(AUTH.replace("DOWN", cls.down))
+        flags = ("--auth-file", "auth.conf", "--http-trusted-proxies", "127.0.0.1", "--http-import", "on", "--http-allowed-origins")
+        cls.solo = Solo(cls.cluster, local.free_port(), gateway_flags=(*flags, LISTED))
+        for name, proto, source in (("club", PROTO, SOURCE), ("old", OLD_PROTO, OLD_SOURCE)):
+            cls.solo.write(name, proto, source)
+            cls.solo.deploy(name)
+        cls.open = cls.solo.add_gateway("open", *flags, f"*,{LISTED}")
+        cls.session = cls.token()
+        for address, path in itertools.product((cls.solo.address, cls.open), ("/club", "/old")):
+            wait_until(lambda: http.request(address, path).status == 200, 120, "the applications are served")
+
+    @classmethod
+    def token(cls, key="key", **claims):
+        claims = {"iss": "urn:club", "aud": "club", "sub": "ann", "roles": ["monitor", "operator"], "exp": time.time() + 3600, **claims}
+        return cls.sign("token", key=key, header={"alg": "ES256", "kid": "key"}, payload=json.dumps(claims))
+
+    def send(self, verb, path, headers=None, body=None, address=None, send=http.request):
+        """As through a proxy that ends TLS, from a browser in which ann has signed in."""
+        usual = {"Host": HOST, "X-Forwarded-Proto": "https", "Cookie": f"theme=dark; {SESSION}={self.session}; z=1"}
+        return send(address or self.solo.address, path, verb, body, {**usual, **(headers or {})})
+
+    def count(self):
+        return self.send("GET", "/club", {"Maroon-Read": "latest"}).json()["count"]
+
+    def test_matrix(self):
+        count = self.count()
+        for address, send, (kind, (verb, path, headers, body)), (name, origin) in itertools.product(
+                (self.solo.address, self.open), (http.request, http2), {**WRITES, **READS}.items(), {**TRUSTED, **UNTRUSTED}.items()):
+            if kind == "gRPC" and send is not http2:
+                continue
+            expected = "signed in" if name in TRUSTED else "anonymous" if address == self.open else "refused"
+            with self.subTest(kind=kind, origin=name, any_origin=address == self.open, client=send.__name__):
+                answer = self.send(verb, path, {**headers, **origin}, body, address, send)
+                self.assertEqual(outcome(answer), expected)
+                if name not in TRUSTED or "listed" in name:
+                    self.assertEqual("access-control-allow-credentials" in answer.headers, name in TRUSTED)
+            count += kind in WRITES and expected != "refused"
+        self.assertEqual(self.count(), count)
+
+    def test_preflights(self):
+        asks = {"Access-Control-Request-Method": "DELETE"}
+        for address in (self.solo.address, self.open):
+            answer = self.send("OPTIONS", "/club", {**asks, **TRUSTED["listed"]}, address=address).expect(204)
+            self.assertEqual(answer.headers["access-control-allow-credentials"], "true")
+            for origin, path in itertools.product(UNTRUSTED.values(), ("/club", "/mine")):
+                answer = self.send("OPTIONS", path, {**asks, **origin}, address=address).expect(204 if address == self.open else 403)
+                self.assertNotIn("access-control-allow-credentials", answer.headers)
+
+    def test_forms(self):
+        count = self.count()
+        types = (None, "text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "text/plain;application/json")
+        for address, path, kind, origin in itertools.product((self.solo.address, self.open), ("/club", f"{SERVICE}/Count"), types,
+                                                             ({}, LINK, *UNTRUSTED.values())):
+            self.send("POST", path, {**origin, **({"Content-Type": kind} if kind else {})}, address=address).expect(403, 415)
+        self.assertEqual(self.count(), count)
+        for name in ("own", "listed"):
+            self.assertEqual(outcome(self.send("DELETE", "/club", TRUSTED[name])), "signed in")
+            self.send("PUT", "/old", TRUSTED[name]).expect(415)
+
+    def test_links(self):
+        frame = page(site="cross-site", destination="iframe")
+        for address, (origin, expected) in itertools.product((self.solo.address, self.open),
+                                                             ((LINK, "signed in"), (IMAGE, "anonymous"), (frame, "anonymous"))):
+            answer = self.send("GET", "/club", origin, address=address)
+            self.assertEqual(outcome(answer), expected)
+            self.assertFalse([name for name in answer.headers if name.startswith("access-control-")])
+        self.send("HEAD", "/club", LINK).expect(200)
+        self.send("GET", "/old", LINK).expect(403)
+        self.send("GET", READS["Connect GET"][1], LINK).expect(403)
+        self.send("GET", "/club", {**IMAGE, "Accept": "text/event-stream"}).expect(403)
+        self.assertEqual(outcome(self.send("POST", "/club", {**JSON, **LINK})), "refused")
+
+    def test_invalid_cookies_count_as_absent(self):
+        for cookie, why in ((f"{SESSION}={self.token(exp=1)}", "has expired"), (f"{SESSION}={self.token('wrong')}", "signature is invalid"),
+                            (f"{SESSION}=", "neither a known"), (f"{SESSION}={self.token(sub='bob')}; {SESSION}={self.session}", "several"),
+                            (f"x{SESSION}={self.session}", "anonymous"), (f"{SESSION.lower()}={self.session}", "anonymous"),
+                            (f"a={SESSION}={self.session}", "anonymous")):
+            self.assertEqual(outcome(self.send("POST", "/club", {**JSON, "Cookie": cookie})), "anonymous")
+            self.assertIn(why, self.send("POST", "/mine", {**JSON, "Cookie": cookie}).expect(401).json()["message"])
+        self.assertEqual(outcome(self.send("GET", "/club", {"Cookie": f"{SESSION}=bad; other={self.session}"})), "signed in")
+        self.send("GET", "/club", {"Cookie": f"other={self.token(iss=self.down)}"}).expect(503)
+
+    def test_authorization_comes_first(self):
+        self.assertEqual(self.send("GET", "/club", {"Authorization": f"Bearer {self.token(sub='bob')}"}).json()["id"], "club:bob")
+        self.send("GET", "/club", {"Authorization": "Bearer bad"}).expect(401)
+
+    def test_own_pages_ignore_cookies(self):
+        for path in ("/metrics", "/v1/status", "/v1/services", "/v1/openapi.json", "/v1/monitor"):
+            self.send("GET", path).expect(401)
+            self.send("GET", path, {"Authorization": f"Bearer {self.session}"}).expect(200, 426)
+        self.send("POST", "/maroon.Import/Rows", JSON, b"{}").expect(401)
+        reflection = self.send("POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", WRITES["gRPC"][2], send=http2)
+        self.assertEqual(reflection.headers["grpc-status"], "16")
+        later = self.send("POST", "/club", {**JSON, "Prefer": "respond-async"}).expect(202).headers["location"]
+        self.assertEqual(self.send("GET", later, {"Prefer": "wait=60"}).json()["result"]["id"], "club:ann")
+        self.send("GET", later, IMAGE).expect(401)
+
+    def test_a_watch_follows_its_cookie(self):
+        cookie = {"Cookie": f"{SESSION}={self.session}"}
+        with sse.Stream(f"http://{self.solo.address}/club", headers=cookie) as stream:
+            self.assertEqual(json.loads(stream.event().data)["id"], "club:ann")
+            file = self.cluster.workdir / "auth.new"
+            file.write_text(AUTH.replace("DOWN", self.down) + "# The watch must verify its token again.\n")
+            file.replace(self.cluster.workdir / "auth.conf")
+            wait_until(lambda: self.solo.gateway.log_path.read_text().count("auth_file_loaded") == 2, 60, "the file is reloaded")
+            count = self.send("POST", "/club", JSON).json()["count"]
+            while (event := stream.event()).name == ":":
+                pass
+            self.assertEqual((json.loads(event.data)["id"], json.loads(event.data)["count"]), ("club:ann", count))
+
+    def test_nginx(self):
+        port = local.free_port()
+        trust = nginx.start(self.cluster, port, self.solo.address)
+
+        def ask(headers, verb="GET"):
+            return http.request(f"127.0.0.1:{port}", "/club", verb, headers={"Host": HOST, **headers}, tls=trust)
+        self.assertEqual(outcome(ask({})), "anonymous")
+        self.assertEqual(outcome(ask(LINK)), "anonymous")
+        self.assertEqual(outcome(ask({"Authorization": f"Bearer {self.token(pad='x' * 12000)}"})), "signed in")
+        self.assertEqual(outcome(ask({**TRUSTED["own, old browser"], "Cookie": f"{SESSION}={self.session}"}, "POST")), "signed in")
+        with sse.Stream(f"https://127.0.0.1:{port}/club", headers={"Host": HOST}, flags=("--cacert", self.cluster.workdir / "nginx.crt")) as stream:
+            self.assertEqual(json.loads(stream.event().data)["id"], "")
+
+    def test_only_a_trusted_proxy_vouches_for_tls(self):
+        for proto, status in (("https", 200), ("http, https", 200), ("https, http", 403), ("http", 403), ("", 403)):
+            self.send("GET", "/club", {"Cookie": "", "X-Forwarded-Proto": proto}).expect(status)
+        refusal = self.send("GET", "/club", {"Cookie": ""}, address=self.solo.add_gateway("direct", "--auth-file", "auth.conf"))
+        self.assertIn("http-trusted-proxies", refusal.expect(403).json()["message"])
+
+    def listen(self, name, address, *flags, environment=None):
+        port = local.free_port()
+        gateway = Process(name, [c.absolute(c.GATEWAY), "--key-range", len(self.cluster.others), "--http-port", port, "--http-address", address,
+                                 *self.solo.connect_flags, *flags], self.cluster.workdir, environment=environment).start()
+        self.cluster.others.append(gateway)
+        return gateway, port
+
+    def test_ipv6(self):
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            self.skipTest("this machine has no IPv6")
+        gateway, port = self.listen("both", "::", "--auth-file", "auth.conf", "--http-trusted-proxies", "::1", "--http-anonymous-rate", "1")
+        ipv4, ipv6 = f"127.0.0.1:{port}", f"::1:{port}"
+        unlimited = {"Authorization": f"Bearer {self.session}"}
+        wait_until(lambda: http.request(ipv6, "/club", headers=unlimited).status == 200, 120, "the gateway serves [::1]", alive=[gateway])
+        self.assertIn(f"http=[::]:{port} ", gateway.log_path.read_text())
+        self.assertEqual(outcome(http2(f"[::1]:{port}", "/club", "POST", None, {
+            "Origin": f"http://[::1]:{port}", "Cookie": f"{SESSION}={self.session}"})), "signed in")
+
+        def get(address, client):
+            return self.send("GET", "/club", {"Cookie": "", "X-Forwarded-For": client}, address=address).status
+        hosts = itertools.count(1)
+        wait_until(lambda: [get(ipv6, f"2001:db8:0:1::{next(hosts):x}") for _ in range(2)][1] == 429, 60, "a /64 network shares its limit")
+        self.assertEqual([get(ipv6, f"2001:db8:0:{network}::1") for network in range(2, 6)], [200] * 4)
+        self.assertEqual(get(ipv4, "192.0.2.1"), 403)  # 127.0.0.1 is not a trusted proxy here
+        wait_until(lambda: [http.request(ipv4, "/club").status for _ in range(2)][1] == 429, 60, "the IPv4 client is limited")
+        for text in ("rate_limited address=2001:db8:0:1::", "rate_limited address=127.0.0.1 "):
+            wait_until(lambda: text in gateway.log_path.read_text(), 60, f"the log has {text}")
+
+    def test_a_host_without_ipv6(self):
+        environment = {"LD_PRELOAD": str(c.absolute(c.BUILD / "tests/cluster/cluster-no-ipv6.so"))}
+        gateway, port = self.listen("only-ipv4", "::", environment=environment)
+        wait_until(lambda: http.request(f"127.0.0.1:{port}", "/club").status == 200, 120, "the gateway serves IPv4", alive=[gateway])
+        gateway, _ = self.listen("refused", "::1", environment=environment)
+        self.assertNotEqual(gateway.popen.wait(120), 0)
+        self.assertIn("this machine has no IPv6", gateway.log_path.read_text())
+        self.cluster.others.remove(gateway)
+
+
+if __name__ == "__main__":
+    nginx.require()
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Signer(folder)) as signer:  # the scenario has no network for npm
+        WebPages.main(signer, root=False)
