@@ -30,7 +30,8 @@ enum wire_order_kind {
     WIRE_ORDER_CONFIGURE = 9, /* FEATURE_ABI_3: changes an application's configuration */
     /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
     WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
-    WIRE_ORDER_REWIND = 8        /* back */
+    WIRE_ORDER_REWIND = 8,       /* back */
+    WIRE_ORDER_SECRET = 10 /* FEATURE_SECURE_RANDOM: from the leader itself; it has no outcome */
 };
 
 #pragma pack(push, 1)
@@ -79,6 +80,12 @@ struct wire_order_configure {
     uint16_t field_count;
 };
 
+/* Replaces the key of the secure random values. No output may show it. */
+struct wire_order_secret {
+    struct wire_order_head head;
+    uint8_t key[32];
+};
+
 #pragma pack(pop)
 
 static_assert(sizeof(struct wire_order_head) == 10, "on the wire");
@@ -88,6 +95,7 @@ static_assert(sizeof(struct wire_order_activate) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_prune) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_call) == 18, "on the wire");
 static_assert(sizeof(struct wire_order_configure) == 44, "on the wire");
+static_assert(sizeof(struct wire_order_secret) == 42, "on the wire");
 
 /* Whether the bytes are a command of a known kind and a valid length. */
 static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
@@ -103,6 +111,7 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_REMOVE: return length_bytes == sizeof(struct wire_order_prune);
     case WIRE_ORDER_CALL: return length_bytes >= sizeof(struct wire_order_call);
     case WIRE_ORDER_CONFIGURE: return length_bytes >= sizeof(struct wire_order_configure);
+    case WIRE_ORDER_SECRET: return length_bytes == sizeof(struct wire_order_secret);
     case WIRE_ORDER_CONFIRM_JUMP:
     case WIRE_ORDER_REWIND: return length_bytes == sizeof head;
     }
@@ -124,6 +133,14 @@ static inline uint16_t wire_epoch_order_kind(const void *epoch) {
 
 static inline bool wire_order_sets_time(uint16_t kind) {
     return kind == WIRE_ORDER_CONFIRM_JUMP || kind == WIRE_ORDER_REWIND;
+}
+
+/* Returns the feature that a cluster needs before its log may have a command of this kind. */
+static inline enum level_feature wire_order_feature(uint16_t kind) {
+    return kind == WIRE_ORDER_SECRET      ? FEATURE_SECURE_RANDOM
+           : kind == WIRE_ORDER_CONFIGURE ? FEATURE_ABI_3
+           : wire_order_sets_time(kind)   ? FEATURE_GUARDED_TIME
+                                          : FEATURE_DEPLOYMENTS;
 }
 
 #endif

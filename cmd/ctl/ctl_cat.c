@@ -98,6 +98,7 @@ static const char *order_name(const void *epoch) {
     case WIRE_ORDER_CALL: return "call";
     case WIRE_ORDER_REMOVE: return "remove";
     case WIRE_ORDER_CONFIGURE: return "configure";
+    case WIRE_ORDER_SECRET: return "secret";
     case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
     case WIRE_ORDER_REWIND: return "rewind";
     }

@@ -340,6 +340,9 @@ struct replica {
         uint32_t order_head, order_count;
         uint64_t order_seq; /* epoch of the last one */
     } lead;
+    struct { /* the last WIRE_ORDER_SECRET that this node queued */
+        uint64_t term, until_ns;
+    } secret;
     struct { /* what a follower tells the leader */
         bool due, again_due;
         uint64_t sent, again_at_ns;

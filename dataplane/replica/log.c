@@ -45,10 +45,9 @@ static enum log_outcome continues(struct replica *r, const uint8_t *bytes) {
     }
     if (of_cluster) {
         uint32_t level = wire_epoch_level(bytes);
-        enum level_feature needed =
-            of_cluster->kind == WIRE_CONTROL_ORDER ? FEATURE_DEPLOYMENTS : FEATURE_SETTINGS;
-        if (wire_order_sets_time(wire_epoch_order_kind(bytes)))
-            needed = FEATURE_GUARDED_TIME;
+        enum level_feature needed = of_cluster->kind == WIRE_CONTROL_ORDER
+                                        ? wire_order_feature(wire_epoch_order_kind(bytes))
+                                        : FEATURE_SETTINGS;
         bool follows = level ? level == r->level + 1 : level_has(r->level, needed);
         return follows || MUTANT(order_unfenced) ? LOG_OK : LOG_IMPOSSIBLE;
     }

@@ -2,6 +2,7 @@
 
 #define DUE_LOOK_US UINT64_C(1000000) /* what is further away is looked at again by then */
 #define DUE_IDLE_NS UINT64_C(10000000000)
+#define SECRET_LASTS_NS UINT64_C(3600000000000)
 #define EPOCH_INTERVAL_MIN_NS 10000u /* assumed of the busiest leader */
 
 /* ---- follower ---- */
@@ -450,14 +451,24 @@ void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t lengt
     if (r->role != REPLICA_ROLE_LEADER || r->lead.order_count == ORDERS_WAITING_MAX ||
         length_bytes > WIRE_ORDER_MAX_BYTES || !wire_order_allowed(bytes, length_bytes))
         return;
-    if (wire_order_sets_time(wire_order_kind(bytes)) && !level_has(r->level, FEATURE_GUARDED_TIME))
-        return;
-    if (wire_order_kind(bytes) == WIRE_ORDER_CONFIGURE && !level_has(r->level, FEATURE_ABI_3))
-        return;
+    const uint16_t kind = wire_order_kind(bytes);
+    const enum level_feature needed = wire_order_feature(kind);
+    if (needed != FEATURE_DEPLOYMENTS && !level_has(r->level, needed))
+        return; /* order_due holds the others back until the level has deployments */
+    if (kind == WIRE_ORDER_SECRET) {
+        r->secret.term = r->promised_term;
+        r->secret.until_ns = r->now_ns + SECRET_LASTS_NS;
+    }
     struct order *order =
         &r->lead.orders[(r->lead.order_head + r->lead.order_count++) % ORDERS_WAITING_MAX];
     order->length_bytes = length_bytes;
     memcpy(order->bytes, bytes, length_bytes);
+}
+
+bool replica_wants_secret(const struct replica *r) {
+    return r->role == REPLICA_ROLE_LEADER &&
+           (r->secret.term != r->promised_term || r->now_ns >= r->secret.until_ns) &&
+           level_has(r->level, FEATURE_SECURE_RANDOM) && r->lead.order_count < ORDERS_WAITING_MAX;
 }
 
 void replica_order_setting(struct replica *r, uint64_t setting) {

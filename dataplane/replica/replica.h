@@ -506,6 +506,8 @@ void replica_facts(const struct replica *replica, struct replica_facts *ret_fact
 
 /* Of the facts, those that are asked for in every pass and at every answer. */
 bool replica_leads(const struct replica *replica);
+/* The leader needs a REPLICA_EVENT_ORDER with a new WIRE_ORDER_SECRET: once in each term, and hourly. */
+bool replica_wants_secret(const struct replica *replica);
 bool replica_alone(const struct replica *replica);    /* it has no peer */
 uint8_t replica_peers(const struct replica *replica); /* bit per node */
 void replica_progress(const struct replica *replica, uint64_t *ret_commit_seq,

@@ -1,9 +1,11 @@
 /* What reaches the replica from beside the net: the control plane's facts, what execute has done,
  * what the journal made stable. */
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "dataplane/stages/internal.h"
+#include "proto/wire_orders.h"
 
 /* Who has executed more than this node and was heard last: not one that is away. */
 static uint8_t peer_ahead(const struct stage *s) {
@@ -201,11 +203,24 @@ static uint32_t take_orders(struct stage *s) {
     return count;
 }
 
+static void order_secret(struct stage *s) {
+    struct wire_order_secret order = {.head = {.kind = WIRE_ORDER_SECRET}};
+    struct replica_event event = {.kind = REPLICA_EVENT_ORDER};
+    randombytes_buf(order.key, sizeof order.key);
+    event.order.bytes = (const uint8_t *)&order;
+    event.order.length_bytes = sizeof order;
+    stage_step(s, &event);
+}
+
 uint32_t stage_control_poll(struct stage *s) {
     struct mailbox_down down;
     uint32_t count = 0;
     while (count < 32 && mailbox_receive_down(s->setup.mailbox, &down) == 1) {
         take_down(s, &down);
+        count++;
+    }
+    if (replica_wants_secret(s->gossip.replica)) { /* ahead of an activation or a resume */
+        order_secret(s);
         count++;
     }
     count += take_orders(s);

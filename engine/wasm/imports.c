@@ -70,6 +70,13 @@ static uint64_t call_random(RUN) {
     return mrn_call_random();
 }
 
+static void call_secure_random(RUN, uint32_t ret_bytes, uint32_t length_bytes) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    machine_pay(run, length_bytes);
+    mrn_call_secure_random(machine_write(run, ret_bytes, length_bytes), length_bytes);
+}
+
 /* What it gives is as each call finds it: zeros. */
 static uint32_t call_alloc(RUN, uint64_t length_bytes) {
     (void)room;
@@ -405,6 +412,7 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_call_id] = (function)call_id,
     [IMPORT_mrn_call_time_us] = (function)call_time_us,
     [IMPORT_mrn_call_random] = (function)call_random,
+    [IMPORT_mrn_call_secure_random] = (function)call_secure_random,
     [IMPORT_mrn_call_alloc] = (function)call_alloc,
     [IMPORT_mrn_call_fail] = (function)call_fail,
     [IMPORT_mrn_call_stop] = (function)call_stop,

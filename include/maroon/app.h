@@ -47,7 +47,7 @@ static inline uint64_t mrn_time_us(void) {
     return mrn_call_time_us();
 }
 
-/* The same on all nodes, and different on each use. Predictable: not for keys or tokens. */
+/* The same on all nodes, and different on each use. Predictable: see mrn_secure_random. */
 static inline uint64_t mrn_random(void) {
     return mrn_call_random();
 }
@@ -179,6 +179,11 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
 #ifndef MRN_NEEDS_SEMANTICS_2
 #    define MRN_NEEDS_SEMANTICS_2
 #endif
+
+/* Fills the bytes with values that clients cannot predict, for ids and tokens. Stops a read-only method. */
+MRN_NEEDS_SEMANTICS_2 static inline void mrn_secure_random(void *ret_bytes, uint32_t length_bytes) {
+    mrn_call_secure_random(ret_bytes, length_bytes);
+}
 
 /* Cancels another call of this application when the transaction commits. Returns false for the current
  * call, and for one that is ending, unknown or another application's. Needs no durable method. */

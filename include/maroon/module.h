@@ -177,6 +177,9 @@ void MRN_NODE(mrn_task_on_failure)(uint32_t method, const void *request);
 uint64_t MRN_NODE_3(mrn_abi)(void);
 #endif
 
+/* Fills the bytes with values that clients cannot predict. Stops a read-only method. */
+void MRN_NODE_3(mrn_call_secure_random)(void *ret_bytes, uint32_t length_bytes);
+
 /* Like mrn_task_on_failure, but the call is also made when this call succeeds. */
 void MRN_NODE_3(mrn_task_on_end)(uint32_t method, const void *request);
 /* Cancels another call of this application when the step commits. Returns 0 if there is none that can be

@@ -4,7 +4,8 @@ use std::fmt::{self, Write};
 use std::marker::PhantomData;
 
 use super::flat::Message;
-use super::{heap, sys, Code, Result, Task, Timestamp};
+use super::internal::HasOptionMaroonSemantics2;
+use super::{heap, sys, App, Code, Result, Task, Timestamp};
 
 /// Names a method with the request `Q` and the response `R`, such as `shop::BUY`.
 pub struct Method<Q, R> {
@@ -40,9 +41,19 @@ pub fn now() -> Timestamp {
     Timestamp::from_unix_micros(unsafe { sys::mrn_call_time_us() } as i64)
 }
 
-/// A number that is the same on all nodes. It is predictable: don't use it for keys or tokens.
+/// A number that is the same on all nodes. It is predictable: see [`secure_random`].
 pub fn random() -> u64 {
     unsafe { sys::mrn_call_random() }
+}
+
+/// Bytes that clients cannot predict, for ids and tokens. A read-only method that calls it fails.
+pub fn secure_random<const LENGTH: usize>() -> [u8; LENGTH]
+where
+    for<'a> &'a App: HasOptionMaroonSemantics2,
+{
+    let mut bytes = [0; LENGTH];
+    unsafe { sys::mrn_call_secure_random(bytes.as_mut_ptr(), LENGTH as u32) };
+    bytes
 }
 
 /// A message for the node. It needs no heap, and drops what exceeds `ROOM` bytes.

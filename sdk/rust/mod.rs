@@ -22,7 +22,7 @@ mod time;
 mod value;
 
 pub(crate) use call::log;
-pub use call::{id, now, random, write_log, Level, Method};
+pub use call::{id, now, random, secure_random, write_log, Level, Method};
 pub use caller::{caller, Caller};
 pub use flat::Message;
 pub use status::{Code, Result, Status};

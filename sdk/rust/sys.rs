@@ -49,6 +49,7 @@ imports! {
 imports! {
     "maroon_v3":
     fn mrn_abi() -> u64;
+    fn mrn_call_secure_random(bytes: *mut u8, length_bytes: u32);
     fn mrn_task_on_end(method: u32, request: *const u8);
     fn mrn_task_cancel(id: u64) -> u32;
     fn mrn_task_expire(place: u32);

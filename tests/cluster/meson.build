@@ -105,6 +105,7 @@ foreach name, scenario : {
   'ctl_output': ['operations/ctl_output.py', 400, []],
   'schema_limits': ['applications/schema_limits.py', 600, []],
   'languages': ['applications/languages.py', 900, []],
+  'secure_random': ['applications/secure_random.py', 400, []],
   'shop': ['applications/shop.py', 240, []],
   'time_zones': ['workflows/time_zones.py', 240, []],
   'checkout': ['workflows/checkout.py', 240, []],

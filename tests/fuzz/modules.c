@@ -120,6 +120,10 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
     return mrn_task_ask(method, request);
 }
 
+void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
+    memset(ret_bytes, 'r', length_bytes);
+}
+
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     memset(ret_text, 'e', room_bytes);
     return room_bytes;

@@ -9,6 +9,7 @@
 #include "proto/caller.h"
 #include "runtime/reporting.h"
 #include "runtime/runtime.h"
+#include "runtime/state/secret.h"
 #include "runtime/wasm_machine.h"
 
 #define CLIENTS 1 /* their range of ids */
@@ -138,6 +139,8 @@ static int begin(struct app_epochs *epochs) {
         struct wire_control open = {WIRE_CONTROL_OPEN, range, OWNER};
         error = execute(epochs, 0, &open, NULL);
     }
+    if (!error) /* every run of a test gets the same values */
+        runtime_secret_set(epochs->runtime, (const uint8_t[RUNTIME_SECRET_BYTES]){1});
     epochs->now_us = epochs->epoch_us;
     return error;
 }

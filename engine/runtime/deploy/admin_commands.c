@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/state/secret.h"
 #include "runtime/upcalls.h"
 #include "wasm/wasm.h"
 
@@ -90,6 +91,12 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
     } order = {0};
     if (wire_order_sets_time(kind))
         return 0; /* the epoch's time is its effect */
+    if (kind == WIRE_ORDER_SECRET) {
+        runtime_secret_set(runtime,
+                           (const uint8_t *)epoch->order + offsetof(struct wire_order_secret, key));
+        outcome->seq = 0; /* so that it displaces no operator's outcome */
+        return 0;
+    }
     if (kind == WIRE_ORDER_PIECE)
         return runtime_code_piece(runtime, epoch, outcome);
     if (kind == WIRE_ORDER_CALL) {
@@ -128,7 +135,7 @@ int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
     uint16_t kind = kind_of(epoch);
     if (runtime->deployment == NULL || kind == 0 ||
         (kind == WIRE_ORDER_REMOVE && !runtime_has(runtime, FEATURE_REMOVAL)) ||
-        (wire_order_sets_time(kind) && !runtime_has(runtime, FEATURE_GUARDED_TIME)))
+        !runtime_has(runtime, wire_order_feature(kind)))
         return MRN_ERR_INVALID;
     if (ended_before(runtime, epoch, ret_outcome))
         return 0;

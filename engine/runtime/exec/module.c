@@ -10,6 +10,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
+#include "runtime/state/secret.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
 
@@ -337,6 +338,16 @@ uint64_t mrn_call_time_us(void) {
 
 uint64_t mrn_call_random(void) {
     return mrn_random(current->context);
+}
+
+void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
+    if (current->method->reads)
+        module_stop(
+            MRN_CODE_INTERNAL,
+            "a method with NO_SIDE_EFFECTS cannot draw secure random values; remove that option");
+    if (!runtime_secret_draw(current->runtime, ret_bytes, length_bytes))
+        module_stop(MRN_CODE_UNAVAILABLE,
+                    "the restored cluster has no key for secure random values yet; retry");
 }
 
 void *mrn_call_alloc(uint64_t length_bytes) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/state/secret.h"
 #include "runtime/tasks/tasks.h"
 
 /* Retires the last active range of the table: the others keep their places. */
@@ -30,6 +31,7 @@ int runtime_found(struct runtime *runtime, uint64_t configuration_id,
     }
     if (runtime->deployment != NULL)
         tasks_found(runtime);
+    runtime_secret_erase(runtime);
     struct region_header *header = region_change(runtime);
     header->configuration_id = runtime->config.configuration_id = configuration_id;
     header->epoch_hash = runtime->config.genesis_hash = *genesis_hash;

@@ -132,9 +132,40 @@ static void while_something_waits_epochs_go_on(void **state) {
     follower_close(&f);
 }
 
+static void order_secret(struct follower *f) {
+    const struct wire_order_secret order = {.head = {.kind = WIRE_ORDER_SECRET}, .key = {1}};
+    struct replica_event event = {.kind = REPLICA_EVENT_ORDER};
+    event.order.bytes = (const uint8_t *)&order;
+    event.order.length_bytes = sizeof order;
+    follower_step(f, &event);
+    follower_run(f, US);
+}
+
+static void a_leader_wants_a_secret_at_once_and_hourly(void **state) {
+    (void)state;
+    static struct follower f;
+    lead(&f, level_of(FEATURE_SECURE_RANDOM) - 1, NOW_US, UINT64_MAX);
+    assert_false(replica_wants_secret(f.replica));
+    order_secret(&f);
+    assert_int_equal(f.executed_seq, 8);
+    follower_close(&f);
+
+    lead(&f, level_of(FEATURE_SECURE_RANDOM), NOW_US, UINT64_MAX);
+    for (uint64_t seq = 9; seq < 12; seq++) {
+        assert_true(replica_wants_secret(f.replica));
+        order_secret(&f);
+        assert_int_equal(f.executed_seq, seq);
+        follower_run(&f, HOUR_US * US - MS);
+        assert_false(replica_wants_secret(f.replica));
+        follower_run(&f, MS);
+    }
+    follower_close(&f);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_epoch_comes_when_it_is_due),
+        cmocka_unit_test(a_leader_wants_a_secret_at_once_and_hourly),
         cmocka_unit_test(what_one_epoch_does_not_end_the_next_ones_do),
         cmocka_unit_test(one_epoch_on_its_way_is_enough),
         cmocka_unit_test(older_levels_have_no_such_epochs),

@@ -92,6 +92,8 @@ test_runtime_outside = executable('test_runtime_outside', 'test_outside.c', trip
 test('runtime_outside', test_runtime_outside, args: [trips_wasm, trips_backwards], suite: 'unit', timeout: 120)
 test('runtime_holds', executable('test_runtime_holds', 'test_holds.c', trips[0], dependencies: runtime_test_dep,
   link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: 'unit', timeout: 120)
+test('runtime_secret', executable('test_runtime_secret', 'test_secret.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
+  suite: 'unit')
 test('runtime_rewind', executable('test_runtime_rewind', 'test_rewind.c', trips[0], dependencies: runtime_test_dep,
   link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: 'unit', timeout: 120)
 test('runtime_claim_room', executable('test_runtime_claim_room', 'test_claim_room.c', trips[0], dependencies: runtime_test_dep,

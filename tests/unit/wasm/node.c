@@ -178,6 +178,10 @@ void mrn_task_expire(uint32_t place) {
     (void)place;
 }
 
+void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
+    memset(ret_bytes, 'r', length_bytes);
+}
+
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     return (uint32_t)snprintf(ret_text, room_bytes, "%s", node_message);
 }

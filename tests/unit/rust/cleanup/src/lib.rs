@@ -52,6 +52,7 @@ impl Jobs for App {
                     task.sleep(SECOND / 2);
                 }
             }
+            "draw" => return Ok(job(&format!("{:?}", maroon::secure_random::<16>()))),
             "sleep" => task.sleep(SECOND),
             _ => return Err(Status::aborted("as planned")),
         }

@@ -55,3 +55,10 @@ fn a_loop_outlives_the_limit_on_uncollected_calls() {
         app.log();
     }
 }
+
+#[test]
+fn secure_random_values_differ() -> Result<()> {
+    let mut app = sandbox();
+    assert_ne!(app.call(jobs::RUN, &job("draw"))?, app.call(jobs::RUN, &job("draw"))?);
+    Ok(())
+}
