@@ -3,28 +3,14 @@
 import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { resolve } from "node:path";
-import { ACTIONS, BuildError, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
+import { checkGlobals, chooseProviders, MARKS, USE_EXTERNAL } from "./globals.mjs";
+import { ACTIONS, addPackages, BuildError, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
 import { SourceMap } from "./source-map.mjs";
 
-const USE_EXTERNAL = "declare a service with (maroon.actions) or (maroon.external) in the .proto file, and await its methods";
 const ONLY_IN_WORKER = `${ACTIONS} runs only in the worker; call an action through its service, which "../gen" exports`;
 
-/** Globals that authors know from elsewhere, and their alternatives. Libraries may test for them. */
-const MISSING_GLOBALS = new Map([
-  ["fetch", USE_EXTERNAL],
-  ["XMLHttpRequest", USE_EXTERNAL],
-  ["WebSocket", USE_EXTERNAL],
-  ["process", "keep settings in a table"],
-  ["Buffer", "use Uint8Array, TextEncoder and TextDecoder"],
-  ["Intl", "format values in the client, or use a library in pure JavaScript"],
-  ["crypto", "use id() or Math.random() for values that need not be secret, and let the client create secrets"],
-  ["performance", "use Date.now()"],
-  ["URL", "use a library in pure JavaScript"],
-  ["setImmediate", "use queueMicrotask, or sleep(0) in a durable method"],
-]);
-
-/** esbuild puts this before each use of such a global, and leaves local variables of the same name alone. */
-const MARK = "__missing_";
+/** Identifies the requests and messages of the plug-ins below. */
+const MARK = "maroon";
 
 /**
  * Returns an error for each import of a module of Node.js, and lets the build continue.
@@ -73,26 +59,6 @@ export function refuseImports(file, text) {
 }
 
 /**
- * Reports the author's uses of missing globals, and removes the marks without moving any column.
- * @param {string} code
- * @param {SourceMap} map
- * @param {string[]} errors
- */
-function checkGlobals(code, map, errors) {
-  const pattern = new RegExp(`(typeof )?${MARK}(global_)?(\\w+)`, "g");
-  const lines = code.split("\n").map((line, i) =>
-    line.replace(pattern, (text, /** @type {string | undefined} */ test, property, name, /** @type {number} */ column) => {
-      const location = map.locate(i + 1, column + 1);
-      if (!test && location !== undefined && !location.includes("node_modules/")) {
-        errors.push(`${location}: error: ${name} is not available in an application; ${MISSING_GLOBALS.get(name)}`);
-      }
-      return `${test ?? ""}${property ? "globalThis." : ""}${name}`.padEnd(text.length);
-    }),
-  );
-  return lines.join("\n");
-}
-
-/**
  * Returns an error for each method without an exported function.
  * @param {string} entry
  * @param {import("./project.mjs").Declaration[]} methods
@@ -111,6 +77,36 @@ export async function checkExports(entry, methods) {
 }
 
 /**
+ * Bundles the providers' files and then the application. Adds to `errors`, and returns undefined if it fails.
+ * @param {import("./project.mjs").Manifest} manifest
+ * @param {import("./globals.mjs").Provider[]} providers
+ * @param {string[]} errors
+ */
+async function build(manifest, providers, errors) {
+  const files = ["maroon/globals", ...providers.map(({ file }) => `maroon/${file}`), "main"];
+  const result = await loadEsbuild()
+    .build({
+      stdin: { contents: files.map((file) => `import "./${file}";`).join(""), resolveDir: "gen", sourcefile: "entry.js" },
+      outfile: "bundle.js",
+      write: false,
+      bundle: true,
+      format: "iife",
+      target: "es2022",
+      platform: "browser",
+      sourcemap: "external",
+      sourcesContent: false,
+      legalComments: "none",
+      define: { ...MARKS, "process.env.NODE_ENV": '"production"' },
+      plugins: [refuseNodeModules(errors), ...(manifest.actions.length > 0 ? [refuseImports(ACTIONS, ONLY_IN_WORKER)] : [])],
+      logLevel: "silent",
+      logOverride: { "import-is-undefined": "silent" }, // checkExports has a better message.
+    })
+    .catch((failure) => void errors.push(...esbuildErrors(failure)));
+  const textOf = (/** @type {string} */ suffix) => result?.outputFiles.find(({ path }) => path.endsWith(suffix))?.text ?? "";
+  return result && { code: textOf(".js"), map: textOf(".map"), warnings: result.warnings };
+}
+
+/**
  * @param {import("./project.mjs").Manifest} manifest
  * @returns {Promise<{code: string, map: SourceMap}>}
  */
@@ -118,36 +114,17 @@ export async function bundle(manifest) {
   if (!existsSync(ENTRY)) throw new BuildError([`maroonctl: ${ENTRY} is missing; it must export a function for each method`]);
   /** @type {string[]} */
   const errors = [];
-  const marks = [...MISSING_GLOBALS.keys()].flatMap((name) => [
-    [name, `${MARK}${name}`],
-    [`globalThis.${name}`, `${MARK}global_${name}`],
-  ]);
-  const building = loadEsbuild().build({
-    entryPoints: ["gen/main.ts"],
-    outfile: "bundle.js",
-    write: false,
-    bundle: true,
-    format: "iife",
-    target: "es2022",
-    platform: "browser",
-    sourcemap: "external",
-    sourcesContent: false,
-    legalComments: "none",
-    define: { ...Object.fromEntries(marks), "process.env.NODE_ENV": '"production"' },
-    plugins: [refuseNodeModules(errors), ...(manifest.actions.length > 0 ? [refuseImports(ACTIONS, ONLY_IN_WORKER)] : [])],
-    logLevel: "silent",
-    logOverride: { "import-is-undefined": "silent" }, // checkExports has a better message.
-  });
-  const [result, missing] = await Promise.all([
-    building.catch((failure) => void errors.push(...esbuildErrors(failure))),
-    checkExports(ENTRY, manifest.methods),
-  ]);
+  const [plain, missing] = await Promise.all([build(manifest, [], errors), checkExports(ENTRY, manifest.methods)]);
   errors.push(...missing);
+  const providers = chooseProviders(plain?.code ?? "", manifest.semantics);
+  addPackages(providers.flatMap((provider) => (provider.package ? [provider.package] : [])));
+  const result = providers.length > 0 && errors.length === 0 ? await build(manifest, providers, errors) : plain;
   if (result === undefined) throw new BuildError(errors);
   for (const warning of result.warnings) if (warning.detail !== MARK) console.error(formatMessage(warning, "warning"));
-  const textOf = (/** @type {string} */ suffix) => result.outputFiles.find(({ path }) => path.endsWith(suffix))?.text ?? "";
-  const map = new SourceMap(textOf(".map"));
-  const code = checkGlobals(textOf(".js"), map, errors);
+  const map = new SourceMap(result.map);
+  const { code, warnings, errors: uses } = checkGlobals(result.code, map, providers, manifest.semantics);
+  for (const warning of warnings) console.error(warning);
+  errors.push(...uses);
   if (errors.length > 0) throw new BuildError(errors);
   return { code: `${code}\n__maroon.originalNames = ${JSON.stringify(Object.fromEntries(map.originalNames(code)))};\n`, map };
 }

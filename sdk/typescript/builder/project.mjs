@@ -53,6 +53,18 @@ export function loadEsbuild() {
   return require(packagePath("esbuild"));
 }
 
+/**
+ * @param {string[]} missing
+ * @param {string[]} options
+ */
+function install(missing, options) {
+  if (missing.length === 0) return;
+  console.error(`installing ${missing.join(", ")} with npm`);
+  const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund", ...options], { stdio: ["ignore", 2, 2] });
+  if (npm.status !== 0)
+    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
+}
+
 /** Runs `npm install` if a package of package.json is missing. */
 export function installPackages() {
   let description;
@@ -62,11 +74,16 @@ export function installPackages() {
     throw new BuildError([`package.json: error: ${/** @type {Error} */ (error).message}`]);
   }
   const missing = Object.keys({ ...description.dependencies, ...description.devDependencies }).filter((name) => !findPackage(name));
-  if (missing.length === 0) return;
-  console.error(`installing ${missing.join(", ")} with npm`);
-  const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund"], { stdio: ["ignore", 2, 2] });
-  if (npm.status !== 0)
-    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
+  install(missing, []);
+}
+
+/**
+ * Installs those of these packages that are missing, and adds them to package.json.
+ * @param {[name: string, version: string][]} packages
+ */
+export function addPackages(packages) {
+  const missing = packages.filter(([name]) => !findPackage(name)).map(([name, version]) => `${name}@${version}`);
+  install(missing, ["--save-dev", "--save-exact", ...missing]);
 }
 
 /**

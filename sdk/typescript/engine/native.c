@@ -55,6 +55,30 @@ static JSValue native_random(NATIVE_PARAMETERS) {
     return JS_NewFloat64(ctx, (double)(mrn_call_random() >> 11) * 0x1p-53);
 }
 
+static JSValue native_fill_random(NATIVE_PARAMETERS) {
+    uint32_t length_bytes;
+    if (!call_allows(NEED_WRITES, "crypto", "getRandomValues"))
+        return JS_EXCEPTION;
+    if (qjs_class_of(argv[0]) != QJS_BYTES)
+        return JS_ThrowTypeError(ctx, "expected a Uint8Array");
+    uint8_t *bytes = qjs_bytes_of(argv[0], &length_bytes);
+    mrn_call_secure_random(bytes, length_bytes);
+    return JS_UNDEFINED;
+}
+
+/* Version 4 of RFC 9562. */
+static JSValue native_random_uuid(NATIVE_PARAMETERS) {
+    char text[] = "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx";
+    uint8_t bytes[sizeof text - 1];
+    if (!call_allows(NEED_WRITES, "crypto", "randomUUID"))
+        return JS_EXCEPTION;
+    mrn_call_secure_random(bytes, sizeof bytes);
+    for (uint32_t i = 0; i < sizeof bytes; i++)
+        if (text[i] == 'x' || text[i] == 'y')
+            text[i] = "0123456789abcdef"[text[i] == 'x' ? bytes[i] % 16 : 8 + bytes[i] % 4];
+    return JS_NewStringLen(ctx, text, sizeof bytes);
+}
+
 /* ---- text ---- */
 
 /* The caller frees the result with js_free. */
@@ -159,6 +183,8 @@ void engine_open(void) {
     engine_define(native, "id", native_id, 0, 0);
     engine_define(native, "caller", native_caller, 0, 0);
     engine_define(native, "random", native_random, 0, 0);
+    engine_define(native, "fillRandom", native_fill_random, 1, 0);
+    engine_define(native, "randomUUID", native_random_uuid, 0, 0);
     engine_define(native, "log", native_log, 2, 0);
     engine_define(native, "encodeText", native_encode_text, 1, 0);
     engine_define(native, "decodeText", native_decode_text, 2, 0);

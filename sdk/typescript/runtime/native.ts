@@ -30,6 +30,9 @@ interface Native {
   caller(): string;
   noteFailure(failure: Error): void;
   random(): number;
+  /** These two need semantics 2. */
+  fillRandom(bytes: Uint8Array): void;
+  randomUUID(): string;
   log(level: number, text: string): void;
   encodeText(text: string): Uint8Array;
   decodeText(bytes: Uint8Array, fatal: boolean): string;

@@ -108,6 +108,9 @@ class Sdk(Case):
     def test_libraries(self):
         self.run_project("libraries")
 
+    def test_globals(self):
+        self.run_project("globals")
+
     def test_work(self):
         self.run_project("work")
 
@@ -149,6 +152,8 @@ class Project(Case):
         template, tested = (json.loads(path.read_text())["devDependencies"]
                             for path in (typescript.ROOT / "examples/typescript/counter/package.json", HERE / "npm/package.json"))
         self.assertLessEqual(template.items(), tested.items())
+        added = re.findall(r'package: \["(.+?)", "(.+?)"\]', (typescript.ROOT / "sdk/typescript/builder/globals.mjs").read_text())
+        self.assertTrue(added and set(added) <= tested.items(), added)
 
 
 class Examples(Case):
@@ -227,6 +232,29 @@ class Errors(Case):
                           r"src/actions.ts:2:1: error: wrong does not fit app.v1.Actions.Wrong",
                           r"app.proto:8:\d+: error: app.v1.Actions.Missing has no function; export `missing` from src/actions.ts")
         self.assertFalse((project / "dist").exists())
+
+    def test_missing_globals(self):
+        service = "message M { string text = 1 [(maroon.max_bytes) = 99]; } service App { rpc Run(M) returns (M); }"
+        project = self.project(service, '''import { needy } from "needy";
+            import { careful } from "careful";
+            export const run = () => ({ text: needy() + careful() });''')
+        for name, code in {"needy": "new URL(crypto.randomUUID()) + Buffer.from(new Intl.NumberFormat(), new AbortController())",
+                           "careful": 'typeof process === "undefined" ? globalThis.fetch : process.pid'}.items():
+            (package := project / "node_modules" / name).mkdir(parents=True)
+            (package / "index.js").write_text(f"export const {name} = () => {code};")
+            (package / "index.d.ts").write_text(f"export function {name}(): string;")
+        warning = r"node_modules/needy/index.js:1:\d+: warning: needy uses AbortController, Buffer, Intl.NumberFormat, "
+        self.assert_lines(self.check(project, CTL, "app", "build"), warning + r"crypto, which .*; for crypto, it needs `option \(maroon.sem")
+        source = (project / "src/index.ts").read_text()
+        (project / "src/index.ts").write_text(f"{source}\nnew URL(crypto.randomUUID());")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning,
+                          *(rf"src/index.ts:4:\d+: error: {name} is not available .* it needs `option" for name in ("URL", "crypto")))
+
+        (project / "app.proto").write_text(f"{SCHEMA}option (maroon.semantics) = 2;{service}")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning + "which .* results$",
+                          r"src/index.ts:4:\d+: error: TypeError: crypto.randomUUID cannot be used at the top level")
+        (project / "src/index.ts").write_text(f"{source}\nnew Intl.DateTimeFormat();\nnew Intl.Collator();")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning, r"src/index.ts:5:\d+: error: Intl.Collator is not available")
 
     def test_top_level(self):
         project = self.project('message Row { option (maroon.table) = {key: "n"}; uint32 n = 1; }'

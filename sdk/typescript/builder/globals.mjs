@@ -1,0 +1,121 @@
+// @ts-check
+// The globals that the engine lacks: finds their uses in a bundle, chooses the SDK's files that provide some of
+// them, and reports the others.
+
+export const USE_EXTERNAL = "declare a service with (maroon.actions) or (maroon.external) in the .proto file, and await its methods";
+const NEEDS_OPTION = "it needs `option (maroon.semantics) = 2;` in the .proto file";
+
+/** Globals that authors know from elsewhere, and their alternatives. Libraries may test for them. */
+const ADVICE = new Map([
+  ["fetch", USE_EXTERNAL],
+  ["XMLHttpRequest", USE_EXTERNAL],
+  ["WebSocket", USE_EXTERNAL],
+  ["process", "keep settings in a table"],
+  ["Buffer", "use Uint8Array, TextEncoder and TextDecoder"],
+  ["Intl", "format values in the client, or use a library in pure JavaScript"],
+  ["performance", "use Date.now()"],
+  ["setImmediate", "use queueMicrotask, or sleep(0) in a durable method"],
+]);
+
+/** An author may define these, and the type checker reports them otherwise. */
+const OTHERS = ["AbortController", "AbortSignal", "Blob", "DOMException", "EventTarget", "FormData", "Headers", "ReadableStream", "Request", "Response", "WebAssembly"];
+
+/**
+ * @typedef {object} Provider
+ * @property {string} file in gen/maroon/
+ * @property {string[]} names
+ * @property {RegExp[]} mentions a bundle gets the file if its code, with marks, matches all of these
+ * @property {[name: string, version: string]} [package]
+ * @property {boolean} [forOldDependencies] dependencies get it without semantics 2
+ */
+
+/** @type {Provider[]} In the order of their installation. */
+const PROVIDERS = [
+  { file: "web-crypto", names: ["crypto"], mentions: [/crypto\b/] },
+  { file: "web-subtle", names: ["crypto"], mentions: [/crypto\b/, /\bsubtle\b/], package: ["@noble/hashes", "2.5.1"] },
+  // Validators take the error for a missing URL as proof that their input is invalid.
+  { file: "web-url", names: ["URL", "URLSearchParams"], mentions: [/__missing_(global_)?URL/], package: ["core-js-pure", "3.51.0"], forOldDependencies: true },
+  { file: "web-intl", names: ["Intl", "Intl.DateTimeFormat"], mentions: [/Intl\b/, /\bDateTimeFormat\b/], package: ["moment-timezone", "0.6.6"] },
+];
+
+/** esbuild puts this before each use of such a global, and leaves local variables of the same name alone. */
+const MARK = "__missing_";
+const USE = new RegExp(`(typeof )?${MARK}(global_)?(\\w+)(?=(\\.\\w+|\\()?)`, "g");
+/** A test for a global guards the uses on this many lines. */
+const GUARDED_LINES = 5;
+
+/** For esbuild's option `define`. */
+export const MARKS = Object.fromEntries(
+  [...ADVICE.keys(), ...OTHERS, "crypto", "URL", "URLSearchParams"].flatMap((name) => [
+    [name, `${MARK}${name}`],
+    [`globalThis.${name}`, `${MARK}global_${name}`],
+  ]),
+);
+
+/**
+ * Returns the providers of the globals that the code mentions.
+ * @param {string} code with marks
+ * @param {number} semantics
+ */
+export function chooseProviders(code, semantics) {
+  return PROVIDERS.filter(({ mentions, forOldDependencies }) => (semantics >= 2 || forOldDependencies) && mentions.every((text) => text.test(code)));
+}
+
+/**
+ * Lists the uses of globals that no nearby test guards, and removes the marks without moving any column.
+ * @param {string} code
+ * @param {import("./source-map.mjs").SourceMap} map
+ */
+function findUses(code, map) {
+  /** @type {{name: string, location: string}[]} */
+  const uses = [];
+  /** @type {Map<string, number>} */
+  const testedOn = new Map();
+  const lines = code.split("\n").map((line, i) =>
+    line.replace(USE, (text, test, property, global, /** @type {string | undefined} */ next, /** @type {number} */ column) => {
+      const location = map.locate(i + 1, column + 1) ?? "gen/";
+      const name = global === "Intl" && next?.startsWith(".") ? global + next : global;
+      const inDependency = location.includes("node_modules/");
+      if (test || (inDependency && property && !next)) testedOn.set(global, i);
+      const isGuarded = inDependency ? i - (testedOn.get(global) ?? -Infinity) < GUARDED_LINES : test;
+      if (!isGuarded && !location.startsWith("gen/")) uses.push({ name, location });
+      return `${test ?? ""}${property ? "globalThis." : ""}${global}`.padEnd(text.length);
+    }),
+  );
+  return { uses, code: lines.join("\n") };
+}
+
+/**
+ * Returns the code without marks, an error for each use of a missing global by the author, and a warning for each
+ * dependency that uses any.
+ * @param {string} marked
+ * @param {import("./source-map.mjs").SourceMap} map
+ * @param {Provider[]} providers those in the bundle
+ * @param {number} semantics
+ */
+export function checkGlobals(marked, map, providers, semantics) {
+  const { uses, code } = findUses(marked, map);
+  const needsOption = (/** @type {string} */ name) => semantics < 2 && PROVIDERS.some(({ names }) => names.includes(name));
+  /** @type {string[]} */
+  const errors = [];
+  /** @type {Map<string, {location: string, names: Set<string>}>} */
+  const dependencies = new Map();
+  for (const { name, location } of uses) {
+    const dependency = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(location)?.[1];
+    const isProvided = providers.some(({ names }) => names.includes(name));
+    if (dependency === undefined && !OTHERS.includes(name) && (!isProvided || semantics < 2)) {
+      const advice = needsOption(name) ? NEEDS_OPTION : ADVICE.get(name.split(".")[0]);
+      errors.push(`${location}: error: ${name} is not available in an application; ${advice}`);
+    } else if (dependency !== undefined && !isProvided && !providers.some((provider) => provider.package?.[0] === dependency)) {
+      const found = dependencies.get(dependency) ?? { location: location.replace(/^.*(?=node_modules\/)/, ""), names: new Set() };
+      dependencies.set(dependency, found);
+      found.names.add(name);
+    }
+  }
+  const warnings = [...dependencies].map(([dependency, { location, names }]) => {
+    const optional = [...names].filter(needsOption);
+    const advice = optional.length > 0 ? `; for ${optional.join(" and ")}, ${NEEDS_OPTION}` : "";
+    return `${location}: warning: ${dependency} uses ${[...names].sort().join(", ")}, which this application lacks, so some of its functions may fail or give wrong results${advice}`;
+  });
+  return { code, errors, warnings };
+}

@@ -1,0 +1,136 @@
+// The test runs these functions in the application and in Node.js, and compares the results.
+import { TZDate, tzOffset, tzScan } from "@date-fns/tz";
+import { addDays, addHours, differenceInHours, format, formatISO, startOfDay } from "date-fns";
+import { DateTime } from "luxon";
+import { customAlphabet, nanoid } from "nanoid";
+import * as uuid from "uuid";
+import * as v from "valibot";
+import { z } from "zod";
+
+/** Zones, and times at which their clocks changed. */
+const CHANGES: [string, number][] = [
+  ["Europe/Berlin", Date.UTC(2026, 2, 29, 1)],
+  ["Europe/Berlin", Date.UTC(2026, 9, 25, 1)],
+  ["Europe/London", Date.UTC(2051, 2, 26, 1)],
+  ["America/New_York", Date.UTC(2026, 2, 8, 7)],
+  ["US/Pacific", Date.UTC(2026, 10, 1, 9)],
+  ["America/Havana", Date.UTC(2024, 2, 10, 5)],
+  ["America/Sao_Paulo", Date.UTC(2017, 9, 15, 3)],
+  ["Australia/Lord_Howe", Date.UTC(2026, 3, 4, 15)],
+  ["Pacific/Apia", Date.UTC(2011, 11, 30, 10)],
+  ["Asia/Kathmandu", Date.UTC(1985, 11, 31, 18, 30)],
+  ["Africa/Monrovia", Date.UTC(1972, 0, 7, 0, 44, 30)],
+  ["UTC", 0],
+];
+const URLS = [
+  "https://example.com/a.png",
+  "HTTP://User:p%40ss@EXAMPLE.com:80/a/../b c?q=ä&q=2+3#x y",
+  "https://bücher.example/",
+  "http://[::ffff:1.2.3.4]:8080",
+  "http://0x7f.1/",
+  "mailto:ada@example.com",
+  "https://example.com:99999",
+  "https://exa mple.com",
+  "/relative",
+  "",
+];
+const MOMENT = Date.UTC(2026, 6, 4, 17, 5, 9, 42);
+const DATES = [{}, { year: "numeric" }, { weekday: "long" }, { day: "2-digit" }, { year: "numeric", month: "long" }, { month: "short", day: "numeric" },
+  { year: "2-digit", month: "2-digit", day: "2-digit" }, { weekday: "short", year: "numeric", month: "numeric", day: "numeric" },
+  { weekday: "long", year: "numeric", month: "long", day: "numeric" }, { era: "short", year: "numeric", month: "short", day: "numeric" },
+  { year: "numeric", month: "numeric" }, { month: "long", day: "numeric" }];
+const TIMES = [{}, { hour: "numeric" }, { hour: "2-digit", minute: "2-digit" }, { hour: "numeric", minute: "numeric", hour12: false },
+  { hour: "numeric", minute: "numeric", second: "numeric", fractionalSecondDigits: 2, timeZoneName: "short" },
+  { hour: "numeric", minute: "numeric", hourCycle: "h23", timeZoneName: "longOffset" }];
+const STYLES = [undefined, "full", "long", "medium", "short"];
+
+const bytes = (text: string) => new TextEncoder().encode(text);
+const hex = (buffer: ArrayBuffer) => Array.from(new Uint8Array(buffer), (byte) => byte.toString(16)).join(" ");
+
+async function attempt(run: () => unknown) {
+  try {
+    return await run();
+  } catch (error) {
+    return (error as Error).name;
+  }
+}
+
+function formatted(options: object) {
+  const formatter = new Intl.DateTimeFormat("en-US", { timeZone: "America/Chicago", ...options });
+  return [options, formatter.format(MOMENT), formatter.formatToParts(MOMENT).map(({ type }) => type)];
+}
+
+const zodUser = z.object({ site: z.url(), secure: z.httpUrl(), id: z.uuid(), host: z.ipv6(), seen: z.iso.datetime() });
+const valibotUser = v.object({ site: v.pipe(v.string(), v.url()), id: v.pipe(v.string(), v.uuid()), seen: v.pipe(v.string(), v.isoTimestamp()) });
+const user = (url: string) => ({ site: url, secure: url, id: uuid.v4(), host: "::1", seen: "2026-01-01T00:00:00.000Z" });
+
+export const checks: Record<string, (() => unknown)[]> = {
+  zod: URLS.map((url) => () => zodUser.safeParse(user(url)).error?.issues ?? "valid"),
+  valibot: URLS.map((url) => () => v.safeParse(valibotUser, user(url)).issues?.map(({ message }) => message) ?? "valid"),
+  uuid: [
+    () => [uuid.v1(), uuid.v4(), uuid.v4({}), uuid.v6(), uuid.v7(), crypto.randomUUID()].map((id) => [uuid.validate(id), uuid.version(id)]),
+    () => [uuid.v3("maroon", uuid.v3.DNS), uuid.v5("maroon", uuid.v5.URL), uuid.v7({ msecs: MOMENT }).slice(0, 15)],
+  ],
+  nanoid: [() => [/^[\w-]{21}$/.test(nanoid()), nanoid() === nanoid(), /^[abc]{40}$/.test(customAlphabet("abc", 40)())]],
+  luxon: [
+    ...CHANGES.map(([zone, at]) => () => {
+      const [before, after] = [at - 1000, at].map((time) => DateTime.fromMillis(time, { zone }));
+      const wall = before.setZone("utc", { keepLocalTime: true }).plus({ minutes: 20 }).toISO({ includeOffset: false })!;
+      const derived = [before.plus({ days: 1 }), before.plus({ hours: 24 }), after.startOf("day"), DateTime.fromISO(wall, { zone })];
+      return [before, after, ...derived, after.isInDST, after.toFormat("ccc d LLLL yyyy HH:mm ZZ")];
+    }),
+    () => ["America/Denver", "Asia/Kolkata"].map((zone) => DateTime.fromMillis(MOMENT, { zone, locale: "en-US" }).toLocaleString(DateTime.DATETIME_FULL)),
+    () => DateTime.fromMillis(0, { zone: "Mars/Olympus" }).invalidReason,
+  ],
+  "date-fns": [
+    ...CHANGES.map(([zone, at]) => () => {
+      const [before, after] = [at - 1000, at].map((time) => new TZDate(time, zone));
+      const dates = [before, after, addDays(before, 1), addHours(before, 24), startOfDay(after)];
+      return [dates.map((date) => formatISO(date)), tzOffset(zone, before), differenceInHours(dates[2], before), format(after, "PPpp XXX")];
+    }),
+    () => tzScan("Europe/Berlin", { start: new Date(Date.UTC(2026, 2, 20)), end: new Date(Date.UTC(2026, 3, 20)) }),
+  ],
+  Intl: [
+    ...DATES.map((date) => () => TIMES.map((time) => formatted({ ...date, ...time }))),
+    ...STYLES.map((dateStyle) => () => STYLES.filter((style) => style !== "full").map((timeStyle) => formatted({ dateStyle, timeStyle }))),
+    ...CHANGES.map(([timeZone, at]) => () => Intl.DateTimeFormat("en", { timeZone, timeZoneName: "short" }).format(at)),
+    () => attempt(() => new Intl.DateTimeFormat("en").format(NaN)),
+    () => new Intl.DateTimeFormat("en", { timeZone: "europe/berlin" }).resolvedOptions().timeZone,
+  ],
+  URL: [
+    ...URLS.map((text) => () =>
+      attempt(() => {
+        const url = new URL(text);
+        return [url.href, url.origin, url.username, url.host, url.pathname, [...url.searchParams], url.hash];
+      }),
+    ),
+    () => {
+      const url = new URL("../b?z=1", "https://example.com/x/y/");
+      url.searchParams.append("a", "1 &é");
+      url.searchParams.sort();
+      return [url, `${new URLSearchParams({ q: "a+b=c" })}`, url.searchParams instanceof URLSearchParams];
+    },
+  ],
+  crypto: [
+    ...["SHA-1", "SHA-256", "SHA-384", "SHA-512"].map((hash) => async () => {
+      const data = bytes("maroon ".repeat(40)).subarray(3);
+      const key = await crypto.subtle.importKey("raw", bytes("secret"), { name: "HMAC", hash }, false, ["sign", "verify"]);
+      const signature = await crypto.subtle.sign("HMAC", key, data);
+      const forged = [signature.slice(0, -1), new Uint8Array(signature).map((byte, i) => (i === 0 ? byte ^ 1 : byte))];
+      const verdicts = await Promise.all([signature, ...forged].map((one) => crypto.subtle.verify("HMAC", key, one, data)));
+      return [hex(await crypto.subtle.digest({ name: hash }, data)), hex(signature), verdicts];
+    }),
+    () => attempt(() => crypto.subtle.digest("MD5", bytes(""))),
+    async () => {
+      const key = await crypto.subtle.importKey("raw", bytes("secret"), { name: "HMAC", hash: "SHA-256" }, false, ["verify"]);
+      return attempt(() => crypto.subtle.sign("HMAC", key, bytes("")));
+    },
+    () => attempt(() => crypto.getRandomValues(new Uint8Array(65537))),
+    () => attempt(() => crypto.getRandomValues(new Float32Array(1) as never)),
+    () => {
+      const words = new BigUint64Array(4);
+      crypto.getRandomValues(words.subarray(1, 3));
+      return [Array.from(words, (word) => word === 0n), crypto.getRandomValues(new Uint8Array(0)).length];
+    },
+  ],
+};

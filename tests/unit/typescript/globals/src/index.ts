@@ -1,0 +1,24 @@
+import { sleep, type Text } from "../gen";
+import type {} from "../gen/maroon/web-crypto"; // Nothing else checks the types of these files.
+import type {} from "../gen/maroon/web-intl";
+import type {} from "../gen/maroon/web-subtle";
+import type {} from "../gen/maroon/web-url";
+import { checks } from "./checks";
+
+export const check = async ({ text, index }: Text) => ({ text: JSON.stringify(await checks[text][index]()) });
+
+export async function draw() {
+  const values = () => [crypto.randomUUID(), crypto.getRandomValues(new BigUint64Array(2)).join("-")];
+  const before = values();
+  const url = new URL("https://example.com/");
+  await sleep(1);
+  url.searchParams.set("id", crypto.randomUUID());
+  return { text: [...before, ...values(), url].join(" ") };
+}
+
+export const read = () => ({ text: crypto.randomUUID() });
+
+export function format({ text }: Text) {
+  const { locale, ...options } = JSON.parse(text);
+  return { text: new Intl.DateTimeFormat(locale, options).format() };
+}

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { webcrypto } from "node:crypto";
+import { test } from "node:test";
+import { start } from "../gen/testing";
+import { checks } from "../src/checks";
+
+declare global {
+  const crypto: webcrypto.Crypto;
+}
+
+if (!("crypto" in globalThis)) Object.assign(globalThis, { crypto: webcrypto }); // Node.js 18
+process.env.TZ = "UTC";
+
+test("libraries and globals give the same results as in Node.js", async (t) => {
+  const { globals } = await start(t);
+  const differences = [];
+  for (const [text, functions] of Object.entries(checks)) {
+    for (const [index, run] of functions.entries()) {
+      // Releases of Node.js differ in the space before AM, and in the name of the offset zero.
+      const expected = JSON.stringify(await run()).replaceAll("\u202f", " ").replaceAll('GMT+0"', 'GMT"');
+      const actual = await globals.check({ text, index }).then((response) => response.text, String);
+      if (actual !== expected) differences.push(`${text} ${index}:\n${actual}\n${expected}`);
+    }
+  }
+  assert.equal(differences.join("\n"), "");
+});
+
+test("random values differ across calls, waits and crashes, and are the same in every run", async (t) => {
+  const runs = [];
+  for (const crash of [false, true]) {
+    const { globals } = await start(t, { crash });
+    runs.push([await globals.draw({}), await globals.draw({})].flatMap(({ text }) => text.split(" ")));
+  }
+  assert.equal(new Set(runs[0]).size, 10);
+  assert.deepEqual(runs[0], runs[1]);
+});
+
+test("read-only methods cannot draw random values", async (t) => {
+  const { globals } = await start(t);
+  await assert.rejects(globals.read({}), { message: /crypto\.randomUUID cannot be used in .*, which is read-only/ });
+});
+
+test("formats that are not supported are errors", async (t) => {
+  const { globals } = await start(t);
+  const format = (options: object) => globals.format({ text: JSON.stringify(options) });
+  assert.equal((await format({ timeZone: "America/Chicago" })).text, "12/31/2025");
+  for (const options of [{ locale: "de" }, { calendar: "hebrew" }, { year: "numeric", day: "numeric" }, { timeZoneName: "longGeneric" }]) {
+    await assert.rejects(format(options), { message: /RangeError: Intl.DateTimeFormat: .* is not supported/ });
+  }
+});
