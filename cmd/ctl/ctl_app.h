@@ -23,6 +23,7 @@ int ctl_app_deploy(const struct ctl_options *options);
 int ctl_app_activate(const struct ctl_options *options);
 int ctl_app_prune(const struct ctl_options *options);
 int ctl_app_remove(const struct ctl_options *options);
+int ctl_app_config(const struct ctl_options *options);
 int ctl_app_logs(const struct ctl_options *options);
 int ctl_app_rows(const struct ctl_options *options);
 

@@ -1,4 +1,5 @@
 #include "controlplane/admin/admin_routes.h"
+#include "controlplane/admin/admin_app_config.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -442,6 +443,18 @@ static enum MHD_Result show_schema(struct admin *admin, struct admin_request *re
     return ask_state(admin, request, admin_tasks_schema);
 }
 
+/* ---- an application's configuration ---- */
+
+static enum MHD_Result show_config(struct admin *admin, struct admin_request *request) {
+    return ask_state(admin, request, admin_app_config_show);
+}
+
+static enum MHD_Result set_config(struct admin *admin, struct admin_request *request) {
+    char *body;
+    unsigned code = admin_app_config_set(&admin->setup, admin_request_argument, request, &body);
+    return admin_reply(request->connection, code, "application/json", body);
+}
+
 /* ---- the table ---- */
 
 /* Without security, the token guards every POST, and with `admin-token-for = data` also the routes of
@@ -482,6 +495,8 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/applications/activate", IDENTITY_ROLE_DEPLOY, activate},
     {ADMIN_POST, "/v1/applications/prune", IDENTITY_ROLE_DEPLOY, prune},
     {ADMIN_POST, "/v1/applications/remove", IDENTITY_ROLE_DEPLOY, remove_application},
+    {ADMIN_GET, "/v1/applications/config", IDENTITY_ROLE_READ, show_config},
+    {ADMIN_POST, "/v1/applications/config", IDENTITY_ROLE_DEPLOY, set_config},
     {ADMIN_GET, "/v1/logs", IDENTITY_ROLE_DATA, get_logs},
     {ADMIN_GET, "/v1/tasks", IDENTITY_ROLE_DATA, list_tasks},
     {ADMIN_GET, "/v1/tasks/show", IDENTITY_ROLE_DATA, show_task},

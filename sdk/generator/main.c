@@ -285,6 +285,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     plugin_mark_actions(&report, language->write == plugin_write_typescript);
     size_t set_bytes;
     uint32_t abi = choose_abi(&report, language);
+    plugin_expand_config(&report);
     plugin_expand_tables(&report, abi);
     uint8_t *set;
     struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
@@ -295,6 +296,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         plugin_check_proto2(&report, schema);
         plugin_check_access(&report, schema);
         plugin_check_queues(&report, schema);
+        plugin_check_config(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */

@@ -102,6 +102,12 @@ void plugin_warn_ignored_routes(struct plugin_report *report);
 bool plugin_has_rules(const struct plugin_report *report);
 void plugin_check_access(struct plugin_report *report, const struct schema *schema);
 
+/* ---- config.c ---- */
+
+/* Checks the message with (maroon.config), and makes it a table, which is how nodes see it. */
+void plugin_expand_config(struct plugin_report *report);
+void plugin_check_config(struct plugin_report *report, const struct schema *schema);
+
 /* ---- queues.c ---- */
 
 void plugin_check_queues(struct plugin_report *report, const struct schema *schema);

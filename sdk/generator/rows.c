@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "schema/app_config.h"
+
 struct rows {
     struct plugin_text *text;
     const struct schema_table *table;
@@ -258,9 +260,25 @@ static void check_parameters(const struct rows *r) {
     }
 }
 
+static void write_config(const struct rows *r) {
+    char name[PLUGIN_NAME_BYTES], full[PLUGIN_NAME_BYTES];
+    snprintf(full, sizeof full, "%.400s.Config", r->text->schema->package);
+    plugin_type_name(r->text->schema, full, name);
+    plugin_take(&r->text->functions, name, r->table->message->name);
+    fprintf(r->text->out,
+            "/* Returns the current configuration, which `maroonctl app config` changes. */\n"
+            "static inline struct %s %s(void) {\n    struct %s values;\n"
+            "    mrn_row_get(%u, &(bool){false}, &values);\n    return values;\n}\n\n",
+            r->name, name, r->name, r->number);
+}
+
 void plugin_rows(struct plugin_text *text, uint32_t table) {
     struct rows r = {.text = text, .table = &text->schema->tables[table], .number = table};
     plugin_type_name(text->schema, r.table->message->name, r.name);
+    if (r.table == schema_config(text->schema)) {
+        write_config(&r);
+        return;
+    }
     fprintf(text->out, "/* ---- table %s ---- */\n\n", plugin_last(r.table->message->name));
     check_parameters(&r);
     by_key(&r);

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "schema/app_config.h"
 #include "sdk/generator/rust.h"
 
 struct table_writer {
@@ -218,8 +219,18 @@ void rust_write_table(struct rust *rust, uint32_t position) {
         "impl internal::Row for %s {\n    const TABLE: u32 = %u;\n"
         "    const CHANGE_OFFSET: usize = %u;\n\n"
         "    fn change(&mut self) -> &mut maroon::Change {\n        &mut self._change\n    }\n"
-        "}\n\nimpl %s {\n",
-        type, position, w.table->message->change_offset, type);
+        "}\n\n",
+        type, position, w.table->message->change_offset);
+    if (w.table == schema_config(rust->schema)) {
+        rust_print(
+            rust,
+            "/// Returns the current configuration, which `maroonctl app config` changes.\n"
+            "pub fn config() -> %s {\n"
+            "    unsafe { internal::get(false, |at| at.write(0)) }.unwrap_or_default()\n}\n\n",
+            type);
+        return;
+    }
+    rust_print(rust, "impl %s {\n", type);
     write_rows(&w);
     if (w.table->by_key != NULL)
         write_key_prefixes(&w);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/app_config.h"
 #include "schema/places.h"
 #include "sdk/generator/ts.h"
 
@@ -188,7 +189,9 @@ static void name_services(struct ts *ts, const struct schema_method *methods, ui
 
 static void name_table(struct ts *ts, const struct schema_table *table) {
     const char *name = plural(ts, ts_camel(ts, ts_name_of(ts, table->message->name), false));
-    if (ts_is_among(name, RESERVED) || subject_of(&ts->module, name) != NULL)
+    if (table == schema_config(ts->schema))
+        name = "config";
+    else if (ts_is_among(name, RESERVED) || subject_of(&ts->module, name) != NULL)
         name = ts_format(ts, "%sTable", name);
     ts_take(ts, &ts->module, name, table_subject(ts, table));
 }

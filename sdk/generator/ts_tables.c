@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/app_config.h"
 #include "schema/places.h"
 #include "sdk/generator/ts.h"
 
@@ -102,7 +103,19 @@ static void write_table(struct ts *ts, uint32_t position) {
     ts_print(ts, "]) as $%sTable;\n", row);
 }
 
+static void write_config(struct ts *ts, uint32_t position) {
+    const char *type = ts_name_of(ts, ts->schema->tables[position].message->name);
+    ts_print(ts,
+             "\nconst $config = $createTable(%u, 1, []) as $.Table<%s & { " SCHEMA_CONFIG_KEY
+             "?: boolean }, never, [boolean]>;\n"
+             "/** Returns the current configuration, which `maroonctl app config` changes. */\n"
+             "export function config(): %s {\n"
+             "  const values = $config.getOrDefault(false);\n"
+             "  delete values." SCHEMA_CONFIG_KEY ";\n  return values;\n}\n",
+             position, type, type);
+}
+
 void ts_write_tables(struct ts *ts) {
     for (uint32_t i = 0; i < ts->schema->table_count; i++)
-        write_table(ts, i);
+        (&ts->schema->tables[i] == schema_config(ts->schema) ? write_config : write_table)(ts, i);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/app_config.h"
 #include "schema/build.h"
 #include "sdk/generator/ts.h"
 
@@ -168,11 +169,13 @@ static const char *field_note(struct ts *ts, const struct schema_message *messag
 
 static void write_message(struct ts *ts, const struct schema_message *message) {
     struct ts_scope scope = {0};
+    const struct schema_table *config = schema_config(ts->schema);
+    const uint32_t hidden = config != NULL && config->message == message ? config->key_count : 0;
     ts_print(ts, "\n");
     ts_write_comment(ts, "", message->name, NULL);
     ts_print(ts, "export interface %s {%s", ts_name_of(ts, message->name),
              message->field_count > 0 ? "\n" : "");
-    for (uint32_t i = 0; i < message->field_count; i++) {
+    for (uint32_t i = hidden; i < message->field_count; i++) {
         const struct schema_field *field = &message->fields[i];
         const char *subject = ts_format(ts, "%s.%s", message->name, field->name);
         ts_take(ts, &scope, ts_field_name(ts, field), subject);

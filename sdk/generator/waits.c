@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "schema/app_config.h"
+
 #define CHILD_NAME_MAX_BYTES 390 /* with a suffix, plugin_take would refuse a longer name */
 
 struct called {
@@ -266,7 +268,8 @@ void plugin_write_waits(struct plugin_text *text) {
               "this place ---- */\n\n",
               out);
     for (uint32_t i = 0; i < schema->table_count; i++)
-        write_table(text, i);
+        if (&schema->tables[i] != schema_config(schema))
+            write_table(text, i);
     if (schema->outside_count > 0)
         fputs(
             "/* ---- services outside: asks, and waits for the answer. _ask and _answer: the same "

@@ -163,7 +163,7 @@ impl Sandbox {
         }
     }
 
-    /// Stores a row, or replaces the one with its key.
+    /// Stores a row, or replaces the one with its key, or the configuration.
     #[track_caller]
     pub fn seed<R: Row>(&mut self, row: &R) {
         self.command(&format!(r#""op":"seed","table":{},"row":"{}""#, R::TABLE, encode(row)));

@@ -9,6 +9,7 @@
 #include "proto/wire_import.h"
 #include "runtime/deploy/usage.h"
 #include "runtime/runtime.h"
+#include "schema/app_config.h"
 #include "schema/stored.h"
 
 /* Returns NULL before the first deployment, and for a native build. */
@@ -155,6 +156,29 @@ static int import_row(struct app_epochs *epochs, struct wire_import_rows head, s
     return 0;
 }
 
+/* Names every field, so that the message replaces the whole configuration. */
+static int configure(struct app_epochs *epochs, const struct app_version *active,
+                     struct app_bytes values, FILE *out) {
+    const struct schema_table *table = schema_config(active->application->schema);
+    const struct schema_message *message = table->message;
+    const struct wire_order_configure head = {{WIRE_ORDER_CONFIGURE, 0},
+                                              active->hash,
+                                              (uint16_t)(message->field_count - table->key_count)};
+    struct runtime_order_outcome outcome;
+    struct reason_message reason;
+    struct buffer order = {0};
+    buffer_add(&order, &head, sizeof head);
+    for (uint32_t i = table->key_count; i < message->field_count; i++)
+        buffer_add(&order, &message->fields[i].number, sizeof(uint32_t));
+    buffer_add(&order, values.bytes, values.length_bytes);
+    int error = app_epochs_order(epochs, order.bytes, (uint32_t)order.length_bytes, &outcome);
+    free(order.bytes);
+    if (!error && outcome.code != MRN_CODE_OK)
+        fprintf(out, "cannot set the configuration: %s",
+                reason_text(outcome.code, outcome.text, &reason));
+    return error;
+}
+
 int app_admin_seed(struct app_epochs *epochs, const struct schema *schema, uint32_t table,
                    struct app_bytes row, FILE *out) {
     uint32_t slot, position;
@@ -164,6 +188,9 @@ int app_admin_seed(struct app_epochs *epochs, const struct schema *schema, uint3
     else if (!find_table(active->application->schema, schema, &schema->tables[table], &position))
         fprintf(out, "the active version has no table %s",
                 schema_table_name(schema, &schema->tables[table]));
+    else if (&active->application->schema->tables[position] ==
+             schema_config(active->application->schema))
+        return configure(epochs, active, row, out);
     else
         return import_row(epochs,
                           (struct wire_import_rows){active->hash, position, WIRE_IMPORT_REPLACE},

@@ -16,7 +16,7 @@ int app_admin_deploy(struct app_epochs *epochs, const struct app_version *versio
                      FILE *out, bool *ret_deployed);
 
 /* Stores an encoded row of a table of `schema` in the active version's table of that name, as
- * `maroonctl import --replace` does. Prints the reason for a refusal to `out`, and otherwise nothing. */
+ * `maroonctl import --replace` does, or replaces the configuration. Prints the reason for a refusal to `out`, and otherwise nothing. */
 int app_admin_seed(struct app_epochs *epochs, const struct schema *schema, uint32_t table,
                    struct app_bytes row, FILE *out);
 

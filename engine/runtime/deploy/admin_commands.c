@@ -20,6 +20,28 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
     va_end(arguments);
 }
 
+bool runtime_order_transaction(struct runtime *runtime, const struct method_entry *method,
+                               const struct runtime_epoch *epoch, uint32_t offset_bytes,
+                               struct runtime_order_outcome *outcome) {
+    struct mrn_context *context = &runtime->context;
+    runtime_state_transaction_begin(&runtime->state);
+    runtime_context_begin(context, method, 0, epoch->logical_time_us, 0);
+    enum mrn_code code = runtime_handle(context, (const uint8_t *)epoch->order + offset_bytes,
+                                        epoch->order_bytes - offset_bytes);
+    if (code != MRN_CODE_OK) {
+        runtime_state_undo(&runtime->state);
+        runtime_index_undo(&runtime->rows);
+    }
+    runtime_index_keep(&runtime->rows);
+    runtime_state_transaction_end(&runtime->state);
+    if (code == MRN_CODE_OK)
+        tasks_observe_kept(runtime);
+    else
+        runtime_order_refuse(outcome, code, "%.*s", (int)context->response_bytes,
+                             context->response + sizeof(uint32_t));
+    return code == MRN_CODE_OK;
+}
+
 bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code) {
     const struct runtime_machine *machine = &runtime->config.machine;
     const struct code_record *record =
@@ -45,14 +67,14 @@ bool runtime_order_rewinds(const struct runtime *runtime, const struct runtime_e
 }
 
 /* A client retries a command until it sees the outcome, and other commands may run in between.
- * An activation, a prune, a removal or a change to durable calls must therefore run only once per
+ * An activation, a prune, a removal, or a change to durable calls or the configuration must therefore run only once per
  * nonce. */
 static bool ended_before(const struct runtime *runtime, const struct runtime_epoch *epoch,
                          struct runtime_order_outcome *ret_outcome) {
     struct wire_order_head head;
     uint16_t kind = kind_of(epoch);
     if (kind != WIRE_ORDER_ACTIVATE && kind != WIRE_ORDER_PRUNE && kind != WIRE_ORDER_CALL &&
-        kind != WIRE_ORDER_REMOVE)
+        kind != WIRE_ORDER_REMOVE && kind != WIRE_ORDER_CONFIGURE)
         return false;
     memcpy(&head, epoch->order, sizeof head);
     return runtime_order_outcome(runtime, head.nonce, ret_outcome) && ret_outcome->kind == kind;
@@ -63,6 +85,7 @@ int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epo
         return 0;
     runtime->deployment->awaited = 0;
     bool calls = epoch->body_count > 0 || kind_of(epoch) == WIRE_ORDER_CALL ||
+                 kind_of(epoch) == WIRE_ORDER_CONFIGURE ||
                  runtime_due_us(runtime) <= epoch->logical_time_us;
     if (calls && !runtime_deployment_ready(runtime))
         return MRN_ERR_AGAIN;
@@ -99,8 +122,8 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
     }
     if (kind == WIRE_ORDER_PIECE)
         return runtime_code_piece(runtime, epoch, outcome);
-    if (kind == WIRE_ORDER_CALL) {
-        tasks_order(runtime, epoch, outcome);
+    if (kind == WIRE_ORDER_CALL || kind == WIRE_ORDER_CONFIGURE) {
+        (kind == WIRE_ORDER_CALL ? tasks_order : runtime_app_config_order)(runtime, epoch, outcome);
         return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
     }
     memcpy(&order, epoch->order, epoch->order_bytes);

@@ -8,6 +8,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
+#include "schema/app_config.h"
 #include "wasm/wasm.h"
 
 #define SCHEMA_PART_BYTES 32768
@@ -106,7 +107,6 @@ static enum mrn_code describe(struct mrn_context *context, const void *bytes, si
 struct batch {
     struct wire_import_rows head;
     const uint8_t *at, *end;
-    struct row_application application; /* a copy whose spans lie in scratch memory */
     struct wire_import_counts counts;
     uint32_t position; /* of the current row */
 };
@@ -114,6 +114,42 @@ struct batch {
 static const struct schema_memory *scratch_memory(void *instance) {
     (void)instance;
     return &module_scratch_memory;
+}
+
+struct edit {
+    struct row_application application; /* a copy whose spans lie in scratch memory */
+    void (*function)(void *user);
+    void *user;
+};
+
+static void enter_and_edit(void *user) {
+    const struct edit *edit = user;
+    (void)module_enter(&edit->application);
+    edit->function(edit->user);
+}
+
+enum mrn_code runtime_edit_rows(struct mrn_context *context,
+                                const struct row_application *application,
+                                void (*function)(void *user), void *user) {
+    static const struct schema_span_calls SPAN_CALLS = {.memory = scratch_memory};
+    struct edit edit = {*application, function, user};
+    edit.application.machine.span_calls = &SPAN_CALLS;
+    const struct method_entry *entry = context->method;
+    struct method_entry bound = *entry; /* module_memory looks at the method's application */
+    bound.application = &edit.application;
+    context->method = &bound;
+    enum mrn_code code = module_system(context, enter_and_edit, &edit);
+    context->method = entry;
+    return code;
+}
+
+const struct row_application *runtime_active_application(const struct runtime *runtime,
+                                                         const struct wire_hash *code) {
+    const struct code_record *module =
+        runtime_code_record(runtime, runtime_code_find(runtime, code));
+    return module->status == RUNTIME_CODE_ACTIVE
+               ? &runtime->deployment->applications[module->application - 1].rows
+               : NULL;
 }
 
 /* Whether the active version reads the stored row as this canonical encoding. */
@@ -172,7 +208,6 @@ static void import_rows(void *user) {
     struct batch *batch = user;
     struct state *state = &module_current->runtime->state;
     state->overdraws = false; /* imported rows count against state-bytes like any others */
-    (void)module_enter(&batch->application);
     while (batch->at < batch->end && batch->position < WIRE_IMPORT_ROWS_MAX &&
            (batch->position == 0 || state->undo_used_bytes < state->undo_limit_bytes / 2)) {
         uint32_t length_bytes = UINT32_MAX;
@@ -198,29 +233,24 @@ static enum mrn_code fail_at_row(struct mrn_context *context, enum mrn_code code
 
 static enum mrn_code write_rows(struct mrn_context *context, const void *bytes,
                                 size_t length_bytes) {
-    static const struct schema_span_calls SPAN_CALLS = {.memory = scratch_memory};
     const struct runtime *runtime = context->runtime;
     if (length_bytes < sizeof(struct wire_import_rows))
         return malformed(context);
     struct batch batch = {.at = (const uint8_t *)bytes + sizeof batch.head,
                           .end = (const uint8_t *)bytes + length_bytes};
     memcpy(&batch.head, bytes, sizeof batch.head);
-    const struct code_record *module =
-        runtime_code_record(runtime, runtime_code_find(runtime, &batch.head.code));
-    if (module->status != RUNTIME_CODE_ACTIVE)
+    const struct row_application *application =
+        runtime_active_application(runtime, &batch.head.code);
+    if (application == NULL)
         return runtime_fail_reason(context, REASON_IMPORT_VERSION, NULL, "%s", "");
-    batch.application = runtime->deployment->applications[module->application - 1].rows;
-    batch.application.machine.span_calls = &SPAN_CALLS;
-    if (batch.head.table >= batch.application.schema->table_count ||
+    if (batch.head.table >= application->schema->table_count ||
         batch.head.mode > (WIRE_IMPORT_REPLACE | WIRE_IMPORT_DRY_RUN))
         return malformed(context);
-
-    const struct method_entry *entry = context->method;
-    struct method_entry bound = *entry; /* module_memory looks at the method's application */
-    bound.application = &batch.application;
-    context->method = &bound;
-    enum mrn_code code = module_system(context, import_rows, &batch);
-    context->method = entry;
+    if (runtime_has(runtime, FEATURE_ABI_3) &&
+        &application->schema->tables[batch.head.table] == schema_config(application->schema))
+        return runtime_fail(context, MRN_CODE_PERMISSION_DENIED,
+                            "the configuration cannot be imported; use `maroonctl app config set`");
+    enum mrn_code code = runtime_edit_rows(context, application, import_rows, &batch);
     return code == MRN_CODE_OK ? mrn_respond_bytes(context, &batch.counts, sizeof batch.counts)
                                : fail_at_row(context, code, batch.position);
 }

@@ -9,13 +9,27 @@
 
 #include <stdint.h>
 
+#include <maroon/code.h>
+
 struct method_entry;
+struct mrn_context;
+struct row_application;
 struct runtime;
+struct wire_hash;
 
 /* Returns NULL for any other method, and below FEATURE_IMPORT. The caller must require
  * WIRE_BODY_SYSTEM. The entry has no application. */
 const struct method_entry *runtime_import_method(const struct runtime *runtime, uint32_t service,
                                                  uint32_t method);
+
+/* Returns NULL unless this module is active. */
+const struct row_application *runtime_active_application(const struct runtime *runtime,
+                                                         const struct wire_hash *code);
+
+/* Like module_system, but `function` has this application's tables, with spans in scratch memory. */
+enum mrn_code runtime_edit_rows(struct mrn_context *context,
+                                const struct row_application *application,
+                                void (*function)(void *user), void *user);
 
 /* Gateways must not use the ranges below this number. */
 uint32_t runtime_import_ranges(const struct runtime *runtime);

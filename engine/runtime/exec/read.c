@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "runtime/exec/app_config.h"
 #include "runtime/exec/callers.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -18,7 +19,9 @@ static bool changes_nothing(const struct runtime *runtime, const struct method_e
 static const struct method_entry *find_method(struct runtime *runtime, uint32_t service,
                                               uint32_t method) {
     const struct method_entry *current = NULL;
-    if (runtime->deployment != NULL && tasks_is_legacy(runtime))
+    if (runtime->deployment != NULL && runtime->context.local_read)
+        current = runtime_app_config_reader(method);
+    if (current == NULL && runtime->deployment != NULL && tasks_is_legacy(runtime))
         current = tasks_legacy_read_method(runtime, service, method);
     return current != NULL ? current : runtime_method_find(runtime, service, method);
 }

@@ -9,6 +9,7 @@
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
+#include "schema/app_config.h"
 #include "schema/index_extended.h"
 #include "wasm/limits.h"
 
@@ -144,6 +145,19 @@ static inline void may_write(void) {
 
 void module_may_write(void) {
     may_write();
+}
+
+/* Generated code cannot write the configuration, but a module may call the imports itself. The runtime's
+ * own calls have a method without a name. */
+__attribute__((noinline, cold)) static void refuse_config(const struct row_table *table) {
+    if (current->method->name != NULL && runtime_has(current->runtime, FEATURE_ABI_3) &&
+        table->code == schema_config(current->application->schema))
+        module_stop(MRN_CODE_INTERNAL, "a method may not write the configuration");
+}
+
+static inline void may_write_table(const struct row_table *table) {
+    if (table->schema->key_bytes == sizeof(bool))
+        refuse_config(table);
 }
 
 /* Of code's row, as the row lies. */
@@ -606,6 +620,7 @@ static void insert_plain(const struct row_table *table, void *row, enum mrn_code
 }
 
 __attribute__((noinline)) static void save_other(const struct row_table *table, void *row) {
+    may_write_table(table);
     if (save_seen(table, row, false))
         return;
     if (is_plain(table) && module_change_of(table->code, row) == 0)
@@ -625,6 +640,7 @@ void mrn_row_save(uint32_t table, void *row) {
 void mrn_row_insert(uint32_t table, void *row) {
     const struct row_table *t = module_table(table);
     may_write();
+    may_write_table(t);
     if (is_plain(t))
         insert_plain(t, row, MRN_CODE_ALREADY_EXISTS);
     else
@@ -658,6 +674,7 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
     const struct row_table *t = module_table(table);
     uint64_t copy[KEY_WORDS], before[ROW_WORDS], place;
     may_write();
+    may_write_table(t);
     stored_key(t, key, copy);
     if (delete_seen(t, copy)) {
         tell_row(t, key);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/deploy/admin_commands.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
@@ -278,22 +279,9 @@ void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                              "an order calls maroon.v1.Tasks/Change, and nothing else");
         return;
     }
-    runtime_state_transaction_begin(&runtime->state);
-    runtime_context_begin(context, method, 0, epoch->logical_time_us, 0);
-    enum mrn_code code = runtime_handle(context, (const uint8_t *)epoch->order + sizeof order,
-                                        epoch->order_bytes - sizeof order);
-    if (code != MRN_CODE_OK) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
-    const uint8_t *bytes = context->response + sizeof(uint32_t);
-    if (code != MRN_CODE_OK) {
-        runtime_order_refuse(outcome, code, "%.*s", (int)context->response_bytes, bytes);
+    if (!runtime_order_transaction(runtime, method, epoch, sizeof order, outcome))
         return;
-    }
-    tasks_observe_kept(runtime);
+    const uint8_t *bytes = context->response + sizeof(uint32_t);
     struct maroon_change_response response = {0};
     (void)schema_decode(method->schema->response, bytes, context->response_bytes, &response, error);
     snprintf(outcome->text, sizeof outcome->text, "{\"count\":\"%llu\",\"after\":\"%llu\"}",

@@ -52,7 +52,7 @@ void change_ring_add_entry(struct change_ring *ring, uint32_t number,
 }
 
 /* A level, a setting or an admin command can change code, access rules, limits and layouts. Uploads
- * change none of them, and commands for durable calls record the rows that they write. */
+ * change none of them, and commands for durable calls and the configuration record the rows that they write. */
 static bool invalidates_everything(const struct runtime_epoch *epoch) {
     struct wire_order_head head;
     bool of_cluster = false;
@@ -64,7 +64,8 @@ static bool invalidates_everything(const struct runtime_epoch *epoch) {
         return true;
     memcpy(&head, epoch->order, sizeof head);
     return head.kind != WIRE_ORDER_OFFER && head.kind != WIRE_ORDER_PIECE &&
-           head.kind != WIRE_ORDER_CALL && head.kind != WIRE_ORDER_SECRET;
+           head.kind != WIRE_ORDER_CALL && head.kind != WIRE_ORDER_CONFIGURE &&
+           head.kind != WIRE_ORDER_SECRET;
 }
 
 void change_ring_end_epoch(struct change_ring *ring, const struct runtime *runtime,

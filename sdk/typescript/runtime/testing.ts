@@ -51,8 +51,8 @@ export interface Sandbox<Tables = unknown> {
   now(): Promise<Date>;
   /** Returns the lines of the application's log since the last use. Lines that a test does not read are printed after it. */
   log(): Promise<string>;
-  /** Stores rows, and replaces those that have their keys: `seed({ items: [{ sku: "tea" }] })`. */
-  seed(rows: { readonly [Table in keyof Tables]?: readonly Init<Tables[Table]>[] }): Promise<void>;
+  /** Stores rows, and replaces those that have their keys, or the configuration: `seed({ items: [{ sku: "tea" }], config: { fee: 30 } })`. */
+  seed(rows: { readonly [Table in keyof Tables]?: Table extends "config" ? Init<Tables[Table]> : readonly Init<Tables[Table]>[] }): Promise<void>;
   /**
    * Deploys a version, by default the project itself, as `maroonctl app deploy` does. Returns the plan, or rejects with it.
    * See `StartOptions.version`.
@@ -153,7 +153,7 @@ class Session {
       for (const [name, rows = []] of Object.entries(tables)) {
         const table = this.layout.tables.findIndex((candidate) => candidate.name === name);
         if (table < 0) throw new RangeError(`seed: the schema has no table ${name}`);
-        for (const row of rows) await this.send({ op: "seed", table, row: encodeImage(this.layout, this.layout.tables[table]!.row, row) });
+        for (const row of [rows].flat()) await this.send({ op: "seed", table, row: encodeImage(this.layout, this.layout.tables[table]!.row, row) });
       }
     },
     deploy: async (version = ".", { allow = [] } = {}) => {
