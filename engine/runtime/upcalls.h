@@ -52,6 +52,15 @@ int tasks_expire(struct runtime *runtime, uint32_t transaction_count);
 void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                  struct runtime_order_outcome *outcome);
 
+/* Runs `method` as a transaction whose request is the epoch's command, from `offset_bytes` on. Returns
+ * whether it committed; otherwise `outcome` has the refusal. */
+bool tasks_order_transaction(struct runtime *runtime, const struct method_entry *method,
+                             const struct runtime_epoch *epoch, uint32_t offset_bytes,
+                             struct runtime_order_outcome *outcome);
+/* Executes WIRE_ORDER_CONFIGURE. It works in a full state, and a refusal changes nothing. */
+void runtime_app_config_order(struct runtime *runtime, const struct runtime_epoch *epoch,
+                              struct runtime_order_outcome *outcome);
+
 /* ---- executing a transaction ---- */
 
 /* Returns the running or remembered call with this idempotency key, or NULL. */

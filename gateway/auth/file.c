@@ -34,9 +34,9 @@ static const struct {
     [AUTH_ISSUER] =
         {"issuer",
          "url, audience, audience-claim, require, tenants, roles, roles-claim, roles-format, "
-         "claims, scheme, cookie, jwks-file, jwks-url, ca-file, rate"},
+         "claims, scheme, cookie, jwks-file, jwks-url, ca-file, proxy, rate"},
     [AUTH_KEY] = {"key", "sha256, roles, claims, rate"},
-    [AUTH_WEBHOOK] = {"webhook", "scheme, secret, rate"},
+    [AUTH_WEBHOOK] = {"webhook", "scheme, secret, signature, time-header, signed, rate"},
 };
 
 /* ---- values ---- */
@@ -219,6 +219,10 @@ static bool take_ca_file(struct reading *r, const char *value) {
     return ini_path(&r->ini, value, path) && take_text(r, path, &r->section->ca_file);
 }
 
+static bool take_proxy(struct reading *r, const char *value) {
+    return ini_proxy(&r->ini, value, &r->section->proxy);
+}
+
 static bool take_jwks_file(struct reading *r, const char *value) {
     char *text = ini_read_file(&r->ini, value, JWKS_MAX_BYTES);
     if (!text)
@@ -285,8 +289,26 @@ static bool take_scheme(struct reading *r, const char *value) {
     r->section->webhook.scheme = !strcmp(value, "stripe")     ? WEBHOOK_STRIPE
                                  : !strcmp(value, "github")   ? WEBHOOK_GITHUB
                                  : !strcmp(value, "standard") ? WEBHOOK_STANDARD
+                                 : !strcmp(value, "hmac")     ? WEBHOOK_HMAC
                                                               : WEBHOOK_NONE;
-    return r->section->webhook.scheme || refuse(r, "scheme is stripe, github or standard");
+    return r->section->webhook.scheme || refuse(r, "scheme is stripe, github, standard or hmac");
+}
+
+/* `error` is NULL if there is none. */
+static bool passes(struct reading *r, const char *error) {
+    return !error || refuse(r, "%s", error);
+}
+
+static bool take_signature(struct reading *r, const char *value) {
+    return passes(r, webhook_take_signature(&r->section->webhook, value));
+}
+
+static bool take_time_header(struct reading *r, const char *value) {
+    return passes(r, webhook_take_time(&r->section->webhook, value));
+}
+
+static bool take_signed(struct reading *r, const char *value) {
+    return passes(r, webhook_take_signed(&r->section->webhook, value));
 }
 
 static bool take_secret(struct reading *r, const char *value) {
@@ -333,6 +355,10 @@ static const struct key {
     {"sha256", take_sha256, KEY, true},
     {"scheme", take_scheme, WEBHOOK, false},
     {"secret", take_secret, WEBHOOK, true},
+    {"signature", take_signature, WEBHOOK, false},
+    {"time-header", take_time_header, WEBHOOK, false},
+    {"signed", take_signed, WEBHOOK, false},
+    {"proxy", take_proxy, ISSUER, false},
 };
 
 /* Whether the whole value is $NAME, which a shell would expand. */
@@ -474,6 +500,8 @@ static bool check_section(struct reading *r, struct auth_section *section) {
     }
     if (!section->webhook.scheme || !section->webhook.secret_count)
         return refuse(r, "the webhook %s needs a scheme and a secret", section->name);
+    if (!passes(r, webhook_check_format(&section->webhook)))
+        return false;
     return webhook_decode_secrets(&section->webhook) ||
            refuse(
                r,
@@ -530,6 +558,7 @@ void auth_file_release(struct auth_file *file) {
         free(section->url);
         free(section->roles_claim);
         free(section->ca_file);
+        free(section->proxy);
         jwks_release(section->jwks);
         explicit_bzero(&section->webhook, sizeof section->webhook);
         free(section);

@@ -190,6 +190,7 @@ static void get(struct source *source,
         .connect_timeout_ms = TIMEOUT_MS,
         .timeout_ms = TIMEOUT_MS,
         .answer_max_bytes = JWKS_MAX_BYTES,
+        .proxy = source->issuer->proxy,
         .tls = &tls,
         .done = done,
         .context = source};

@@ -1,4 +1,5 @@
-/* Verifies the signatures of webhooks: Stripe's, GitHub's, and those of Standard Webhooks.
+/* Verifies the signatures of webhooks. Every scheme is HMAC-SHA256, in a format that is built in or
+ * comes from the auth-file.
  *
  * Threads: any; the functions touch only their arguments.
  * Ownership: nothing outlives a call.
@@ -17,8 +18,27 @@
 #define WEBHOOK_SECRET_MIN_BYTES 8
 #define WEBHOOK_SECRET_MAX_BYTES 256
 #define WEBHOOK_TOLERANCE_S 300
+#define WEBHOOK_TEXT_BYTES 64
 
-enum webhook_scheme { WEBHOOK_NONE = 0, WEBHOOK_STRIPE, WEBHOOK_GITHUB, WEBHOOK_STANDARD };
+enum webhook_scheme {
+    WEBHOOK_NONE = 0,
+    WEBHOOK_STRIPE,
+    WEBHOOK_GITHUB,
+    WEBHOOK_STANDARD,
+    WEBHOOK_HMAC
+};
+
+/* The entries of a header that start with a prefix. Spaces, commas and semicolons separate entries. */
+struct webhook_entry {
+    char header[WEBHOOK_TEXT_BYTES], prefix[WEBHOOK_TEXT_BYTES];
+};
+
+struct webhook_format { /* "" for what the sender lacks */
+    struct webhook_entry signature, time;
+    bool base64; /* otherwise hexadecimal */
+    char id_header[WEBHOOK_TEXT_BYTES];
+    char layout[WEBHOOK_TEXT_BYTES]; /* of the signed bytes, with {id}, {time} and {body} */
+};
 
 struct webhook {
     enum webhook_scheme scheme;
@@ -27,6 +47,7 @@ struct webhook {
         uint8_t bytes[WEBHOOK_SECRET_MAX_BYTES];
         size_t length_bytes;
     } secrets[WEBHOOK_SECRETS_MAX];
+    struct webhook_format format; /* of WEBHOOK_HMAC */
 };
 
 struct webhook_request {
@@ -35,6 +56,13 @@ struct webhook_request {
     const char *body;
     size_t body_bytes;
 };
+
+/* These take the keys `signature`, `time-header` and `signed`. Like webhook_check_format, which follows
+ * the section's last key, they return NULL or what is wrong. */
+const char *webhook_take_signature(struct webhook *webhook, const char *value);
+const char *webhook_take_time(struct webhook *webhook, const char *value);
+const char *webhook_take_signed(struct webhook *webhook, const char *value);
+const char *webhook_check_format(struct webhook *webhook);
 
 /* Turns the secrets from the text that the sender shows into HMAC keys. Returns false if one is invalid. */
 bool webhook_decode_secrets(struct webhook *webhook);

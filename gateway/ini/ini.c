@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <limits.h>
+#include <regex.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -230,6 +231,24 @@ bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]) {
         return refuse_unreadable(ini, value, errno);
     memcpy(to, value, strlen(value) + 1);
     return true;
+}
+
+/* libcurl quotes a URL that it cannot parse, password included, so only a plain one may reach it. */
+bool ini_proxy(struct ini *ini, const char *value, char **to) {
+    static const char PATTERN[] = "^https?://([-A-Za-z0-9._~%!$&'()*+,;=:]+@)?"
+                                  "([-A-Za-z0-9._]+|\\[[0-9A-Fa-f:.]+\\]):[0-9]{1,5}/?$";
+    regex_t pattern;
+    if (regcomp(&pattern, PATTERN, REG_EXTENDED | REG_NOSUB))
+        return ini_refuse(ini, "no memory");
+    bool valid = !regexec(&pattern, value, 0, NULL, 0) &&
+                 strtoul(strrchr(value, ':') + 1, NULL, 10) - 1 < UINT16_MAX;
+    regfree(&pattern);
+    if (!valid)
+        return ini_refuse(ini, "expected proxy = http://[USER:PASSWORD@]HOST:PORT, or https://; "
+                               "percent-encode the user and the password");
+    free(*to);
+    *to = strdup(value);
+    return *to || ini_refuse(ini, "no memory");
 }
 
 /* ---- lines ---- */

@@ -68,6 +68,8 @@ char *ini_expand(struct ini *ini, const char *value, enum ini_masking masking);
 char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes);
 bool ini_number(struct ini *ini, const char *key, const char *value, uint32_t least,
                 uint32_t greatest, uint32_t *to);
+/* Checks the URL of an HTTP proxy, and replaces *to with a copy. */
+bool ini_proxy(struct ini *ini, const char *value, char **to);
 /* Copies the path of a file that must exist. */
 bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]);
 

@@ -243,6 +243,8 @@ static void on_reply(void *context, const struct http_answer *a) {
         .date = http_answer_header(a, "Date"),
         .outcome = http_answer_header(a, "Maroon-Outcome"),
         .transaction = http_answer_header(a, "Maroon-Tx-Id"),
+        .remaining = http_answer_header(a, "X-RateLimit-Remaining"),
+        .reset = http_answer_header(a, "X-RateLimit-Reset"),
         .body = a->body,
         .body_bytes = a->body_bytes,
         .ended_by_close = a->ended_by_close,

@@ -57,13 +57,23 @@ static bool parse_date(const char *text, int64_t *ret_s) {
     return false;
 }
 
+static bool is_out_of_quota(const struct judge_reply *r) {
+    return (r->status == 403 || r->status == 429) && header_is(r->remaining, "0");
+}
+
+/* Services also use this header for a duration, or for milliseconds. Those are ignored. */
+static bool parse_reset(const struct judge_reply *r, int64_t *ret_s) {
+    *ret_s = r->reset && is_out_of_quota(r) ? strtoll(r->reset, NULL, 10) : 0;
+    return *ret_s > 0 && *ret_s <= UINT32_MAX;
+}
+
 /* A date is measured against the service's own Date header, so the two clocks need not agree. */
 static uint64_t retry_after_ms(const struct judge_reply *r) {
     int64_t until_s, now_s = r->now_s;
     uint64_t seconds = 0;
     if (r->retry_after && *r->retry_after >= '0' && *r->retry_after <= '9')
         seconds = strtoull(r->retry_after, NULL, 10);
-    else if (parse_date(r->retry_after, &until_s)) {
+    else if (parse_date(r->retry_after, &until_s) || parse_reset(r, &until_s)) {
         (void)parse_date(r->date, &now_s);
         seconds = until_s > now_s ? (uint64_t)(until_s - now_s) : 0;
     }
@@ -269,17 +279,21 @@ static struct error read_rest_error(const struct judge_reply *r, const struct po
     return error;
 }
 
-/* A maroon gateway that is stopping also sends 503 with Retry-After for transactions in flight. */
-static bool is_not_started(const struct judge_reply *r) {
-    return r->status == 408 || r->status == 425 || r->status == 429 ||
-           (r->status == 503 && r->retry_after && !r->transaction);
+/* 499 and a 409 with Retry-After mean that the request is, or was, being processed. */
+static bool is_rejected(const struct judge_reply *r) {
+    return r->status >= 400 && r->status < 499 && !(r->status == 409 && r->retry_after);
 }
 
-/* 499 and a 409 with Retry-After mean that the request is, or was, being processed. */
+/* A maroon gateway that is stopping also sends 503 with Retry-After for transactions in flight. */
+static bool is_not_started(const struct judge_reply *r) {
+    return r->status == 408 || r->status == 425 || r->status == 429 || is_out_of_quota(r) ||
+           (r->retry_after && !r->transaction && (r->status == 503 || is_rejected(r)));
+}
+
 static bool is_turned_away(const struct judge_reply *r) {
     long status = r->status;
     return status == 301 || status == 307 || status == 308 || status == 501 || status == 505 ||
-           (status >= 400 && status < 499 && !(status == 409 && r->retry_after));
+           is_rejected(r);
 }
 
 /* Without a key, the service judges a retry afresh: it may refuse a second DELETE because the first one
@@ -294,16 +308,16 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
     uint32_t code = error.code;
     long index = r->status - POLICY_STATUS_FIRST;
     uint32_t declared = index >= 0 && index < POLICY_STATUS_COUNT ? policy->statuses[index] : 0;
-    if (declared == 1 + MRN_CODE_OK) {
+    if (declared == 1 + MRN_CODE_OK || (r->status == 304 && r->conditional)) {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
         *v->message = '\0';
-    } else if (declared)
+    } else if (declared && declared != POLICY_NOT_STARTED)
         classify(v, JUDGE_REFUSED, declared - 1);
     else if (header_is(r->outcome, "refused"))
         classify(v, class_of_refusal(r), code);
     else if (error.leaves_outcome_open)
         classify(v, JUDGE_UNKNOWN, code);
-    else if (is_not_started(r))
+    else if (is_not_started(r) || (declared && !r->transaction))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (error.is_refusal && !header_is(r->outcome, "none"))
         classify(v, class_of_refusal(r), code);

@@ -37,6 +37,7 @@ struct judge_reply {
     /* Content-Type, Content-Encoding, Retry-After, Date, Location, Maroon-Outcome and Maroon-Tx-Id.
      * NULL if absent. */
     const char *type, *encoding, *retry_after, *date, *location, *outcome, *transaction;
+    const char *remaining, *reset; /* X-RateLimit-Remaining and X-RateLimit-Reset, or NULL */
     const char *body;
     size_t body_bytes;
     bool ended_by_close;     /* nothing but the end of the connection marked the end of the body */
@@ -46,6 +47,7 @@ struct judge_reply {
     int64_t now_s;           /* Unix time, for a Retry-After date that comes without Date */
     bool rest;               /* the service has protocol = rest */
     bool unread;             /* the method has no use for the body of a success */
+    bool conditional;        /* a read with headers of its own, to which 304 is a success */
     bool keyless;            /* the request had no idempotency key */
     bool action;             /* the request went to a worker */
     bool withheld;           /* its body was never sent */

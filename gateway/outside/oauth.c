@@ -24,6 +24,7 @@
 #define STATUS "HTTP status "
 
 struct oauth {
+    char *proxy; /* NULL: none */
     struct loop *loop;
     struct http_client *http;
     char *url, *body, *authorization; /* of the token request; `authorization` may be empty */
@@ -194,6 +195,7 @@ static void send_request(void *context) {
         .connect_timeout_ms = (uint32_t)least(o->timeout_ms, CONNECT_MS),
         .timeout_ms = o->timeout_ms,
         .answer_max_bytes = RESPONSE_MAX_BYTES,
+        .proxy = o->proxy,
         .tls = &tls,
         .done = on_response,
         .context = o};
@@ -290,6 +292,7 @@ struct oauth *oauth_open(struct loop *loop, struct http_client *http,
     o->loop = loop;
     o->http = http;
     o->url = strdup(settings->token_url);
+    o->proxy = service->proxy ? strdup(service->proxy) : NULL;
     snprintf(o->shown_url, sizeof o->shown_url, "%s", settings->shown_url);
     o->body = make_body(settings);
     o->authorization = settings->in_body ? strdup("") : make_authorization(settings);
@@ -297,7 +300,7 @@ struct oauth *oauth_open(struct loop *loop, struct http_client *http,
     memcpy(o->ca_file, service->ca_file, sizeof o->ca_file);
     memcpy(o->certificate_file, service->certificate_file, sizeof o->certificate_file);
     memcpy(o->key_file, service->key_file, sizeof o->key_file);
-    if (o->url && o->body && o->authorization &&
+    if (o->url && o->body && !o->proxy == !service->proxy && o->authorization &&
         mask_credentials(o, settings->client_secret, secrets))
         return o;
     oauth_close(o, NULL);
@@ -336,5 +339,6 @@ void oauth_close(struct oauth *o, struct oauth *successor) {
     erase(o->body);
     erase(o->authorization);
     erase(o->url);
+    erase(o->proxy);
     free(o);
 }

@@ -115,6 +115,9 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         /* A reused connection may turn out to be dead, which would put the call in doubt. */
         .fresh_connection = !*key_header,
         .cache_authorities = true,
+        .proxy = service->proxy,
+        .follow_redirects =
+            call->state.reads && !call->messages.action && call->messages.semantics >= 2,
         .tls = &tls,
         .done = done,
         .context = call};

@@ -136,13 +136,14 @@ static bool write_segments(struct builder *b, const struct http_rule_variable *v
                            const char *text, size_t length_bytes) {
     const struct http_rule_segment *segment = b->route->segments + variable->first;
     const struct http_rule_segment *last = segment + variable->segment_count - 1;
-    for (const char *end = text + length_bytes;;) {
+    for (const char *start = text, *end = text + length_bytes;;) {
         const char *slash = variable->has_slashes ? memchr(text, '/', (size_t)(end - text)) : NULL;
         size_t bytes = (size_t)((slash ? slash : end) - text);
         if (!bytes || (segment->kind == HTTP_RULE_LITERAL &&
                        (strlen(segment->text) != bytes || memcmp(segment->text, text, bytes) != 0)))
             return false;
-        buffer_add_text(&b->target, "/");
+        if (text != start || !segment->joined)
+            buffer_add_text(&b->target, "/");
         if (segment->kind == HTTP_RULE_LITERAL)
             buffer_add_text(&b->target, segment->text);
         else
@@ -201,7 +202,8 @@ static bool write_path(struct builder *b) {
                 return false;
             i += route->variables[next++].segment_count;
         } else {
-            buffer_add_text(&b->target, "/");
+            if (!route->segments[i].joined)
+                buffer_add_text(&b->target, "/");
             buffer_add_text(&b->target, route->segments[i++].text);
         }
     }

@@ -15,7 +15,7 @@
 #define KEY_HEADER "Idempotency-Key"
 #define POLICY_KEYS                                                           \
     "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, wait-for-s, " \
-    "on-unusable, status, error-message, route-at-once"
+    "on-unusable, status, not-started, error-message, route-at-once"
 
 struct reading {
     struct services *services;
@@ -192,6 +192,38 @@ static bool take_on_unusable(struct reading *r, const char *value, struct policy
     return policy->on_unusable || refuse(r, "on-unusable is hold, empty or retry");
 }
 
+static bool declare_status(struct reading *r, struct policy *policy, size_t index,
+                           uint8_t meaning) {
+    const uint8_t before = policy->statuses[index];
+    if (before && (before == POLICY_NOT_STARTED) != (meaning == POLICY_NOT_STARTED))
+        return refuse(r, "%zu is in both `status` and `not-started`; remove it from one",
+                      index + POLICY_STATUS_FIRST);
+    policy->statuses[index] = meaning;
+    return true;
+}
+
+/* "503, 529" */
+static bool take_not_started(struct reading *r, const char *value, struct policy *policy) {
+    for (const char *at = value;; at++) {
+        char *end;
+        const unsigned long status = strtoul(at, &end, 10);
+        at = end + strspn(end, BLANKS);
+        if (status - POLICY_STATUS_FIRST >= POLICY_STATUS_COUNT || (*at && *at != ','))
+            return refuse(r,
+                          "not-started = %.80s: expected 4xx or 5xx statuses, such as \"503, 529\"",
+                          value);
+        if (status == 500 || status == 502 || status == 504)
+            return refuse(r,
+                          "not-started cannot list %lu, which servers and proxies also send after "
+                          "the work was done",
+                          status);
+        if (!declare_status(r, policy, status - POLICY_STATUS_FIRST, POLICY_NOT_STARTED))
+            return false;
+        if (!*at)
+            return true;
+    }
+}
+
 /* "404 ok, 409 already_exists" */
 static bool take_statuses(struct reading *r, const char *value, struct policy *policy) {
     for (const char *at = value;; at++) {
@@ -204,12 +236,13 @@ static bool take_statuses(struct reading *r, const char *value, struct policy *p
                                          strncmp(mrn_code_text(code), name, length) != 0))
             code++;
         at = name + length + strspn(name + length, BLANKS);
-        if (index >= POLICY_STATUS_COUNT || code == MRN_CODE_COUNT || (*at && *at != ','))
+        if (index >= 500 - POLICY_STATUS_FIRST || code == MRN_CODE_COUNT || (*at && *at != ','))
             return refuse(r,
                           "status = %.80s: expected pairs of a 4xx status and a code, such as "
                           "\"404 ok, 409 already_exists\"",
                           value);
-        policy->statuses[index] = (uint8_t)(code + 1);
+        if (!declare_status(r, policy, index, (uint8_t)(code + 1)))
+            return false;
         if (!*at)
             return true;
     }
@@ -230,6 +263,8 @@ static bool take_policy(struct reading *r, const char *key, const char *value, b
         return take_on_unusable(r, value, policy);
     if (!strcmp(key, "status"))
         return take_statuses(r, value, policy);
+    if (!strcmp(key, "not-started"))
+        return take_not_started(r, value, policy);
     if (!strcmp(key, "error-message"))
         return take_error_message(r, value, policy);
     *ret_known = false;
@@ -250,6 +285,8 @@ static bool take_value(struct reading *r, const char *key, const char *value) {
         return take_url(r, value);
     if (!strcmp(key, "header"))
         return take_header(r, value);
+    if (!strcmp(key, "proxy"))
+        return ini_proxy(&r->ini, value, &r->service->proxy);
     if (!strcmp(key, "service"))
         return take_name(r, value);
     if (!strcmp(key, "idempotency-header"))
@@ -272,7 +309,7 @@ static bool take_value(struct reading *r, const char *key, const char *value) {
         return take_oauth(r, key, value);
     return refuse(r,
                   "unknown key \"%.60s\": there are url, protocol, service, header, encoding, "
-                  "field-names, oauth-*, at-once, ca-file, certificate-file, "
+                  "field-names, oauth-*, proxy, at-once, ca-file, certificate-file, "
                   "key-file, idempotency-header, " POLICY_KEYS,
                   ini_shown_key(key, value));
 }
@@ -280,7 +317,9 @@ static bool take_value(struct reading *r, const char *key, const char *value) {
 static enum ini_masking masking_of(const char *key) {
     if (!strcmp(key, "header") || !strcmp(key, "oauth-client-secret"))
         return INI_SECRET;
-    return !strcmp(key, "url") || !strcmp(key, "oauth-token-url") ? INI_URL : INI_PLAIN;
+    return !strcmp(key, "url") || !strcmp(key, "oauth-token-url") || !strcmp(key, "proxy")
+               ? INI_URL
+               : INI_PLAIN;
 }
 
 static bool take_key(void *user, const char *key, const char *written) {
@@ -481,6 +520,7 @@ static void entry_free(struct services_entry *service) {
     erase(service->oauth.audience);
     free(service->oauth.shown_url);
     erase(service->url);
+    erase(service->proxy);
     free(service->shown_url);
     free(service);
 }

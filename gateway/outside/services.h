@@ -61,6 +61,7 @@ struct services_entry {
     unsigned line;
     char *url;                               /* without a trailing slash */
     char *shown_url;                         /* as the file has it, without inserted values */
+    char *proxy;                             /* NULL: none */
     char *headers[SERVICES_HEADERS_MAX + 1]; /* "Name: value", with its secrets; NULL ends */
     char key_header[SERVICES_NAME_BYTES];    /* carries the idempotency key; "": none does */
     bool proto;                              /* messages as protobuf, not JSON */

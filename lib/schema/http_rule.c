@@ -177,7 +177,7 @@ static bool add_segment(struct parser *p, enum http_rule_segment_kind kind, cons
         return fail(p, "the path has more than %d segments", HTTP_RULE_SEGMENTS_MAX);
     if (count > 0 && p->segments[count - 1].kind == HTTP_RULE_REST)
         return fail(p, "`**` must be the last segment");
-    p->segments[p->rule->segment_count++] = (struct http_rule_segment){kind, text};
+    p->segments[p->rule->segment_count++] = (struct http_rule_segment){kind, text, false};
     return true;
 }
 
@@ -260,6 +260,21 @@ static bool parse_variable(struct parser *p) {
     return true;
 }
 
+/* What follows the first part of a segment such as {id}.json, v{version} or {base}...{head}. */
+static bool parse_joined_parts(struct parser *p) {
+    while (*p->at != '\0' && strchr("{" LITERAL_CHARACTERS, *p->at) != NULL) {
+        const uint32_t first = p->rule->segment_count;
+        const char *text = accept_run(p, LITERAL_CHARACTERS);
+        if (strcmp(text, "..") == 0) /* between values with slashes, it would be a segment */
+            return fail(p, "a variable cannot be followed by only `..`");
+        if (*text != '\0' ? !add_segment(p, HTTP_RULE_LITERAL, text)
+                          : !(accept_character(p, '{') && parse_variable(p)))
+            return false;
+        p->segments[first].joined = true;
+    }
+    return true;
+}
+
 static bool parse_template(struct parser *p) {
     p->at = p->rule->path;
     if (strlen(p->at) > HTTP_RULE_TEMPLATE_MAX_BYTES)
@@ -279,6 +294,8 @@ static bool parse_template(struct parser *p) {
                    p->segments[p->rule->segment_count - 1].kind != HTTP_RULE_LITERAL) {
             return fail(p, "an external call has no value for `*`; use a variable such as {id}");
         }
+        if (p->method->external && !parse_joined_parts(p))
+            return false;
     }
     if (!accept_character(p, ':'))
         return *p->at == '\0' || fail_syntax(p, "`/`, `:` or the end of the path");

@@ -53,6 +53,8 @@ struct http_rule_segment {
     /* Of a LITERAL. It needs no percent-encoding, and is "" only in the path "/", or after the
      * trailing slash of an external route. */
     const char *text;
+    /* No slash precedes it, like ".json" in /{id}.json. Only external routes have such parts. */
+    bool joined;
 };
 
 struct http_rule_variable {

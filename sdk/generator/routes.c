@@ -91,6 +91,13 @@ static void check_webhook(const struct method *method) {
     }
 }
 
+static bool has_joined_parts(const struct http_rule *rule) {
+    for (uint32_t i = 0; i < rule->segment_count; i++)
+        if (rule->segments[i].joined)
+            return true;
+    return false;
+}
+
 static void check_method(const struct method *method) {
     const struct http_rules *routes = &method->service->routes[method->index];
     bool served = is_served(method->service);
@@ -98,6 +105,10 @@ static void check_method(const struct method *method) {
         const struct http_rule *rule = &routes->list[i];
         if (rule->error != NULL) {
             report_error(method, rule, "%s", rule->error);
+        } else if (method->all->semantics < 2 && has_joined_parts(rule)) {
+            report_error(method, rule,
+                         "a variable that is only part of a segment needs `option "
+                         "(maroon.semantics) = 2;` in the application's file");
         } else if (served) {
             check_clashes(method, rule);
             check_service_path(method, rule);

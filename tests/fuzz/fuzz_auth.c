@@ -123,7 +123,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(address_format(&client, formatted));
         assert(!address_url_is_https(text) || !address_url_is_loopback(text));
     } else {
-        const struct webhook webhook = {WEBHOOK_STRIPE + mode - 6, 1, {{"the secret", 10}}};
+        const struct webhook webhook = {.scheme = WEBHOOK_STRIPE + mode - 6,
+                                        .secret_count = 1,
+                                        .secrets = {{"the secret", 10}}};
         const struct webhook_request request = {header_of, text, text, length};
         assert(!webhook_verify(&webhook, "pay", &request, NOW_S, &caller, &verdict) &&
                verdict.kind);

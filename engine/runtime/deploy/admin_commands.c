@@ -20,28 +20,6 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
     va_end(arguments);
 }
 
-bool runtime_order_transaction(struct runtime *runtime, const struct method_entry *method,
-                               const struct runtime_epoch *epoch, uint32_t offset_bytes,
-                               struct runtime_order_outcome *outcome) {
-    struct mrn_context *context = &runtime->context;
-    runtime_state_transaction_begin(&runtime->state);
-    runtime_context_begin(context, method, 0, epoch->logical_time_us, 0);
-    enum mrn_code code = runtime_handle(context, (const uint8_t *)epoch->order + offset_bytes,
-                                        epoch->order_bytes - offset_bytes);
-    if (code != MRN_CODE_OK) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
-    if (code == MRN_CODE_OK)
-        tasks_observe_kept(runtime);
-    else
-        runtime_order_refuse(outcome, code, "%.*s", (int)context->response_bytes,
-                             context->response + sizeof(uint32_t));
-    return code == MRN_CODE_OK;
-}
-
 bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code) {
     const struct runtime_machine *machine = &runtime->config.machine;
     const struct code_record *record =

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "runtime/deploy/admin_commands.h"
 #include "runtime/exec/import.h"
 #include "runtime/exec/module.h"
+#include "runtime/upcalls.h"
 #include "schema/app_config.h"
 #include "schema/join.h"
 
@@ -125,5 +125,5 @@ void runtime_app_config_order(struct runtime *runtime, const struct runtime_epoc
     static const struct schema_method SCHEMA = {
         .service = "maroon", .name = "Configure", .every = ""};
     static const struct method_entry ENTRY = {.handler = handle_order, .schema = &SCHEMA};
-    (void)runtime_order_transaction(runtime, &ENTRY, epoch, 0, outcome);
+    (void)tasks_order_transaction(runtime, &ENTRY, epoch, 0, outcome);
 }

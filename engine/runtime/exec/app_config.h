@@ -1,4 +1,5 @@
 /* app_config: changes and reads an application's configuration (schema/app_config.h) for operators.
+ * runtime/upcalls.h declares the command.
  *
  * Threads, determinism: as the runtime. */
 #ifndef MAROON_RUNTIME_APP_CONFIG_H
@@ -11,15 +12,8 @@
 #define RUNTIME_APP_CONFIG_READ "maroon.Configuration"
 
 struct method_entry;
-struct runtime;
-struct runtime_epoch;
-struct runtime_order_outcome;
 
 /* Returns NULL unless `method` is the id of that name. */
 const struct method_entry *runtime_app_config_reader(uint32_t method);
-
-/* Executes WIRE_ORDER_CONFIGURE. It works in a full state, and a refusal changes nothing. */
-void runtime_app_config_order(struct runtime *runtime, const struct runtime_epoch *epoch,
-                              struct runtime_order_outcome *outcome);
 
 #endif

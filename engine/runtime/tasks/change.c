@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "runtime/deploy/admin_commands.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
@@ -266,6 +265,28 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
 
 /* ---- as an order ---- */
 
+bool tasks_order_transaction(struct runtime *runtime, const struct method_entry *method,
+                             const struct runtime_epoch *epoch, uint32_t offset_bytes,
+                             struct runtime_order_outcome *outcome) {
+    struct mrn_context *context = &runtime->context;
+    runtime_state_transaction_begin(&runtime->state);
+    runtime_context_begin(context, method, 0, epoch->logical_time_us, 0);
+    enum mrn_code code = runtime_handle(context, (const uint8_t *)epoch->order + offset_bytes,
+                                        epoch->order_bytes - offset_bytes);
+    if (code != MRN_CODE_OK) {
+        runtime_state_undo(&runtime->state);
+        runtime_index_undo(&runtime->rows);
+    }
+    runtime_index_keep(&runtime->rows);
+    runtime_state_transaction_end(&runtime->state);
+    if (code == MRN_CODE_OK)
+        tasks_observe_kept(runtime);
+    else
+        runtime_order_refuse(outcome, code, "%.*s", (int)context->response_bytes,
+                             context->response + sizeof(uint32_t));
+    return code == MRN_CODE_OK;
+}
+
 void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                  struct runtime_order_outcome *outcome) {
     struct wire_order_call order;
@@ -279,7 +300,7 @@ void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                              "an order calls maroon.v1.Tasks/Change, and nothing else");
         return;
     }
-    if (!runtime_order_transaction(runtime, method, epoch, sizeof order, outcome))
+    if (!tasks_order_transaction(runtime, method, epoch, sizeof order, outcome))
         return;
     const uint8_t *bytes = context->response + sizeof(uint32_t);
     struct maroon_change_response response = {0};

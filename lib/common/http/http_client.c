@@ -12,6 +12,7 @@
 #include "common/http/http_handle.h"
 #include "maroon/error.h"
 
+#define NS_PER_MS UINT64_C(1000000)
 #define CONNECTIONS_KEPT 128
 #define AUTHORITIES_KEPT_S 600
 #define CONTINUE_TIMEOUT_MS 86400000L /* libcurl would then send the body unasked */
@@ -35,6 +36,9 @@ struct http_call {
     bool finished;         /* `done` is running */
     bool headers_complete; /* of the final response */
     uint32_t sends;        /* times that libcurl was about to send the request */
+    uint32_t redirects_left;
+    bool has_body;
+    uint64_t deadline_ns; /* 0: none */
     bool (*check_server)(void *context, const char *certificate_pem);
     bool (*data)(void *context, const char *bytes, size_t count);
     void (*done)(void *context, const struct http_answer *answer);
@@ -282,12 +286,23 @@ static void use_cached_authorities(struct http_call *call, bool cached) {
     call->cached_authorities = cached;
 }
 
+static CURLcode use_proxy(CURL *easy, const char *proxy) {
+    CURLcode bad = curl_easy_setopt(easy, CURLOPT_PROXY, proxy);
+    bad |= curl_easy_setopt(easy, CURLOPT_NOPROXY, ""); /* ignores $no_proxy */
+    bad |= curl_easy_setopt(easy, CURLOPT_HTTPPROXYTUNNEL, 1L);
+    bad |= curl_easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+    return bad;
+}
+
 static int call_configure(struct http_call *call, const struct http_options *options) {
     if (http_handle_open(&call->http,
                          options->answer_max_bytes ? options->answer_max_bytes : 65536))
         return MRN_ERR_NO_MEMORY;
     for (int i = 0; i < HTTP_HEADERS_MAX && options->headers[i]; i++)
         if (http_handle_add_header(&call->http, options->headers[i]))
+            return MRN_ERR_NO_MEMORY;
+    for (const char *at = options->more_headers; at && *at; at += strlen(at) + 1)
+        if (http_handle_add_header(&call->http, at))
             return MRN_ERR_NO_MEMORY;
     if (http_handle_add_header(&call->http,
                                options->await_continue ? "Expect: 100-continue" : "Expect:"))
@@ -313,6 +328,8 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     bad |= curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)options->fresh_connection);
     bad |= curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, (long)options->fresh_connection);
     bad |= curl_easy_setopt(easy, CURLOPT_PRIVATE, call);
+    if (options->proxy)
+        bad |= use_proxy(easy, options->proxy);
     if (options->bulk)
         bad |= curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, (long)BULK_READ_BYTES);
     if (options->stall_timeout_s) {
@@ -347,6 +364,10 @@ int http_client_call(struct http_client *client, const struct http_options *opti
         return MRN_ERR_NO_MEMORY;
     call->client = client;
     call->send_once = options->send_once;
+    call->redirects_left = options->follow_redirects ? HTTP_REDIRECTS_MAX : 0;
+    call->has_body = options->body != NULL;
+    if (options->timeout_ms)
+        call->deadline_ns = loop_now_ns(client->loop) + options->timeout_ms * NS_PER_MS;
     call->check_server = options->check_server;
     call->data = options->data;
     call->done = options->done;
@@ -446,6 +467,14 @@ const char *http_answer_header(const struct http_answer *answer, const char *nam
     return http_handle_header(&answer->call->http, name);
 }
 
+const char *http_answer_header_at(const struct http_answer *answer, const char *name,
+                                  size_t index) {
+    struct curl_header *header;
+    return curl_easy_header(answer->call->http.easy, name, index, CURLH_HEADER, -1, &header)
+               ? NULL
+               : header->value;
+}
+
 char *http_answer_take_body(const struct http_answer *answer) {
     char *body = answer->call->http.body.text;
     answer->call->http.body = (struct buffer){0};
@@ -463,6 +492,53 @@ static bool retry_uncached(struct http_call *call, CURLcode code) {
     return curl_multi_add_handle(multi, call->http.easy) == CURLM_OK;
 }
 
+/* Credentials in the URL count as part of the origin. */
+static bool has_same_origin(const char *url, const char *other) {
+    static const CURLUPart PARTS[] = {CURLUPART_SCHEME, CURLUPART_HOST, CURLUPART_PORT,
+                                      CURLUPART_USER, CURLUPART_PASSWORD};
+    CURLU *a = curl_url(), *b = curl_url();
+    bool same = a && b && !curl_url_set(a, CURLUPART_URL, url, 0) &&
+                !curl_url_set(b, CURLUPART_URL, other, 0);
+    for (size_t i = 0; same && i < sizeof PARTS / sizeof *PARTS; i++) {
+        char *left = NULL, *right = NULL;
+        same = curl_url_get(a, PARTS[i], &left, CURLU_DEFAULT_PORT) ==
+                   curl_url_get(b, PARTS[i], &right, CURLU_DEFAULT_PORT) &&
+               (!left || !strcasecmp(left, right));
+        curl_free(left);
+        curl_free(right);
+    }
+    curl_url_cleanup(a);
+    curl_url_cleanup(b);
+    return same;
+}
+
+/* libcurl itself would send custom headers, and so credentials, to any host. Returns whether the call has
+ * restarted. */
+static bool follow_redirect(struct http_call *call, CURLcode code) {
+    CURL *easy = call->http.easy;
+    const long status = call->redirects_left ? http_handle_status(&call->http) : 0;
+    const uint64_t now_ns = loop_now_ns(call->client->loop);
+    char *from = NULL, *to = NULL;
+    if (code != CURLE_OK || !call->headers_complete || call->cancelled ||
+        !(status == 307 || status == 308 || (status >= 301 && status <= 303 && !call->has_body)) ||
+        curl_easy_getinfo(easy, CURLINFO_EFFECTIVE_URL, &from) ||
+        curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &to) || !to || !has_same_origin(from, to))
+        return false;
+    curl_multi_remove_handle(call->client->multi, easy);
+    if (curl_easy_setopt(easy, CURLOPT_URL, to))
+        return false;
+    const uint64_t left_ns = call->deadline_ns > now_ns ? call->deadline_ns - now_ns : 0;
+    if (call->deadline_ns)
+        (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)(left_ns / NS_PER_MS + 1));
+    if (curl_multi_add_handle(call->client->multi, easy) != CURLM_OK)
+        return false;
+    buffer_free(&call->http.body);
+    call->redirects_left--;
+    call->sends = 0;
+    call->headers_complete = false;
+    return true;
+}
+
 static void collect_finished(struct http_client *client) {
     int left;
     CURLMsg *message;
@@ -472,7 +548,7 @@ static void collect_finished(struct http_client *client) {
         struct http_call *call = NULL;
         CURLcode code = message->data.result;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&call);
-        if (retry_uncached(call, code))
+        if (retry_uncached(call, code) || follow_redirect(call, code))
             continue;
         if (code != CURLE_OK && !http_call_was_sent(call))
             client->names_doubted_ns = loop_now_ns(client->loop) + NAMES_KEPT_NS;

@@ -2,7 +2,7 @@
  *
  *   http_client_call --> (data, as it comes) --> done, exactly once --> the call is gone
  *
- * HTTP/1.1 only, connections kept alive and reused, no proxy, no redirect. Note that libcurl sends
+ * HTTP/1.1 only, connections kept alive and reused; no proxy or redirect unless asked for. Note that libcurl sends
  * a request again by itself when a reused connection turns out to be dead: whoever writes must
  * bear to be applied twice, or set `send_once`.
  * Threads: the loop's.
@@ -18,6 +18,7 @@
 #include "common/loop.h"
 
 #define HTTP_HEADERS_MAX 16
+#define HTTP_REDIRECTS_MAX 5
 
 struct http_client;
 struct http_call;
@@ -48,11 +49,18 @@ struct http_options {
     bool body_borrowed; /* not copied: stays the caller's until `done`, or until the client ends */
     uint64_t send_max_bytes_per_s;         /* 0: no limit */
     const char *headers[HTTP_HEADERS_MAX]; /* "Name: value"; NULL ends */
-    uint32_t connect_timeout_ms;           /* 0: 1 s */
-    uint32_t timeout_ms;                   /* 0: none */
-    uint32_t stall_timeout_s;              /* 0: none; ends a transfer without progress this long */
-    size_t answer_max_bytes;               /* of the kept body; without `data` */
-    bool bulk;                             /* megabytes are to come: larger reads */
+    const char *more_headers;              /* NULL, or such strings in a row; an empty one ends */
+    /* NULL, or the URL of an HTTP proxy. Every request is tunneled, so a response always comes from the
+     * server, and a refused tunnel is MRN_ERR_UNAVAILABLE. */
+    const char *proxy;
+    /* For requests that change nothing: follows redirects that keep the origin and the method, within
+     * `timeout_ms`. Any other redirect is the response. */
+    bool follow_redirects;
+    uint32_t connect_timeout_ms; /* 0: 1 s */
+    uint32_t timeout_ms;         /* 0: none */
+    uint32_t stall_timeout_s;    /* 0: none; ends a transfer without progress this long */
+    size_t answer_max_bytes;     /* of the kept body; without `data` */
+    bool bulk;                   /* megabytes are to come: larger reads */
     bool send_once; /* fails with _UNKNOWN_OUTCOME where libcurl would send the request again */
     /* Sends the body only after the server's 100 Continue. Until then, the request counts as unsent:
      * it may move to another connection, and a failure is MRN_ERR_UNAVAILABLE. */
@@ -88,6 +96,8 @@ int http_client_call(struct http_client *client, const struct http_options *opti
 /* Inside `done`: a header of the answer, NULL when there is none; valid until `done` returns. After
  * a failure the headers are those that came, as is the part of the body. */
 const char *http_answer_header(const struct http_answer *answer, const char *name);
+/* The same for a header that may be repeated. The value is valid until the next such call. */
+const char *http_answer_header_at(const struct http_answer *answer, const char *name, size_t index);
 /* Inside `done`: hands over the kept body, malloc'ed, NULL when it is empty. */
 char *http_answer_take_body(const struct http_answer *answer);
 

@@ -22,6 +22,7 @@
 #define HASH \
     "sha256 = 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\n" /* of "test" */
 #define OTHER_HASH "sha256 = 0000000000000000000000000000000000000000000000000000000000000000\n"
+#define HMAC "[webhook a]\nscheme = hmac\nsecret = 11111111\n"
 #define ISSUER "[issuer a]\nurl = https://a\naudience = b\n"
 
 static char error[INI_TEXT_BYTES];
@@ -92,7 +93,17 @@ static void test_file_errors(void **state) {
         {"[key a]\nclaims = =7", "is not NAME=VALUE"},
         {"[key a]\nclaims = org=7, org = 8", "\"org\" is listed twice"},
         {"[webhook a]\nsecret = $HOOK_SECRET", ":2: the value of secret has the form $NAME"},
-        {"[webhook a]\nscheme = slack", "stripe, github or standard"},
+        {"[webhook a]\nscheme = slack", "stripe, github, standard or hmac"},
+        {"[webhook a]\nscheme = hmac\nsecret = 11111111", "needs a signature"},
+        {"[webhook a]\nscheme = github\nsecret = 11111111\nsigned = {body}", "need scheme = hmac"},
+        {"[webhook a]\nsignature = X-Signature", "ends with {hex} or {base64}"},
+        {"[webhook a]\nsignature = X-Signature: {hex}!", "ends with {hex} or {base64}"},
+        {"[webhook a]\ntime-header = X Time", "the name of a header"},
+        {"[webhook a]\nsigned = {time}", "with {body} once"},
+        {"[webhook a]\nsigned = {url}{body}", "with {body} once"},
+        {HMAC "signature = S: {hex}\ntime-header = T", "go together"},
+        {HMAC "signature = S: {hex}\nsigned = {time}.{body}", "go together"},
+        {ISSUER "proxy = egress:3128", "expected proxy = http://"},
         {"[webhook a]\nscheme = github", "needs a scheme and a secret"},
         {"[webhook a]\nsecret = short", "8 to 256 bytes"},
         {"[webhook a]\nsecret = 11111111\nsecret = 22222222\nsecret = 33333333",
@@ -300,8 +311,67 @@ static void test_cache(void **state) {
     assert_false(is_cached(2, 2, 100));
 }
 
+struct delivery {
+    char names[2][32], values[2][160], body[16];
+};
+
+static const char *header_of(const void *user, const char *name) {
+    const struct delivery *delivery = user;
+    for (size_t i = 0; i < 2; i++)
+        if (!strcmp(delivery->names[i], name))
+            return delivery->values[i];
+    return NULL;
+}
+
+static bool delivers(const struct auth_file *file, const struct delivery *delivery,
+                     uint64_t now_s) {
+    const struct webhook_request request = {header_of, delivery, delivery->body,
+                                            strlen(delivery->body)};
+    struct mrn_gateway_caller caller;
+    struct verdict verdict = {0};
+    if (!webhook_verify(&file->sections->webhook, "a", &request, now_s, &caller, &verdict))
+        return false;
+    assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "event"),
+                        "8e85be58c1c372ac29fe7bfa80d8ddcbd04a4032c7b51c1c026d67c55b1ab23f");
+    return true;
+}
+
+/* The formats of Slack, Shopify and Paddle. Python's hmac module computed the signatures. */
+static void test_hmac_formats(void **state) {
+    (void)state;
+    static const struct {
+        const char *keys;
+        struct delivery delivery;
+    } rows[] = {
+        {HMAC "signature = S: v0={hex}\ntime-header = T\nsigned = v0:{time}:{body}",
+         {{"S", "T"},
+          {"v0=5b359a15dccd6c25f17bd8f1e28a55d4a2977be761f1f6973f3c902b57d4562b", "1700000000"},
+          "a=1&b=2"}},
+        {HMAC "signature = S: {base64}",
+         {{"S"}, {"Ai4RGjaHmLnmnw/Iw/tIILrHq4pZCTjsTICcqPQ+GV0="}, "a=1&b=2"}},
+        {HMAC "signature = S: h1={hex}\ntime-header = S: ts={time}\nsigned = {time}:{body}",
+         {{"S"},
+          {"ts=1700000000;h1=64f639fe339cc45996ce24d6da56ab4867e26c052e572bd66c14fc9b34bc406d"},
+          "a=1&b=2"}}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct auth_file *file = open_text(rows[i].keys);
+        struct delivery delivery = rows[i].delivery;
+        assert_true(file && delivers(file, &delivery, 1700000300));
+        assert_int_equal(delivers(file, &delivery, 1700000301), !strstr(rows[i].keys, "{time}"));
+        char *const texts[] = {delivery.values[0], delivery.values[1], delivery.body};
+        for (size_t t = 0; t < 3; t++)
+            for (char *at = texts[t]; *at; at++) {
+                *at ^= 1;
+                assert_false(delivers(file, &delivery, 1700000000));
+                *at ^= 1;
+            }
+        auth_file_release(file);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_file_errors),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_hmac_formats),
+                                       cmocka_unit_test(test_file_errors),
                                        cmocka_unit_test(test_a_key_may_have_two_hashes),
                                        cmocka_unit_test(test_tokens_have_a_minute_of_skew),
                                        cmocka_unit_test(test_a_key_may_have_claims),

@@ -297,6 +297,27 @@ static void test_every_code(void **state) {
 
 /* ---- pauses ---- */
 
+static void test_retryable_statuses(void **state) {
+    (void)state;
+    struct policy policy = defaults;
+    policy.statuses[503 - POLICY_STATUS_FIRST] = POLICY_NOT_STARTED;
+    const struct row rows[] = {
+        {{REST(403, JSON, "{}"), .retry_after = "1"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(400, JSON, "{}"), .retry_after = "1"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(403, JSON, "{}"), .remaining = "0"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(403, JSON, "{}"), .remaining = "7"}, JUDGE_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
+        {{REST(404, JSON, "{}"), .remaining = "0"}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
+        {{.status = 503}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{.status = 503, .transaction = "7"}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{.status = 529}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
+    };
+    check_rows(rows, COUNT(rows), &policy);
+    struct judge_reply limited = {.status = 403, .remaining = "0", .reset = "1060", .now_s = 1000};
+    assert_int_equal(verdict_of(limited).retry_after_ms, 60000);
+    limited.remaining = "1";
+    assert_int_equal(verdict_of(limited).retry_after_ms, 0);
+}
+
 static void test_retry_after(void **state) {
     (void)state;
     static const struct {
@@ -522,6 +543,7 @@ int main(void) {
         cmocka_unit_test(test_successes),
         cmocka_unit_test(test_every_bare_status),
         cmocka_unit_test(test_every_code),
+        cmocka_unit_test(test_retryable_statuses),
         cmocka_unit_test(test_retry_after),
         cmocka_unit_test(test_backoff),
         cmocka_unit_test(test_every_cell),

@@ -1,0 +1,197 @@
+"""An application's configuration on a secured node: commands, roles, bad values, watches, deployments, readers, a full state and a restore."""
+import json
+import shutil
+
+from lib import feed, http, local, maroonctl, scenario, sse
+from lib.process import wait_until
+from lib.reader import READER, Reader
+from lib.solo import Solo
+
+SHOP = "shop.v1.Shop"
+PROTO = """import "google/protobuf/duration.proto";
+option (maroon.semantics) = 2;
+enum Mode { MODE_UNSPECIFIED = 0; MODE_LIVE = 1; }
+message Limits { uint32 items = 1; uint32 cents = 2; }
+message Config {
+  option (maroon.config) = true;
+  optional uint32 fee = 1;
+  optional bool is_open = 2;
+  optional string banner = 3;
+  repeated string admins = 4;
+  Limits limits = 5;
+  optional Mode mode = 6;
+  google.protobuf.Duration grace = 7;
+  optional string label = 8 [(maroon.max_bytes) = 16];
+}
+message Blob { option (maroon.table) = {key: "id"}; uint64 id = 1; bytes data = 2; }
+message In { uint32 number = 1; }
+message Out { int32 fee = 1; uint32 version = 2; }
+service Shop {
+  rpc Fee(In) returns (Out) { option idempotency_level = NO_SIDE_EFFECTS; }
+  rpc AwaitFee(In) returns (Out) { option (maroon.durable) = true; }
+  rpc Write(In) returns (Out);
+  rpc Fill(In) returns (Out);
+}
+"""
+SOURCE = """
+enum mrn_code shop_fee(const struct shop_in *in, struct shop_out *out) {
+    *out = (struct shop_out){shop_config().has_fee ? (int32_t)shop_config().fee : -1, VERSION};
+    return MRN_CODE_OK;
+}
+enum mrn_code shop_await_fee(struct mrn_task *task, const struct shop_in *in, struct shop_out *out) {
+    while (shop_config().fee != in->number)
+        mrn_sleep(task, MRN_SECOND / 10);
+    return shop_fee(in, out);
+}
+enum mrn_code shop_write(const struct shop_in *in, struct shop_out *out) {
+    __auto_type config = shop_config();
+    if (in->number == 2)
+        mrn_row_delete(0, &config);
+    else
+        (in->number ? mrn_row_insert : mrn_row_save)(0, &config);
+    return MRN_CODE_OK;
+}
+enum mrn_code shop_fill(const struct shop_in *in, struct shop_out *out) {
+    shop_blob_insert(&(struct shop_blob){.id = shop_blob_count(), .data = {mrn_call_alloc(in->number), in->number}});
+    return MRN_CODE_OK;
+}
+"""
+UNSET = {"fee": None, "is_open": None, "banner": None, "admins": [], "limits": None, "mode": None, "grace": None, "label": None}
+
+
+class Shop:
+    def __init__(self, cluster):
+        self.cluster, self.store = cluster, f"file://{cluster.workdir / 'store'}"
+        (cluster.workdir / "store").mkdir()
+        self.solo = Solo(cluster, local.free_port(), "--store-url", self.store)
+        self.deploy(1, PROTO)
+
+    def deploy(self, version, proto, *flags):
+        self.solo.deploy(self.solo.write("shop", proto, f"#define VERSION {version}\n{SOURCE}"), *flags)
+
+    def config(self, verb, *words, check=True):
+        return self.solo.ctl("app", "config", verb, "shop", *words, check=check)
+
+    def values(self):
+        return json.loads(self.config("show").stdout)
+
+    def fee(self):
+        return self.solo.call(SHOP, "Fee", {}).json()["fee"]
+
+
+def commands(shop):
+    assert shop.values() == UNSET and shop.fee() == -1
+    shop.config("set", "fee=0", "isOpen=true", "banner=true & 100%=é", 'admins=["ann","bo"]', 'limits={"items":3,"cents":4}',
+                "mode=MODE_LIVE", "grace=90s", "label=" + "x" * 16)
+    full = {"fee": 0, "is_open": True, "banner": "true & 100%=é", "admins": ["ann", "bo"], "limits": {"items": 3, "cents": 4},
+            "mode": "MODE_LIVE", "grace": "90s", "label": "x" * 16}
+    assert shop.values() == full and shop.fee() == 0
+    for bad, why in (("fee=-1", "fee"), ("fee=null", "fee"), ("fee=", "fee"), ("fee=4294967296", "fee"), ("mode=LIVE", "mode"),
+                     ("label=" + "x" * 17, "label"), ("fees=1", 'no field "fees"'), ("singleton=true", "no field"),
+                     ("isOpen=true", "twice"), ("banner=" + "x" * 1000, "900 bytes"), ("fee", "FIELD=VALUE")):
+        refused = shop.config("set", "is_open=false", bad, check=False)
+        assert refused.returncode and why in refused.stderr, refused
+    assert shop.values() == full
+    shop.config("set", 'admins=["cy"]', 'limits={"items":5}', "banner=" + "y" * 800)
+    shop.config("unset", "fee", "mode")
+    assert shop.values() == {**full, "admins": ["cy"], "limits": {"items": 5, "cents": 0}, "banner": "y" * 800, "fee": None, "mode": None}
+    assert shop.fee() == -1 and "no application" in shop.solo.ctl("app", "config", "show", "other", check=False).stderr
+
+
+def only_deployers_write(shop):
+    identities, path = shop.cluster.identities, "/v1/applications/config?name=shop"
+    for name, roles in (("clerk", "data,operate"), ("ci", "deploy")):
+        identities.issue(name, roles)
+
+    def post(name):
+        return http.request(shop.solo.admin, path + "&nonce=7&values=%7B%22fee%22:21%7D", "POST", tls=identities.client(name)).status
+
+    assert (post("clerk"), post("ci")) == (403, 202)
+    wait_until(lambda: shop.fee() == 21, 60, "the fee has changed")
+    records = map(json.loads, (shop.solo.workdir / "data/audit.log").read_text().splitlines())
+    assert any((one["event"], one.get("name")) == ("start", "ci") and one["arguments"]["values"] == '{"fee":21}' for one in records)
+    shop.config("set", "fee=22")
+    assert post("ci") == 202  # a late retry
+    shop.config("set", "is_open=true")
+    for number in range(3):
+        assert shop.solo.call(SHOP, "Write", {"number": number}).json()["code"] == "internal"
+    assert "may not write the configuration" in shop.solo.ctl("app", "logs").stdout and shop.fee() == 22
+
+
+def watches_and_readers(shop):
+    reader = Reader(shop.cluster, shop.solo)
+    with sse.Stream(f"http://{shop.solo.address}/{SHOP}/Fee", {}) as stream:
+        assert stream.next()["fee"] == 22
+        shop.config("set", "fee=31")
+        assert stream.next()["fee"] == 31
+    reader.wait_current()
+    assert shop.solo.ctl("sql", "--reader", reader.address, "select fee + 100 from shop.config").stdout.split()[-1] == "131"
+    assert any(b'"fee":31' in line for line in feed.fetch(reader, "from=oldest"))
+    reader.process.kill()
+
+
+def deployments(shop):
+    waiting = shop.solo.call(SHOP, "AwaitFee", {"number": 40}, {"Prefer": "respond-async"})
+    assert waiting.status == 202, waiting
+    before = shop.values()
+    proto = PROTO.replace("message Config {", 'message Settings { option (maroon.table) = {was: "Config"}; optional uint64 tax = 9;')
+    shop.deploy(2, proto.replace("uint32 fee", "uint64 fee").replace("= 16]", "= 4]"), "--allow", "stored-values")
+    assert "label" in shop.config("set", "fee=40", check=False).stderr  # the stored label is too wide now
+    shop.config("set", "fee=40", "tax=7", "label=abcd")
+    result = wait_until(lambda: http.request(shop.solo.address, waiting.headers["location"]).json().get("result"), 60, "the call has ended")
+    assert result == {"fee": 40, "version": 1}, result
+    assert shop.values() == {**before, "fee": "40", "tax": "7", "label": "abcd"}
+
+
+def restore(shop):
+    solo, before = shop.solo, shop.values()
+    solo.ctl("dump", "now")
+    shop.config("set", "fee=50")
+    solo.node.kill()
+    solo.gateway.kill()
+    shutil.rmtree(solo.workdir / "data")
+    maroonctl.run("restore", "--store-url", shop.store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
+    identities = shop.cluster._identities_for("second")
+    shop.cluster.use_admin_identity(solo.admin)
+    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
+    solo.gateway.command += ["--identity-file", str(identities.gateway)]
+    solo.node.start()
+    solo.gateway.start()
+    solo.wait_ready()
+    assert shop.values() == before and shop.fee() == 40
+    shop.config("set", "fee=51")
+    solo.restart()
+    assert shop.fee() == 51
+
+
+def full_state(shop):
+    shop.solo.ctl("settings", "set", "state-bytes", "16MiB")
+    for size in (1 << 19, 1 << 14, 500):
+        while (answer := shop.solo.call(SHOP, "Fill", {"number": size})).status == 200:
+            pass
+        assert answer.json()["code"] == "resource_exhausted", answer
+    shop.config("set", "fee=60", f'admins=["{"z" * 800}"]')
+    assert shop.fee() == 60
+
+
+def build_errors(shop):
+    config = "option (maroon.semantics) = 2; message N {} service S { rpc R(N) returns (N); } message C { option (maroon.config) = true; "
+    for proto, why in ((config + "uint32 fee = 1; }", "declare it `optional`"),
+                       (config + "oneof o { N n = 1; } }", "outside any oneof"),
+                       (config.replace("= 2", "= 1") + "}", "needs `option (maroon.semantics) = 2;`"),
+                       (config + "} message D { option (maroon.config) = true; }", "only one message"),
+                       (config + 'option (maroon.table) = {key: "a"}; }', "may only have `was`"),
+                       (config.replace("returns (N)", "returns (C)") + "}", "cannot be a request, a response")):
+        built = shop.solo.ctl("app", "build", shop.solo.write("bad", proto, ""), check=False)
+        assert built.returncode and why in built.stdout + built.stderr, built
+
+
+def run(cluster):
+    shop = Shop(cluster)
+    for step in (commands, only_deployers_write, watches_and_readers, deployments, restore, full_state, build_errors):
+        print(step.__name__, flush=True)
+        step(shop)
+
+
+if __name__ == "__main__":
+    scenario.application(run, programs=(READER,), root=False)
