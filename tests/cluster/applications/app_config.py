@@ -120,13 +120,15 @@ def only_deployers_write(shop):
 
 def watches_and_readers(shop):
     reader = Reader(shop.cluster, shop.solo)
+    reader.wait_current()
+    cursor = json.loads(feed.fetch(reader, "after=snapshot")[-1])["cursor"]
     with sse.Stream(f"http://{shop.solo.address}/{SHOP}/Fee", {}) as stream:
         assert stream.next()["fee"] == 22
         shop.config("set", "fee=31")
         assert stream.next()["fee"] == 31
     reader.wait_current()
     assert shop.solo.ctl("sql", "--reader", reader.address, "select fee + 100 from shop.config").stdout.split()[-1] == "131"
-    assert any(b'"fee":31' in line for line in feed.fetch(reader, "from=oldest"))
+    assert any(b'"fee":31' in line for line in feed.fetch(reader, f"after={cursor}"))
     reader.process.kill()
 
 
@@ -165,7 +167,7 @@ def restore(shop):
 
 
 def full_state(shop):
-    shop.solo.ctl("settings", "set", "state-bytes", "16MiB")
+    shop.solo.ctl("set", "state-bytes", "16M")
     for size in (1 << 19, 1 << 14, 500):
         while (answer := shop.solo.call(SHOP, "Fill", {"number": size})).status == 200:
             pass
