@@ -38,21 +38,24 @@ const struct identity_facts *ctl_tls_identity(void) {
 }
 
 CURLcode ctl_tls_direct(struct http_handle *handle, const char *address, const char *path) {
-    char url[512];
+    struct buffer url = {0};
     CURLcode code = CURLE_OK;
     if (identity_file) {
         const struct identity_facts *facts = load();
         struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, address};
         if (expects_reader)
-            snprintf(url, sizeof url, "https://%.200s%.200s", address, path);
+            buffer_printf(&url, "https://%s%s", address, path);
         else
-            snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%.200s", facts->cluster,
+            buffer_printf(&url, "https://%s" IDENTITY_DNS_SUFFIX "%s", facts->cluster,
                      path);
         code = http_handle_use_identity(handle, &tls);
     } else {
-        snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
+        buffer_printf(&url, "http://%s%s", address, path);
     }
-    return code ? code : curl_easy_setopt(handle->easy, CURLOPT_URL, url);
+    if (!code)
+        code = curl_easy_setopt(handle->easy, CURLOPT_URL, buffer_text(&url));
+    buffer_free(&url);
+    return code;
 }
 
 /* libcurl has one code for all faults of a certificate, so the cause comes from its text. */
