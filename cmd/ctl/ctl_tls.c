@@ -46,8 +46,7 @@ CURLcode ctl_tls_direct(struct http_handle *handle, const char *address, const c
         if (expects_reader)
             buffer_printf(&url, "https://%s%s", address, path);
         else
-            buffer_printf(&url, "https://%s" IDENTITY_DNS_SUFFIX "%s", facts->cluster,
-                     path);
+            buffer_printf(&url, "https://%s" IDENTITY_DNS_SUFFIX "%s", facts->cluster, path);
         code = http_handle_use_identity(handle, &tls);
     } else {
         buffer_printf(&url, "http://%s%s", address, path);

@@ -226,6 +226,16 @@ static bool is_unread(const struct outside_call *call) {
     return call->messages.exact && !call->messages.method->output->n_fields;
 }
 
+static const char *header_at(const void *answer, const char *name, size_t index) {
+    return http_answer_header_at(answer, name, index);
+}
+
+static bool is_conditional(const struct outside_call *call) {
+    const ProtobufCMessageDescriptor *type = call->messages.method->input;
+    return descriptors_header_field(type, "If-None-Match") ||
+           descriptors_header_field(type, "If-Modified-Since");
+}
+
 static void on_reply(void *context, const struct http_answer *a) {
     struct outside_call *call = context;
     char type[HEADER_BYTES], encoding[HEADER_BYTES], location[HEADER_BYTES];
@@ -253,16 +263,20 @@ static void on_reply(void *context, const struct http_answer *a) {
         .body_max_bytes = OUTSIDE_BODY_MAX_BYTES,
         .now_s = time(NULL),
         .rest = call->format.rest,
+        .raw = call->format.rest &&
+               rest_is_raw(call->messages.method->output, call->messages.route->response_body),
+        .conditional = call->format.rest && is_conditional(call),
         .unread = is_unread(call),
         .keyless = !call->sent_key,
         .action = call->messages.action != NULL,
         .withheld = !http_call_was_sent(a->call)};
+    const struct rest_head head = {a->status, header_at, a};
     struct judge_verdict v;
     judge_reply(&reply, &call->policy, &v);
     if (v.class == JUDGE_SUCCESS)
-        call->response = messages_response(&call->messages, a->body, a->body_bytes, call->format,
-                                           nodes_limits(call->of->nodes, call->ask->level),
-                                           &call->response_bytes, &v);
+        call->response = messages_response(
+            &call->messages, a->body, a->body_bytes, &head, call->format,
+            nodes_limits(call->of->nodes, call->ask->level), &call->response_bytes, &v);
     log_request(call, a->status, v.class);
     conclude(call, &v);
 }

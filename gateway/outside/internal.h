@@ -186,6 +186,7 @@ struct outside_request {
     const char *verb; /* NULL: POST */
     char *url, *body;
     size_t body_bytes;
+    char *field_headers;    /* NULL, or as in struct rest_request */
     const char *headers[3]; /* those of the protocol */
     size_t header_count;
     char timeout[48], action[64]; /* among `headers` */

@@ -128,7 +128,7 @@ static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *
 /* ---- 2xx ---- */
 
 static void judge_success(const struct judge_reply *r, struct judge_verdict *v) {
-    bool has_body = r->body_bytes > (r->rest ? strspn(r->body, " \t\r\n") : 0);
+    bool has_body = r->body_bytes > (r->rest && !r->raw ? strspn(r->body, " \t\r\n") : 0);
     classify(v, JUDGE_UNUSABLE, MRN_CODE_INTERNAL);
     if (r->error) {
         v->code = MRN_CODE_RESOURCE_EXHAUSTED;
@@ -137,7 +137,8 @@ static void judge_success(const struct judge_reply *r, struct judge_verdict *v) 
     } else if (has_body && r->encoding && *r->encoding && !header_is(r->encoding, "identity"))
         snprintf(v->message, sizeof v->message,
                  "the response has Content-Encoding %.100s, not identity", r->encoding);
-    else if (has_body && !(r->rest ? has_json_type(r) : type_is(r->type, r->wanted_type)))
+    else if (has_body && !r->raw &&
+             !(r->rest ? has_json_type(r) : type_is(r->type, r->wanted_type)))
         snprintf(v->message, sizeof v->message, "the response has Content-Type %.100s, not %s",
                  r->type ? r->type : "(none)", r->wanted_type);
     else {

@@ -47,7 +47,8 @@ struct judge_reply {
     int64_t now_s;           /* Unix time, for a Retry-After date that comes without Date */
     bool rest;               /* the service has protocol = rest */
     bool unread;             /* the method has no use for the body of a success */
-    bool conditional;        /* a read with headers of its own, to which 304 is a success */
+    bool raw;                /* the method takes a body of any type */
+    bool conditional;        /* the request can have a header to which 304 is a success */
     bool keyless;            /* the request had no idempotency key */
     bool action;             /* the request went to a worker */
     bool withheld;           /* its body was never sent */

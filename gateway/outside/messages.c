@@ -135,8 +135,9 @@ static bool fits(const struct schema_message *bounds, const uint8_t *bytes, size
 }
 
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
-                           struct messages_format format, struct messages_limits limits,
-                           size_t *ret_bytes, struct judge_verdict *v) {
+                           const struct rest_head *head, struct messages_format format,
+                           struct messages_limits limits, size_t *ret_bytes,
+                           struct judge_verdict *v) {
     _Static_assert(TRANSCODE_TEXT_BYTES <= SCHEMA_ERROR_BYTES, "one buffer takes both");
     const ProtobufCMessageDescriptor *type = messages->method->output;
     char why[SCHEMA_ERROR_BYTES] = "the gateway is out of memory";
@@ -153,6 +154,8 @@ uint8_t *messages_response(const struct messages *messages, const char *body, si
                     : gateway_transcode_lenient(type, body, body_bytes, &bytes, ret_bytes, why);
     else if (!(bytes = malloc(1)))
         error = MRN_ERR_NO_MEMORY;
+    if (!error && format.rest)
+        error = rest_response_add_headers(type, head, &bytes, ret_bytes, why);
     if (error)
         snprintf(v->message, sizeof v->message, "the response is not a valid %.100s: %.256s",
                  type->name, why);

@@ -49,7 +49,8 @@ struct messages_limits {
 /* Converts the body of a successful attempt into the bytes that the nodes store, malloc'ed. If the
  * nodes could not give them to the method, returns NULL and makes the verdict UNUSABLE. */
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
-                           struct messages_format format, struct messages_limits limits,
-                           size_t *ret_bytes, struct judge_verdict *verdict);
+                           const struct rest_head *head, struct messages_format format,
+                           struct messages_limits limits, size_t *ret_bytes,
+                           struct judge_verdict *verdict);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "schema/schema.h"
 #include <maroon/error.h>
@@ -44,6 +45,44 @@ static int make_connect(const struct outside_call *call, const struct services_e
     return MRN_ERR_NO_MEMORY;
 }
 
+static bool has_field_header(const struct outside_request *request, const char *name) {
+    const size_t length = strlen(name);
+    for (const char *at = request->field_headers; *at; at += strlen(at) + 1)
+        if (strcspn(at, ":;") == length && !strncasecmp(at, name, length))
+            return true;
+    return false;
+}
+
+/* A field must not choose the account, the server or the idempotency key that the operator has set. */
+static bool check_field_headers(const struct outside_request *request,
+                                const struct services_entry *service,
+                                const ProtobufCMessageDescriptor *type, char *ret_error) {
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const char *name = descriptors_header(&type->fields[i]);
+        if (!name || !has_field_header(request, name))
+            continue;
+        if (services_has_header(service, name) || !strcasecmp(name, service->key_header) ||
+            !strcasecmp(name, "Host") || !strcasecmp(name, "Accept-Encoding") ||
+            (service->oauth.token_url && !strcasecmp(name, "Authorization"))) {
+            snprintf(ret_error, TRANSCODE_TEXT_BYTES,
+                     "the field %.80s cannot set the header %.80s, which the gateway sets",
+                     type->fields[i].name, name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A header without a value stops libcurl from adding its own. */
+static const char *content_type(const struct outside_call *call, bool has_body) {
+    if (!has_body)
+        return "Content-Type:";
+    if (rest_is_raw(call->messages.method->input, call->messages.route->body))
+        return "Content-Type: application/octet-stream";
+    return call->format.style.form ? "Content-Type: application/x-www-form-urlencoded"
+                                   : "Content-Type: application/json";
+}
+
 static int make_rest(const struct outside_call *call, const struct services_entry *service,
                      struct outside_request *request, char *ret_error) {
     const struct http_rule *route = call->messages.route;
@@ -55,23 +94,24 @@ static int make_rest(const struct outside_call *call, const struct services_entr
         return error;
     request->verb = http_rule_verb_name(route->verb);
     request->body = rest.body;
-    /* A header without a value stops libcurl from adding its own. */
-    add_header(request, !rest.body      ? "Content-Type:"
-                        : service->form ? "Content-Type: application/x-www-form-urlencoded"
-                                        : "Content-Type: application/json");
-    if (!services_has_header(service, "Accept"))
+    request->body_bytes = rest.body_bytes;
+    request->field_headers = rest.headers;
+    if (!has_field_header(request, "Content-Type"))
+        add_header(request, content_type(call, rest.body != NULL));
+    if (!services_has_header(service, "Accept") && !has_field_header(request, "Accept"))
         add_header(request, "Accept: application/json");
-    if (!services_has_header(service, "User-Agent"))
+    if (!services_has_header(service, "User-Agent") && !has_field_header(request, "User-Agent"))
         add_header(request, SERVICES_USER_AGENT);
     /* Servers answer 411 to a POST without Content-Length. */
     bool needs_length =
         !rest.body && route->verb != HTTP_RULE_GET && route->verb != HTTP_RULE_DELETE;
     if (needs_length)
         request->body = strdup("");
-    request->body_bytes = request->body ? strlen(request->body) : 0;
     if (asprintf(&request->url, "%s%s", service->url, rest.target) < 0)
         request->url = NULL;
     free(rest.target);
+    if (!check_field_headers(request, service, call->messages.method->input, ret_error))
+        return MRN_ERR_INVALID;
     return request->url && (request->body || !needs_length) ? 0 : MRN_ERR_NO_MEMORY;
 }
 
@@ -90,7 +130,8 @@ int outside_request_make(const struct outside_call *call, const struct services_
 void outside_request_free(struct outside_request *request) {
     free(request->url);
     free(request->body);
-    request->url = request->body = NULL;
+    free(request->field_headers);
+    request->url = request->body = request->field_headers = NULL;
 }
 
 int outside_request_send(struct outside_call *call, const struct services_entry *service,
@@ -115,6 +156,7 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         /* A reused connection may turn out to be dead, which would put the call in doubt. */
         .fresh_connection = !*key_header,
         .cache_authorities = true,
+        .more_headers = request->field_headers,
         .proxy = service->proxy,
         .follow_redirects =
             call->state.reads && !call->messages.action && call->messages.semantics >= 2,

@@ -1,7 +1,8 @@
-/* Builds the path, query and body of a REST request. Every part is written as JSON first, so that a
+/* Builds the path, query, headers and body of a REST request. Every part is written as JSON first, so that a
  * value has the same text wherever it goes. */
 #include "gateway/outside/rest.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +28,7 @@ struct builder {
     struct pb_value message;
     struct member used[HTTP_RULE_SEGMENTS_MAX + 1]; /* already in the path or the body */
     uint32_t used_count;
-    struct buffer target, body;
+    struct buffer target, body, headers;
     char *error;
 };
 
@@ -82,6 +83,9 @@ static bool is_empty(const struct member *member) {
 static const char *name_of(const struct give *give, const struct plan_type *type,
                            struct pb_value message, unsigned index) {
     const struct builder *b = (const struct builder *)give;
+    if (type == give->plan->types && message.data == b->message.data &&
+        descriptors_header(&b->type->fields[index]))
+        return NULL;
     for (uint32_t i = 0; i < b->used_count; i++)
         if (b->used[i].type == type && b->used[i].message.data == message.data &&
             b->used[i].index == index)
@@ -214,6 +218,48 @@ static bool write_path(struct builder *b) {
     return true;
 }
 
+/* ---- headers ---- */
+
+static bool write_header(struct builder *b, const ProtobufCFieldDescriptor *field,
+                         struct pb_value value) {
+    const char *name = descriptors_header(field);
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        size_t visible = 0;
+        for (size_t i = 0; i < value.bits; i++) {
+            if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+                return refuse(b,
+                              "the field %.100s is a header, and cannot have a control character",
+                              field->name);
+            visible += value.data[i] > ' ';
+        }
+        /* To libcurl, "Name:" removes a header, and "Name;" is an empty one. */
+        buffer_printf(&b->headers, visible ? "%s: " : "%s;", name);
+        buffer_add(&b->headers, value.data, visible ? value.bits : 0);
+    } else if (field->type == PROTOBUF_C_TYPE_INT32 || field->type == PROTOBUF_C_TYPE_INT64)
+        buffer_printf(&b->headers, "%s: %" PRId64, name, (int64_t)value.bits);
+    else
+        buffer_printf(&b->headers, "%s: %" PRIu64, name, value.bits);
+    buffer_add(&b->headers, "", 1);
+    return b->headers.length_bytes <= HTTP_HEADER_VALUES_MAX_BYTES ||
+           refuse(b, "with the field %.100s, the headers have more than %d bytes", field->name,
+                  HTTP_HEADER_VALUES_MAX_BYTES);
+}
+
+static bool write_headers(struct builder *b) {
+    for (unsigned i = 0; i < b->type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &b->type->fields[i];
+        const struct member member = {b->give.plan->types, b->message, i};
+        if (!descriptors_header(field) || is_absent(&member) || is_empty(&member))
+            continue;
+        struct pb_reader in = read_member(&member);
+        do
+            if (!write_header(b, field, in.value))
+                return false;
+        while (in.number && pb_next(&in) && in.number == field->id);
+    }
+    return true;
+}
+
 /* ---- the query and the body ---- */
 
 static bool write_pairs(struct builder *b, const struct member *member, struct buffer *out) {
@@ -230,6 +276,11 @@ static bool write_pairs(struct builder *b, const struct member *member, struct b
 }
 
 static bool write_body(struct builder *b, const struct member *member) {
+    if (member && rest_is_raw(b->type, b->route->body)) {
+        const struct pb_value raw = read_member(member).value;
+        buffer_add(&b->body, raw.data, raw.bits);
+        return true;
+    }
     if (b->style.form)
         return write_pairs(b, member, &b->body);
     char *text = json_of(b, member);
@@ -241,7 +292,7 @@ static bool write_body(struct builder *b, const struct member *member) {
 }
 
 static bool write_request(struct builder *b) {
-    if (!write_path(b))
+    if (!write_path(b) || !write_headers(b))
         return false;
     if (b->route->whole_body)
         return write_body(b, NULL);
@@ -272,18 +323,26 @@ int rest_request_make(const struct http_rule *route, struct rest_style style,
                        ? write_request(&b)
                        : refuse(&b, "the request is not a valid %.200s", type->name);
     free(copy);
-    char *target = json_write_end(&b.target), *body = json_write_end(&b.body);
-    if (!written || !target || !body) {
-        free(target);
-        free(body);
+    ret_request->body_bytes = b.body.length_bytes;
+    ret_request->target = json_write_end(&b.target);
+    ret_request->body = json_write_end(&b.body);
+    ret_request->headers = json_write_end(&b.headers);
+    if (!written || !ret_request->target || !ret_request->body || !ret_request->headers) {
+        rest_request_free(ret_request);
         if (written)
             (void)refuse(&b, "the gateway is out of memory");
         return written ? MRN_ERR_NO_MEMORY : MRN_ERR_INVALID;
     }
-    ret_request->target = target;
-    if (route->whole_body || route->body)
-        ret_request->body = body;
-    else
-        free(body);
+    if (!route->whole_body && !route->body) {
+        free(ret_request->body);
+        ret_request->body = NULL;
+    }
     return 0;
+}
+
+void rest_request_free(struct rest_request *request) {
+    free(request->target);
+    free(request->body);
+    free(request->headers);
+    *request = (struct rest_request){0};
 }

@@ -1,10 +1,12 @@
-/* Reads the body of a REST response. A service may use both spellings of a name, so the members that
+/* Reads a REST response. A service may use both spellings of a name, so the members that
  * fill fields are selected before the tokens are converted. */
 #include "gateway/outside/rest.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/text.h"
+#include "transcode/number.h"
 #include "transcode/take.h"
 #include <maroon/error.h>
 
@@ -68,7 +70,24 @@ static bool select_in_body(const struct http_rule *route, struct rest_style styl
     if (body->tokens->kind == TOKEN_NULL && type->kind == PLAN_MESSAGE)
         body->tokens->kind = TOKEN_OBJECT;
     select_fields(style, type, body->tokens);
+    for (struct token *key = body->tokens + 1;
+         body->tokens->kind == TOKEN_OBJECT && key < token_after(body->tokens);
+         key = token_after(key + 1)) {
+        const unsigned index =
+            key->consumed ? type->shape.n_fields : plan_field_find(type, key->text);
+        key->consumed |=
+            index < type->shape.n_fields && descriptors_header(&plan->root->fields[index]);
+    }
     return true;
+}
+
+/* Takes `out`. */
+static int finish(struct buffer *out, uint8_t **ret_bytes, size_t *ret_length_bytes,
+                  char ret_error[TRANSCODE_TEXT_BYTES]) {
+    snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway is out of memory");
+    *ret_length_bytes = out->length_bytes;
+    *ret_bytes = (uint8_t *)json_write_end(out);
+    return *ret_bytes ? 0 : MRN_ERR_NO_MEMORY;
 }
 
 int rest_response_read(const struct http_rule *route, struct rest_style style,
@@ -77,6 +96,11 @@ int rest_response_read(const struct http_rule *route, struct rest_style style,
                        char ret_error[TRANSCODE_TEXT_BYTES]) {
     const struct plan *plan = plan_of(type);
     struct json_tokens all;
+    if (rest_is_raw(type, route->response_body)) {
+        struct buffer out = {0};
+        pb_put_bytes(&out, route->response_body->id, bytes_of(body, body_bytes));
+        return finish(&out, ret_bytes, ret_length_bytes, ret_error);
+    }
     int error = json_tokens_read(&all, body, body_bytes, ret_error, TRANSCODE_TEXT_BYTES);
     snprintf(ret_error, TRANSCODE_TEXT_BYTES,
              error == MRN_ERR_MALFORMED ? "it is not JSON, or repeats a key"
@@ -88,4 +112,65 @@ int rest_response_read(const struct http_rule *route, struct rest_style style,
                               ret_error);
     json_tokens_free(&all);
     return error;
+}
+
+/* ---- headers ---- */
+
+static bool add_value(struct buffer *out, const ProtobufCFieldDescriptor *field, const char *text) {
+    const bool is_long =
+        field->type == PROTOBUF_C_TYPE_INT64 || field->type == PROTOBUF_C_TYPE_UINT64;
+    union pb_scalar value = {0};
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        pb_put_bytes(out, field->id, bytes_of(text, strlen(text)));
+        return text_is_utf8(text, strlen(text));
+    }
+    const bool valid = field->type == PROTOBUF_C_TYPE_INT32 || field->type == PROTOBUF_C_TYPE_INT64
+                           ? number_signed(text, is_long ? INT64_MIN : INT32_MIN,
+                                           is_long ? INT64_MAX : INT32_MAX, &value.i64)
+                           : number_unsigned(text, is_long ? UINT64_MAX : UINT32_MAX, &value.u64);
+    pb_put_number(out, field->id, value.u64);
+    return valid;
+}
+
+/* A field that is not repeated gets all values, separated by commas. */
+static bool add_field(struct buffer *out, const ProtobufCFieldDescriptor *field,
+                      const struct rest_head *head) {
+    const char *name = descriptors_header(field), *value;
+    struct buffer joined = {0};
+    bool valid = true;
+    size_t count = 0;
+    if (!strcmp(name, HTTP_HEADER_STATUS)) {
+        pb_put_number(out, field->id, (uint64_t)head->status);
+        return true;
+    }
+    for (; valid && (value = head->header(head->user, name, count)); count++)
+        if (field->label == PROTOBUF_C_LABEL_REPEATED)
+            valid = add_value(out, field, value);
+        else
+            buffer_printf(&joined, "%s%s", count ? ", " : "", value);
+    if (count && field->label != PROTOBUF_C_LABEL_REPEATED)
+        valid = add_value(out, field, buffer_text(&joined));
+    out->failed |= joined.failed;
+    buffer_free(&joined);
+    return valid;
+}
+
+int rest_response_add_headers(const ProtobufCMessageDescriptor *type, const struct rest_head *head,
+                              uint8_t **bytes, size_t *length_bytes,
+                              char ret_error[TRANSCODE_TEXT_BYTES]) {
+    struct buffer out = {0};
+    if (!descriptors_header_field(type, NULL))
+        return 0;
+    buffer_add(&out, *bytes, *length_bytes);
+    for (const ProtobufCFieldDescriptor *field = type->fields;
+         field < type->fields + type->n_fields; field++)
+        if (descriptors_header(field) && !add_field(&out, field, head)) {
+            snprintf(ret_error, TRANSCODE_TEXT_BYTES,
+                     "the header %.80s does not fit the field %.80s", descriptors_header(field),
+                     field->name);
+            buffer_free(&out);
+            return MRN_ERR_MALFORMED;
+        }
+    free(*bytes);
+    return finish(&out, bytes, length_bytes, ret_error);
 }

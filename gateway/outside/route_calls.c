@@ -165,6 +165,7 @@ static int send_request(struct route_call *call, const struct services_entry *se
                                    .send_once = true,
                                    .await_continue = true,
                                    .cache_authorities = true,
+                                   .proxy = service->proxy,
                                    .tls = &tls,
                                    .done = on_reply,
                                    .context = call};

@@ -124,6 +124,8 @@ static const char *request_error(const struct descriptors_service *service, uint
         is_among(descriptors_header(field), SECRET))
         return "requests are journaled, so a method cannot read credentials; use the caller, "
                "\"Cookie:NAME\" for another cookie, or a route action";
+    if (service->external && http_header_cookie(descriptors_header(field)) != NULL)
+        return "an external call sends all its cookies in one field; use \"Cookie\"";
     if (http_rule_webhook(&service->allow[method]) != NULL)
         return "a webhook's headers are not signed, so they cannot fill its request";
     return NULL;

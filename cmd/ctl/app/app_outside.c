@@ -346,8 +346,7 @@ static struct answer *check_route(struct app_outside *outside, const Maroon__V1_
         return NULL;
     if (!rest_request_make(routes->list, (struct rest_style){0}, method->input, request->bytes,
                            request->length_bytes, &rest, why)) {
-        free(rest.target);
-        free(rest.body);
+        rest_request_free(&rest);
         return NULL;
     }
     snprintf(message, sizeof message, "cannot send %.100s/%.60s: %.300s", ask->service, ask->method,

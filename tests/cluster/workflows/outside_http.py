@@ -55,7 +55,7 @@ def application():
     proto, source = PROTO, ""
     for method, call in CALLS.items():
         request, response = ("file", "file") if method == "Convert" else ("in", "out")
-        proto += f"  rpc {method}(Job) returns (Done) {{ option (maroon.durable) = true; }}\n"
+        proto += f"  rpc {method}(Job) returns (Done) {{ option (maroon.durable) = true; option (maroon.allow) = \"anyone\"; }}\n"
         source += (f"enum mrn_code shop_{method.lower()}(struct mrn_task *task, const struct shop_job *job, struct shop_done *done) {{\n"
                    f"    done->has_{response} = true;\n    return {call}(task, &job->{request}, &done->{response});\n}}\n")
     return proto + "}\n", source
@@ -88,7 +88,8 @@ class Test:
         (cluster.workdir / "auth.conf").write_text(
             f"[issuer idp]\nurl = {self.issuer.base}\naudience = shop\nca-file = {self.issuer.ca_file}\n{proxy}")
         self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", "outside.conf", "--auth-file", "auth.conf"))
-        self.solo.gateway.kill()
+        self.solo.gateway.popen.terminate()
+        self.solo.gateway.popen.wait()
         self.solo.gateway.environment["no_proxy"] = "*"
         self.solo.gateway.start()
         self.solo.wait_ready()
@@ -177,9 +178,9 @@ def retryable_statuses(test):
 
 def proxy(test):
     wait_until(lambda: "/keys" in test.issuer.paths, 60, "the gateway has fetched the issuer's keys")
-    test.other.script.put((200, {"access_token": "a token for the far service", "token_type": "bearer"}))
+    test.other.script.put((200, {"access_token": "token-for-far", "token_type": "bearer"}))
     assert test.call("Tunnel", [OK])["id"] == "done"
-    assert "Proxy-Authorization" not in test.api.seen[0][1] and test.api.seen[0][1]["Authorization"].endswith("far service")
+    assert "Proxy-Authorization" not in test.api.seen[0][1] and test.api.seen[0][1]["Authorization"].endswith("token-for-far")
     assert (test.tunnels(test.api.url), test.tunnels(test.other.url)) == (1, 1) and test.tunnels(test.issuer.base) >= 2
     # The service has no idempotency keys, so any doubt would hold the call.
     for settings in ({"password": "other"}, {"more": "ConnectPort 1\n"}):

@@ -54,8 +54,7 @@ static const char *request_of(const char *name, struct rest_style style, const c
     else
         snprintf(text, sizeof text, "%s%s%s", request.target, request.body ? " " : "",
                  request.body ? request.body : "");
-    free(request.target);
-    free(request.body);
+    rest_request_free(&request);
     free(bytes);
     free(json);
     return requote(text, '"', '\'');
