@@ -67,12 +67,30 @@ static void put_ready(struct mrn_gateway *g, const struct mrn_gateway_answer *an
 /* The four flags took the place of padding, so programs built before it keep working. */
 static_assert(offsetof(struct mrn_gateway_answer, epoch_seq) == 24, "the layout is public");
 
-void gateway_format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer) {
+void gateway_keep_marks(struct mrn_gateway *g) {
+    g->keeps_marks = true;
+}
+
+static void append_mark(const struct mrn_gateway_answer *answer, struct reason_message *buffer) {
+    const size_t mark_bytes = reason_mark_of(answer->bytes, answer->length_bytes).length_bytes;
+    const size_t room_bytes = sizeof buffer->text - 1 - mark_bytes;
+    const size_t text_bytes = buffer->length_bytes < room_bytes ? buffer->length_bytes : room_bytes;
+    if (mark_bytes == 0)
+        return;
+    buffer->text[text_bytes] = '\0';
+    memcpy(buffer->text + text_bytes + 1, answer->bytes, mark_bytes);
+    buffer->length_bytes = text_bytes + 1 + mark_bytes;
+}
+
+void gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
+                            struct reason_message *buffer) {
     if (answer->code == 0 ||
         !reason_format(answer->code, answer->bytes, answer->length_bytes, buffer))
         return;
     answer->no_room = answer->code == MRN_CODE_RESOURCE_EXHAUSTED && !buffer->permanent &&
                       reason_number(answer->bytes, answer->length_bytes) != 0;
+    if (g->keeps_marks)
+        append_mark(answer, buffer);
     answer->bytes = (const uint8_t *)buffer->text;
     answer->length_bytes = buffer->length_bytes;
     answer->permanent = buffer->permanent;
@@ -86,7 +104,7 @@ void gateway_call_answer(struct mrn_gateway *g, struct call *call,
     call->answered = true;
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    gateway_format_message(&told, &message);
+    gateway_format_message(g, &told, &message);
     told.user = call->user;
     told.owner_mark = call->query || call->task ? call->owner_mark : retired_mark(g->owner);
     if (call->callback)
@@ -109,7 +127,7 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
                       const struct mrn_gateway_answer *answer) {
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    gateway_format_message(&told, &message);
+    gateway_format_message(g, &told, &message);
     told.user = g->late_user;
     told.owner_mark = retired_mark(g->owner);
     told.method_key = wire_method_key(call->service, call->method);

@@ -87,6 +87,7 @@ struct mrn_gateway {
     mrn_gateway_callback late;         /* mrn_gateway_on_late */
     mrn_gateway_late_callback late_as; /* mrn_gateway_on_late_as */
     void *late_user;
+    bool keeps_marks; /* gateway_keep_marks */
     _Atomic enum mrn_gateway_callers callers;
     struct net *net;
     struct port port;
@@ -165,7 +166,8 @@ struct call *gateway_list_remove(struct calls *calls, struct call *call);
 void gateway_call_answer(struct mrn_gateway *g, struct call *call,
                          const struct mrn_gateway_answer *answer);
 /* Replaces a stored reason with its text, which lives in `buffer`. */
-void gateway_format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer);
+void gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
+                            struct reason_message *buffer);
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 /* Frees a call that is in no list. */
 void gateway_call_free(struct call *call);

@@ -11,6 +11,9 @@
 int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user);
 
+/* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
+void gateway_keep_marks(struct mrn_gateway *gateway);
+
 /* From now on, the work in flight is limited (gateway/schedule/pacer.h), and waiting calls are sent in a fair order instead of
  * that of their submission (gateway/schedule/fair_queue.h). System transactions go first. */
 void gateway_schedule_fairly(struct mrn_gateway *gateway);

@@ -29,8 +29,7 @@ static void answer(void *context, struct watched_read *core,
                                       .bytes = from->bytes,
                                       .length_bytes = from->length_bytes};
     struct reason_message message;
-    (void)context;
-    gateway_format_message(&told, &message);
+    gateway_format_message(context, &told, &message);
     watch->callback(watch->user, &told);
 }
 

@@ -28,6 +28,7 @@ gateway_server_sources = gateway_text_sources + gateway_transport_sources + file
   'server/connections.c',
   'server/cookies.c',
   'server/facts.c',
+  'server/failures.c',
   'server/fields.c',
   'server/head.c',
   'server/http1.c',

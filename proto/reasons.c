@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include <maroon/code.h>
+#include <maroon/module.h>
 
 #define ARGUMENTS_MAX 10
 
@@ -73,8 +74,38 @@ static const struct reason_entry *take_tag(struct slice *slice) {
     return NULL;
 }
 
+struct reason_mark reason_mark_of(const void *message, size_t length_bytes) {
+    struct slice slice = {message, length_bytes};
+    if (take_prefix(&slice, MRN_MARK_DETAIL))
+        return (struct reason_mark){.kind = REASON_DETAIL,
+                                    .length_bytes = sizeof MRN_MARK_DETAIL - 1};
+    if (take_prefix(&slice, MRN_MARK_HIDDEN))
+        return (struct reason_mark){.kind = REASON_HIDDEN,
+                                    .length_bytes = sizeof MRN_MARK_HIDDEN - 1};
+    const char *end =
+        take_prefix(&slice, MRN_MARK_HTTP) ? memchr(slice.at, '\n', slice.length_bytes) : NULL;
+    const char *at = slice.at;
+    uint32_t status = 0;
+    for (; end != NULL && *at >= '0' && *at <= '9' && status < 1000; at++)
+        status = 10 * status + (uint32_t)(*at - '0');
+    if (end == NULL || *at != ' ' || (status != 0 && (status < 400 || status > 599)))
+        return (struct reason_mark){.kind = REASON_UNMARKED};
+    return (struct reason_mark){.kind = REASON_HTTP,
+                                .length_bytes = (uint32_t)(end + 1 - (const char *)message),
+                                .status = status,
+                                .body_bytes = (uint32_t)(end - at - 1),
+                                .body = at + 1};
+}
+
+static struct slice without_mark(const char *message, size_t length_bytes) {
+    const uint32_t mark_bytes = reason_mark_of(message, length_bytes).length_bytes;
+    return (struct slice){mark_bytes > 0 ? message + mark_bytes : message,
+                          length_bytes - mark_bytes};
+}
+
 uint32_t reason_number(const void *message, size_t length_bytes) {
-    const struct reason_entry *reason = take_tag(&(struct slice){message, length_bytes});
+    struct slice slice = without_mark(message, length_bytes);
+    const struct reason_entry *reason = take_tag(&slice);
     return reason != NULL ? (uint32_t)(reason - REASONS) : 0;
 }
 
@@ -138,7 +169,7 @@ static void expand_relayed(struct reason_message *to, struct slice slice) {
 
 bool reason_format(uint32_t code, const void *message, size_t length_bytes,
                    struct reason_message *ret_message) {
-    struct slice slice = {message, length_bytes};
+    struct slice slice = without_mark(message, length_bytes);
     ret_message->permanent = false;
     ret_message->length_bytes = 0;
     if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT || length_bytes >= REASON_STORED_BYTES)
@@ -155,6 +186,10 @@ bool reason_format(uint32_t code, const void *message, size_t length_bytes,
     if (reason != NULL) {
         ret_message->permanent = reason->permanent;
         expand(ret_message, reason->text, slice);
+        return true;
+    }
+    if (slice.length_bytes < length_bytes) {
+        append(ret_message, slice);
         return true;
     }
     const char *detail =

@@ -10,6 +10,9 @@
  * the last one may contain it. A method's own message that would read as a reason is stored
  * behind REASON_QUOTE, which formatting removes.
  *
+ * In an application with semantics 2, a *mark* may precede all of that. It tells gateways what clients
+ * get (maroon/module.h has the forms). Formatting removes it.
+ *
  * To add an error: add a line to reasons.def, and raise it with module_stop_reason (in a method) or
  * runtime_fail_reason (in a handler).
  *
@@ -50,6 +53,19 @@ uint32_t reason_number(const void *message, size_t length_bytes);
 /* Whether a stored message is a reason or relays one. This does not depend on which reasons a build
  * knows. */
 bool reason_is_stored(const char *message);
+
+enum reason_mark_kind { REASON_UNMARKED, REASON_DETAIL, REASON_HIDDEN, REASON_HTTP };
+
+struct reason_mark {
+    enum reason_mark_kind kind;
+    uint32_t length_bytes; /* of the mark */
+    uint32_t status;       /* REASON_HTTP; 0: that of the code */
+    uint32_t body_bytes;
+    const char *body; /* in the message */
+};
+
+/* Reads the mark at the start of a stored message. Accepts any bytes. */
+struct reason_mark reason_mark_of(const void *message, size_t length_bytes);
 
 struct reason_message {
     bool permanent; /* a retry cannot succeed */

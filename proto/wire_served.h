@@ -41,6 +41,9 @@ struct wire_served {
      * last file. NONE marks an older version that durable calls still run in; gateways need its
      * external services. */
     uint32_t services[WIRE_SERVED_SERVICES_MAX];
+    /* With semantics 2 this replaces schema_bytes, which is then 0. Gateways that predate level 9
+     * would show private errors and ignore headers; they find the set unreadable instead. */
+    uint64_t abi_3_schema_bytes;
 };
 
 struct wire_schema_request {
@@ -51,7 +54,7 @@ struct wire_schema_request {
 #pragma pack(pop)
 
 WIRE_SIZE(wire_served_head, 36);
-WIRE_SIZE(wire_served, 208);
+WIRE_SIZE(wire_served, 216);
 WIRE_SIZE(wire_schema_request, 40);
 
 #endif

@@ -49,7 +49,8 @@ static bool deployed_at(const struct served *served, uint32_t place, struct wire
         return false;
     *ret_entry = (struct wire_served){.schema = code.hash,
                                       .code = code.hash,
-                                      .schema_bytes = code.schema_bytes,
+                                      .schema_bytes = code.abi_3 ? 0 : code.schema_bytes,
+                                      .abi_3_schema_bytes = code.abi_3 ? code.schema_bytes : 0,
                                       .version = code.version,
                                       .services = {older ? WIRE_SERVED_NONE : 0}};
     snprintf(ret_entry->name, sizeof ret_entry->name, "%s", code.application);
@@ -110,10 +111,11 @@ static enum mrn_code give_schema(const struct served *served,
     const void *schema;
     uint32_t place = 0;
     while (served_next(served, &place, &entry, &schema)) {
+        const uint64_t schema_bytes = entry.schema_bytes + entry.abi_3_schema_bytes;
         if (memcmp(&entry.schema, &request->schema, sizeof entry.schema) != 0 ||
-            request->from_bytes > entry.schema_bytes)
+            request->from_bytes > schema_bytes)
             continue;
-        uint64_t left = entry.schema_bytes - request->from_bytes;
+        uint64_t left = schema_bytes - request->from_bytes;
         *ret_bytes = (uint32_t)(left < WIRE_SCHEMA_PIECE_BYTES ? left : WIRE_SCHEMA_PIECE_BYTES);
         memcpy(buffer, (const uint8_t *)schema + request->from_bytes, *ret_bytes);
         return MRN_CODE_OK;

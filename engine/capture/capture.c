@@ -400,8 +400,8 @@ static void on_log(void *user, const struct app_log_line *line) {
     struct capture *capture = user;
     size_t payload_at = capture->payloads.length_bytes;
     /* A compensation runs under an id of its own, but its lines belong to the call that it undoes. */
-    bool of_step =
-        line->kind == APP_LOG_MESSAGE || line->kind == APP_LOG_TRAP || line->kind == APP_LOG_WORK;
+    bool of_step = line->kind == APP_LOG_MESSAGE || line->kind == APP_LOG_TRAP ||
+                   line->kind == APP_LOG_WORK || line->kind == APP_LOG_ERROR;
     append_string(capture, line->application);
     append_string(capture, line->method);
     append(capture, &capture->payloads, line->text,

@@ -89,6 +89,7 @@ struct runtime_code {
     bool ready;        /* this node has the machine code and indexes to activate it */
     bool loaded;      /* it is not active, and its durable calls can run without loading it first */
     bool child_calls; /* it can make child calls */
+    bool abi_3;
 };
 
 /* Returns the number of slots for modules, which never decreases. */

@@ -95,7 +95,7 @@ static char *transcode(const struct table_type *type, uint32_t number, const uin
     int error =
         number == ALL_FIELDS
             ? gateway_transcode_out(type->message, encoded, length_bytes, &text)
-            : gateway_transcode_out_field(type->message, number, encoded, length_bytes, &text);
+            : gateway_transcode_out_styled(type->message, number, 0, encoded, length_bytes, &text);
     return error == 0 ? text : NULL;
 }
 

@@ -94,8 +94,9 @@ static uint32_t call_error(RUN, uint32_t ret_text, uint32_t room_bytes) {
     char text[REASON_STORED_BYTES];
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
-    uint32_t length_bytes =
-        mrn_call_error(text, room_bytes < sizeof text ? room_bytes : (uint32_t)sizeof text);
+    uint32_t length_bytes = mrn_call_error(
+        text, room_bytes < sizeof text || room_bytes == MRN_WITH_MARK ? room_bytes
+                                                                      : (uint32_t)sizeof text);
     memcpy(machine_write(run, ret_text, length_bytes), text, length_bytes);
     return length_bytes;
 }

@@ -7,16 +7,19 @@
 #include <string.h>
 
 #include "common/percent.h"
+#include "schema/descriptors.h"
 #include "transcode/take.h"
 #include <maroon/error.h>
 
 #define PARAMETER_NAME_BYTES 512
+#define PARAMETER_IGNORED 1 /* errors are negative */
 
 struct fill {
     const struct http_rule *rule;
     const struct plan *plan;
     json_t *root;
     char *error;
+    bool ignores_unknown;
 };
 
 /* A field, and the JSON object that holds its value. */
@@ -111,8 +114,11 @@ static int find_parameter(const struct fill *fill, const struct argument *argume
     for (unsigned depth = 0; depth < HTTP_RULE_FIELD_DEPTH_MAX; depth++) {
         const char *name = strsep(&path, ".");
         slot->index = plan_field_find(slot->type, name);
-        if (slot->type->kind != PLAN_MESSAGE || slot->index == slot->type->shape.n_fields)
-            return refuse_parameter(fill, argument, "the request has no such field");
+        if (slot->type->kind != PLAN_MESSAGE || slot->index == slot->type->shape.n_fields ||
+            (depth == 0 && descriptors_header(&slot->type->shape.fields[slot->index])))
+            return fill->ignores_unknown
+                       ? PARAMETER_IGNORED
+                       : refuse_parameter(fill, argument, "the request has no such field");
         const ProtobufCFieldDescriptor *field = &slot->type->shape.fields[slot->index];
         const struct http_rule *rule = fill->rule;
         if (rule->whole_body || (depth == 0 && rule->body && rule->body->id == field->id))
@@ -174,7 +180,7 @@ static int add_parameter(const struct fill *fill, const struct argument *argumen
     struct slot slot;
     int error = find_parameter(fill, argument, name, &slot);
     if (error)
-        return error;
+        return error == PARAMETER_IGNORED ? 0 : error;
     bool is_map = slot.type->fields[slot.index].is_map;
     if (key && !*key && !is_map &&
         slot.type->shape.fields[slot.index].label == PROTOBUF_C_LABEL_REPEATED)
@@ -266,25 +272,45 @@ static int add_variable(const struct fill *fill, const struct http_rule_variable
 
 bool rest_takes_raw_body(const struct rest_route *route) {
     const ProtobufCFieldDescriptor *body = route->rule->body;
-    return route->webhook && body && body->type == PROTOBUF_C_TYPE_BYTES &&
-           body->label != PROTOBUF_C_LABEL_REPEATED;
+    if (!route->webhook)
+        return rest_is_raw(rest_method(route)->input, body);
+    return body && body->type == PROTOBUF_C_TYPE_BYTES && body->label != PROTOBUF_C_LABEL_REPEATED;
 }
 
-static int encode_raw_body(const struct rest_input *input, uint8_t **ret_bytes,
-                           size_t *ret_length_bytes) {
+/* Frees the bytes if there is no memory. */
+static int append_raw_body(const struct rest_input *input, uint8_t **bytes, size_t *length_bytes) {
     enum { HEAD_MAX_BYTES = 15 }; /* a tag and a length */
     uint64_t number = input->match->route->rule->body->id;
-    uint8_t *bytes = malloc(HEAD_MAX_BYTES + input->body_bytes);
-    if (!bytes)
+    size_t at = *length_bytes;
+    uint8_t *longer = realloc(*bytes, at + HEAD_MAX_BYTES + input->body_bytes);
+    if (!longer) {
+        free(*bytes);
         return MRN_ERR_NO_MEMORY;
-    *ret_bytes = bytes;
-    *ret_length_bytes = 0;
-    if (!input->body_bytes)
+    }
+    at += pb_write_varint(longer + at, number << 3 | PB_DELIMITED);
+    at += pb_write_varint(longer + at, input->body_bytes);
+    memcpy(longer + at, input->body, input->body_bytes);
+    *bytes = longer;
+    *length_bytes = at + input->body_bytes;
+    return 0;
+}
+
+/* In the body, the name of a header field is unknown. `ret_has_fields`: any other field is given. */
+static int skip_headers(const struct fill *fill, struct token *object, bool *ret_has_fields) {
+    const struct plan_type *type = fill->plan->types;
+    *ret_has_fields = false;
+    if (object->kind != TOKEN_OBJECT)
         return 0;
-    size_t at = pb_write_varint(bytes, number << 3 | PB_DELIMITED);
-    at += pb_write_varint(bytes + at, input->body_bytes);
-    memcpy(bytes + at, input->body, input->body_bytes);
-    *ret_length_bytes = at + input->body_bytes;
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
+        const unsigned index = plan_field_match(type, key->text, key->length_bytes);
+        if (index == type->shape.n_fields)
+            continue;
+        const char *header = descriptors_header(&type->shape.fields[index]);
+        if (header && !fill->ignores_unknown)
+            return refuse(fill, "field \"%.80s\": send it as the header %.80s", key->text, header);
+        key->consumed = header != NULL;
+        *ret_has_fields |= !header;
+    }
     return 0;
 }
 
@@ -295,10 +321,13 @@ static int read_body(const struct fill *fill, const struct rest_input *input,
     const struct plan_type *type = fill->plan->types;
     bool ignored = !rule->body && !rule->whole_body &&
                    (rule->verb == HTTP_RULE_GET || input->match->route->webhook);
-    if (!input->body_bytes || ignored)
+    if (!input->body_bytes || ignored || rest_takes_raw_body(input->match->route))
         return json_tokens_read(body, "{}", 2, fill->error, TRANSCODE_TEXT_BYTES);
     int error =
         json_tokens_read(body, input->body, input->body_bytes, fill->error, TRANSCODE_TEXT_BYTES);
+    bool has_fields = false;
+    if (!error && !rule->body && input->match->route->service->style)
+        error = skip_headers(fill, body->tokens, &has_fields);
     if (error || rule->whole_body)
         return error;
     if (rule->body) {
@@ -307,7 +336,8 @@ static int read_body(const struct fill *fill, const struct rest_input *input,
     }
     if (body->tokens->kind == TOKEN_NULL)
         body->tokens->kind = TOKEN_OBJECT;
-    if (body->tokens->kind != TOKEN_OBJECT || body->count > 1)
+    if (body->tokens->kind != TOKEN_OBJECT ||
+        (fill->ignores_unknown ? has_fields : body->count > 1))
         return refuse(fill, "this route takes no body; put the fields in the query");
     return 0;
 }
@@ -363,12 +393,15 @@ static int add_url(const struct fill *fill, const struct rest_input *input) {
 int rest_fill(const struct rest_input *input, uint8_t **ret_bytes, size_t *ret_length_bytes,
               char ret_error[TRANSCODE_TEXT_BYTES]) {
     const struct rest_route *route = input->match->route;
-    const ProtobufCMessageDescriptor *type =
-        route->service->descriptor->methods[route->method].input;
+    const struct http_style *style = route->service->style;
     snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway has no memory for the request");
-    if (rest_takes_raw_body(route))
-        return encode_raw_body(input, ret_bytes, ret_length_bytes);
-    struct fill fill = {.rule = route->rule, .plan = plan_of(type), .error = ret_error};
+    struct fill fill = {.rule = route->rule,
+                        .plan = plan_of(rest_method(route)->input),
+                        .error = ret_error,
+                        .ignores_unknown = style && style->ignore_unknown};
+    const enum take_mode mode = route->webhook         ? TAKE_LENIENT
+                                : fill.ignores_unknown ? TAKE_SKIP_UNKNOWN
+                                                       : TAKE_STRICT;
     if (!fill.plan || !(fill.root = json_object()))
         return MRN_ERR_NO_MEMORY;
     struct json_tokens body, url;
@@ -380,8 +413,10 @@ int rest_fill(const struct rest_input *input, uint8_t **ret_bytes, size_t *ret_l
     if (!error)
         error = merge(&fill, fill.plan->types, "", url.tokens, &body, 0);
     if (!error)
-        error = take_document(fill.plan, fill.plan->types, body.tokens, route->webhook != NULL,
-                              ret_bytes, ret_length_bytes, ret_error);
+        error = take_document(fill.plan, fill.plan->types, body.tokens, mode, ret_bytes,
+                              ret_length_bytes, ret_error);
+    if (!error && input->body_bytes && rest_takes_raw_body(route))
+        error = append_raw_body(input, ret_bytes, ret_length_bytes);
     json_tokens_free(&url);
     json_tokens_free(&body);
     json_decref(fill.root);

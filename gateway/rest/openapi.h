@@ -24,4 +24,7 @@ json_t *rest_openapi_request(json_t *schemas, const struct rest_route *route);
 /* Returns the schema of the response. */
 json_t *rest_openapi_response(json_t *schemas, const struct rest_route *route);
 
+/* Adds what (maroon.header) and (maroon.rest) say to `responses`, which has "200" and "default". */
+void rest_openapi_adapt(json_t *schemas, const struct rest_route *route, json_t *responses);
+
 #endif

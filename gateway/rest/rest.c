@@ -1,20 +1,34 @@
 #include "gateway/rest/rest.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "gateway/auth/auth.h"
 #include "gateway/rest/fill.h"
 #include "gateway/server/server.h"
+#include "schema/descriptors.h"
 #include <maroon/error.h>
+
+void rest_release(struct request *r) {
+    if (!r->rest.route)
+        return;
+    catalog_give(r->rest.catalog);
+    free(r->rest.error_body);
+    r->rest = (struct rest_request){0};
+}
 
 bool rest_find(struct request *r, const char *path, struct rest_match *ret_match) {
     const char *asked = r->head.values[HEAD_ASKED_METHOD];
     catalog_give(r->catalog);
     r->catalog = catalog_take();
-    return rest_table_find(r->catalog->routes,
-                           asked && !strcmp(r->method, "OPTIONS") ? asked : r->method, path,
-                           ret_match);
+    if (!rest_table_find(r->catalog->routes,
+                         asked && !strcmp(r->method, "OPTIONS") ? asked : r->method, path,
+                         ret_match))
+        return false;
+    r->rest.route = ret_match->route ? ret_match->route : ret_match->first;
+    r->rest.catalog = catalog_share(r->catalog);
+    return true;
 }
 
 /* application/json, or a type such as application/merge-patch+json. */
@@ -25,10 +39,12 @@ static bool is_json(const char *type) {
            (!strncasecmp(type + length - 5, "+json", 5) || head_type_is(type, "application/json"));
 }
 
-/* A browser sends neither of the two to another origin without a preflight. */
+/* A browser sends neither of the two to another origin without a preflight. A raw body may have any type, so
+ * there only the origin decides. */
 static bool refuse_simple_request(struct request *r) {
     const char *type = r->head.values[HEAD_TYPE];
     if ((type && is_json(type)) || r->head.values[HEAD_AUTHORIZATION] ||
+        rest_takes_raw_body(r->rest.route) ||
         (r->route->route->service->semantics >= 2 && server_page_is_trusted(r)))
         return false;
     server_refuse(r, MRN_CODE_UNKNOWN, 415,
@@ -89,6 +105,18 @@ bool rest_start(struct request *r, const struct rest_match *match) {
 int rest_read_request(struct request *r, uint8_t **ret_bytes, size_t *ret_length_bytes,
                       char ret_error[TRANSCODE_TEXT_BYTES]) {
     const struct rest_input input = {r->route, server_arguments(r), r->body, r->body_bytes};
-    return server_has_response(r) ? MRN_ERR_NO_MEMORY
-                                  : rest_fill(&input, ret_bytes, ret_length_bytes, ret_error);
+    uint8_t *filled;
+    size_t filled_bytes;
+    if (server_has_response(r))
+        return MRN_ERR_NO_MEMORY;
+    if (r->rest.route->webhook ||
+        !descriptors_header_field(rest_method(r->rest.route)->input, NULL))
+        return rest_fill(&input, ret_bytes, ret_length_bytes, ret_error);
+    int error = rest_fill(&input, &filled, &filled_bytes, ret_error);
+    if (error)
+        return error;
+    error =
+        rest_add_headers(r, bytes_of(filled, filled_bytes), ret_bytes, ret_length_bytes, ret_error);
+    free(filled);
+    return error;
 }

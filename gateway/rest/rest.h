@@ -4,10 +4,12 @@
  * the request message.
  *
  * Threads: the loop's.
- * Ownership: a match points into r->catalog and r->url. r->route is valid only during server_start_call. */
+ * Ownership: a match points into r->catalog and r->url. r->route is valid only during server_start_call, and
+ * r->rest until the response is complete. */
 #ifndef MAROON_REST_H
 #define MAROON_REST_H
 
+#include "gateway/grpc/bytes.h"
 #include "gateway/rest/table.h"
 #include "transcode/transcode.h"
 
@@ -23,5 +25,25 @@ bool rest_start(struct request *r, const struct rest_match *match);
 /* As gateway_transcode_in, for r->route. */
 int rest_read_request(struct request *r, uint8_t **ret_bytes, size_t *ret_length_bytes,
                       char ret_error[TRANSCODE_TEXT_BYTES]);
+
+/* Empties r->rest. */
+void rest_release(struct request *r);
+
+/* ---- headers.c ---- */
+
+/* Adds the header fields to the request that rest_fill has made. Results as for gateway_transcode_check. */
+int rest_add_headers(const struct request *r, struct bytes filled, uint8_t **ret_bytes,
+                     size_t *ret_length_bytes, char ret_error[TRANSCODE_TEXT_BYTES]);
+
+/* ---- respond.c: all but rest_respond do nothing for a request without a route ---- */
+
+/* Makes the response from r->answer.bytes, which are a message of the type r->output. */
+void rest_respond(struct request *r);
+/* Gives the request's error its own status, unless that is 0, and its own JSON body, unless that is empty. */
+void rest_customize_error(struct request *r, unsigned status, struct bytes body);
+/* Names the request's bound headers in `Vary`. */
+void rest_add_vary(struct request *r);
+/* Applies (maroon.rest) to an error. Returns false if its body is to have Connect's form. */
+bool rest_encode_error(struct request *r);
 
 #endif

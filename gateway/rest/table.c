@@ -7,6 +7,32 @@
 #include "common/log.h"
 #include "common/percent.h"
 #include "schema/access.h"
+#include "schema/descriptors.h"
+#include "transcode/transcode.h"
+
+/* ---- one route ---- */
+
+unsigned rest_json_style(const struct rest_route *route) {
+    const struct http_style *style = route->service->style;
+    if (!style)
+        return 0;
+    return TRANSCODE_REST | (style->nulls ? TRANSCODE_NULLS : 0) |
+           (style->int64_numbers ? TRANSCODE_INT64_NUMBERS : 0) |
+           (style->proto_names ? TRANSCODE_PROTO_NAMES : 0);
+}
+
+bool rest_is_raw(const ProtobufCMessageDescriptor *type, const ProtobufCFieldDescriptor *body) {
+    return body && body->label != PROTOBUF_C_LABEL_REPEATED &&
+           (body->type == PROTOBUF_C_TYPE_BYTES || body->type == PROTOBUF_C_TYPE_STRING) &&
+           descriptors_header_field(type, "Content-Type");
+}
+
+bool rest_has_no_body(const ProtobufCMessageDescriptor *type) {
+    for (unsigned i = 0; i < type->n_fields; i++)
+        if (!descriptors_header(&type->fields[i]))
+            return false;
+    return type->n_fields > 0;
+}
 
 /* ---- making a table ---- */
 
@@ -168,6 +194,8 @@ bool rest_table_find(const struct rest_table *table, const char *verb, const cha
         if (!match_rule(rule, text, colon, ret_match->route ? unused : ret_match->segments))
             continue;
         has_custom_verb = rule->custom_verb != NULL;
+        if (!verbs)
+            ret_match->first = route;
         verbs |= 1u << rule->verb;
         if (!ret_match->route && !strcmp(verb, http_rule_verb_name(rule->verb)))
             ret_match->route = route;

@@ -18,6 +18,19 @@ struct rest_route {
     bool clashes;        /* another route has the same verb and path, so neither is served */
 };
 
+static inline const ProtobufCMethodDescriptor *rest_method(const struct rest_route *route) {
+    return &route->service->descriptor->methods[route->method];
+}
+
+/* Returns the flags of enum transcode_style for the route's responses. */
+unsigned rest_json_style(const struct rest_route *route);
+
+/* Whether `body`, which is a field of `type` or NULL, is sent as it is instead of as JSON. */
+bool rest_is_raw(const ProtobufCMessageDescriptor *type, const ProtobufCFieldDescriptor *body);
+
+/* Whether all fields of a response type are headers. */
+bool rest_has_no_body(const ProtobufCMessageDescriptor *type);
+
 struct rest_table {
     uint32_t count;
     struct rest_route routes[]; /* the more specific first */
@@ -33,6 +46,7 @@ struct rest_text { /* part of a path, still percent-encoded */
 
 struct rest_match {
     const struct rest_route *route;                    /* NULL: the path has only other verbs */
+    const struct rest_route *first; /* the first route of the path, with any verb */
     struct rest_text segments[HTTP_RULE_SEGMENTS_MAX]; /* one for each of the route's rule */
     char allow[REST_ALLOW_BYTES];                      /* the verbs of the path, for `Allow` */
 };

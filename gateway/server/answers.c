@@ -9,6 +9,8 @@
 
 #include "common/text.h"
 #include "gateway/client_system.h"
+#include "gateway/rest/rest.h"
+#include "gateway/server/failures.h"
 #include "proto/wire.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
@@ -187,20 +189,6 @@ static void take_output(struct request *r) {
     r->output = output;
 }
 
-/* As result_json, for a route with a response_body. */
-static bool field_json(struct request *r, char **ret_json) {
-    const struct mrn_gateway_answer *a = &r->answer;
-    if (!gateway_transcode_whole(r->output, a->bytes, a->length_bytes)) {
-        if (server_look(r))
-            return false;
-        take_output(r);
-    }
-    if (gateway_transcode_out_field(r->output, r->response_field, a->bytes, a->length_bytes,
-                                    ret_json))
-        *ret_json = NULL;
-    return true;
-}
-
 /* The result, malloc'ed; NULL: it cannot be shown. False: a newer version may have its fields, the request is
  * suspended. */
 static bool result_json(struct request *r, char **ret_json) {
@@ -208,8 +196,6 @@ static bool result_json(struct request *r, char **ret_json) {
     *ret_json = NULL;
     if (!r->output)
         take_output(r);
-    if (r->response_field)
-        return field_json(r, ret_json);
     int error = r->output
                     ? gateway_transcode_out_whole(r->output, a->bytes, a->length_bytes, ret_json)
                     : MRN_ERR_MISMATCH;
@@ -236,6 +222,16 @@ static unsigned error_status(const struct mrn_gateway_answer *a) {
                                                                   : mrn_code_http_status(a->code);
 }
 
+static void answer_failure(struct request *r) {
+    const struct mrn_gateway_answer *a = &r->answer;
+    struct failure_view view;
+    failure_view(r, a, &view);
+    respond_error(r, view.code,
+                  view.code == a->code ? error_status(a) : mrn_code_http_status(view.code),
+                  (const char *)view.message.at, pb_length(view.message), is_stored_error(a));
+    rest_customize_error(r, view.status, view.body);
+}
+
 /* Returns NULL if the error is the method's own. */
 static const char *reason_of_result(const struct mrn_gateway_answer *a) {
     if (!a->code)
@@ -251,6 +247,20 @@ static const char *reason_of_result(const struct mrn_gateway_answer *a) {
     return a->code == MRN_CODE_UNKNOWN ? "OUTCOME_UNKNOWN" : "NOT_EXECUTED";
 }
 
+/* Returns true if a newer version may have the result's fields; the request is then suspended. */
+static bool answer_route(struct request *r) {
+    if (!gateway_transcode_whole(r->output, r->answer.bytes, r->answer.length_bytes)) {
+        if (server_look(r))
+            return true;
+        take_output(r);
+    }
+    rest_respond(r);
+    if (r->response.failed)
+        r->reason = reason_of_result(&r->answer);
+    server_add_id(r);
+    return false;
+}
+
 static bool answer_call(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     char *json = NULL;
@@ -258,14 +268,15 @@ static bool answer_call(struct request *r) {
         answer_async(r);
         return false;
     }
+    if (r->rest.route && !a->code)
+        return answer_route(r);
     bool unchanged = !a->code && server_is_unchanged(r);
     if (r->json && !a->code && !unchanged && !result_json(r, &json))
         return true;
     if (a->code == UINT32_MAX)
         server_refuse(r, MRN_CODE_DATA_LOSS, 0, "executed, but its result is no longer kept");
     else if (a->code)
-        respond_error(r, a->code, error_status(a), (const char *)a->bytes, a->length_bytes,
-                      is_stored_error(a));
+        answer_failure(r);
     else if (json)
         server_respond(r, 200, "application/json", json, strlen(json));
     else if (r->json && !unchanged)
@@ -301,7 +312,8 @@ static bool answer_query(struct request *r) {
     r->method_key = a->method_key;
     if (executed && !a->code && !result_json(r, &result))
         return true;
-    size_t room = 256 + (result ? strlen(result) : TEXT_ESCAPED_MAX(a->length_bytes));
+    size_t room = 256 + sizeof((struct failure_view *)0)->text +
+                  (result ? strlen(result) : TEXT_ESCAPED_MAX(a->length_bytes));
     char *text = malloc(room);
     if (text) {
         size_t at = (size_t)snprintf(
@@ -315,9 +327,11 @@ static bool answer_query(struct request *r) {
                                            sodium_base64_VARIANT_ORIGINAL));
             text[at++] = '"';
         } else if (executed) {
+            struct failure_view view;
+            failure_view(r, a, &view);
             at += (size_t)snprintf(text + at, room - at, ",\"code\":\"%s\",\"message\":\"",
-                                   mrn_code_text(a->code));
-            at += text_escape(text + at, (const char *)a->bytes, a->length_bytes);
+                                   mrn_code_text(view.code));
+            at += text_escape(text + at, (const char *)view.message.at, pb_length(view.message));
             text[at++] = '"';
         }
         text[at++] = '}';

@@ -200,6 +200,7 @@ static struct list *read_list(const struct wire_served_head *head, const uint8_t
     while (list->count < head->count && list->count < WIRE_SERVED_MAX) {
         struct known *known = &list->applications[list->count];
         memcpy(&known->entry, entries + (size_t)list->count * head->entry_bytes, entry_bytes);
+        known->entry.schema_bytes += known->entry.abi_3_schema_bytes;
         known->entry.name[sizeof known->entry.name - 1] = '\0';
         list->count++;
         if (!take_schema(known)) {

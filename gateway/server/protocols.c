@@ -10,6 +10,7 @@
 #include "common/text.h"
 #include "gateway/grpc/grpc.h"
 #include "gateway/grpc/gzip.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/loop.h"
 
 #define BLANKS " \t"
@@ -258,6 +259,8 @@ void server_encode_response(struct request *r) {
         return;
     if (r->response.failed) {
         struct details details;
+        if (rest_encode_error(r))
+            return;
         find_details(r, &details);
         if (r->protocol == PROTOCOL_CONNECT)
             encode_connect_error(r, &details);

@@ -88,7 +88,8 @@ void server_add_tag(struct request *r, bool compressed) {
     char gzip_tag[TAG_BYTES];
     write_gzip_tag(r->tag, gzip_tag);
     server_header(r, "ETag", compressed ? gzip_tag : r->tag);
-    server_header(r, "Cache-Control", "private, no-cache");
+    if (!response_has_header(&r->response, "Cache-Control"))
+        server_header(r, "Cache-Control", "private, no-cache");
     server_header(r, "Vary", "Accept-Encoding");
 }
 

@@ -8,6 +8,7 @@
 #include "common/cache.h"
 #include "common/percent.h"
 #include "gateway/client_system.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/loop.h"
 #include "gateway/watch/watch.h"
 
@@ -37,6 +38,7 @@ void server_request_free(struct request *r) {
         watch_free(r->watch);
     server_free_action(r);
     catalog_give(r->catalog);
+    rest_release(r);
     auth_request_free(r);
     free(r->malformed);
     free(r->tag);
@@ -77,15 +79,18 @@ bool server_advance(struct request *r) {
         watch_respond(r);
     else if (!server_has_response(r) && server_answer(r))
         return true;
-    if (r->response.status == 401)
+    if ((r->rest.error_status ? r->rest.error_status : r->response.status) == 401)
         auth_add_challenge(r);
     /* Some proxies cache the response to a GET although the request had a credential. */
-    if (r->caller && !r->tag && !r->response.stream && strcmp(r->method, "POST") != 0)
+    if (r->caller && !r->tag && !r->response.stream && strcmp(r->method, "POST") != 0 &&
+        !response_has_header(&r->response, "Cache-Control"))
         server_header(r, "Cache-Control", "no-store");
     if (r->get && auth_uses_cookies())
         server_header(r, "Vary", "Cookie");
     server_add_origin(r);
+    rest_add_vary(r);
     server_encode_response(r);
+    rest_release(r);
     if (r->response.no_memory)
         response_clear(&r->response);
     return false;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 /* Each field is stored as its kind, its name and its value. */
@@ -60,6 +61,13 @@ void response_add_header(struct response *response, const char *name, const char
 
 bool response_next_header(const struct response *response, struct response_header *header) {
     return next(response, FIELD_HEADER, header);
+}
+
+bool response_has_header(const struct response *response, const char *name) {
+    for (struct response_header header = {0}; response_next_header(response, &header);)
+        if (!strcasecmp(header.name, name))
+            return true;
+    return false;
 }
 
 void response_add_trailer(struct response *response, const char *name, const char *value) {

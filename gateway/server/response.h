@@ -52,6 +52,8 @@ struct response_header {
 
 void response_add_header(struct response *response, const char *name, const char *value);
 
+bool response_has_header(const struct response *response, const char *name);
+
 /* Moves to the next header, or to the first if header->name is NULL. Returns false after the last. */
 bool response_next_header(const struct response *response, struct response_header *header);
 

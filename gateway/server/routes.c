@@ -240,6 +240,7 @@ bool server_route(struct request *r) {
     const char *why;
     struct rest_match match;
     r->route = NULL;
+    rest_release(r);
     r->response_field = 0;
     path_of(r->url, path);
     judge_page(r);

@@ -56,6 +56,13 @@ enum request_wait {
 
 enum request_protocol { PROTOCOL_CONNECT = 0, PROTOCOL_GRPC, PROTOCOL_GRPC_WEB };
 
+struct rest_request {               /* gateway/rest/rest.h */
+    const struct rest_route *route; /* NULL: the path is not a REST route */
+    struct catalog *catalog;        /* owns `route` */
+    char *error_body;               /* a failure's own, or NULL */
+    unsigned error_status;          /* likewise, or 0 */
+};
+
 struct request {
     struct server *server;
     const struct transport *transport;
@@ -91,6 +98,7 @@ struct request {
     const ProtobufCMessageDescriptor *output;
     const struct rest_match
         *route;              /* NULL unless it came by a REST route; see gateway/rest/rest.h */
+    struct rest_request rest;
     uint32_t response_field; /* of that route: the number of its response_body, or 0 */
     bool get, reads;         /* asked by GET or HEAD; of a node, without the order */
     char *tag;               /* ETag of the answer of a GET */

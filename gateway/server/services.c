@@ -308,6 +308,7 @@ static json_t *route_operation(const struct document *into, const struct rest_ro
         service->methods[route->method].name, binding, "tags", service->name, "parameters",
         rest_openapi_parameters(into->schemas, route, naming), "responses", "200",
         answer("executed", rest_openapi_response(into->schemas, route)), "default", error_answer());
+    rest_openapi_adapt(into->schemas, route, json_object_get(operation, "responses"));
     add_security(into, operation, allow);
     if (rule->verb == HTTP_RULE_GET)
         return operation;

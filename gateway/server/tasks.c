@@ -11,6 +11,8 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "gateway/client_system.h"
+#include "gateway/server/failures.h"
+#include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
 #include <maroon/error.h>
 
@@ -26,7 +28,11 @@ static void take_line(struct request *r, const Maroon__V1__TaskLine *line, uint6
         MRN_GATEWAY_WAITING + (uint32_t)(line->stage - MAROON__V1__STAGE__STAGE_WAITING);
     r->answer.epoch_seq = epoch_seq;
     r->changed_us = line->changed_us;
-    r->waits_for = strdup(line->waits_for);
+    struct reason_message error;
+    r->waits_for =
+        strdup(!line->blocked            ? line->waits_for
+               : failures_are_visible(r) ? reason_text(MRN_CODE_UNKNOWN, line->waits_for, &error)
+                                         : "an operator");
 }
 
 static void on_show(void *user, const struct mrn_gateway_answer *answer) {

@@ -255,10 +255,10 @@ static void convert(struct query *query, const struct query_view *view) {
     free(query->json);
     query->json = NULL;
     query->view = *view;
-    if (view->field) {
+    if (view->field || view->style) {
         query->whole = gateway_transcode_whole(view->type, bytes, length_bytes);
-        error =
-            gateway_transcode_out_field(view->type, view->field, bytes, length_bytes, &query->json);
+        error = gateway_transcode_out_styled(view->type, view->field, view->style, bytes,
+                                             length_bytes, &query->json);
     } else {
         error = gateway_transcode_out_whole(view->type, bytes, length_bytes, &query->json);
         query->whole = error != MRN_ERR_MISMATCH;
@@ -273,7 +273,7 @@ const char *query_json(const struct query_member *member, const struct query_vie
                        bool *ret_whole) {
     struct query *query = member->query;
     if (query->view.type != view->type || query->view.generation != view->generation ||
-        query->view.field != view->field)
+        query->view.field != view->field || query->view.style != view->style)
         convert(query, view);
     *ret_whole = query->whole;
     return query->json;

@@ -66,6 +66,7 @@ struct query_view { /* how a response is written as JSON */
     const ProtobufCMessageDescriptor *type;
     uint64_t generation; /* of the catalog that owns `type` */
     uint32_t field;      /* a REST route's response_body, or 0 */
+    unsigned style;      /* enum transcode_style */
 };
 /* Returns NULL if the response has no JSON form. *ret_whole is false if it has fields that the type lacks. Members with the
  * same view share the text. */

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/connections.h"
+#include "gateway/server/failures.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/shares.h"
 #include "gateway/watch/events.h"
@@ -126,9 +128,12 @@ static void on_failed(struct query_member *member, const struct mrn_gateway_answ
     }
     bool hit_limit = answer->permanent && answer->code == MRN_CODE_RESOURCE_EXHAUSTED;
     w->request->answer.epoch_seq = answer->epoch_seq;
-    fail_with(w, answer->code < MRN_CODE_COUNT ? answer->code : MRN_CODE_UNKNOWN,
-              hit_limit ? 422 : 0, hit_limit ? "LIMIT_EXCEEDED" : NULL,
-              bytes_of(answer->bytes, answer->length_bytes));
+    struct failure_view view;
+    failure_view(w->request, answer, &view);
+    fail_with(w, view.code < MRN_CODE_COUNT ? view.code : MRN_CODE_UNKNOWN, hit_limit ? 422 : 0,
+              hit_limit ? "LIMIT_EXCEEDED" : NULL, view.message);
+    if (w->phase == PHASE_WAITING) /* the failure is the HTTP response */
+        rest_customize_error(w->request, view.status, view.body);
 }
 
 static void on_pending(struct query_member *member) {
@@ -342,6 +347,7 @@ bool watch_open(struct request *r, const struct target *target,
     w->request = r;
     w->lease = auth_lease_of(r);
     w->view.field = r->response_field;
+    w->view.style = r->rest.route ? rest_json_style(r->rest.route) : 0;
     w->deadline_ms = call->timeout_us ? now_ms + call->timeout_us / 1000 + 1 : UINT64_MAX;
     LIST_INSERT_HEAD(&all.watches, w, link);
     all.count++;

@@ -185,6 +185,24 @@ MRN_NEEDS_SEMANTICS_2 static inline void mrn_secure_random(void *ret_bytes, uint
     mrn_call_secure_random(ret_bytes, length_bytes);
 }
 
+/* Like mrn_fail, with the status (400 to 599, or 0) and the JSON body (or NULL) for REST routes. The body
+ * is left out if it has more than 1,000 bytes together with the message. */
+MRN_NEEDS_SEMANTICS_2 static inline enum mrn_code
+mrn_fail_http(enum mrn_code code, const char *message, uint32_t status, const char *body) {
+    char text[1025] = MRN_MARK_HTTP;
+    if (body == NULL || strlen(body) + strlen(message) > MRN_MARK_HTTP_ROOM_BYTES)
+        body = "";
+    size_t at = sizeof MRN_MARK_HTTP - 1;
+    for (uint32_t unit = 100; unit > 0; unit /= 10) /* the node refuses 999 */
+        text[at++] = (char)('0' + (status < 999 ? status : 999) / unit % 10);
+    for (text[at++] = ' '; *body != '\0'; body++)
+        text[at++] = *body == '\n' ? ' ' : *body;
+    for (text[at++] = '\n'; *message != '\0' && at < sizeof text - 1; message++)
+        text[at++] = *message;
+    mrn_call_fail((uint32_t)code | MRN_MARKED, text);
+    return code;
+}
+
 /* Cancels another call of this application when the transaction commits. Returns false for the current
  * call, and for one that is ending, unknown or another application's. Needs no durable method. */
 MRN_NEEDS_SEMANTICS_2 static inline bool mrn_cancel(uint64_t id) {

@@ -192,6 +192,16 @@ void MRN_NODE_3(mrn_task_expire)(uint32_t place);
 /* With this flag in its code, mrn_call_stop is an error of the method. Without it, it reports a bug. */
 #define MRN_DELIBERATE UINT32_C(0x100)
 
+/* With this flag in its code, the message of mrn_call_fail starts with one of the marks below. */
+#define MRN_MARKED UINT32_C(0x200)
+#define MRN_MARK_DETAIL "[maroon:0 DETAIL] " /* clients get the code, but not the message */
+#define MRN_MARK_HIDDEN "[maroon:0 HIDDEN] " /* clients get neither */
+/* A status of 400 to 599 or 0 follows, then a space, a JSON body or nothing, and a line feed. */
+#define MRN_MARK_HTTP "[maroon:0 HTTP] "
+#define MRN_MARK_HTTP_ROOM_BYTES 1000 /* for the body and the message together */
+/* As `room_bytes` of mrn_call_error, this stands for 1,024, and appends a zero and the mark if there is one. */
+#define MRN_WITH_MARK UINT32_MAX
+
 /* Commits the step, drops the call's memory, and starts this durable method in the active version. */
 _Noreturn void MRN_NODE_3(mrn_task_continue)(uint32_t method, const void *request);
 /* Returns 1 if the call has inherited a call of this method at `place`, and 0 if it is of another method.

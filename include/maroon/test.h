@@ -43,6 +43,10 @@
 /* The error message of the last call; "" with MRN_CODE_OK. */
 #define mrn_message() mrn_test_message()
 
+/* What the last call gave to mrn_fail_http; otherwise 0 and "". */
+#define mrn_http_status() mrn_test_http_status()
+#define mrn_http_body() mrn_test_http_body()
+
 /* Advances the time, and runs the timers and scheduled methods that become due, in order. For
  * example: mrn_time_skip(60 * MRN_SECOND) */
 #define mrn_time_skip(time_us) mrn_test_skip(time_us)
@@ -162,6 +166,8 @@ void mrn_test_add(struct mrn_test *test);
 enum mrn_code mrn_test_call(const char *place, const char *method, const void *request,
                             void *response);
 const char *mrn_test_message(void);
+uint32_t mrn_test_http_status(void);
+const char *mrn_test_http_body(void);
 void mrn_test_as(const char *place, const char *id, const char *roles);
 void mrn_test_as_claim(const char *place, const char *name, const char *value);
 void mrn_test_skip(uint64_t time_us);

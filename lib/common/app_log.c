@@ -193,14 +193,11 @@ const char *app_log_level_name(enum mrn_log_level level) {
 }
 
 const char *app_log_kind_name(enum app_log_kind kind) {
-    static const char *const NAMES[APP_LOG_KIND_COUNT] = {[APP_LOG_MESSAGE] = "message",
-                                                          [APP_LOG_TRAP] = "trap",
-                                                          [APP_LOG_SCHEDULED] = "scheduled",
-                                                          [APP_LOG_BACKGROUND] = "background",
-                                                          [APP_LOG_DURABLE] = "durable",
-                                                          [APP_LOG_COMPENSATION] = "compensation",
-                                                          [APP_LOG_EXTERNAL] = "external",
-                                                          [APP_LOG_BLOCKED] = "blocked",
-                                                          [APP_LOG_WORK] = "work"};
+    static const char *const NAMES[APP_LOG_KIND_COUNT] = {
+        [APP_LOG_MESSAGE] = "message",     [APP_LOG_TRAP] = "trap",
+        [APP_LOG_SCHEDULED] = "scheduled", [APP_LOG_BACKGROUND] = "background",
+        [APP_LOG_DURABLE] = "durable",     [APP_LOG_COMPENSATION] = "compensation",
+        [APP_LOG_EXTERNAL] = "external",   [APP_LOG_BLOCKED] = "blocked",
+        [APP_LOG_WORK] = "work",           [APP_LOG_ERROR] = "error"};
     return NAMES[kind];
 }

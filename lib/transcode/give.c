@@ -3,6 +3,9 @@
 #include <math.h>
 #include <string.h>
 
+#include "schema/descriptors.h"
+#include "transcode/transcode.h"
+
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: a double holds all whole numbers up to it */
 
 static void give_signed(struct give *g, int64_t value, bool quoted) {
@@ -135,22 +138,38 @@ static void give_name(struct give *g, const char *name, size_t name_bytes, bool 
     memcpy(to + 1, name, name_bytes);
 }
 
+static const char *styled_name(const struct give *g, const struct plan_type *type,
+                               struct pb_value message, unsigned index) {
+    const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
+    if (g->name_of)
+        return g->name_of(g, type, message, index);
+    if (g->omits_headers && g->depth == 1 && descriptors_header(f))
+        return NULL;
+    return g->style & TRANSCODE_PROTO_NAMES ? f->name : type->fields[index].json_name;
+}
+
 void give_members(struct give *g, const struct plan_type *type, struct pb_value message,
                   bool first) {
+    const bool styled = g->style || g->name_of;
     struct pb_reader in = {.rest = pb_bytes(message)};
     (void)pb_next(&in);
     for (unsigned i = 0; i < type->shape.n_fields && !g->out.failed; i++) {
         const struct plan_field *field = &type->fields[i];
-        if (field->has_presence && in.number != type->shape.fields[i].id)
+        const bool unset = field->has_presence && in.number != type->shape.fields[i].id;
+        if (unset && (!(g->style & TRANSCODE_NULLS) ||
+                      type->shape.fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
             continue;
-        const char *name = g->name_of ? g->name_of(g, type, message, i) : field->json_name;
+        const char *name = styled ? styled_name(g, type, message, i) : field->json_name;
         if (!name) {
             while (in.number == type->shape.fields[i].id && pb_next(&in))
                 ;
             continue;
         }
-        give_name(g, name, g->name_of ? strlen(name) : field->json_name_bytes, first);
-        write_field(g, type, i, &in);
+        give_name(g, name, styled ? strlen(name) : field->json_name_bytes, first);
+        if (unset)
+            buffer_add_text(&g->out, "null");
+        else
+            write_field(g, type, i, &in);
         first = false;
     }
 }

@@ -17,6 +17,8 @@ struct give {
     struct buffer out;
     int depth; /* messages around, as unpack counts them */
     /* For APIs that do not follow protobuf's JSON mapping. */
+    unsigned style;     /* enum transcode_style */
+    bool omits_headers; /* of the outermost message */
     bool bare_integers; /* 64-bit integers have no quotes */
     /* If set, returns the name of a field that is present, or NULL to omit the field. */
     const char *(*name_of)(const struct give *g, const struct plan_type *type,
@@ -25,7 +27,7 @@ struct give {
 
 void give_message(struct give *g, const struct plan_type *type, struct pb_value message);
 
-/* Writes the value of the field with this number; see gateway_transcode_out_field. */
+/* Writes the value of the field with this number; see gateway_transcode_out_styled. */
 void give_only(struct give *g, const struct plan_type *type, struct pb_value message,
                uint32_t number);
 

@@ -3,16 +3,20 @@
 
 #include "transcode/give.h"
 #include "transcode/known.h"
+#include "transcode/transcode.h"
 #include "transcode/unpack.h"
 
 static void give_time(struct give *g, const struct plan_type *type, struct pb_value message) {
     char text[KNOWN_TIME_BYTES];
     struct known_time time = {(int64_t)pb_find(message, 1).value.bits,
                               (int32_t)pb_find(message, 2).value.bits};
-    if ((type->kind == PLAN_DURATION ? known_duration_write : known_timestamp_write)(time, text))
-        json_write_string(&g->out, text, strlen(text));
-    else
+    if (!(type->kind == PLAN_DURATION ? known_duration_write : known_timestamp_write)(time, text)) {
         g->out.failed = true;
+        return;
+    }
+    if ((g->style & TRANSCODE_REST) && type->kind == PLAN_TIMESTAMP && !time.nanos)
+        memcpy(text + strlen(text) - 1, ".000Z", sizeof ".000Z");
+    json_write_string(&g->out, text, strlen(text));
 }
 
 static void give_mask(struct give *g, struct pb_value message) {

@@ -4,8 +4,9 @@
 
 #include "schema/descriptors.h"
 #include "transcode/plan.h"
+#include "transcode/transcode.h"
 
-static json_t *of_type(json_t *schemas, const struct plan_type *type);
+static json_t *of_type(const struct json_schemas *set, const struct plan_type *type);
 
 static json_t *reference(const char *name) {
     return json_pack("{s:s+}", "$ref", SCHEMA_PREFIX, name);
@@ -16,7 +17,10 @@ static json_t *number(const char *format) {
 }
 
 /* Whole numbers of 64 bits are text, since JavaScript's numbers hold 53. */
-static json_t *long_number(const char *format, const char *pattern) {
+static json_t *long_number(const struct json_schemas *set, const char *format,
+                           const char *pattern) {
+    if (set->style & TRANSCODE_INT64_NUMBERS)
+        return number(format);
     return json_pack("{s:s, s:s, s:s}", "type", "string", "format", format, "pattern", pattern);
 }
 
@@ -28,7 +32,8 @@ static json_t *of_enum(const ProtobufCEnumDescriptor *type) {
     return json_pack("{s:s, s:o}", "type", "string", "enum", names);
 }
 
-static json_t *of_value(json_t *schemas, const struct plan_type *type, unsigned index) {
+static json_t *of_value(const struct json_schemas *set, const struct plan_type *type,
+                        unsigned index) {
     const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
     switch (plan_json_type(f, &type->fields[index])) {
     case PROTOBUF_C_TYPE_INT32:
@@ -40,9 +45,9 @@ static json_t *of_value(json_t *schemas, const struct plan_type *type, unsigned 
                          (json_int_t)UINT32_MAX);
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64: return long_number("int64", "^-?[0-9]+$");
+    case PROTOBUF_C_TYPE_SFIXED64: return long_number(set, "int64", "^-?[0-9]+$");
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64: return long_number("uint64", "^[0-9]+$");
+    case PROTOBUF_C_TYPE_FIXED64: return long_number(set, "uint64", "^[0-9]+$");
     case PROTOBUF_C_TYPE_FLOAT: return json_pack("{s:s, s:s}", "type", "number", "format", "float");
     case PROTOBUF_C_TYPE_DOUBLE:
         return json_pack("{s:s, s:s}", "type", "number", "format", "double");
@@ -55,7 +60,7 @@ static json_t *of_value(json_t *schemas, const struct plan_type *type, unsigned 
         return type->fields[index].is_text
                    ? json_pack("{s:s}", "type", "string")
                    : json_pack("{s:s, s:s}", "type", "string", "contentEncoding", "base64");
-    case PROTOBUF_C_TYPE_MESSAGE: return of_type(schemas, type->fields[index].type);
+    case PROTOBUF_C_TYPE_MESSAGE: return of_type(set, type->fields[index].type);
     }
     return NULL;
 }
@@ -74,26 +79,27 @@ static json_t *limited_text(json_t *schema, bool is_text, uint64_t max_bytes) {
 }
 
 /* JSON writes every key as a string. */
-static json_t *of_map(json_t *schemas, const struct plan_type *entry) {
+static json_t *of_map(const struct json_schemas *set, const struct plan_type *entry) {
     ProtobufCType key = entry->shape.fields[0].type;
     bool is_unsigned = key == PROTOBUF_C_TYPE_UINT32 || key == PROTOBUF_C_TYPE_FIXED32 ||
                        key == PROTOBUF_C_TYPE_UINT64 || key == PROTOBUF_C_TYPE_FIXED64;
     const char *pattern = key == PROTOBUF_C_TYPE_BOOL ? "^(true|false)$"
                           : is_unsigned               ? "^(0|[1-9][0-9]*)$"
                                                       : "^(0|-?[1-9][0-9]*)$";
-    json_t *map = json_pack("{s:s, s:o}", "type", "object", "additionalProperties",
-                            of_value(schemas, entry, 1));
+    json_t *map =
+        json_pack("{s:s, s:o}", "type", "object", "additionalProperties", of_value(set, entry, 1));
     if (!entry->fields[0].is_text)
         (void)json_object_set_new(map, "propertyNames", json_pack("{s:s}", "pattern", pattern));
     return map;
 }
 
-static json_t *of_field(json_t *schemas, const struct plan_type *type, unsigned index) {
+static json_t *of_field(const struct json_schemas *set, const struct plan_type *type,
+                        unsigned index) {
     struct descriptors_limits limits = descriptors_limits(&type->shape.fields[index]);
     const struct plan_field *field = &type->fields[index];
     if (field->is_map)
-        return limited(of_map(schemas, field->type), "maxProperties", limits.max_count);
-    json_t *value = of_value(schemas, type, index);
+        return limited(of_map(set, field->type), "maxProperties", limits.max_count);
+    json_t *value = of_value(set, type, index);
     if (type->shape.fields[index].type == PROTOBUF_C_TYPE_BYTES)
         limited_text(value, field->is_text, limits.max_bytes);
     return type->shape.fields[index].label == PROTOBUF_C_LABEL_REPEATED
@@ -102,9 +108,16 @@ static json_t *of_field(json_t *schemas, const struct plan_type *type, unsigned 
                : value;
 }
 
+static const char *name_of(const struct json_schemas *set, const struct plan_type *type,
+                           unsigned index) {
+    return set->style & TRANSCODE_PROTO_NAMES ? type->shape.fields[index].name
+                                              : type->fields[index].json_name;
+}
+
 /* Each member of a oneof excludes the members that follow it. Code generators ignore this keyword, and
  * see optional properties. */
-static void add_oneofs(json_t *schema, const struct plan_type *type) {
+static void add_oneofs(const struct json_schemas *set, json_t *schema,
+                       const struct plan_type *type) {
     const ProtobufCFieldDescriptor *fields = type->shape.fields;
     json_t *rules = json_object();
     for (unsigned i = 0; i < type->shape.n_fields; i++) {
@@ -113,9 +126,9 @@ static void add_oneofs(json_t *schema, const struct plan_type *type) {
         json_t *excluded = json_object();
         for (unsigned j = i + 1; j < type->shape.n_fields; j++)
             if (fields[j].quantifier_offset == fields[i].quantifier_offset)
-                (void)json_object_set_new(excluded, type->fields[j].json_name, json_false());
+                (void)json_object_set_new(excluded, name_of(set, type, j), json_false());
         if (json_object_size(excluded))
-            (void)json_object_set_new(rules, type->fields[i].json_name,
+            (void)json_object_set_new(rules, name_of(set, type, i),
                                       json_pack("{s:O}", "properties", excluded));
         json_decref(excluded);
     }
@@ -124,36 +137,52 @@ static void add_oneofs(json_t *schema, const struct plan_type *type) {
     json_decref(rules);
 }
 
-/* An object of its fields, under its name; types may hold themselves. */
-static json_t *of_message(json_t *schemas, const struct plan_type *type) {
-    if (json_object_get(schemas, type->shape.name))
-        return reference(type->shape.name);
-    json_t *properties = json_object(), *required = json_array();
-    if (json_object_set_new(schemas, type->shape.name,
-                            json_pack("{s:s, s:o}", "type", "object", "properties", properties))) {
-        json_decref(required);
-        return NULL;
-    }
-    for (unsigned i = 0; i < type->shape.n_fields; i++) {
-        if (json_object_set_new(properties, type->fields[i].json_name,
-                                of_field(schemas, type, i))) {
-            json_decref(required);
-            return NULL;
-        }
-        if (type->shape.fields[i].label == PROTOBUF_C_LABEL_REQUIRED)
-            json_array_append_new(required, json_string(type->fields[i].json_name));
-    }
-    if (json_array_size(required))
-        json_object_set(json_object_get(schemas, type->shape.name), "required", required);
-    json_decref(required);
-    add_oneofs(json_object_get(schemas, type->shape.name), type);
-    return reference(type->shape.name);
+static json_t *of_property(const struct json_schemas *set, const struct plan_type *type,
+                           unsigned index) {
+    json_t *value = of_field(set, type, index);
+    return (set->style & TRANSCODE_NULLS) && type->fields[index].has_presence &&
+                   !(type->shape.fields[index].flags & PROTOBUF_C_FIELD_FLAG_ONEOF)
+               ? json_pack("{s:[o, {s:s}]}", "anyOf", value, "type", "null")
+               : value;
 }
 
-static json_t *of_type(json_t *schemas, const struct plan_type *type) {
+static bool fill_object(const struct json_schemas *set, const struct plan_type *type,
+                        bool omits_headers, json_t *object) {
+    json_t *properties = json_object(), *required = json_array();
+    bool filled = !json_object_set_new(object, "properties", properties);
+    for (unsigned i = 0; i < type->shape.n_fields && filled; i++) {
+        if (omits_headers && descriptors_header(&type->shape.fields[i]))
+            continue;
+        filled = !json_object_set_new(properties, name_of(set, type, i), of_property(set, type, i));
+        if (type->shape.fields[i].label == PROTOBUF_C_LABEL_REQUIRED)
+            json_array_append_new(required, json_string(name_of(set, type, i)));
+    }
+    if (json_array_size(required))
+        json_object_set(object, "required", required);
+    json_decref(required);
+    add_oneofs(set, object, type);
+    return filled;
+}
+
+/* An object of its fields, under its name; types may hold themselves. */
+static json_t *of_message(const struct json_schemas *set, const struct plan_type *type) {
+    json_t *name = json_pack("s+", set->prefix, type->shape.name);
+    const char *key = json_string_value(name);
+    bool added = key && json_object_get(set->schemas, key);
+    if (key && !added) {
+        json_t *object = json_pack("{s:s}", "type", "object");
+        added = !json_object_set_new(set->schemas, key, object) &&
+                fill_object(set, type, false, object);
+    }
+    json_t *found = added ? reference(key) : NULL;
+    json_decref(name);
+    return found;
+}
+
+static json_t *of_type(const struct json_schemas *set, const struct plan_type *type) {
     switch (type->kind) {
-    case PLAN_MESSAGE: return of_message(schemas, type);
-    case PLAN_BARE: return of_field(schemas, type, 0);
+    case PLAN_MESSAGE: return of_message(set, type);
+    case PLAN_BARE: return of_field(set, type, 0);
     case PLAN_VALUE: return json_object(); /* anything */
     case PLAN_TIMESTAMP: return json_pack("{s:s, s:s}", "type", "string", "format", "date-time");
     case PLAN_DURATION:
@@ -168,7 +197,7 @@ static json_t *of_type(json_t *schemas, const struct plan_type *type) {
 
 bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type) {
     const struct plan *plan = plan_of(type);
-    json_t *top = plan ? of_type(schemas, &plan->types[0]) : NULL;
+    json_t *top = plan ? of_type(&(struct json_schemas){schemas, 0, ""}, &plan->types[0]) : NULL;
     if (!top)
         return false;
     /* What is asked for by name has one, also when its form is its own. */
@@ -178,8 +207,25 @@ bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type)
     return true;
 }
 
-json_t *gateway_schema_field(json_t *schemas, const struct plan_type *type, unsigned index) {
-    return of_field(schemas, type, index);
+json_t *gateway_schema_field(const struct json_schemas *set, const struct plan_type *type,
+                             unsigned index) {
+    return of_field(set, type, index);
+}
+
+json_t *gateway_schema_body(const struct json_schemas *set,
+                            const ProtobufCMessageDescriptor *type) {
+    const struct plan *plan = plan_of(type);
+    if (!plan)
+        return NULL;
+    if (plan->types->kind != PLAN_MESSAGE)
+        return gateway_schema_add(set->schemas, type) ? reference(type->name) : NULL;
+    if (!descriptors_header_field(type, NULL))
+        return of_message(set, plan->types);
+    json_t *object = json_pack("{s:s}", "type", "object");
+    if (fill_object(set, plan->types, true, object))
+        return object;
+    json_decref(object);
+    return NULL;
 }
 
 json_t *gateway_schema_reference(const ProtobufCMessageDescriptor *type) {

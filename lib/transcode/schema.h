@@ -18,9 +18,17 @@
  * memory. */
 bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type);
 
-/* The schema of one field of a type; what it refers to is put into `schemas`. NULL: no memory. */
+struct json_schemas {
+    json_t *schemas;    /* receives the named schemas that results refer to */
+    unsigned style;     /* enum transcode_style */
+    const char *prefix; /* of those names, which tells the styles apart */
+};
+
+/* The schema of one field of a type, and that of a whole type without its header fields. NULL: no memory. */
 struct plan_type;
-json_t *gateway_schema_field(json_t *schemas, const struct plan_type *type, unsigned index);
+json_t *gateway_schema_field(const struct json_schemas *set, const struct plan_type *type,
+                             unsigned index);
+json_t *gateway_schema_body(const struct json_schemas *set, const ProtobufCMessageDescriptor *type);
 
 /* Returns a reference to the type, or NULL if out of memory. */
 json_t *gateway_schema_reference(const ProtobufCMessageDescriptor *type);

@@ -228,7 +228,7 @@ static int take_members(struct take *t, const struct plan_type *type, struct tok
                         struct given *given) {
     for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
         const unsigned index = plan_field_match(type, key->text, key->length_bytes);
-        if (key->consumed || (index == type->shape.n_fields && t->lenient))
+        if (key->consumed || (index == type->shape.n_fields && t->skips_unknown))
             continue;
         if (index == type->shape.n_fields)
             return take_refuse(t, key->text, "is unknown", NULL);
@@ -300,8 +300,12 @@ int take_message(struct take *t, const struct plan_type *type, const char *name,
 }
 
 int take_document(const struct plan *plan, const struct plan_type *type, struct token *value,
-                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
-    struct take take = {.plan = plan, .error = ret_error, .lenient = lenient};
+                  enum take_mode mode, uint8_t **ret_bytes, size_t *ret_length_bytes,
+                  char *ret_error) {
+    struct take take = {.plan = plan,
+                        .error = ret_error,
+                        .lenient = mode == TAKE_LENIENT,
+                        .skips_unknown = mode != TAKE_STRICT};
     json_write_begin(&take.out);
     int error = take_message(&take, type, type->shape.short_name, value);
     if (error || take.out.failed) {

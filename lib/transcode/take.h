@@ -20,12 +20,16 @@ struct take {
     int depth;
     bool
         lenient; /* what is not known is skipped; no value is quoted: it may be a secret's beginning */
+    bool skips_unknown; /* fields */
     struct buffer out; /* the encoding; the caller frees out.text, also after an error */
 };
 
+enum take_mode { TAKE_STRICT, TAKE_LENIENT, TAKE_SKIP_UNKNOWN };
+
 /* Encodes a whole message of `type`. The caller frees *ret_bytes. */
 int take_document(const struct plan *plan, const struct plan_type *type, struct token *value,
-                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error);
+                  enum take_mode mode, uint8_t **ret_bytes, size_t *ret_length_bytes,
+                  char *ret_error);
 
 /* Appends the message's fields. `name` is for refusals. */
 int take_message(struct take *t, const struct plan_type *type, const char *name,

@@ -20,10 +20,11 @@ int gateway_transcode_value(const ProtobufCMessageDescriptor *type, json_t *valu
                             uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
     const struct plan *plan = plan_of(type);
     struct json_tokens all;
-    int error = json_tokens_from_tree(&all, value) && plan
-                    ? take_document(plan, plan->types, all.tokens, lenient, ret_bytes,
-                                    ret_length_bytes, ret_error)
-                    : MRN_ERR_NO_MEMORY;
+    int error =
+        json_tokens_from_tree(&all, value) && plan
+            ? take_document(plan, plan->types, all.tokens, lenient ? TAKE_LENIENT : TAKE_STRICT,
+                            ret_bytes, ret_length_bytes, ret_error)
+            : MRN_ERR_NO_MEMORY;
     json_tokens_free(&all);
     return error;
 }
@@ -41,13 +42,13 @@ static int take_text(const ProtobufCMessageDescriptor *type, const char *json, s
         json_tokens_free(&all);
         return error;
     }
-    error = take_document(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes,
-                          ret_error);
+    error = take_document(plan, plan->types, all.tokens, lenient ? TAKE_LENIENT : TAKE_STRICT,
+                          ret_bytes, ret_length_bytes, ret_error);
     if (error && plan->root_is_uint64_value && !lenient) {
         const struct plan_type plain = as_plain_message(plan->types);
         char ignored[TRANSCODE_TEXT_BYTES];
-        error =
-            take_document(plan, &plain, all.tokens, false, ret_bytes, ret_length_bytes, ignored);
+        error = take_document(plan, &plain, all.tokens, TAKE_STRICT, ret_bytes, ret_length_bytes,
+                              ignored);
     }
     json_tokens_free(&all);
     return error;
@@ -89,9 +90,13 @@ int gateway_transcode_check(const ProtobufCMessageDescriptor *type, const uint8_
 }
 
 /* `number`: of the only field to write; 0: the whole message. */
-static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, bool refuse_unknown,
-                     const uint8_t *bytes, size_t length_bytes, char **ret_json) {
-    struct give give = {.plan = plan_of(type)};
+static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, unsigned style,
+                     bool refuse_unknown, const uint8_t *bytes, size_t length_bytes,
+                     char **ret_json) {
+    struct give give = {.plan = plan_of(type),
+                        .style = style,
+                        .omits_headers = (style & TRANSCODE_REST) && !number,
+                        .bare_integers = style & TRANSCODE_INT64_NUMBERS};
     if (!give.plan)
         return MRN_ERR_NO_MEMORY;
     const struct plan_type *root = give.plan->types;
@@ -119,17 +124,18 @@ static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, bo
 
 int gateway_transcode_out(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                           size_t length_bytes, char **ret_json) {
-    return give_text(type, 0, false, bytes, length_bytes, ret_json);
+    return give_text(type, 0, 0, false, bytes, length_bytes, ret_json);
 }
 
 int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                                 size_t length_bytes, char **ret_json) {
-    return give_text(type, 0, true, bytes, length_bytes, ret_json);
+    return give_text(type, 0, 0, true, bytes, length_bytes, ret_json);
 }
 
-int gateway_transcode_out_field(const ProtobufCMessageDescriptor *type, uint32_t number,
-                                const uint8_t *bytes, size_t length_bytes, char **ret_json) {
-    return give_text(type, number, false, bytes, length_bytes, ret_json);
+int gateway_transcode_out_styled(const ProtobufCMessageDescriptor *type, uint32_t number,
+                                 unsigned style, const uint8_t *bytes, size_t length_bytes,
+                                 char **ret_json) {
+    return give_text(type, number, style, false, bytes, length_bytes, ret_json);
 }
 
 bool gateway_transcode_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,

@@ -57,10 +57,19 @@ int gateway_transcode_out(const ProtobufCMessageDescriptor *type, const uint8_t 
 int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                                 size_t length_bytes, char **ret_json);
 
-/* As gateway_transcode_out, but only the value of the field with this number. An absent message is written as one without
- * fields, and any other absent field as null. */
-int gateway_transcode_out_field(const ProtobufCMessageDescriptor *type, uint32_t number,
-                                const uint8_t *bytes, size_t length_bytes, char **ret_json);
+enum transcode_style {
+    TRANSCODE_REST =
+        1, /* the response's header fields are left out, and every Timestamp has a fraction */
+    TRANSCODE_NULLS = 2, /* an unset field is null, unless it is in a oneof */
+    TRANSCODE_INT64_NUMBERS = 4,
+    TRANSCODE_PROTO_NAMES = 8
+};
+
+/* As gateway_transcode_out, with the flags of enum transcode_style. A `number` other than 0 selects the value of that field:
+ * an absent message is then written as one without fields, and any other absent field as null. */
+int gateway_transcode_out_styled(const ProtobufCMessageDescriptor *type, uint32_t number,
+                                 unsigned style, const uint8_t *bytes, size_t length_bytes,
+                                 char **ret_json);
 
 /* Whether that JSON has all that the bytes have: fields that the type lacks are left out. */
 bool gateway_transcode_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,

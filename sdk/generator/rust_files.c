@@ -47,6 +47,8 @@ static void write_schema_section(struct rust *rust, const struct plugin_output *
 
 static void write_root(struct rust *rust, const struct plugin_output *output) {
     rust_print(rust, "%s", PREAMBLE);
+    rust_print(rust, "impl maroon::App {\n    const MAROON_SEMANTICS: u32 = %u;\n}\n\n",
+               rust->schema->semantics);
     if (rust->schema->semantics >= 2)
         rust_print(rust,
                    "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"abi\"]\n"

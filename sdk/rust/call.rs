@@ -179,9 +179,10 @@ pub unsafe fn enter(method: u32, names: &[&'static str]) {
 }
 
 #[inline(never)]
-fn fail(code: Code, message: &str) -> u32 {
-    let text = ErrorText::format(format_args!("{message}"));
-    unsafe { sys::mrn_call_fail(code as u32, text.bytes.as_ptr()) };
+fn fail(code: Code, mark: &str, message: &str) -> u32 {
+    let text = ErrorText::format(format_args!("{mark}{message}"));
+    let flag = if mark.is_empty() { 0 } else { sys::MARKED };
+    unsafe { sys::mrn_call_fail(code as u32 | flag, text.bytes.as_ptr()) };
     code as u32
 }
 
@@ -192,7 +193,7 @@ unsafe fn respond<R: Message>(result: Result<R>, response: *mut u8) -> u32 {
             value.store(response);
             0
         }
-        Err(status) => fail(status.code(), status.message()),
+        Err(status) => fail(status.code(), status.mark(), status.message()),
     };
     std::mem::forget(result); // the node reads the response's spans after the call
     code

@@ -3,14 +3,29 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use super::internal::HasOptionMaroonSemantics2;
+use super::App;
+
 /// The result of a method.
 pub type Result<T, E = Status> = std::result::Result<T, E>;
 
 /// Why a call failed: a code and a message, both of which reach the caller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Status {
     code: Code,
     message: Cow<'static, str>,
+    /// Tells the gateway what clients get (maroon/module.h). Usually empty.
+    mark: Cow<'static, str>,
+}
+
+const MARK_DETAIL: &str = "[maroon:0 DETAIL] ";
+const MARK_HTTP: &str = "[maroon:0 HTTP] ";
+const MARK_HTTP_ROOM_BYTES: usize = 1000;
+
+impl PartialEq for Status {
+    fn eq(&self, other: &Status) -> bool {
+        (self.code, &self.message, self.http()) == (other.code, &other.message, other.http())
+    }
 }
 
 macro_rules! codes {
@@ -70,7 +85,40 @@ codes! {
 impl Status {
     /// The caller gets the first 1,024 bytes of the message.
     pub fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Status {
-        Status { code, message: message.into() }
+        Status { code, message: message.into(), mark: Cow::Borrowed("") }
+    }
+
+    /// Sets the status (400 to 599, or 0) and the JSON body (or "") for REST routes. The body is left out if
+    /// it has more than 1,000 bytes together with the message.
+    pub fn with_http(self, status: u16, body: &str) -> Status
+    where
+        for<'a> &'a App: HasOptionMaroonSemantics2,
+    {
+        self.with_http_mark(status, body)
+    }
+
+    pub(super) fn with_http_mark(self, status: u16, body: &str) -> Status {
+        let body = if body.len() + self.message.len() <= MARK_HTTP_ROOM_BYTES { body } else { "" };
+        self.with_mark(format!("{MARK_HTTP}{status} {}\n", body.replace('\n', " ")))
+    }
+
+    /// The status and the body of `with_http`.
+    pub fn http(&self) -> Option<(u16, &str)> {
+        let (status, body) = self.mark.strip_prefix(MARK_HTTP)?.split_once(' ')?;
+        Some((status.parse().ok()?, body.strip_suffix('\n')?))
+    }
+
+    pub(super) fn with_mark(self, mark: impl Into<Cow<'static, str>>) -> Status {
+        Status { mark: mark.into(), ..self }
+    }
+
+    pub(super) fn mark(&self) -> &str {
+        &self.mark
+    }
+
+    /// An error whose message is not the author's.
+    fn converted(code: Code, message: String) -> Status {
+        Status::new(code, message).with_mark(if App::MAROON_SEMANTICS >= 2 { MARK_DETAIL } else { "" })
     }
 
     pub fn code(&self) -> Code {
@@ -94,7 +142,7 @@ macro_rules! conversions {
     ($($error:ty => $code:ident,)*) => {
         $(impl From<$error> for Status {
             fn from(error: $error) -> Status {
-                Status::new(Code::$code, error.to_string())
+                Status::converted(Code::$code, error.to_string())
             }
         })*
     };
@@ -121,7 +169,7 @@ impl From<Box<dyn std::error::Error>> for Status {
     fn from(error: Box<dyn std::error::Error>) -> Status {
         match error.downcast::<Status>() {
             Ok(status) => *status,
-            Err(other) => Status::internal(other.to_string()),
+            Err(other) => Status::converted(Code::Internal, other.to_string()),
         }
     }
 }

@@ -231,9 +231,10 @@ fn read_answer<R: Message>(place: u32) -> Result<R> {
 #[inline(never)]
 fn read_error(code: u32) -> Status {
     let mut text = [0; sys::MESSAGE_MAX_BYTES];
-    let length = unsafe { sys::mrn_call_error(text.as_mut_ptr(), text.len() as u32) };
-    let message = String::from_utf8_lossy(&text[..length as usize]).into_owned();
-    Status::new(Code::from_number(code), message)
+    let length = unsafe { sys::mrn_call_error(text.as_mut_ptr(), sys::WITH_MARK) };
+    let text = String::from_utf8_lossy(&text[..length as usize]);
+    let (message, mark) = text.split_once('\0').unwrap_or((&text, ""));
+    Status::new(Code::from_number(code), message.to_owned()).with_mark(mark.to_owned())
 }
 
 /// Starts an external call or a child call, and returns its place.

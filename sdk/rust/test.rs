@@ -103,7 +103,13 @@ fn answer_members<R: Message>(outcome: &Result<R>) -> String {
 fn outcome<R: Message>(reply: &Line) -> Result<R> {
     match reply.number("code") {
         0 => Ok(decode(reply.text("response"))),
-        code => Err(Status::new(Code::from_number(code as u32), reply.text("message").to_owned())),
+        code => {
+            let error = Status::new(Code::from_number(code as u32), reply.text("message").to_owned());
+            Err(match reply.text("status").parse() {
+                Ok(status) => error.with_http_mark(status, reply.text("body")),
+                Err(_) => error,
+            })
+        }
     }
 }
 

@@ -125,6 +125,8 @@ void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
 }
 
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
+    if (room_bytes == MRN_WITH_MARK)
+        room_bytes = 1024;
     memset(ret_text, 'e', room_bytes);
     return room_bytes;
 }

@@ -36,7 +36,7 @@ struct app_calls {
     char *text; /* see start_text */
     size_t text_bytes;
     struct mrn_gateway_caller caller;
-    char message[REASON_TEXT_BYTES];
+    char message[REASON_TEXT_BYTES], http_body[REASON_STORED_BYTES];
     char error[ERROR_BYTES];
 };
 
@@ -347,14 +347,20 @@ const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_out
             return error;
     }
     struct reason_message reason;
-    *ret_outcome = (struct app_outcome){.code = (enum mrn_code)result->code, .message = ""};
+    *ret_outcome =
+        (struct app_outcome){.code = (enum mrn_code)result->code, .message = "", .http_body = ""};
     if (result->code == MRN_CODE_OK) {
         ret_outcome->response = (struct app_bytes){result->bytes, result->length_bytes};
         return NULL;
     }
     snprintf(calls->message, sizeof calls->message, "%s",
              reason_text(result->code, (const char *)result->bytes, &reason));
+    const struct reason_mark mark = reason_mark_of(result->bytes, result->length_bytes);
+    snprintf(calls->http_body, sizeof calls->http_body, "%.*s", (int)mark.body_bytes,
+             mark.body ? mark.body : "");
     ret_outcome->message = calls->message;
+    ret_outcome->http_status = mark.status;
+    ret_outcome->http_body = calls->http_body;
     return NULL;
 }
 

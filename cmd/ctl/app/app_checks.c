@@ -22,7 +22,8 @@ static struct mrn_test *first;
 /* The process of a test. */
 static struct app_calls *all_calls;
 static struct schema_heap heap; /* the spans of responses, which last until the test ends */
-static char last_message[MESSAGE_BYTES];
+static char last_message[MESSAGE_BYTES], last_http_body[MESSAGE_BYTES];
+static uint32_t last_http_status;
 static const char *volatile last_place = "", *volatile method_running;
 
 /* ---- tests ---- */
@@ -224,6 +225,14 @@ enum mrn_code mrn_test_call(const char *place, const char *method, const void *r
     return mrn_test_await(place, method, mrn_test_begin(place, method, request), response);
 }
 
+uint32_t mrn_test_http_status(void) {
+    return last_http_status;
+}
+
+const char *mrn_test_http_body(void) {
+    return last_http_body;
+}
+
 const char *mrn_test_message(void) {
     return last_message;
 }
@@ -264,6 +273,8 @@ enum mrn_code mrn_test_await(const char *place, const char *method, uint64_t tas
     check_made(place, method, app_calls_await(all_calls, task, &outcome));
     decode(place, method, type, outcome.response, ret_response);
     snprintf(last_message, sizeof last_message, "%s", outcome.message);
+    snprintf(last_http_body, sizeof last_http_body, "%s", outcome.http_body);
+    last_http_status = outcome.http_status;
     finish_call(place, method, NULL);
     return outcome.code;
 }

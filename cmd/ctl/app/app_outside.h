@@ -22,6 +22,8 @@ struct app_outcome {
     enum mrn_code code;
     const char *message;       /* "" with MRN_CODE_OK */
     struct app_bytes response; /* empty with any other code */
+    uint32_t http_status;      /* a failure's own, or 0 */
+    const char *http_body;     /* likewise, or ""; not for mocks */
 };
 
 struct app_outside;

@@ -218,6 +218,10 @@ static bool await_call(struct sandbox *sandbox, uint64_t id, json_t *reply) {
         return false;
     set(reply, "code", json_integer(outcome.code));
     set(reply, "message", text_value(outcome.message));
+    if (outcome.http_status != 0 || *outcome.http_body != '\0') {
+        set(reply, "status", json_integer(outcome.http_status));
+        set(reply, "body", text_value(outcome.http_body));
+    }
     set(reply, "response", json_string(""));
     return outcome.code != MRN_CODE_OK ||
            write_message(sandbox, reply, "response", method->response, outcome.response);

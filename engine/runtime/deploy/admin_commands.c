@@ -212,6 +212,7 @@ bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runti
         (const uint8_t *)runtime_blob_at(runtime, &record->file) + facts->schema_offset;
     ret_code->schema_bytes = facts->schema_bytes;
     ret_code->child_calls = facts->child_calls;
+    ret_code->abi_3 = facts->abi_3;
     ret_code->loaded = runtime_version_is_loaded(runtime, place);
     if (staged->code == place + 1)
         ret_code->progress = staged->indexed_rows;

@@ -176,9 +176,9 @@ void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schem
     const uint8_t *set = wasm_schema(file, blob->length_bytes, &schema_bytes, error);
     assert(set != NULL);
     runtime->deployment->codes[code] = schema;
-    runtime->deployment->facts[code] =
-        (struct module_facts){(uint32_t)(set - file), (uint32_t)schema_bytes,
-                              wasm_calls_children(file, blob->length_bytes)};
+    runtime->deployment->facts[code] = (struct module_facts){
+        (uint32_t)(set - file), (uint32_t)schema_bytes,
+        wasm_calls_children(file, blob->length_bytes), wasm_uses_abi_3(file, blob->length_bytes)};
 }
 
 static int codes_open(struct runtime *runtime) {

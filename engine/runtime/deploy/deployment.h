@@ -61,7 +61,7 @@ struct expiring_table {
 /* What was read from a complete module, besides its schema. */
 struct module_facts {
     uint32_t schema_offset, schema_bytes; /* of the descriptor set, in the module's blob */
-    bool child_calls;
+    bool child_calls, abi_3;
 };
 
 #define EPOCH_LEASES_MAX 256 /* belongs to the level */

@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/report.h"
 
 enum mrn_code runtime_fail(struct mrn_context *context, enum mrn_code code, const char *message) {
     assert(code != MRN_CODE_OK);
@@ -82,6 +84,43 @@ enum mrn_code runtime_fail_reason(struct mrn_context *context, enum reason reaso
 enum mrn_code runtime_fail_memory(struct mrn_context *context, const char *legacy) {
     return runtime_fail_reason(context, REASON_CALL_MEMORY_LIMIT, legacy, "%" PRIu64,
                                context->arena_bytes);
+}
+
+/* ---- marks ---- */
+
+bool runtime_has_marks(const struct mrn_context *context) {
+    return context->method->application->schema->semantics >= 2 &&
+           runtime_has(context->runtime, FEATURE_ABI_3);
+}
+
+/* One byte stays free for the zero that mrn_call_error puts between the two. */
+enum mrn_code runtime_mark(struct mrn_context *context, enum mrn_code code, const char *mark,
+                           size_t mark_bytes) {
+    const uint32_t max_bytes = REASON_STORED_BYTES - 2;
+    if (mark_bytes > 0 && mark_bytes <= max_bytes)
+        context->response_bytes =
+            prepend(mark, (uint32_t)mark_bytes, (char *)context->response + sizeof(uint32_t),
+                    context->response_bytes, max_bytes);
+    context->marked_code = code;
+    return code;
+}
+
+void runtime_mark_failure(struct mrn_context *context, enum mrn_code code) {
+    if (!runtime_has_marks(context))
+        return;
+    enum reason_mark_kind kind =
+        reason_mark_of(context->response + sizeof(uint32_t), context->response_bytes).kind;
+    if (kind == REASON_UNMARKED && context->returned != code) {
+        (void)RUNTIME_MARK(context, code, MRN_MARK_DETAIL);
+        kind = REASON_DETAIL;
+    } else if (kind != REASON_UNMARKED && context->marked_code != code) {
+        context->response_bytes =
+            0; /* the method has handled that failure, and returns its own code */
+        return;
+    }
+    if ((kind == REASON_DETAIL || kind == REASON_HIDDEN) && !context->counts_work &&
+        !runtime_is_refusal(context, code))
+        report_withheld(context, code);
 }
 
 /* ---- within a method ---- */

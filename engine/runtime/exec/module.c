@@ -13,6 +13,7 @@
 #include "runtime/state/secret.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
+#include "schema/http_options.h"
 
 _Thread_local struct module_call *module_current __attribute__((tls_model("initial-exec")));
 #define current module_current
@@ -37,6 +38,16 @@ static uint64_t response_room_bytes(const struct mrn_context *context) {
     return room_bytes;
 }
 
+/* A gateway that found this out after the commit would make its client repeat the call. */
+__attribute__((noinline)) static enum mrn_code check_headers(struct mrn_context *context) {
+    char error[HTTP_HEADER_ERROR_BYTES];
+    if (!runtime_has_marks(context) ||
+        http_headers_check(context->method->schema->headers, context->response + sizeof(uint32_t),
+                           context->response_bytes, error))
+        return MRN_CODE_OK;
+    return mrn_fail(context, MRN_CODE_INTERNAL, error);
+}
+
 /* The response has been encoded, or not if `length_bytes` is SIZE_MAX. */
 static enum mrn_code responded(struct mrn_context *context, size_t length_bytes,
                                uint64_t room_bytes, const char *error) {
@@ -46,7 +57,7 @@ static enum mrn_code responded(struct mrn_context *context, size_t length_bytes,
         return runtime_fail_reason(context, REASON_RESPONSE_LIMIT, "the response is too large",
                                    "%" PRIu64, room_bytes);
     context->response_bytes = (uint32_t)length_bytes;
-    return MRN_CODE_OK;
+    return context->method->schema->headers != NULL ? check_headers(context) : MRN_CODE_OK;
 }
 
 static enum mrn_code respond(struct mrn_context *context, const struct schema_message *type,
@@ -185,8 +196,8 @@ __attribute__((noinline, cold)) static enum mrn_code admit(const struct module_c
     return runtime_admit(call->context, call->exempt_bytes);
 }
 
-static enum mrn_code call_method(struct module_call *call, const struct going_on *on, void *request,
-                                 void *response) {
+static inline enum mrn_code run_and_respond(struct module_call *call, const struct going_on *on,
+                                            void *request, void *response) {
     struct state *state = &call->context->runtime->state;
     const struct row_application *application = call->application;
     current = call;
@@ -209,6 +220,15 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
     if (code != MRN_CODE_OK || call->method->response->spans)
         return (enum mrn_code)code;
     return respond(call->context, call->method->response, response);
+}
+
+static enum mrn_code call_method(struct module_call *call, const struct going_on *on, void *request,
+                                 void *response) {
+    call->context->returned = MRN_CODE_OK;
+    enum mrn_code code = run_and_respond(call, on, request, response);
+    if (code != MRN_CODE_OK && (uint32_t)code < MRN_CODE_COUNT)
+        runtime_mark_failure(call->context, code);
+    return code;
 }
 
 /* Of the context's method. Where a jump would go is not set yet, nor cleared. */
@@ -361,13 +381,24 @@ void *mrn_call_alloc(uint64_t length_bytes) {
 }
 
 void mrn_call_fail(uint32_t code, const char *message) {
+    struct mrn_context *context = current->context;
+    struct reason_mark mark = {.kind = REASON_UNMARKED};
+    if ((code & MRN_MARKED) && runtime_has_marks(context)) {
+        code ^= MRN_MARKED;
+        mark = reason_mark_of(message, strlen(message));
+        if (mark.kind == REASON_UNMARKED)
+            module_stop(MRN_CODE_INTERNAL, "the HTTP status of a failure must be 400 to 599");
+    }
     if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT)
         module_stop(MRN_CODE_INTERNAL, "mrn_fail was given no code of a failure");
-    if (current->step != NULL && tasks_step_relays(current->step) &&
-        strstr(message, REASON_PREFIX) != NULL)
-        runtime_fail_relayed(current->context, (enum mrn_code)code, message);
+    const char *text = message + mark.length_bytes;
+    const bool relays = current->step != NULL && tasks_step_relays(current->step) &&
+                        strstr(text, REASON_PREFIX) != NULL;
+    (void)(relays ? runtime_fail_relayed : mrn_fail)(context, (enum mrn_code)code, text);
+    if (relays && mark.kind != REASON_HIDDEN && runtime_has_marks(context))
+        (void)RUNTIME_MARK(context, (enum mrn_code)code, MRN_MARK_DETAIL);
     else
-        mrn_fail(current->context, (enum mrn_code)code, message);
+        (void)runtime_mark(context, (enum mrn_code)code, message, mark.length_bytes);
 }
 
 void mrn_call_stop(uint32_t code, const char *message) {
@@ -386,8 +417,11 @@ void module_leave(void) {
 
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
-    const char *text = (const char *)current->context->response + sizeof(uint32_t);
-    uint32_t length_bytes = current->context->response_bytes;
+    const char *stored = (const char *)current->context->response + sizeof(uint32_t);
+    const uint32_t mark_bytes =
+        reason_mark_of(stored, current->context->response_bytes).length_bytes;
+    const char *text = stored + mark_bytes;
+    uint32_t length_bytes = current->context->response_bytes - mark_bytes;
     static_assert(sizeof REASON_RELAY == sizeof REASON_QUOTE, "either tag is removed");
     if (length_bytes >= quote_bytes && (memcmp(text, REASON_QUOTE, quote_bytes) == 0 ||
                                         memcmp(text, REASON_RELAY, quote_bytes) == 0)) {
@@ -396,6 +430,12 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     }
     if (length_bytes > room_bytes)
         length_bytes = room_bytes;
+    if (length_bytes > REASON_STORED_BYTES) /* the context holds a response */
+        length_bytes = REASON_STORED_BYTES;
     memcpy(ret_text, text, length_bytes);
-    return length_bytes;
+    if (room_bytes != MRN_WITH_MARK || mark_bytes == 0)
+        return length_bytes;
+    ret_text[length_bytes] = '\0';
+    memcpy(ret_text + length_bytes + 1, stored, mark_bytes);
+    return length_bytes + 1 + mark_bytes;
 }

@@ -107,6 +107,15 @@ bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint
 
 /* ---- failures ---- */
 
+/* Whether the failures of the context's method get marks (proto/reasons.h). */
+bool runtime_has_marks(const struct mrn_context *context);
+/* Puts a mark before the context's message, which has none, and returns `code`. */
+enum mrn_code runtime_mark(struct mrn_context *context, enum mrn_code code, const char *mark,
+                           size_t mark_bytes);
+#define RUNTIME_MARK(context, code, mark) runtime_mark(context, code, mark, sizeof(mark) - 1)
+/* A call has failed: marks a message that its author did not write, and logs it. */
+void runtime_mark_failure(struct mrn_context *context, enum mrn_code code);
+
 /* Like runtime_fail, for a message that contains the stored reason of a child call. */
 enum mrn_code runtime_fail_relayed(struct mrn_context *context, enum mrn_code code,
                                    const char *message);

@@ -238,6 +238,18 @@ void report_stop(struct mrn_context *context, enum mrn_code code) {
                context->response_bytes);
 }
 
+void report_withheld(struct mrn_context *context, enum mrn_code code) {
+    struct failure failure = {
+        .kind = APP_LOG_ERROR, .call_id = context->id, .read = is_read(context), .code = code};
+    if (trap_location(context) != NULL) /* report_stop */
+        return;
+    current_names(context, &failure.names);
+    failure.stats = current_stats(context);
+    snprintf(failure.prefix, sizeof failure.prefix, "call failed");
+    log_stored(context->runtime, failure, context->response + sizeof(uint32_t),
+               context->response_bytes);
+}
+
 void module_near_work_limit(uint64_t used, uint32_t limit) {
     const struct mrn_context *context = module_current->context;
     const struct runtime *runtime = context->runtime;

@@ -40,6 +40,8 @@ static inline void report_count(struct method_stats *stats, enum mrn_code code) 
 
 /* The running method was stopped, and the context holds the error message. Logs it if it was a trap. */
 void report_stop(struct mrn_context *context, enum mrn_code code);
+/* A call has failed with a message that its client does not get. */
+void report_withheld(struct mrn_context *context, enum mrn_code code);
 
 /* A stored call failed; its compensations have not run yet. */
 void report_task_failed(struct runtime *runtime, const struct maroon_task *task, uint32_t code,

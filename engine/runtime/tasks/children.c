@@ -184,10 +184,13 @@ const struct schema_message *tasks_child_response(uint32_t place) {
  * for a failure of the parent's own step (blocked.h). */
 static uint32_t fail_as_child(struct maroon_task *parent, uint32_t code, const char *stored) {
     struct mrn_context *context = module_current->context;
-    if (!reason_is_stored(stored))
-        return runtime_fail(context, (enum mrn_code)code, stored);
-    parent->children |= TASKS_RELAYS;
-    return runtime_fail_relayed(context, (enum mrn_code)code, stored);
+    const uint32_t mark_bytes = reason_mark_of(stored, strlen(stored)).length_bytes;
+    const bool relays = reason_is_stored(stored + mark_bytes);
+    if (relays)
+        parent->children |= TASKS_RELAYS;
+    (void)(relays ? runtime_fail_relayed : runtime_fail)(context, (enum mrn_code)code,
+                                                         stored + mark_bytes);
+    return runtime_mark(context, (enum mrn_code)code, stored, mark_bytes);
 }
 
 bool tasks_step_relays(const struct task_step *step) {

@@ -296,11 +296,23 @@ const struct schema_message *module_task_response(uint32_t place) {
     return response_of(application->schema, &ask);
 }
 
+/* The author wrote an action's Failure, but its exceptions and its gateway's errors have these codes. */
+static enum mrn_code fail_as_service(const struct schema_method *method, enum mrn_code code,
+                                     const char *message) {
+    struct mrn_context *context = module_current->context;
+    const bool is_authors = method->action && code != MRN_CODE_INTERNAL &&
+                            code != MRN_CODE_UNKNOWN && code != MRN_CODE_UNAVAILABLE;
+    (void)mrn_fail(context, code, message);
+    return runtime_has_marks(context) && !is_authors ? RUNTIME_MARK(context, code, MRN_MARK_HIDDEN)
+                                                     : code;
+}
+
 static uint32_t collect(uint32_t place, void *ret_response) {
     struct maroon_outside ask;
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
     const struct row_application *application = enter_answered(place, &ask);
+    const struct schema_method *method = method_of(application->schema, &ask);
     const struct schema_message *response = response_of(application->schema, &ask);
     uint8_t *bytes = tasks_has_large_calls(context->runtime)
                          ? module_scratch(ask.answer_bytes + 1)
@@ -317,7 +329,7 @@ static uint32_t collect(uint32_t place, void *ret_response) {
     (void)module_enter(application);
     memset(ret_response, 0, response->bytes);
     if (ask.code != MRN_CODE_OK)
-        return mrn_fail(context, (enum mrn_code)ask.code, (const char *)bytes);
+        return fail_as_service(method, (enum mrn_code)ask.code, (const char *)bytes);
     if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;

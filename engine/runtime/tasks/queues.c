@@ -324,6 +324,7 @@ bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task 
         return false;
     pieces_read(runtime, task->id, PIECE_TASK, 0, text, task->request_bytes);
     (void)runtime_fail(&runtime->context, MRN_CODE_RESOURCE_EXHAUSTED, text);
+    (void)RUNTIME_MARK(&runtime->context, MRN_CODE_RESOURCE_EXHAUSTED, MRN_MARK_DETAIL);
     return true;
 }
 

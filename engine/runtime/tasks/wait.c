@@ -137,10 +137,12 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     struct queue_ticket ticket;
     uint64_t id = 0;
     tasks_queue_look(runtime, called, bytes, length_bytes, &ticket);
-    if (ticket.is_full && called->queue != NULL) /* a version without it expects no refusal */
+    if (ticket.is_full && called->queue != NULL) { /* a version without it expects no refusal */
         tasks_queue_refuse(runtime, &ticket);
-    else
+        (void)RUNTIME_MARK(context, MRN_CODE_RESOURCE_EXHAUSTED, MRN_MARK_DETAIL);
+    } else {
         id = tasks_queue_begin(runtime, &ticket, called, code, bytes, length_bytes, turn);
+    }
     if (runtime->admits && id != 0)
         runtime_admit_call(context);
     (void)module_enter(application);

@@ -142,7 +142,7 @@ static void warn_of_lost_writes(JSValueConst error) {
 /* Takes the pending exception, and returns its code. */
 static uint32_t describe(bool unhandled, const char **ret_text, bool *ret_is_bug) {
     JSValue arguments[] = {JS_GetException(ctx), engine.method->function,
-                           JS_NewBool(ctx, unhandled)};
+                           JS_NewBool(ctx, unhandled), JS_NewBool(ctx, layout.semantics >= 2)};
     JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
     uint32_t code = MRN_CODE_INTERNAL;
     char *text = NULL;
@@ -168,7 +168,7 @@ __attribute__((noinline)) static uint32_t fail(bool unhandled) {
     if (is_bug)
         mrn_call_stop(code, text);
     mrn_call_fail(code, text);
-    return code;
+    return code & ~MRN_MARKED;
 }
 
 void call_stop(uint32_t code) {

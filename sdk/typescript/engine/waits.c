@@ -395,7 +395,7 @@ static JSValue new_failure(uint32_t code, JSValue message) {
 static JSValue error_message(void) {
     char text[ERROR_MAX_BYTES];
     bool valid;
-    return text_decode_lossy((const uint8_t *)text, mrn_call_error(text, sizeof text), &valid);
+    return text_decode_lossy((const uint8_t *)text, mrn_call_error(text, MRN_WITH_MARK), &valid);
 }
 
 __attribute__((noinline)) static bool deliver_response(const struct waiter *waiter) {

@@ -1,5 +1,5 @@
 // The SDK for actions. The generated actions.ts exports it too, unless the schema uses the same name.
-import { type Code, Failure as BaseFailure } from "./common";
+import { type Code, Failure as BaseFailure, type FailureOptions as BaseOptions } from "./common";
 
 export { Code } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
@@ -13,7 +13,7 @@ export interface Context {
   readonly signal: AbortSignal;
 }
 
-export interface FailureOptions extends ErrorOptions {
+export interface FailureOptions extends BaseOptions {
   /** No attempt with this key has done the work, and none will. Without this, a call in doubt is retried. */
   final?: boolean;
 }

@@ -23,20 +23,41 @@ export enum Code {
 /** In an application, the engine learns of each new `Failure` through this. */
 export const hooks: { onFailure?: (failure: Failure) => void } = {};
 
+export interface FailureOptions extends ErrorOptions {
+  /** The HTTP status on REST routes, from 400 to 599. Needs `(maroon.semantics) = 2`. */
+  status?: number | undefined;
+  /** The JSON body on REST routes. It is left out if it has more than 1,000 bytes together with the message. */
+  body?: unknown;
+}
+
 /**
  * An error whose code and message reach the caller. A failed external call or child call throws one.
  * Any other exception is a bug: it pauses a durable call, and fails any other call as `Code.Internal`.
  */
 export class Failure extends Error {
   declare readonly code: Code;
+  declare readonly status?: number;
+  declare readonly body?: unknown;
 
-  constructor(code: Code, message: string, options?: ErrorOptions) {
+  constructor(code: Code, message: string, options?: FailureOptions) {
     super(message, options);
     this.code = code;
+    if (options?.status !== undefined) {
+      if (!Number.isInteger(options.status) || options.status < 400 || options.status > 599) {
+        throw new RangeError(`the status of a Failure must be 400 to 599, and is ${options.status}`);
+      }
+      this.status = options.status;
+    }
+    if (options?.body !== undefined) this.body = options.body;
     hooks.onFailure?.(this);
   }
 }
 Failure.prototype.name = "Failure";
+
+/** The options of a `Failure` from a status, which may be 0, and the text of a body, which may be empty. */
+export function httpOptions(status: number, body: string): FailureOptions {
+  return { ...(status ? { status } : {}), ...(body ? { body: JSON.parse(body) as unknown } : {}) };
+}
 
 /** A `google.protobuf.Value`. */
 export type JsonValue = null | boolean | number | string | JsonValue[] | JsonObject;

@@ -1,5 +1,5 @@
 // The types of clients and of an author's functions, and the hand-over of those functions to the engine.
-import { type Arguments, Code, Failure, hooks, type Init } from "./common";
+import { type Arguments, Code, Failure, hooks, httpOptions, type Init } from "./common";
 import { framesOf, inspect, originalName, summaryOf } from "./inspect";
 import { native } from "./native";
 
@@ -56,12 +56,43 @@ function declarationOf(method: Function): string {
   return fileName === undefined ? "" : `\n    at ${originalName(method.name) || "<anonymous>"} (${fileName}:${lineNumber})`;
 }
 
-function describe(error: unknown, method: Function, unhandled: boolean): [Code, string, isBug: boolean] {
+// A mark before a message tells the gateway what clients get (maroon/module.h).
+const MARKED = 0x200;
+const MARK_HIDDEN = "[maroon:0 HIDDEN] ";
+const MARK_HTTP = "[maroon:0 HTTP] ";
+const MARK_HTTP_ROOM_BYTES = 1000;
+const privateMark = Symbol("mark");
+
+/** `text` is the message of a failed call, optionally followed by a zero and its mark. */
+function newFailure(code: Code, text: string): Failure {
+  const [message = "", mark] = text.split("\0");
+  if (mark === undefined) return new Failure(code, message);
+  if (!mark.startsWith(MARK_HTTP)) return Object.defineProperty(new Failure(code, message), privateMark, { value: mark });
+  const space = mark.indexOf(" ", MARK_HTTP.length);
+  return new Failure(code, message, httpOptions(Number(mark.slice(MARK_HTTP.length, space)), mark.slice(space + 1, -1)));
+}
+
+function markOf(failure: Failure & { [privateMark]?: string }): string | undefined {
+  if (failure.status === undefined && failure.body === undefined) return failure[privateMark];
+  const body = JSON.stringify(failure.body) ?? "";
+  const fits = native.encodeText(body + failure.message).length <= MARK_HTTP_ROOM_BYTES;
+  return `${MARK_HTTP}${failure.status ?? 0} ${fits ? body : ""}\n`;
+}
+
+function describeFailure(failure: Failure, hasMarks: boolean): [number, string, isBug: boolean] {
+  const mark = markOf(failure);
+  if (mark === undefined) return [failure.code, failure.message, false];
+  if (hasMarks) return [failure.code | MARKED, mark + failure.message, false];
+  return [Code.Internal, "the status and body of a Failure need `option (maroon.semantics) = 2;` in the .proto file", true];
+}
+
+function describe(error: unknown, method: Function, unhandled: boolean, hasMarks: boolean): [number, string, isBug: boolean] {
   const isFailure = error instanceof Failure && typeof error.code === "number" && error.code in Code;
-  if (isFailure && !unhandled) return [error.code, error.message, false];
+  if (isFailure && !unhandled) return describeFailure(error, hasMarks);
   const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
   const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
   const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;
+  if (isFailure && hasMarks) return [Code.Internal | MARKED, MARK_HIDDEN + text, false];
   return [code ?? Code.Internal, text, !isFailure];
 }
 
@@ -73,7 +104,7 @@ export function serve(methods: [name: string, handler: unknown][]): void {
   hooks.onFailure = native.noteFailure;
   native.serve(
     methods.map(([, handler]) => handler),
-    (code, message) => new Failure(code, message),
+    newFailure,
     describe,
   );
 }

@@ -22,7 +22,7 @@ interface Native {
   serve(
     methods: readonly unknown[],
     newFailure: (code: number, message: string) => Error,
-    describe: (error: unknown, method: Function, unhandled: boolean) => [code: number, message: string, isBug: boolean],
+    describe: (error: unknown, method: Function, unhandled: boolean, hasMarks: boolean) => [code: number, message: string, isBug: boolean],
   ): void;
 
   id(): bigint;

@@ -1,6 +1,6 @@
 // The test library. The generated testing.ts gives it the types of the schema.
 import process from "node:process";
-import { type Arguments, Code, Failure, type Init } from "./common";
+import { type Arguments, Code, Failure, httpOptions, type Init } from "./common";
 import { Connection, type Line } from "./connection";
 import { decodeImage, encodeImage } from "./images";
 import type { Layout, Method } from "./layout";
@@ -173,10 +173,10 @@ class Session {
   /** The failure is created before the command, so that its stack has the line of the test. */
   private async outcome(method: Method, command: Line): Promise<unknown> {
     const failure = new Failure(Code.Unknown, "");
-    const { code, message, response } = await this.send(command);
+    const { code, message, response, status, body } = await this.send(command);
     if (code === 0) return decodeImage(this.layout, method.response, String(response));
     const stack = failure.stack?.replace(/^.*/, () => `Failure: ${Code[Number(code)]}: ${message}`);
-    throw Object.assign(failure, { code, message, stack });
+    throw Object.assign(failure, { code, message, stack }, httpOptions(Number(status), String(body ?? "")));
   }
 
   method(method: Method, position: number): TestMethod<unknown, unknown> {

@@ -33,7 +33,7 @@ static void encodes(const ProtobufCMessageDescriptor *type, const char *json,
 static void decodes(const ProtobufCMessageDescriptor *type, uint32_t number, const uint8_t *bytes,
                     size_t length_bytes, const char *expected) {
     char *json = NULL;
-    assert_int_equal(gateway_transcode_out_field(type, number, bytes, length_bytes, &json),
+    assert_int_equal(gateway_transcode_out_styled(type, number, 0, bytes, length_bytes, &json),
                      expected ? 0 : MRN_ERR_MALFORMED);
     if (expected)
         assert_string_equal(json, expected);

@@ -183,7 +183,8 @@ void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
 }
 
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
-    return (uint32_t)snprintf(ret_text, room_bytes, "%s", node_message);
+    return (uint32_t)snprintf(ret_text, room_bytes == MRN_WITH_MARK ? 1024 : room_bytes, "%s",
+                              node_message);
 }
 
 uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
