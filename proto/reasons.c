@@ -74,27 +74,41 @@ static const struct reason_entry *take_tag(struct slice *slice) {
     return NULL;
 }
 
+/* Removes the digits at the front of the slice. */
+static uint64_t take_number(struct slice *slice) {
+    uint64_t number = 0;
+    for (; slice->length_bytes > 0 && *slice->at >= '0' && *slice->at <= '9'; slice->length_bytes--)
+        number = 10 * number + (uint64_t)(*slice->at++ - '0');
+    return number;
+}
+
+static bool take_http_mark(struct slice *slice, struct reason_mark *mark) {
+    const uint64_t status = take_number(slice);
+    const char *end = take_prefix(slice, " ") ? memchr(slice->at, '\n', slice->length_bytes) : NULL;
+    if (end == NULL || (status != 0 && (status < 400 || status > 599)))
+        return false;
+    mark->status = (uint32_t)status;
+    mark->body = slice->at;
+    mark->body_bytes = (uint32_t)(end - slice->at);
+    slice->at = end + 1;
+    return true;
+}
+
 struct reason_mark reason_mark_of(const void *message, size_t length_bytes) {
     struct slice slice = {message, length_bytes};
-    if (take_prefix(&slice, MRN_MARK_DETAIL))
-        return (struct reason_mark){.kind = REASON_DETAIL,
-                                    .length_bytes = sizeof MRN_MARK_DETAIL - 1};
-    if (take_prefix(&slice, MRN_MARK_HIDDEN))
-        return (struct reason_mark){.kind = REASON_HIDDEN,
-                                    .length_bytes = sizeof MRN_MARK_HIDDEN - 1};
-    const char *end =
-        take_prefix(&slice, MRN_MARK_HTTP) ? memchr(slice.at, '\n', slice.length_bytes) : NULL;
-    const char *at = slice.at;
-    uint32_t status = 0;
-    for (; end != NULL && *at >= '0' && *at <= '9' && status < 1000; at++)
-        status = 10 * status + (uint32_t)(*at - '0');
-    if (end == NULL || *at != ' ' || (status != 0 && (status < 400 || status > 599)))
+    struct reason_mark mark = {.kind = take_prefix(&slice, MRN_MARK_HTTP)         ? REASON_HTTP
+                                       : take_prefix(&slice, REASON_DETAIL_START) ? REASON_DETAIL
+                                       : take_prefix(&slice, REASON_HIDDEN_START)
+                                           ? REASON_HIDDEN
+                                           : REASON_UNMARKED};
+    if (mark.kind == REASON_UNMARKED)
+        return mark;
+    if (mark.kind != REASON_HTTP && take_prefix(&slice, " "))
+        mark.call = take_number(&slice);
+    if (mark.kind == REASON_HTTP ? !take_http_mark(&slice, &mark) : !take_prefix(&slice, "] "))
         return (struct reason_mark){.kind = REASON_UNMARKED};
-    return (struct reason_mark){.kind = REASON_HTTP,
-                                .length_bytes = (uint32_t)(end + 1 - (const char *)message),
-                                .status = status,
-                                .body_bytes = (uint32_t)(end - at - 1),
-                                .body = at + 1};
+    mark.length_bytes = (uint32_t)(slice.at - (const char *)message);
+    return mark;
 }
 
 static struct slice without_mark(const char *message, size_t length_bytes) {

@@ -54,6 +54,10 @@ uint32_t reason_number(const void *message, size_t length_bytes);
  * knows. */
 bool reason_is_stored(const char *message);
 
+/* The runtime adds the id of the call that failed first, as in "[maroon:0 DETAIL 17] ". */
+#define REASON_DETAIL_START REASON_PREFIX "0 DETAIL"
+#define REASON_HIDDEN_START REASON_PREFIX "0 HIDDEN"
+
 enum reason_mark_kind { REASON_UNMARKED, REASON_DETAIL, REASON_HIDDEN, REASON_HTTP };
 
 struct reason_mark {
@@ -62,6 +66,7 @@ struct reason_mark {
     uint32_t status;       /* REASON_HTTP; 0: that of the code */
     uint32_t body_bytes;
     const char *body; /* in the message */
+    uint64_t call;    /* 0: none */
 };
 
 /* Reads the mark at the start of a stored message. Accepts any bytes. */

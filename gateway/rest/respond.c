@@ -146,8 +146,6 @@ void rest_add_vary(struct request *r) {
 /* ---- errors ---- */
 
 void rest_customize_error(struct request *r, unsigned status, struct bytes body) {
-    if (!r->rest.route)
-        return;
     if (status >= 400 && status <= 599)
         r->rest.error_status = status;
     if (pb_length(body) && !r->rest.error_body)
@@ -160,6 +158,16 @@ static void write_string(struct buffer *out, const char *text, size_t length_byt
     if (to)
         out->length_bytes += text_escape(to, text, length_bytes);
     buffer_add_text(out, "\"");
+}
+
+void rest_add_to_connect_error(const struct request *r, struct buffer *error) {
+    const char *body = r->rest.error_body ? r->rest.error_body : "";
+    if ((!r->rest.error_status && !*body) || error->failed)
+        return;
+    error->length_bytes--; /* the closing brace */
+    buffer_printf(error, ",\"http\":{\"status\":%u,\"body\":", r->rest.error_status);
+    write_string(error, body, strlen(body));
+    buffer_add_text(error, "}}");
 }
 
 static void expand(struct buffer *out, const char *template, const struct response *error) {

@@ -11,8 +11,6 @@
 #include <maroon/error.h>
 
 void rest_release(struct request *r) {
-    if (!r->rest.route)
-        return;
     catalog_give(r->rest.catalog);
     free(r->rest.error_body);
     r->rest = (struct rest_request){0};

@@ -35,12 +35,14 @@ void rest_release(struct request *r);
 int rest_add_headers(const struct request *r, struct bytes filled, uint8_t **ret_bytes,
                      size_t *ret_length_bytes, char ret_error[TRANSCODE_TEXT_BYTES]);
 
-/* ---- respond.c: all but rest_respond do nothing for a request without a route ---- */
+/* ---- respond.c: only rest_respond needs a request with a route ---- */
 
 /* Makes the response from r->answer.bytes, which are a message of the type r->output. */
 void rest_respond(struct request *r);
 /* Gives the request's error its own status, unless that is 0, and its own JSON body, unless that is empty. */
 void rest_customize_error(struct request *r, unsigned status, struct bytes body);
+/* Adds those two to the JSON of a Connect error, so that a route action can pass them on. */
+void rest_add_to_connect_error(const struct request *r, struct buffer *error);
 /* Names the request's bound headers in `Vary`. */
 void rest_add_vary(struct request *r);
 /* Applies (maroon.rest) to an error. Returns false if its body is to have Connect's form. */

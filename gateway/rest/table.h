@@ -45,7 +45,7 @@ struct rest_text { /* part of a path, still percent-encoded */
 };
 
 struct rest_match {
-    const struct rest_route *route;                    /* NULL: the path has only other verbs */
+    const struct rest_route *route; /* NULL: the path has only other verbs */
     const struct rest_route *first; /* the first route of the path, with any verb */
     struct rest_text segments[HTTP_RULE_SEGMENTS_MAX]; /* one for each of the route's rule */
     char allow[REST_ALLOW_BYTES];                      /* the verbs of the path, for `Allow` */

@@ -43,9 +43,6 @@ void failure_view(const struct request *r, const struct mrn_gateway_answer *answ
     if (mark.kind == REASON_UNMARKED || mark.kind == REASON_HTTP || failures_are_visible(r))
         return;
     const char *generic = generic_message(ret_view->code, answer->no_room);
-    const bool has_id = answer->id != MRN_GATEWAY_ID_NONE && !r->reads && !r->watch;
-    if (has_id)
-        snprintf(ret_view->text, sizeof ret_view->text, "%s (call %" PRIu64 ")", generic,
-                 answer->id);
-    ret_view->message = pb_text(has_id ? ret_view->text : generic);
+    snprintf(ret_view->text, sizeof ret_view->text, "%s (call %" PRIu64 ")", generic, mark.call);
+    ret_view->message = pb_text(mark.call ? ret_view->text : generic);
 }

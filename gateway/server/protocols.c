@@ -246,6 +246,8 @@ static void encode_connect_error(struct request *r, const struct details *detail
     struct buffer text = {0};
     (r->enveloped ? server_write_end_of_stream : server_write_error)(
         &text, response->code, bytes_of(response->body, response->body_bytes), details);
+    if (!r->enveloped && !r->rest.route)
+        rest_add_to_connect_error(r, &text);
     free(response->body);
     response->body = (char *)text.bytes;
     response->body_bytes = text.length_bytes;

@@ -79,7 +79,7 @@ bool server_advance(struct request *r) {
         watch_respond(r);
     else if (!server_has_response(r) && server_answer(r))
         return true;
-    if ((r->rest.error_status ? r->rest.error_status : r->response.status) == 401)
+    if ((r->rest.route && r->rest.error_status ? r->rest.error_status : r->response.status) == 401)
         auth_add_challenge(r);
     /* Some proxies cache the response to a GET although the request had a credential. */
     if (r->caller && !r->tag && !r->response.stream && strcmp(r->method, "POST") != 0 &&

@@ -9,6 +9,7 @@
 
 #include "common/log.h"
 #include "gateway/outside/route_calls.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/connections.h"
 #include "proto/caller.h"
 #include "schema/spans.h"
@@ -150,6 +151,10 @@ static bool take_error(struct request *r) {
     while (code && strcmp(mrn_code_text(code), name) != 0)
         code--;
     bool taken = code && call->outcome == ROUTE_FAILED;
+    const char *body;
+    int status;
+    if (taken && !json_unpack(error, "{s:{s:i, s:s}}", "http", "status", &status, "body", &body))
+        rest_customize_error(r, (unsigned)status, pb_text(body));
     if (taken)
         server_take_answer(r,
                            &(struct mrn_gateway_answer){.id = MRN_GATEWAY_ID_NONE,

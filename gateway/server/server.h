@@ -97,7 +97,7 @@ struct request {
     struct catalog *catalog; /* where `output` is */
     const ProtobufCMessageDescriptor *output;
     const struct rest_match
-        *route;              /* NULL unless it came by a REST route; see gateway/rest/rest.h */
+        *route; /* NULL unless it came by a REST route; see gateway/rest/rest.h */
     struct rest_request rest;
     uint32_t response_field; /* of that route: the number of its response_body, or 0 */
     bool get, reads;         /* asked by GET or HEAD; of a node, without the order */

@@ -41,9 +41,9 @@ struct descriptors {
     uint32_t service_count;
     ProtobufCMessageDescriptor *messages;
     uint32_t message_count;
-    uint32_t semantics; /* as in struct schema */
+    uint32_t semantics;      /* as in struct schema */
     struct http_style style; /* (maroon.rest) */
-    void *memory, *set; /* the list of allocations; names point into the set */
+    void *memory, *set;      /* the list of allocations; names point into the set */
 };
 
 /* Takes a FileDescriptorSet that includes all imports. Returns NULL if it is malformed, refers

@@ -21,7 +21,7 @@ struct take {
     bool
         lenient; /* what is not known is skipped; no value is quoted: it may be a secret's beginning */
     bool skips_unknown; /* fields */
-    struct buffer out; /* the encoding; the caller frees out.text, also after an error */
+    struct buffer out;  /* the encoding; the caller frees out.text, also after an error */
 };
 
 enum take_mode { TAKE_STRICT, TAKE_LENIENT, TAKE_SKIP_UNKNOWN };

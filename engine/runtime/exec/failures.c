@@ -1,6 +1,7 @@
 /* The message of a failed call: a method's own, or one of the runtime's (proto/reasons.h). */
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "runtime/exec/admission.h"
@@ -105,21 +106,32 @@ enum mrn_code runtime_mark(struct mrn_context *context, enum mrn_code code, cons
     return code;
 }
 
+/* A keyed retry has another id, so the stored message must name the call that is in the log. */
+static void mark_with_id(struct mrn_context *context, enum mrn_code code, struct reason_mark old) {
+    char *message = (char *)context->response + sizeof(uint32_t), mark[64];
+    context->response_bytes -= old.length_bytes;
+    memmove(message, message + old.length_bytes, context->response_bytes);
+    const int mark_bytes = snprintf(
+        mark, sizeof mark, "%s %" PRIu64 "] ",
+        old.kind == REASON_HIDDEN ? REASON_HIDDEN_START : REASON_DETAIL_START, context->id);
+    (void)runtime_mark(context, code, mark, (size_t)mark_bytes);
+}
+
 void runtime_mark_failure(struct mrn_context *context, enum mrn_code code) {
     if (!runtime_has_marks(context))
         return;
-    enum reason_mark_kind kind =
-        reason_mark_of(context->response + sizeof(uint32_t), context->response_bytes).kind;
-    if (kind == REASON_UNMARKED && context->returned != code) {
-        (void)RUNTIME_MARK(context, code, MRN_MARK_DETAIL);
-        kind = REASON_DETAIL;
-    } else if (kind != REASON_UNMARKED && context->marked_code != code) {
+    const struct reason_mark mark =
+        reason_mark_of(context->response + sizeof(uint32_t), context->response_bytes);
+    if (mark.kind != REASON_UNMARKED && context->marked_code != code) {
         context->response_bytes =
             0; /* the method has handled that failure, and returns its own code */
         return;
     }
-    if ((kind == REASON_DETAIL || kind == REASON_HIDDEN) && !context->counts_work &&
-        !runtime_is_refusal(context, code))
+    if (mark.kind == REASON_HTTP || (mark.kind == REASON_UNMARKED && context->returned == code))
+        return;
+    if (mark.call == 0)
+        mark_with_id(context, code, mark);
+    if (!context->counts_work && !runtime_is_refusal(context, code))
         report_withheld(context, code);
 }
 

@@ -48,7 +48,7 @@ export class Failure extends Error {
       }
       this.status = options.status;
     }
-    if (options?.body !== undefined) this.body = options.body;
+    if (options?.body !== undefined) this.body = JSON.parse(JSON.stringify(options.body)); // throws here if it is not JSON
     hooks.onFailure?.(this);
   }
 }

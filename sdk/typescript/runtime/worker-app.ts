@@ -4,6 +4,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { buffer } from "node:stream/consumers";
 import { Code, Failure } from "./actions";
+import { httpOptions } from "./common";
 import type { Project } from "./attempts";
 import { decodeMessage, encodeMessage } from "./protobuf";
 import { createApp } from "./route-actions";
@@ -18,6 +19,7 @@ const REFUSALS = ["INVALID_REQUEST", "REQUEST_TOO_LARGE", "LIMIT_EXCEEDED", "NO_
 interface ConnectError {
   code: string;
   message: string;
+  http?: { status: number; body: string };
   details?: { debug?: { domain?: string; reason?: string } }[];
 }
 
@@ -29,7 +31,9 @@ function errorOf(path: string, { statusCode, headers }: http.IncomingMessage, bo
   const error = JSON.parse(body.toString()) as ConnectError;
   const code = Object.values(Code).find((value): value is Code => typeof value === "number" && nameOfCode(value) === error.code);
   const info = error.details?.[0]?.debug;
-  if (code !== undefined && (info?.domain !== "maroon" || REFUSALS.includes(info.reason ?? ""))) return new Failure(code, error.message);
+  if (code !== undefined && (info?.domain !== "maroon" || REFUSALS.includes(info.reason ?? ""))) {
+    return new Failure(code, error.message, error.http && httpOptions(error.http.status, error.http.body));
+  }
   const advice = statusCode === 401 || statusCode === 403 ? "; check MAROON_WORKER_API_KEY and its roles" : "";
   return new Error(`the call of ${path} ended with ${error.code}: ${error.message}${advice}`);
 }

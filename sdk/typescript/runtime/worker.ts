@@ -45,7 +45,7 @@ function readBody(request: http.IncomingMessage): Promise<Buffer | undefined> {
   });
 }
 
-function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code: Code; message: string } {
+function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code: Code; message: string; status?: number; body?: unknown } {
   if (!("error" in result)) return result;
   if (result.outcome === "failed" || result.outcome === "failed-final") return result.error;
   const summary = result.error instanceof Error ? String(result.error) : inspect(result.error, { depth: 0 });
@@ -170,10 +170,11 @@ class Worker {
       response.end(body);
     };
     if (result.outcome === "done") return send(200, "application/proto", result.response);
-    const { code, message } = errorOf(result);
+    const { code, message, status, body } = errorOf(result);
+    const own = status === undefined && body === undefined ? {} : { http: { status: status ?? 0, body: JSON.stringify(body) ?? "" } };
     // Passing through UTF-8 replaces half a surrogate pair, which is not valid in JSON.
     const text = Buffer.from(maskSecrets(String(message)).slice(0, MESSAGE_MAX_LENGTH)).toString();
-    send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: nameOfCode(code), message: text })));
+    send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: nameOfCode(code), message: text, ...own })));
   }
 }
 
