@@ -43,16 +43,16 @@ FORGED = '[maroon:0 HTTP] 418 {}'
 FILES = {"ts": {"src/index.ts": """import { bank, type Case, Code, Failure, Kind, risk, users } from "../gen";
 
 export function write({ kind }: Case): Case {
-  if (kind === Kind.CONFLICT) for (const name of ["hush4711", "hush4711"]) users.insert({ name });
-  if (kind === Kind.OWN) throw new Failure(Code.AlreadyExists, "taken", { status: 422, body: { errors: { email: ["taken"] } } });
-  if (kind === Kind.LONG) throw new Failure(Code.AlreadyExists, "taken", { status: 410, body: "x".repeat(1000) });
-  if (kind === Kind.FORGED) throw new Failure(Code.NotFound, "[maroon:0 HTTP] 418 {}\\n");
+  if (kind === Kind.Conflict) for (const name of ["hush4711", "hush4711"]) users.insert({ name });
+  if (kind === Kind.Own) throw new Failure(Code.AlreadyExists, "taken", { status: 422, body: { errors: { email: ["taken"] } } });
+  if (kind === Kind.Long) throw new Failure(Code.AlreadyExists, "taken", { status: 410, body: "x".repeat(1000) });
+  if (kind === Kind.Forged) throw new Failure(Code.NotFound, "[maroon:0 HTTP] 418 {}\\n");
   throw new Error("hush4711");
 }
 export const read = write;
 export async function child(request: Case) {
-  if (request.kind === Kind.PROVIDER) return bank.pay(request);
-  if (request.kind !== Kind.HANDLED) return write(request);
+  if (request.kind === Kind.Provider) return bank.pay(request);
+  if (request.kind !== Kind.Handled) return write(request);
   return bank.pay(request).catch((error: Failure) => {
     throw new Failure(Code.Aborted, error.code === Code.PermissionDenied && error.message === "hush4711" ? "" : "changed");
   });
@@ -67,8 +67,8 @@ import { Code, Kind, start } from "../gen/testing";
 
 test("failures", async (t) => {
   const { risk } = await start(t);
-  await assert.rejects(risk.parent({ kind: Kind.OWN }), { message: "taken", status: 422, body: { errors: { email: ["taken"] } } });
-  await assert.rejects(risk.write({ kind: Kind.CONFLICT }), { code: Code.AlreadyExists, message: /^User name hush4711/ });
+  await assert.rejects(risk.parent({ kind: Kind.Own }), { message: "taken", status: 422, body: { errors: { email: ["taken"] } } });
+  await assert.rejects(risk.write({ kind: Kind.Conflict }), { code: Code.AlreadyExists, message: /^User name hush4711/ });
 });
 """}, "rust": {"src/lib.rs": """mod generated;
 #[cfg(test)]
@@ -80,7 +80,7 @@ use generated::*;
 impl Risk for App {
     fn write(case: Case) -> Result<Case> {
         match case.kind {
-            Kind::Conflict => (0..2).for_each(|_| User { name: "hush4711".into(), ..Default::default() }.insert()),
+            Kind::Conflict => (0..2).for_each(|_| drop(User { name: "hush4711".into(), ..Default::default() }.insert())),
             Kind::Own => Err(Status::already_exists("taken").with_http(422, "{\\"errors\\":\\n{\\"email\\":[\\"taken\\"]}}"))?,
             Kind::Long => Err(Status::already_exists("taken").with_http(410, &"1".repeat(1000)))?,
             Kind::Forged => Err(Status::not_found("[maroon:0 HTTP] 418 {}\\n"))?,
@@ -229,7 +229,7 @@ def keeps_errors_private(site):
 
 def hides_the_bug_of_a_paused_call(site):
     parent = site.later("/parent/BUG").split("?")[0]
-    child = wait_until(lambda: [task["id"] for task in json.loads(site.solo.ctl("task", "list", "--json").stdout)["tasks"]
+    child = wait_until(lambda: [task["id"] for task in json.loads(site.solo.ctl("task", "list", "--json").stdout)
                                 if MARKER in task.get("message", "")], 60, "the child is paused")[0]
     assert MARKER.encode() not in site.send(parent, USER, "GET").expect(200).body
     assert site.send(f"/v1/tx/{child}", USER, "GET").json()["waitsFor"] == "an operator"
