@@ -176,6 +176,8 @@ foreach name, scenario : {
   'actions': ['workflows/actions.py', 400, []],
   'actions_rollout': ['workflows/actions.py', 900, ['--rollout']],
   'actions_dev': ['workflows/actions.py', 400, ['--dev']],
+  'route_actions': ['gateway/route_actions.py', 400, []],
+  'route_actions_dev': ['gateway/route_actions.py', 400, ['--dev']],
   'actions_kills': ['workflows/actions_kills.py', 400, []],
   'agent_readme': ['tutorials/agent_readme.py', 600, []],
   'agent': ['workflows/agent.py', 900, []],

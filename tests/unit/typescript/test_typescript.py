@@ -256,6 +256,26 @@ class Errors(Case):
         (project / "src/index.ts").write_text(f"{source}\nnew Intl.DateTimeFormat();\nnew Intl.Collator();")
         self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning, r"src/index.ts:5:\d+: error: Intl.Collator is not available")
 
+    def test_errors_of_route_actions(self):
+        def build(method, actions):
+            (project / "app.proto").write_text(f"""{SCHEMA}import "google/api/annotations.proto"; option (maroon.semantics) = 2;
+                message M {{ string n = 1; }} service App {{ rpc Add(M) returns (M) {{ option (maroon.durable) = true; {method} }} }}
+                service Actions {{ option (maroon.actions) = true;
+                """ + "".join(f"rpc {name}(M) returns (M) {{ {options} }}\n" for name, options in actions.items()) + "}")
+            return self.check(project, CTL, "app", "build", status=1)
+        project = self.project("", 'import { actions } from "../gen";\nexport const add = () => actions.login({});')
+        anyone, route = 'option (maroon.allow) = "anyone";', 'option (google.api.http) = {{post: "{}"}};'.format
+        self.assert_lines(build(anyone + route("/a"), {
+            "A": route("/b"), "B": anyone, "C": anyone + route("/a"), "D": 'option (maroon.allow) = "a, b";' + route("/d"),
+            "E": anyone + route("/healthz")}), r"app.proto:7:.*needs a rule", r"app.proto:8:.*needs a route", r"app.proto:9:.*clashes",
+            r"app.proto:10:.*names one role", r"app.proto:11:.*answers this path itself")
+        self.assert_lines(build("", {"Login": anyone + route("/a")}), r"app.proto:7:.*they need \(maroon.allow\) too")
+        (project / "src/actions.ts").write_text("""import type { M, RouteContext } from "../gen/actions";
+            export const login = (m: M, { app }: RouteContext) => app.app.add(m);
+            export const mail = (m: M, { app }: RouteContext) => app.app.add(m);""")
+        self.assert_lines(build(anyone, {"Login": anyone + route("/a"), "Mail": ""}),
+                          r"src/index.ts:2:\d+: error.*'login' does not exist", r"src/actions.ts:3:1: error: mail does not fit")
+
     def test_top_level(self):
         project = self.project('message Row { option (maroon.table) = {key: "n"}; uint32 n = 1; }'
                                'service App { rpc Add(Row) returns (Row); }',

@@ -1,14 +1,19 @@
 // Password hashes, as "scrypt:N:r:p:SALT:HASH", so that the cost can be raised later.
-import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { randomBytes, scrypt, type ScryptOptions, timingSafeEqual } from "node:crypto";
+import { promisify } from "node:util";
 
 /** One of OWASP's recommended settings. A hash takes 16 MiB. */
 const COST = ["16384", "8", "5"];
 
+const scryptAsync = promisify<string, string, number, ScryptOptions, Buffer>(scrypt);
+let previous: Promise<unknown> = Promise.resolve();
+
+/** Hashes take turns, so that a flood of logins leaves Node.js threads for signatures and name lookups. */
 function derive(password: string, salt: string, cost: string[]): Promise<Buffer> {
   const [N, r, p] = cost.map(Number);
-  return new Promise((resolve, reject) => {
-    scrypt(password.normalize("NFKC"), salt, 32, { N, r, p }, (error, hash) => (error ? reject(error) : resolve(hash)));
-  });
+  const hash = previous.then(() => scryptAsync(password.normalize("NFKC"), salt, 32, { N, r, p }));
+  previous = hash.catch(() => undefined);
+  return hash;
 }
 
 export async function hashPassword(password: string): Promise<string> {

@@ -1,0 +1,33 @@
+import { once } from "node:events";
+import type { RouteContext, Script } from "../gen/actions";
+
+process.setMaxListeners(0);
+process.on("SIGUSR2", () => undefined);
+
+export async function probe(script: Script, { app, caller, key }: RouteContext) {
+  switch (script.step) {
+    case "who":
+      return { text: `${caller.id} ${caller.roles.join()} ${caller.claim("org")} ${key}` };
+    case "throw":
+      throw new Error("private-marker");
+    case "long":
+      return { text: "private-marker".repeat(10) };
+    case "split":
+      return { location: "a\r\nb: c" };
+    case "exit":
+      return process.exit(1);
+    case "gate":
+      console.error("at the gate");
+      await once(process, "SIGUSR2");
+      return app.targets.target({ step: "id" });
+    case "forbidden":
+      return app.targets.forbidden({});
+    case "forever":
+      return app.targets.slow(script);
+    default:
+      return app.targets.target(script, { key });
+  }
+}
+
+export { probe as peek };
+export const echo = ({ text }: Script) => ({ text });
