@@ -22,6 +22,7 @@
 #include "proto/caller_denial.h"
 #include "proto/wire.h"
 #include "schema/access.h"
+#include "schema/descriptors.h"
 
 #define BLANKS " \t"
 #define ROLE_MONITOR "monitor"
@@ -558,10 +559,22 @@ static bool deny_call(struct request *r, const struct target *target) {
     return deny(r, what);
 }
 
+/* A route action that binds Authorization checks unknown schemes itself, and its caller is anonymous. */
+static void leave_scheme_to_action(struct request *r, const struct target *target) {
+    const char *header = r->head.values[HEAD_AUTHORIZATION];
+    if (!header || !r->route || !server_route_action(r, target) || after_scheme(header) ||
+        !descriptors_header_field(target->method->input, "Authorization"))
+        return;
+    free(r->auth.failure);
+    r->auth.failure = NULL;
+}
+
 /* Nodes enforce the rules, but only from level 8 on, and followers serve reads before a leader has told the level. Refusing
  * here also keeps such calls out of the log. */
 bool auth_refuse_call(struct request *r, const struct target *target) {
     struct mrn_gateway *gateway = r->server->gateway;
+    if (r->auth.failure)
+        leave_scheme_to_action(r, target);
     if (refuse_unadmitted(r))
         return true;
     if (!setup.required && !setup.dev &&

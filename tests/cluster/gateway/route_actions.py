@@ -53,7 +53,7 @@ class Site:
         self.api_key, self.worker_address, self.store = key["key"], payout.free_address(), f"dir:{work}/store"
         (work / "store").mkdir()
         (work / "auth.conf").write_text((self.folder / "auth.conf").read_text().replace("build/", "") +
-                                        f"[key worker]\nsha256 = {key['sha256']}\nroles = worker, monitor\nclaims = org=é\n")
+                                        f"scheme = Token\ncookie = session\n[key worker]\nsha256 = {key['sha256']}\nroles = worker, monitor\nclaims = org=é\n")
         section = f"url = http://{self.worker_address}\nheader = Authorization: Bearer {payout.SECRET}\n"
         self.sections = f"[accounts.v1.Sessions]\n{section}[accounts.v1.Probes]\n{section}"
         (work / "outside.conf").write_text(self.sections + "[accounts.v1.Sessions/Login]\nroute-at-once = 2\n"
@@ -132,6 +132,16 @@ def checks_callers(site):
     assert first == again != other
 
 
+def takes_other_credentials(site):
+    token = site.tokens[0]
+    for headers in ({"Authorization": f"Token {token}"}, {"Cookie": f"session={token}", "Origin": f"http://{site.solo.address}"}):
+        assert site.probe("who", **headers).expect(200).json()["text"].startswith("user:")
+    site.probe("who", Cookie=f"session={token}", Origin="http://other.example").expect(403)
+    assert site.send("POST", "/basic", {}, Authorization="Basic abc").expect(200).json()["text"] == "/Basic abc"
+    site.send("POST", "/basic", {}, "invalid").expect(401)
+    site.probe("who", Authorization="Basic abc").expect(401)
+
+
 def responds_as_methods_do(site):
     def seen(answer):
         return answer.status, answer.body, [answer.headers.get(name) for name in ("content-type", "location", "www-authenticate")]
@@ -150,7 +160,7 @@ def responds_as_methods_do(site):
 def is_listed(site):
     services = {service["name"]: service["methods"] for service in site.send("GET", "/v1/services", token=site.api_key).json()["services"]}
     assert [(method["name"], method["allow"], method["action"]) for method in services["accounts.v1.Probes"]] == [
-        ("Probe", ["anyone"], True), ("Peek", ["worker"], True)], services
+        ("Probe", ["anyone"], True), ("Peek", ["worker"], True), ("Basic", ["anyone"], True)], services
     paths = site.send("GET", "/v1/openapi.json", token=site.api_key).json()["paths"]
     change = paths["/me/password"]["put"]
     assert change["x-maroon-allow"] == ["authenticated"] and "202" not in change["responses"] and "Prefer" not in str(change), change
@@ -213,18 +223,19 @@ def other_gateways(site):
         site.wait_at_gate(1)
         gateway.signal(signal.SIGTERM)
         site.worker.signal(signal.SIGTERM)
-        wait_until(lambda: "is stopping" in gateway.tail(100) or send(address, "POST", "/probe/who", {}).status == 0, 60, "the gateway drains")
+        wait_until(lambda: send(address, "GET", "/readyz").status == 503, 60, "the gateway drains")
+        send(address, "POST", "/probe/who", {}).expect(503)
         site.worker.signal(signal.SIGUSR2)
         waiting.result().expect(200)
     assert gateway.popen.wait(60) == 0 and site.worker.popen.wait(60) == 0
 
 
-def keeps_no_secret(site, reader):
+def keeps_no_secret(site, reader, cursor):
     solo, epoch = site.solo, reader.wait_current()
     solo.ctl("dump", "now")
     wait_until(lambda: int(http.request(solo.admin, "/v1/status").json()["dumps"]["latestSeq"]) >= epoch, 60, "the dump is written")
     dump = maroonctl.output("dump", "cat", "--json", "--applications", "echo", "--store-url", site.store).encode()
-    feed = reader.request("/v1/changes?follow=false&after=start").expect(200).body
+    feed = reader.request(f"/v1/changes?follow=0&after={cursor}").expect(200).body
     files = {str(path): path.read_bytes() for folder in ("data", "store", "reader.data") for path in (solo.workdir / folder).rglob("*")
              if path.is_file() and "code" not in path.parts}
     assert EMAIL.encode() in dump and EMAIL.encode() in feed and any(EMAIL.encode() in files[path] for path in files if "journal" in path)
@@ -237,10 +248,13 @@ def keeps_no_secret(site, reader):
 def production(cluster):
     site = Site(cluster)
     reader = Reader(cluster, site.solo)
-    for step in (without_a_worker, signs_in, checks_callers, responds_as_methods_do, is_listed, survives_floods, reports_doubt, other_gateways):
+    epoch = reader.wait_current()
+    cursor = f"{reader.request('/v1/tables').json()['cluster']}-{epoch}"
+    for step in (without_a_worker, signs_in, checks_callers, takes_other_credentials, responds_as_methods_do, is_listed, survives_floods,
+                 reports_doubt, other_gateways):
         print(step.__name__, flush=True)
         step(site)
-    keeps_no_secret(site, reader)
+    keeps_no_secret(site, reader, cursor)
 
 
 def dev(cluster):

@@ -13,6 +13,10 @@ service Probes {
     option (maroon.allow) = "worker";
     option (google.api.http) = {get: "/peek/{step}"};
   }
+  rpc Basic(Secret) returns (Report) {
+    option (maroon.allow) = "anyone";
+    option (google.api.http) = {post: "/basic" body: "*"};
+  }
   rpc Echo(Script) returns (Report);
 }
 
@@ -32,6 +36,10 @@ message Script {
   string step = 1;
   string text = 2 [(maroon.max_bytes) = 20];
   string language = 3 [(maroon.header) = "Accept-Language"];
+}
+
+message Secret {
+  string authorization = 1 [(maroon.header) = "Authorization"];
 }
 
 message Report {

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import type { RouteContext, Script } from "../gen/actions";
+import type { RouteContext, Script, Secret } from "../gen/actions";
 
 process.setMaxListeners(0);
 process.on("SIGUSR2", () => undefined);
@@ -30,4 +30,5 @@ export async function probe(script: Script, { app, caller, key }: RouteContext) 
 }
 
 export { probe as peek };
+export const basic = ({ authorization }: Secret, { caller }: RouteContext) => ({ text: `${caller.id}/${authorization}` });
 export const echo = ({ text }: Script) => ({ text });
