@@ -11,6 +11,7 @@
 #include "gateway/outside/route_calls.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/connections.h"
+#include "gateway/server/failures.h"
 #include "proto/caller.h"
 #include "schema/spans.h"
 #include "transcode/transcode.h"
@@ -115,7 +116,7 @@ void server_free_action(struct request *r) {
 
 static void refuse_bug(struct request *r, const char *why) {
     char text[640];
-    if (r->server->config.auth_dev_tokens == CONFIG_ON)
+    if (failures_are_visible(r))
         snprintf(text, sizeof text, "%s", why);
     else
         snprintf(text, sizeof text, "internal error in request %s", r->route_call->key);

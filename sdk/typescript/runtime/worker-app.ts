@@ -14,7 +14,18 @@ import { gatewaySettings } from "./worker-settings";
 const IDLE_MAX_MS = 1000;
 const SILENCE_MAX_MS = 600_000;
 /** Of the gateway's own errors, these say that the method did not run, and suit the action's client too. */
-const REFUSALS = ["INVALID_REQUEST", "REQUEST_TOO_LARGE", "LIMIT_EXCEEDED", "NO_ROOM", "NOT_EXECUTED", "NOT_AVAILABLE", "OVERLOADED", "RATE_LIMITED", "SHARE_EXCEEDED"];
+const REFUSALS = [
+  "GATEWAY_STOPPING",
+  "INVALID_REQUEST",
+  "LIMIT_EXCEEDED",
+  "NO_ROOM",
+  "NOT_AVAILABLE",
+  "NOT_EXECUTED",
+  "OVERLOADED",
+  "RATE_LIMITED",
+  "REQUEST_TOO_LARGE",
+  "SHARE_EXCEEDED",
+];
 
 interface ConnectError {
   code: string;

@@ -23,6 +23,8 @@ import { followCertificate, followSecrets, listenAddress, log, maskSecrets } fro
 const CONNECTION_MAX_MS = 1000;
 const REQUEST_MAX_BYTES = 2 ** 21;
 const MESSAGE_MAX_LENGTH = 500;
+/** As for a method, because a route action may pass a method's failure on. */
+const ROUTE_MESSAGE_MAX_LENGTH = 1024;
 const TIMEOUT_MAX_MS = 600_000;
 const LISTEN_BACKLOG = 4096;
 /** The status that the Connect protocol gives to each code. */
@@ -172,8 +174,9 @@ class Worker {
     if (result.outcome === "done") return send(200, "application/proto", result.response);
     const { code, message, status, body } = errorOf(result);
     const own = status === undefined && body === undefined ? {} : { http: { status: status ?? 0, body: JSON.stringify(body) ?? "" } };
+    const maxLength = String(response.req.headers["maroon-action"]).endsWith(" ROUTE") ? ROUTE_MESSAGE_MAX_LENGTH : MESSAGE_MAX_LENGTH;
     // Passing through UTF-8 replaces half a surrogate pair, which is not valid in JSON.
-    const text = Buffer.from(maskSecrets(String(message)).slice(0, MESSAGE_MAX_LENGTH)).toString();
+    const text = Buffer.from(maskSecrets(String(message)).slice(0, maxLength)).toString();
     send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: nameOfCode(code), message: text, ...own })));
   }
 }

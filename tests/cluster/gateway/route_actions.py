@@ -203,14 +203,31 @@ def survives_floods(site):
 
 def reports_doubt(site):
     site.send("GET", "/peek/gate", token=site.api_key).expect(504)
+    site.worker.pause()
+    site.send("GET", "/peek/who", token=site.api_key).expect(503)
+    site.worker.resume()
     site.probe("exit").expect(502)
     assert site.metric('route_actions_total{outcome="lost"}') == site.metric('route_actions_total{outcome="timed_out"}') == 1
 
 
+def follows_a_deployment(site):
+    site.start_worker()
+    schema = site.folder / "accounts.proto"
+    changed = schema.read_text().replace('"authenticated";\n    option (google.api.http) = {put', '"staff";\n    option (google.api.http) = {patch')
+    schema.write_text(changed + "option (maroon.version) = 2;\n")
+    plan = site.solo.deploy(site.folder)
+    assert "allow authenticated -> staff" in plan and "- PUT /me/password" in plan, plan
+    wait_until(lambda: site.probe("who").status == 503, 60, "the outdated worker turns requests away")
+    site.send("PATCH", "/me/password", {}, site.tokens[0]).expect(403)
+    site.worker.stop()
+
+
 def other_gateways(site):
-    """This one has no auth-file, so every caller is anonymous. It also serves `app`, and gives up on a call quickly."""
+    """This one has no auth-file, so every caller is anonymous. It also serves `app`, gives up on a call quickly, and has room
+    for one route action."""
     (site.cluster.workdir / "plain.conf").write_text(site.sections)
-    address = site.solo.add_gateway("plain", "--outside-file", "plain.conf", "--request-timeout-ms", "2000")
+    address = site.solo.add_gateway("plain", "--outside-file", "plain.conf", "--request-timeout-ms", "2000",
+                                    "--http-connections-max", "4")
     gateway = site.cluster.others[-1]
     site.start_worker(address)
     wait_until(lambda: send(address, "GET", "/peek/who").status == 401, 60, "the gateway applies the rule")
@@ -221,6 +238,7 @@ def other_gateways(site):
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(send, address, "POST", "/probe/gate", {})
         site.wait_at_gate(1)
+        assert "too many" in send(address, "POST", "/basic", {}).expect(503).json()["error"]
         gateway.signal(signal.SIGTERM)
         site.worker.signal(signal.SIGTERM)
         wait_until(lambda: send(address, "GET", "/readyz").status == 503, 60, "the gateway drains")
@@ -251,7 +269,7 @@ def production(cluster):
     epoch = reader.wait_current()
     cursor = f"{reader.request('/v1/tables').json()['cluster']}-{epoch}"
     for step in (without_a_worker, signs_in, checks_callers, takes_other_credentials, responds_as_methods_do, is_listed, survives_floods,
-                 reports_doubt, other_gateways):
+                 reports_doubt, follows_a_deployment, other_gateways):
         print(step.__name__, flush=True)
         step(site)
     keeps_no_secret(site, reader, cursor)

@@ -4,7 +4,8 @@ import { importJWK, type JWK, SignJWT } from "jose";
 /** The gateway puts the issuer's name before a token's subject. */
 export const USER_PREFIX = "user:";
 
-const jwk = JSON.parse(process.env.SIGNING_KEY!) as JWK;
+if (!process.env.SIGNING_KEY) throw new Error("set SIGNING_KEY, which `maroonctl key signing` prints");
+const jwk = JSON.parse(process.env.SIGNING_KEY) as JWK;
 const key = await importJWK(jwk);
 
 export function signToken(userId: string): Promise<string> {
