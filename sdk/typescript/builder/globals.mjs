@@ -18,7 +18,19 @@ const ADVICE = new Map([
 ]);
 
 /** An author may define these, and the type checker reports them otherwise. */
-const OTHERS = ["AbortController", "AbortSignal", "Blob", "DOMException", "EventTarget", "FormData", "Headers", "ReadableStream", "Request", "Response", "WebAssembly"];
+const OTHERS = [
+  "AbortController",
+  "AbortSignal",
+  "Blob",
+  "DOMException",
+  "EventTarget",
+  "FormData",
+  "Headers",
+  "ReadableStream",
+  "Request",
+  "Response",
+  "WebAssembly",
+];
 
 /**
  * @typedef {object} Provider
@@ -34,8 +46,19 @@ const PROVIDERS = [
   { file: "web-crypto", names: ["crypto"], mentions: [/crypto\b/] },
   { file: "web-subtle", names: ["crypto"], mentions: [/crypto\b/, /\bsubtle\b/], package: ["@noble/hashes", "2.5.1"] },
   // Validators take the error for a missing URL as proof that their input is invalid.
-  { file: "web-url", names: ["URL", "URLSearchParams"], mentions: [/__missing_(global_)?URL/], package: ["core-js-pure", "3.51.0"], forOldDependencies: true },
-  { file: "web-intl", names: ["Intl", "Intl.DateTimeFormat"], mentions: [/Intl\b/, /\bDateTimeFormat\b/], package: ["moment-timezone", "0.6.6"] },
+  {
+    file: "web-url",
+    names: ["URL", "URLSearchParams"],
+    mentions: [/__missing_(global_)?URL/],
+    package: ["core-js-pure", "3.51.0"],
+    forOldDependencies: true,
+  },
+  {
+    file: "web-intl",
+    names: ["Intl", "Intl.DateTimeFormat"],
+    mentions: [/Intl\b/, /\bDateTimeFormat\b/],
+    package: ["moment-timezone", "0.6.6"],
+  },
 ];
 
 /** esbuild puts this before each use of such a global, and leaves local variables of the same name alone. */
@@ -58,7 +81,9 @@ export const MARKS = Object.fromEntries(
  * @param {number} semantics
  */
 export function chooseProviders(code, semantics) {
-  return PROVIDERS.filter(({ mentions, forOldDependencies }) => (semantics >= 2 || forOldDependencies) && mentions.every((text) => text.test(code)));
+  return PROVIDERS.filter(
+    ({ mentions, forOldDependencies }) => (semantics >= 2 || forOldDependencies) && mentions.every((text) => text.test(code)),
+  );
 }
 
 /**

@@ -49,7 +49,10 @@ function unsupported(what: string): never {
 }
 
 /** Returns the names of the parts, and the text between them. */
-function patternOf({ weekday, era, year, month, day, hour, minute, second, fractionalSecondDigits, timeZoneName }: Fields, hour12: boolean) {
+function patternOf(
+  { weekday, era, year, month, day, hour, minute, second, fractionalSecondDigits, timeZoneName }: Fields,
+  hour12: boolean,
+) {
   const isDate = month ? day || !weekday : [weekday, year, day].filter(Boolean).length <= 1;
   const isTime = (hour || !minute) && (minute || !second) && (second || !fractionalSecondDigits);
   if (!isDate || !isTime || (era && !year)) unsupported("this combination of fields");

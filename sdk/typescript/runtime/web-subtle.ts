@@ -66,7 +66,9 @@ const subtle = {
     hashOf(algorithm.hash);
     const bytes = bytesOf(data).slice();
     if (bytes.length === 0) fail("DataError", "the key is empty");
-    return new CryptoKey(bytes, { name: "HMAC", length: 8 * bytes.length, hash: { name: nameOf(algorithm.hash) } }, extractable, [...usages]);
+    return new CryptoKey(bytes, { name: "HMAC", length: 8 * bytes.length, hash: { name: nameOf(algorithm.hash) } }, extractable, [
+      ...usages,
+    ]);
   },
 
   async sign(algorithm: Named, key: CryptoKey, data: Bytes): Promise<ArrayBufferLike> {

@@ -67,7 +67,7 @@ export class Zone {
       this.position += length.length + 1;
     }
     let period = 0;
-    for (let high = ends.length; period < high; ) {
+    for (let high = ends.length; period < high;) {
       const middle = (period + high) >> 1;
       if (ends[middle]! <= timeMs) period = middle + 1;
       else high = middle;

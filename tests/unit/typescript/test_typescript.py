@@ -244,7 +244,8 @@ class Errors(Case):
             (package / "index.js").write_text(f"export const {name} = () => {code};")
             (package / "index.d.ts").write_text(f"export function {name}(): string;")
         warning = r"node_modules/needy/index.js:1:\d+: warning: needy uses AbortController, Buffer, Intl.NumberFormat, "
-        self.assert_lines(self.check(project, CTL, "app", "build"), warning + r"crypto, which .*; for crypto, it needs `option \(maroon.sem")
+        self.assert_lines(self.check(project, CTL, "app", "build"),
+                          warning + r"crypto, which .*; for crypto, it needs `option \(maroon.sem")
         source = (project / "src/index.ts").read_text()
         (project / "src/index.ts").write_text(f"{source}\nnew URL(crypto.randomUUID());")
         self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning,
@@ -254,7 +255,8 @@ class Errors(Case):
         self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning + "which .* results$",
                           r"src/index.ts:4:\d+: error: TypeError: crypto.randomUUID cannot be used at the top level")
         (project / "src/index.ts").write_text(f"{source}\nnew Intl.DateTimeFormat();\nnew Intl.Collator();")
-        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning, r"src/index.ts:5:\d+: error: Intl.Collator is not available")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning,
+                          r"src/index.ts:5:\d+: error: Intl.Collator is not available")
 
     def test_errors_of_route_actions(self):
         def build(method, actions):

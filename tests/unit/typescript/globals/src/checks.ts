@@ -35,13 +35,28 @@ const URLS = [
   "",
 ];
 const MOMENT = Date.UTC(2026, 6, 4, 17, 5, 9, 42);
-const DATES = [{}, { year: "numeric" }, { weekday: "long" }, { day: "2-digit" }, { year: "numeric", month: "long" }, { month: "short", day: "numeric" },
-  { year: "2-digit", month: "2-digit", day: "2-digit" }, { weekday: "short", year: "numeric", month: "numeric", day: "numeric" },
-  { weekday: "long", year: "numeric", month: "long", day: "numeric" }, { era: "short", year: "numeric", month: "short", day: "numeric" },
-  { year: "numeric", month: "numeric" }, { month: "long", day: "numeric" }];
-const TIMES = [{}, { hour: "numeric" }, { hour: "2-digit", minute: "2-digit" }, { hour: "numeric", minute: "numeric", hour12: false },
+const DATES = [
+  {},
+  { year: "numeric" },
+  { weekday: "long" },
+  { day: "2-digit" },
+  { year: "numeric", month: "long" },
+  { month: "short", day: "numeric" },
+  { year: "2-digit", month: "2-digit", day: "2-digit" },
+  { weekday: "short", year: "numeric", month: "numeric", day: "numeric" },
+  { weekday: "long", year: "numeric", month: "long", day: "numeric" },
+  { era: "short", year: "numeric", month: "short", day: "numeric" },
+  { year: "numeric", month: "numeric" },
+  { month: "long", day: "numeric" },
+];
+const TIMES = [
+  {},
+  { hour: "numeric" },
+  { hour: "2-digit", minute: "2-digit" },
+  { hour: "numeric", minute: "numeric", hour12: false },
   { hour: "numeric", minute: "numeric", second: "numeric", fractionalSecondDigits: 2, timeZoneName: "short" },
-  { hour: "numeric", minute: "numeric", hourCycle: "h23", timeZoneName: "longOffset" }];
+  { hour: "numeric", minute: "numeric", hourCycle: "h23", timeZoneName: "longOffset" },
+];
 const STYLES = [undefined, "full", "long", "medium", "short"];
 
 const bytes = (text: string) => new TextEncoder().encode(text);
@@ -61,7 +76,11 @@ function formatted(options: object) {
 }
 
 const zodUser = z.object({ site: z.url(), secure: z.httpUrl(), id: z.uuid(), host: z.ipv6(), seen: z.iso.datetime() });
-const valibotUser = v.object({ site: v.pipe(v.string(), v.url()), id: v.pipe(v.string(), v.uuid()), seen: v.pipe(v.string(), v.isoTimestamp()) });
+const valibotUser = v.object({
+  site: v.pipe(v.string(), v.url()),
+  id: v.pipe(v.string(), v.uuid()),
+  seen: v.pipe(v.string(), v.isoTimestamp()),
+});
 const user = (url: string) => ({ site: url, secure: url, id: uuid.v4(), host: "::1", seen: "2026-01-01T00:00:00.000Z" });
 
 export const checks: Record<string, (() => unknown)[]> = {
@@ -79,7 +98,10 @@ export const checks: Record<string, (() => unknown)[]> = {
       const derived = [before.plus({ days: 1 }), before.plus({ hours: 24 }), after.startOf("day"), DateTime.fromISO(wall, { zone })];
       return [before, after, ...derived, after.isInDST, after.toFormat("ccc d LLLL yyyy HH:mm ZZ")];
     }),
-    () => ["America/Denver", "Asia/Kolkata"].map((zone) => DateTime.fromMillis(MOMENT, { zone, locale: "en-US" }).toLocaleString(DateTime.DATETIME_FULL)),
+    () =>
+      ["America/Denver", "Asia/Kolkata"].map((zone) =>
+        DateTime.fromMillis(MOMENT, { zone, locale: "en-US" }).toLocaleString(DateTime.DATETIME_FULL),
+      ),
     () => DateTime.fromMillis(0, { zone: "Mars/Olympus" }).invalidReason,
   ],
   "date-fns": [
@@ -93,16 +115,21 @@ export const checks: Record<string, (() => unknown)[]> = {
   Intl: [
     ...DATES.map((date) => () => TIMES.map((time) => formatted({ ...date, ...time }))),
     ...STYLES.map((dateStyle) => () => STYLES.filter((style) => style !== "full").map((timeStyle) => formatted({ dateStyle, timeStyle }))),
-    ...CHANGES.map(([timeZone, at]) => () => Intl.DateTimeFormat("en", { timeZone, timeZoneName: "short" }).format(at)),
+    ...CHANGES.map(
+      ([timeZone, at]) =>
+        () =>
+          Intl.DateTimeFormat("en", { timeZone, timeZoneName: "short" }).format(at),
+    ),
     () => attempt(() => new Intl.DateTimeFormat("en").format(NaN)),
     () => new Intl.DateTimeFormat("en", { timeZone: "europe/berlin" }).resolvedOptions().timeZone,
   ],
   URL: [
-    ...URLS.map((text) => () =>
-      attempt(() => {
-        const url = new URL(text);
-        return [url.href, url.origin, url.username, url.host, url.pathname, [...url.searchParams], url.hash];
-      }),
+    ...URLS.map(
+      (text) => () =>
+        attempt(() => {
+          const url = new URL(text);
+          return [url.href, url.origin, url.username, url.host, url.pathname, [...url.searchParams], url.hash];
+        }),
     ),
     () => {
       const url = new URL("../b?z=1", "https://example.com/x/y/");
@@ -110,6 +137,16 @@ export const checks: Record<string, (() => unknown)[]> = {
       url.searchParams.sort();
       return [url, `${new URLSearchParams({ q: "a+b=c" })}`, url.searchParams instanceof URLSearchParams];
     },
+  ],
+  "the documented amounts of work": [
+    () => Array.from({ length: 35 }, () => new URL("https://example.com/articles/a.png?tag=dragons&limit=20").href),
+    () =>
+      Array.from({ length: 45 }, (_, i) =>
+        DateTime.fromMillis(MOMENT + i * 1e8, { zone: "Europe/Berlin" })
+          .plus({ days: 1 })
+          .toISO(),
+      ),
+    async () => hex(await crypto.subtle.digest("SHA-256", new Uint8Array(6000))),
   ],
   crypto: [
     ...["SHA-1", "SHA-256", "SHA-384", "SHA-512"].map((hash) => async () => {

@@ -17,7 +17,9 @@ test("libraries and globals give the same results as in Node.js", async (t) => {
   for (const [text, functions] of Object.entries(checks)) {
     for (const [index, run] of functions.entries()) {
       // Releases of Node.js differ in the space before AM, and in the name of the offset zero.
-      const expected = JSON.stringify(await run()).replaceAll("\u202f", " ").replaceAll('GMT+0"', 'GMT"');
+      const expected = JSON.stringify(await run())
+        .replaceAll("\u202f", " ")
+        .replaceAll('GMT+0"', 'GMT"');
       const actual = await globals.check({ text, index }).then((response) => response.text, String);
       if (actual !== expected) differences.push(`${text} ${index}:\n${actual}\n${expected}`);
     }
