@@ -181,6 +181,9 @@ class Examples(Case):
     def test_accounts(self):
         self.run_example("accounts")
 
+    def test_conduit(self):
+        self.run_example("conduit")
+
     def test_orders(self):
         self.run_example("orders")
 

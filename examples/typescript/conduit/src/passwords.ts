@@ -1,0 +1,1 @@
+../../accounts/src/passwords.ts
