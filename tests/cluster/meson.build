@@ -179,6 +179,7 @@ foreach name, scenario : {
   'route_actions': ['gateway/route_actions.py', 400, []],
   'route_actions_dev': ['gateway/route_actions.py', 400, ['--dev']],
   'actions_kills': ['workflows/actions_kills.py', 400, []],
+  'conduit': ['gateway/conduit.py', 900, []],
   'agent_readme': ['tutorials/agent_readme.py', 600, []],
   'agent': ['workflows/agent.py', 900, []],
   'typescript_tutorial': ['tutorials/typescript_tutorial.py', 600, []],
