@@ -54,8 +54,8 @@ enum mrn_code shop_checkout(struct mrn_task *task, const struct shop_buy_request
     struct shop_receipt receipt;
     payments_refund_on_failure(task, &charge);
     code = payments_pay(task, &charge, &receipt);
-    if (code != MRN_CODE_OK)
-        return code; /* the compensations run: refund, then release */
+    if (code != MRN_CODE_OK) /* the compensations run: refund, then release */
+        return code == MRN_CODE_FAILED_PRECONDITION ? mrn_fail(code, "card refused") : code;
 
     shop_order_get(order->id, order); /* read it again after the wait */
     order->stage = SHOP_STAGE_PAID;

@@ -45,5 +45,5 @@ enum mrn_code transfer_send(struct mrn_task *task, const struct transfer_send_re
      * While the outcome is unknown, this call keeps waiting. */
     enum mrn_code code = partner_deposit(task, &payment, &there);
     transfer_account_get(request->from, response); /* read it again after the wait */
-    return code;
+    return code == MRN_CODE_NOT_FOUND ? mrn_fail(code, "no such account") : code;
 }

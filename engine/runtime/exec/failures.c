@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 
@@ -117,6 +116,13 @@ static void mark_with_id(struct mrn_context *context, enum mrn_code code, struct
     (void)runtime_mark(context, code, mark, (size_t)mark_bytes);
 }
 
+/* These refusals concern the cluster, and say nothing about the application or its rows. */
+static bool lacks_room(const struct mrn_context *context) {
+    const uint32_t reason =
+        reason_number(context->response + sizeof(uint32_t), context->response_bytes);
+    return reason == REASON_NO_ROOM_FOR_ROWS || reason == REASON_NO_ROOM_FOR_CALL;
+}
+
 void runtime_mark_failure(struct mrn_context *context, enum mrn_code code) {
     if (!runtime_has_marks(context))
         return;
@@ -127,11 +133,12 @@ void runtime_mark_failure(struct mrn_context *context, enum mrn_code code) {
             0; /* the method has handled that failure, and returns its own code */
         return;
     }
-    if (mark.kind == REASON_HTTP || (mark.kind == REASON_UNMARKED && context->returned == code))
+    if (mark.kind == REASON_HTTP ||
+        (mark.kind == REASON_UNMARKED && (context->returned == code || lacks_room(context))))
         return;
     if (mark.call == 0)
         mark_with_id(context, code, mark);
-    if (!context->counts_work && !runtime_is_refusal(context, code))
+    if (!context->counts_work)
         report_withheld(context, code);
 }
 

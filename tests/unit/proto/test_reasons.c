@@ -100,12 +100,32 @@ static void old_limit_errors_gain_detail(void **state) {
                         "the results remembered under idempotency keys fill idempotency-bytes"));
 }
 
+static void marks_are_read_and_removed(void **state) {
+    (void)state;
+    static const char OWN[] = "[maroon:0 HTTP] 422 {\"a\": 1}\ntaken";
+    static const char LIMIT[] = "[maroon:0 DETAIL 17] [maroon:6 TABLE_FULL] 10|Order id 1";
+    struct reason_mark mark = reason_mark_of(OWN, strlen(OWN));
+    assert_true(mark.kind == REASON_HTTP && mark.status == 422 && mark.body_bytes == 8);
+    assert_true(format(MRN_CODE_ALREADY_EXISTS, OWN));
+    assert_string_equal(shown.text, "taken");
+    for (size_t cut = 0; cut < mark.length_bytes; cut++)
+        assert_int_equal(reason_mark_of(OWN, cut).kind, REASON_UNMARKED);
+    assert_int_equal(reason_mark_of("[maroon:0 HTTP] 200 \n", 21).kind, REASON_UNMARKED);
+
+    mark = reason_mark_of(LIMIT, strlen(LIMIT));
+    assert_true(mark.kind == REASON_DETAIL && mark.call == 17);
+    assert_int_equal(reason_number(LIMIT, strlen(LIMIT)), REASON_TABLE_FULL);
+    assert_true(format(MRN_CODE_RESOURCE_EXHAUSTED, LIMIT) && shown.permanent);
+    assert_memory_equal(shown.text, "Order id 1 has no room", 22);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_argument_may_contain_anything),
         cmocka_unit_test(every_reason_survives_being_cut),
         cmocka_unit_test(other_messages_stay_as_they_are),
         cmocka_unit_test(a_quoted_message_is_only_unquoted),
+        cmocka_unit_test(marks_are_read_and_removed),
         cmocka_unit_test(old_limit_errors_gain_detail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -372,10 +372,39 @@ service T {{ option (maroon.external) = true; rpc K(M) returns (M) {{ option (ma
     expect(generate(f"{message} service S {{ {queue('Do', 'concurrency: 1')} }}")[1], ("in.proto", "(maroon.semantics) = 2"))
 
 
+def http_options():
+    def field(number, header, kind="string"):
+        return f'{kind} f{number} = {number} [(maroon.header) = "{header}"];'
+
+    check_annotated(f"""import "google/api/annotations.proto"; option (maroon.semantics) = 2; message M {{
+  {field(1, "X-Good", "repeated string")}
+  {field(2, "x-good")}  // another field has this header
+  {field(3, "Content-Length")}  // handles this header itself
+  {field(4, "access-control-allow-origin")}  // handles this header itself
+  {field(5, "Maroon-Epoch")}  // handles this header itself
+  {field(6, "X Y")}  // not the name of a header
+  {field(7, "X-Flag", "bool")}  // must be a string
+  {field(8, "Authorization")}  // requests are journaled
+  {field(9, "Cookie")}  // requests are journaled
+  {field(10, ":status", "uint32")}  // only a response
+  {field(11, "X-Id")}  // also fills this field
+}}
+message R {{
+  {field(1, ":status")}  // must be a uint32
+  {field(2, "Cookie:theme")}  // sets cookies with
+}}
+service S {{ rpc Do(M) returns (R) {{ option (google.api.http).post = "/do/{{f11}}"; }} }}""")
+    for option, part in (("invalid_status: 200", "400 to 499"), ("""error_body: '{"a":"$message"}'""", "is not JSON")):
+        expect(generate(f"option (maroon.semantics) = 2; option (maroon.rest) = {{{option}}}; message M {{}} {SERVICE}")[1],
+               ("in.proto", part))
+    expect(generate(f"option (maroon.rest).nulls = true; message M {{ {field(1, 'X-A')} }} {SERVICE}")[1],
+           ("in.proto", "(maroon.header) needs `option (maroon.semantics) = 2;`"), ("in.proto", "(maroon.rest) needs"))
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
         for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, zones, names,
-                     access_rules, unreadable_options, streams, queues):
+                     access_rules, unreadable_options, streams, queues, http_options):
             test()
 
 

@@ -6,7 +6,7 @@ mod tests;
 
 use std::time::Duration;
 
-use generated::maroon::{App, Result, Status, Task};
+use generated::maroon::{App, Code, Result, Status, Task};
 use generated::*;
 
 const PAGE_SIZE: usize = 20;
@@ -51,7 +51,10 @@ impl Shop for App {
         order.save();
         let charge = Charge { order: order.id, cents: order.cents };
         payments::refund::on_failure(task, &charge);
-        let receipt = payments::pay(task, &charge)?; // on an error: refund, then release
+        let receipt = payments::pay(task, &charge).map_err(|error| match error.code() {
+            Code::FailedPrecondition => Status::failed_precondition("card refused"),
+            _ => error,
+        })?; // on an error: refund, then release
 
         order = Order::get_or_default(order.id); // read it again after the wait
         order.stage = Stage::Paid;

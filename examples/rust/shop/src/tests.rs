@@ -1,5 +1,4 @@
 use super::maroon::test::Sandbox;
-use super::maroon::Code;
 use super::*;
 
 /// A shop with one customer and some tea, and a request for two of it.

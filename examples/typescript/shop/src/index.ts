@@ -29,7 +29,10 @@ export async function checkout(request: BuyRequest): Promise<Order> {
   orders.save({ ...order, stage: Stage.Paying });
   const charge = { order: order.id, cents: order.cents };
   payments.refund.onFailure(charge);
-  const { reference } = await payments.pay(charge); // If this throws, the compensations run: refund, then release.
+  const { reference } = await payments.pay(charge).catch((error: Failure) => {
+    // The compensations run: refund, then release. Clients never see the provider's own message.
+    throw error.code === Code.FailedPrecondition ? new Failure(error.code, "card refused") : error;
+  });
   return orders.save({ ...orders.get(order.id)!, stage: Stage.Paid, receipt: reference });
 }
 
