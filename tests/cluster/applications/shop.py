@@ -36,7 +36,8 @@ class Shop(SharedCluster):
     def test_duplicate_email_is_refused(self):
         ann = self.call("Register", email="ann@example.org")["id"]
         refused = self.call("Register", email="ann@example.org", status=409)
-        assert refused["code"] == "already_exists" and ann in refused["message"] and "by_email is unique" in refused["message"], refused
+        assert refused["code"] == "already_exists" and f"id {ann}" not in refused["message"], refused
+        self.assertRegex(self.cluster.ctl("app", "logs"), f"call failed: already_exists: (?=.*{ann}).*by_email is unique")
 
     def test_orders_are_listed_in_pages(self):
         bought = self.sell("tea")

@@ -77,7 +77,8 @@ class Site(Solo):
 
 def pause_calls(site, bank):
     site.deploy(buggy.write(site.workdir, 1))
-    assert "the target must be durable, and have the response type" in site.call(buggy.SERVICE, "Other", {}).json()["message"]
+    site.call(buggy.SERVICE, "Other", {}).expect(500)
+    assert "the target must be durable, and have the response type" in site.ctl("app", "logs").stdout
     orders = {number: site.begin("Order", {"id": number, "count": int(number == 2)}) for number in range(1, 5)}
     queued = [site.begin("Queued", {"id": number}) for number in (5, 6)]
     for first in range(100, 100 + MANY, 1000):
