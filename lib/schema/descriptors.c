@@ -293,7 +293,7 @@ static void describe_routes(struct making *m, const Schema__Service *from,
                             struct descriptors_service *to) {
     struct http_rules *routes = keep(m, from->n_method, sizeof routes[0]);
     for (size_t i = 0; i < from->n_method && !m->failed && is_abi_2(m->d->set); i++) {
-        if (to->external && has_actions(from))
+        if (has_actions(from) && (to->external || to->internal[i]))
             continue;
         struct http_rule_method method = {.descriptor = &to->descriptor->methods[i],
                                           .options = (const void *)from->method[i]->options,

@@ -218,6 +218,8 @@ static struct schema *open_schema(struct plugin_report *report, uint32_t abi, ui
         *ret_set = pack_set(report, abi, ret_set_bytes);
         schema = schema_open(*ret_set, *ret_set_bytes, &error);
     }
+    if (schema != NULL && schema->semantics >= 2) /* schema_open skips the rules of route actions */
+        schema_close(check_schema(report, abi, *ret_set, *ret_set_bytes));
     if (schema != NULL)
         return schema;
     size_t reported = report->count;
