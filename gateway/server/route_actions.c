@@ -84,7 +84,7 @@ bool server_start_action(struct request *r, const struct target *target, uint8_t
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, error);
     else if (!declared || !(r->route_call = malloc(sizeof *r->route_call)))
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "the gateway is out of memory");
-    if (!r->route_call) {
+    if (!declared || !r->route_call) {
         free(bytes);
         buffers_release(&r->body_charge);
         return false;

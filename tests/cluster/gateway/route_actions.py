@@ -52,8 +52,8 @@ class Site:
         key = json.loads(maroonctl.output("key", "new", "worker", "--json"))
         self.api_key, self.worker_address, self.store = key["key"], payout.free_address(), f"dir:{work}/store"
         (work / "store").mkdir()
-        (work / "auth.conf").write_text((self.folder / "auth.conf").read_text().replace("build/", "") +
-                                        f"scheme = Token\ncookie = session\n[key worker]\nsha256 = {key['sha256']}\nroles = worker, monitor\nclaims = org=é\n")
+        (work / "auth.conf").write_text((self.folder / "auth.conf").read_text().replace("build/", "") + "scheme = Token\ncookie = session\n"
+                                        f"[key worker]\nsha256 = {key['sha256']}\nroles = worker, monitor\nclaims = org=é\n")
         section = f"url = http://{self.worker_address}\nheader = Authorization: Bearer {payout.SECRET}\n"
         self.sections = f"[accounts.v1.Sessions]\n{section}[accounts.v1.Probes]\n{section}"
         (work / "outside.conf").write_text(self.sections + "[accounts.v1.Sessions/Login]\nroute-at-once = 2\n"
@@ -213,7 +213,8 @@ def reports_doubt(site):
 def follows_a_deployment(site):
     site.start_worker()
     schema = site.folder / "accounts.proto"
-    changed = schema.read_text().replace('"authenticated";\n    option (google.api.http) = {put', '"staff";\n    option (google.api.http) = {patch')
+    route = ";\n    option (google.api.http) = {"
+    changed = schema.read_text().replace(f'"authenticated"{route}put', f'"staff"{route}patch')
     schema.write_text(changed + "option (maroon.version) = 2;\n")
     plan = site.solo.deploy(site.folder)
     assert "allow authenticated -> staff" in plan and "- PUT /me/password" in plan, plan
@@ -283,8 +284,8 @@ def dev(cluster):
     address = f"127.0.0.1:{port}"
 
     def wait_served(count):
-        wait_until(lambda: min(process.tail(1000).count(text) for text in ("is served after", "serves version")) == count, 300, "it is served",
-                   alive=[process])
+        wait_until(lambda: min(process.tail(1000).count(text) for text in ("is served after", "serves version")) == count, 300,
+                   "it is served", alive=[process])
     wait_served(1)
     token = send(address, "POST", "/users", ADA).expect(200).json()["token"]
     actions = folder / "src/actions.ts"
