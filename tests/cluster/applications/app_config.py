@@ -63,7 +63,7 @@ class Shop:
     def __init__(self, cluster):
         self.cluster, self.store = cluster, f"dir:{cluster.workdir / 'store'}"
         (cluster.workdir / "store").mkdir()
-        self.solo = Solo(cluster, local.free_port(), "--store-url", self.store)
+        self.solo = Solo(cluster, local.free_port(), "--store-url", self.store, gateway_flags=("--http-import", "on"))
         self.deploy(1, PROTO)
 
     def deploy(self, version, proto, *flags):
@@ -116,6 +116,9 @@ def only_deployers_write(shop):
     for number in range(3):
         assert shop.solo.call(SHOP, "Write", {"number": number}).json()["code"] == "internal"
     assert shop.fee() == 22
+    (shop.solo.workdir / "config.csv").write_text("singleton,fee\nfalse,1\n")
+    imported = maroonctl.run("import", "shop.Config", shop.solo.workdir / "config.csv", "--replace", "--gateway", shop.solo.address, status=1)
+    assert "cannot be imported" in imported.stderr, imported
 
 
 def watches_and_readers(shop):

@@ -1,8 +1,12 @@
-"""External REST calls: headers, paths, redirects and retryable statuses. Calls, OAuth2 and an issuer's keys through tinyproxy."""
+"""External REST calls: headers, paths, redirects and retryable statuses. Calls, OAuth2 and an issuer's keys through tinyproxy.
+A webhook with the scheme hmac."""
 import base64
+import hashlib
+import hmac
 import json
 import queue
 import shutil
+import time
 
 from lib import http, local, mock, scenario
 from lib.issuer import Issuer
@@ -43,16 +47,23 @@ service Far {
   option (maroon.external) = true;
   rpc Post(In) returns (Out) { option (google.api.http) = {post: "/far" body: "*"}; }
 }
+message Event { string id = 1; }
 message Job { In in = 1; File file = 2; }
 message Done { Out out = 1; File file = 2; }
 service Shop {
+  rpc Hook(Event) returns (Event) { option (maroon.allow) = "webhook:slack"; option (google.api.http) = {post: "/hook" body: "*"}; }
 """
 CALLS = {"Get": "api_get", "Post": "api_post", "Compare": "api_compare", "Convert": "api_convert", "Tunnel": "far_post"}
+HOOK = """enum mrn_code shop_hook(const struct shop_event *event, struct shop_event *seen) {
+    seen->id = mrn_view_text(mrn_caller_claim("event"));
+    return MRN_CODE_OK;
+}
+"""
 SECRET = "a secret of the gateway"
 
 
 def application():
-    proto, source = PROTO, ""
+    proto, source = PROTO, HOOK
     for method, call in CALLS.items():
         request, response = ("file", "file") if method == "Convert" else ("in", "out")
         proto += f"  rpc {method}(Job) returns (Done) {{ option (maroon.durable) = true; option (maroon.allow) = \"anyone\"; }}\n"
@@ -86,7 +97,9 @@ class Test:
             f"[shop.v1.Far]\n{both}{proxy}idempotency-header = none\noauth-token-url = {self.other.url}/token\n"
             "oauth-client-id = shop\noauth-client-secret = the client's secret\n")
         (cluster.workdir / "auth.conf").write_text(
-            f"[issuer idp]\nurl = {self.issuer.base}\naudience = shop\nca-file = {self.issuer.ca_file}\n{proxy}")
+            f"[issuer idp]\nurl = {self.issuer.base}\naudience = shop\nca-file = {self.issuer.ca_file}\n{proxy}"
+            f"[webhook slack]\nscheme = hmac\nsecret = {SECRET}\n"
+            "signature = X-Slack-Signature: v0={hex}\ntime-header = X-Slack-Request-Timestamp\nsigned = v0:{time}:{body}\n")
         self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", "outside.conf", "--auth-file", "auth.conf"))
         self.solo.gateway.popen.terminate()
         self.solo.gateway.popen.wait()
@@ -192,9 +205,21 @@ def proxy(test):
     assert "sesame" not in test.solo.gateway.log_path.read_text()
 
 
+def webhook(test):
+    body, now = b'{"id":"1"}', int(time.time())
+    signed = {"Content-Type": "application/json", "X-Slack-Request-Timestamp": now,
+              "X-Slack-Signature": "v0=" + hmac.digest(SECRET.encode(), b"v0:%d:%s" % (now, body), "sha256").hex()}
+
+    def deliver(sent=body, **more):
+        return http.request(test.solo.address, "/hook", "POST", sent, {**signed, **more})
+
+    assert deliver().json() == deliver(**{"Webhook-Id": "2"}).json() == {"id": hashlib.sha256(body).hexdigest()}
+    assert deliver(b'{"id":"2"}').status == deliver(**{"X-Slack-Request-Timestamp": now + 1}).status == 401
+
+
 def run(cluster):
     test = Test(cluster)
-    for step in (headers, raw_bodies, paths, redirects, retryable_statuses, proxy):
+    for step in (headers, raw_bodies, paths, redirects, retryable_statuses, proxy, webhook):
         print(step.__name__, flush=True)
         step(test)
 
