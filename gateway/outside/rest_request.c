@@ -225,12 +225,12 @@ static bool write_header(struct builder *b, const ProtobufCFieldDescriptor *fiel
     const char *name = descriptors_header(field);
     if (field->type == PROTOBUF_C_TYPE_STRING) {
         size_t visible = 0;
-        for (size_t i = 0; i < value.bits; i++) {
-            if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+        for (struct bytes text = pb_bytes(value); text.at < text.end; text.at++) {
+            if ((*text.at < ' ' && *text.at != '\t') || *text.at == 0x7f)
                 return refuse(b,
                               "the field %.100s is a header, and cannot have a control character",
                               field->name);
-            visible += value.data[i] > ' ';
+            visible += *text.at > ' ';
         }
         /* To libcurl, "Name:" removes a header, and "Name;" is an empty one. */
         buffer_printf(&b->headers, visible ? "%s: " : "%s;", name);

@@ -1,4 +1,4 @@
-"""An application's configuration on a secured node: commands, roles, bad values, watches, deployments, readers, a full state and a restore."""
+"""An application's configuration on a secured node: commands, roles, watches, deployments, readers, a full state and a restore."""
 import json
 import shutil
 
@@ -117,7 +117,8 @@ def only_deployers_write(shop):
         assert shop.solo.call(SHOP, "Write", {"number": number}).json()["code"] == "internal"
     assert shop.fee() == 22
     (shop.solo.workdir / "config.csv").write_text("singleton,fee\nfalse,1\n")
-    imported = maroonctl.run("import", "shop.Config", shop.solo.workdir / "config.csv", "--replace", "--gateway", shop.solo.address, status=1)
+    imported = maroonctl.run("import", "shop.Config", "config.csv", "--replace", "--reset-missing", "--gateway", shop.solo.address,
+                             status=1, cwd=shop.solo.workdir)
     assert "cannot be imported" in imported.stderr, imported
 
 

@@ -49,12 +49,17 @@ service Far {
 }
 message Event { string id = 1; }
 message Job { In in = 1; File file = 2; }
-message Done { Out out = 1; File file = 2; }
+message Done { Out out = 1; File file = 2; string code = 3; string message = 4 [(maroon.max_bytes) = 600]; }
 service Shop {
   rpc Hook(Event) returns (Event) { option (maroon.allow) = "webhook:slack"; option (google.api.http) = {post: "/hook" body: "*"}; }
 """
 CALLS = {"Get": "api_get", "Post": "api_post", "Compare": "api_compare", "Convert": "api_convert", "Tunnel": "far_post"}
-HOOK = """enum mrn_code shop_hook(const struct shop_event *event, struct shop_event *seen) {
+HELPERS = """static enum mrn_code report(enum mrn_code code, struct shop_done *done) {
+    done->code = mrn_view_text(mrn_code_text(code));
+    mrn_call_error(done->message, sizeof done->message - 1);
+    return MRN_CODE_OK;
+}
+enum mrn_code shop_hook(const struct shop_event *event, struct shop_event *seen) {
     seen->id = mrn_view_text(mrn_caller_claim("event"));
     return MRN_CODE_OK;
 }
@@ -63,12 +68,13 @@ SECRET = "a secret of the gateway"
 
 
 def application():
-    proto, source = PROTO, HOOK
+    proto, source = PROTO, HELPERS
     for method, call in CALLS.items():
         request, response = ("file", "file") if method == "Convert" else ("in", "out")
         proto += f"  rpc {method}(Job) returns (Done) {{ option (maroon.durable) = true; option (maroon.allow) = \"anyone\"; }}\n"
         source += (f"enum mrn_code shop_{method.lower()}(struct mrn_task *task, const struct shop_job *job, struct shop_done *done) {{\n"
-                   f"    done->has_{response} = true;\n    return {call}(task, &job->{request}, &done->{response});\n}}\n")
+                   f"    enum mrn_code code = {call}(task, &job->{request}, &done->{response});\n"
+                   f"    done->has_{response} = !code;\n    return report(code, done);\n}}\n")
     return proto + "}\n", source
 
 
@@ -134,7 +140,8 @@ OK = (200, {"id": "done"})
 
 
 def headers(test):
-    reply = (201, {"id": "a", "link": "from the body", "total": 1}, {"Link": "<next>", "link": "<last>", "Set-Cookie": "a=1", "set-cookie": "b=2"})
+    reply = (201, {"id": "a", "link": "from the body", "total": 1},
+             {"Link": "<next>", "link": "<last>", "Set-Cookie": "a=1", "set-cookie": "b=2"})
     out = test.call("Post", [reply], base="b", account="acct_1", tags=["x", "", "é"], weight=-3, accept="application/vnd.github+json")
     assert out == {"id": "a", "status": 201, "link": "<next>, <last>", "cookies": ["a=1", "b=2"]}, out
     path, sent, body = test.api.seen[0]
@@ -148,7 +155,8 @@ def headers(test):
     assert test.call("Get", [(304, None)], etag='"1"')["status"] == 304
     assert "X-Total does not fit" in test.call("Get", [(*OK, {"X-Total": "many"})] * 3)["message"]
 
-    for bad in ({"account": "a\r\nX-Admin: 1"}, {"tags": ["a", "b\0"]}, {"account": "x" * 17000}, {"secret": "s"}, {"key": "k"}, {"host": "h"}):
+    for bad in ({"account": "a\r\nX-Admin: 1"}, {"tags": ["a", "b\0"]}, {"account": "x" * 17000},
+                {"secret": "s"}, {"key": "k"}, {"host": "h"}):
         error = test.call("Post", [], **bad)
         assert error["code"] == "invalid_argument" and "the field " + next(iter(bad)) in error["message"], error
 
@@ -157,7 +165,8 @@ def raw_bodies(test):
     def file(data, kind):
         return {"data": base64.b64encode(data).decode(), "type": kind}
 
-    assert test.call("Convert", [(200, b" \0\xff", {"Content-Type": "image/png"})], file(b"a\0b", "text/csv")) == file(b" \0\xff", "image/png")
+    image = (200, b" \0\xff", {"Content-Type": "image/png"})
+    assert test.call("Convert", [image], file(b"a\0b", "text/csv")) == file(b" \0\xff", "image/png")
     _, sent, body = test.api.seen[0]
     assert (sent.get_all("Content-Type"), body) == (["text/csv"], b"a\0b")
 
@@ -176,7 +185,8 @@ def redirects(test):
     assert [path for path, _, _ in test.api.seen] == ["/items/7.json", "/items/8.json?a=1", "/b", "/c", "/d", "/e"]
     assert all((sent["X-Api-Key"], sent["Stripe-Account"]) == (SECRET, "a") for _, sent, _ in test.api.seen)
     assert "301, to /again" in test.call("Get", [to("/again")] * 6)["message"]
-    for elsewhere in (test.other.url, f"https://{test.api.address}", f"http://me@{test.api.address}", f"http://localhost:{test.api.server_port}"):
+    for elsewhere in (test.other.url, f"https://{test.api.address}", f"http://me@{test.api.address}",
+                      f"http://localhost:{test.api.server_port}"):
         assert test.call("Get", [to(elsewhere)])["code"] == "failed_precondition"
     assert test.call("Post", [to("/b", 307)])["code"] == "failed_precondition" and not test.other.seen
 
