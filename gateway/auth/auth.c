@@ -374,8 +374,8 @@ bool auth_uses_cookies(void) {
     return snapshot && snapshot->file->has_cookies;
 }
 
-bool auth_is_cookie(const char *name, size_t name_bytes) {
-    return auth_uses_cookies() && auth_file_has_cookie(snapshot->file, name, name_bytes);
+bool auth_is_cookie(const char *name) {
+    return auth_uses_cookies() && auth_file_has_cookie(snapshot->file, name);
 }
 
 bool auth_has_secret(const struct request *r) {

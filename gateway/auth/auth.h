@@ -62,7 +62,7 @@ void auth_request_free(struct request *r);
 
 /* Whether any cookie is a credential, and whether this one is. Such a cookie must never reach a node. */
 bool auth_uses_cookies(void);
-bool auth_is_cookie(const char *name, size_t name_bytes);
+bool auth_is_cookie(const char *name);
 
 /* Whether the caller sent a token or an API key that the auth-file verifies. Anybody can make up a development token. */
 bool auth_has_secret(const struct request *r);

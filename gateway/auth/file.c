@@ -170,16 +170,7 @@ static bool take_require(struct reading *r, const char *value) {
 }
 
 static bool take_tenants(struct reading *r, const char *value) {
-    struct auth_list *tenants = &r->section->tenants;
-    if (!take_list(r, value, tenants))
-        return false;
-    for (uint32_t i = 0; i < tenants->count; i++)
-        if (strcmp(tenants->items[i], "*") != 0 &&
-            !auth_is_name(tenants->items[i], AUTH_NAME_MAX_BYTES))
-            return refuse(
-                r, "\"%.60s\" is not a tenant's id: use " AUTH_NAME_RULE ", or * for all tenants",
-                tenants->items[i]);
-    return true;
+    return take_list(r, value, &r->section->tenants);
 }
 
 static bool take_issuer_scheme(struct reading *r, const char *value) {
@@ -464,6 +455,13 @@ static bool check_issuer(struct reading *r, const struct auth_section *issuer) {
         return refuse(r,
                       "the issuer %s has a roles-claim, but no roles; list those that it may grant",
                       issuer->name);
+    for (uint32_t i = 0; i < issuer->tenants.count; i++) {
+        const char *tenant = issuer->tenants.items[i];
+        if (strcmp(tenant, "*") != 0 && !auth_is_name(tenant, AUTH_NAME_MAX_BYTES))
+            return refuse(
+                r, "\"%.60s\" is not a tenant's id: use " AUTH_NAME_RULE ", or * for all tenants",
+                tenant);
+    }
     if (!strstr(issuer->url, AUTH_TENANT) != !issuer->tenants.count)
         return refuse(
             r, "the issuer %s needs both `tenants` and " AUTH_TENANT " in its url, or neither",
@@ -591,10 +589,10 @@ bool auth_file_has_scheme(const struct auth_file *file, const char *name, size_t
     return false;
 }
 
-bool auth_file_has_cookie(const struct auth_file *file, const char *name, size_t name_bytes) {
+bool auth_file_has_cookie(const struct auth_file *file, const char *name) {
     for (uint32_t i = 0; i < file->issuer_count; i++) {
         const char *cookie = file->issuers[i]->cookie;
-        if (cookie && !strncasecmp(cookie, name, name_bytes) && !cookie[name_bytes])
+        if (cookie && !strcmp(cookie, name))
             return true;
     }
     return false;

@@ -75,7 +75,7 @@ const struct auth_section *auth_file_find(const struct auth_file *file, enum aut
 const struct auth_section *auth_file_find_issuer(const struct auth_file *file, const char *url);
 /* Whether a name is the `scheme`, or the `cookie`, of any issuer. */
 bool auth_file_has_scheme(const struct auth_file *file, const char *name, size_t name_bytes);
-bool auth_file_has_cookie(const struct auth_file *file, const char *name, size_t name_bytes);
+bool auth_file_has_cookie(const struct auth_file *file, const char *name);
 /* Compares with every key, in constant time. */
 const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,
                                               size_t token_bytes);

@@ -1,5 +1,6 @@
 #include "gateway/auth/token.h"
 
+#include <assert.h>
 #include <cjose/jws.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -235,8 +236,10 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
                               "the token is neither a known API key nor a signed JWT");
     if (!check_header(jwt, ret_verdict))
         return false;
-    if (!find_issuer(jwt, file, ret_verdict) || !check_audience(jwt, ret_verdict) ||
-        !check_required(jwt, ret_verdict))
+    if (!find_issuer(jwt, file, ret_verdict))
+        return false;
+    assert(jwt->issuer);
+    if (!check_audience(jwt, ret_verdict) || !check_required(jwt, ret_verdict))
         return false;
     const char *subject = text_of(jwt->claims, "sub");
     if (!subject || !*subject)

@@ -30,9 +30,11 @@ static void add_value(struct filling *f, struct bytes value) {
     }
 }
 
-static void add_cookies(struct filling *f, const char *list) {
+/* Nodes journal a method's request, but never see that of a route action. */
+static void add_cookies(const struct request *r, struct filling *f) {
+    const char *list = r->head.values[HEAD_COOKIE];
     size_t length_bytes;
-    if (!list || auth_is_cookie(f->cookie, strlen(f->cookie)))
+    if (!list || (!r->rest.route->service->route_actions && auth_is_cookie(f->cookie)))
         return;
     for (; (list = cookies_find(list, f->cookie, &length_bytes)); list += length_bytes)
         add_value(f, bytes_of(list, length_bytes));
@@ -63,7 +65,7 @@ static bool put_field(const struct request *r, const ProtobufCFieldDescriptor *f
         .field = field, .header = header, .cookie = http_header_cookie(header), .message = message};
     bool valid = true;
     if (f.cookie)
-        add_cookies(&f, r->head.values[HEAD_COOKIE]);
+        add_cookies(r, &f);
     else if (strcasecmp(header, "Cookie") != 0 || r->head.values[HEAD_COOKIE])
         r->transport->each(r, TRANSPORT_HEADER, visit_header, &f);
     if (f.found && field->type == PROTOBUF_C_TYPE_STRING)

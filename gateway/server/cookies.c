@@ -1,7 +1,6 @@
 #include "gateway/server/cookies.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "gateway/server/server.h"
 
@@ -11,8 +10,9 @@
 static bool needs_preflight(const struct request *r) {
     const char *type = r->head.values[HEAD_TYPE];
     return r->head.values[HEAD_AUTHORIZATION] ||
-           (type && !strncasecmp(type + strspn(type, BLANKS), "application/", 12) &&
-            !head_type_is(type, "application/x-www-form-urlencoded"));
+           (type && strchr(type, '/') && !strcasestr(type, "text/plain") &&
+            !strcasestr(type, "multipart/form-data") &&
+            !strcasestr(type, "application/x-www-form-urlencoded"));
 }
 
 bool cookies_are_allowed(const struct request *r) {

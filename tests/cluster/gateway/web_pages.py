@@ -36,10 +36,23 @@ option (maroon.semantics) = 2;
 message Counter {{ option (maroon.table) = {{key: "id"}}; uint64 id = 1; uint64 value = 2; }}
 message Ask {{}}
 message Seen {{ string id = 1 [(maroon.max_bytes) = 63]; uint32 count = 2; }}
+message Upload {{
+  bytes data = 1;
+  string type = 2 [(maroon.header) = "Content-Type"];
+  string theme = 3 [(maroon.header) = "Cookie:theme"];
+  string session = 4 [(maroon.header) = "Cookie:{SESSION}"];
+}}
+message Taken {{
+  string id = 1 [(maroon.max_bytes) = 63];
+  string theme = 2;
+  string session = 3;
+  string cookie = 4 [(maroon.header) = "Set-Cookie", (maroon.max_bytes) = 63];
+}}
 service Club {{
   rpc Who(Ask) returns (Seen) {{ {ANYONE} {READ} option (google.api.http) = {{get: "/club"}}; }}
   rpc Count(Ask) returns (Seen) {{ {ANYONE} option (google.api.http) = {{
     post: "/club" additional_bindings [{{put: "/club"}}, {{patch: "/club"}}, {{delete: "/club"}}] }}; }}
+  rpc Take(Upload) returns (Taken) {{ {ANYONE} option (google.api.http) = {{post: "/uploads" body: "data"}}; }}
   rpc Mine(Ask) returns (Seen) {{ option (maroon.allow) = "authenticated"; option (google.api.http) = {{post: "/mine"}}; }}
 }}
 """
@@ -58,6 +71,13 @@ enum mrn_code club_count(const struct club_ask *request, struct club_seen *seen)
     counter.value++;
     club_counter_save(&counter);
     return club_who(request, seen);
+}
+enum mrn_code club_take(const struct club_upload *request, struct club_taken *taken) {
+    mrn_copy(taken->id, mrn_caller());
+    taken->theme = request->theme;
+    taken->session = request->session;
+    mrn_copy(taken->cookie, "theme=light");
+    return MRN_CODE_OK;
 }
 enum mrn_code club_mine(const struct club_ask *request, struct club_seen *seen) { return club_who(request, seen); }
 """
@@ -99,7 +119,8 @@ def http2(address, path, verb, body, headers):
                             input=body or b"", capture_output=True, check=True).stdout
     head, rest = output.split(b"\r\n\r\n", 1)
     first, *lines = head.decode().split("\r\n")
-    return http.Answer(int(first.split()[1]), dict(line.split(": ", 1) for line in lines), rest)
+    fields = [line.split(": ", 1) for line in lines]
+    return http.Answer(int(first.split()[1]), {name: ", ".join(v for n, v in fields if n == name) for name, _ in fields}, rest)
 
 
 def outcome(answer):
@@ -177,6 +198,22 @@ class WebPages(SharedCluster):
             self.assertEqual(outcome(self.send("DELETE", "/club", TRUSTED[name])), "signed in")
             self.send("PUT", "/old", TRUSTED[name]).expect(415)
 
+    def test_cookie_fields(self):
+        """A raw body may have a form's type, so here only the rules for cookies stop a form."""
+        forms = ("text/plain", "Text/Plain;charset=UTF-8", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "")
+        for address, kind, (name, origin) in itertools.product((self.solo.address, self.open), (*forms, "application/json", "image/png"),
+                                                               {**TRUSTED, **UNTRUSTED, "form": LINK}.items()):
+            with self.subTest(type=kind, origin=name, any_origin=address == self.open):
+                answer = self.send("POST", "/uploads", {**origin, "Content-Type": kind}, b"data", address)
+                if name not in TRUSTED and address != self.open:
+                    answer.expect(403)
+                    continue
+                allowed = name in TRUSTED and (name != "absent" or kind not in forms)
+                self.assertEqual(answer.expect(200).json(), {"id": "club:ann" * allowed, "theme": "dark" * allowed, "session": ""})
+                self.assertEqual(answer.headers.get("set-cookie"), "theme=light" if allowed else None)
+        journal = b"".join(path.read_bytes() for path in (self.cluster.workdir / "data/journal").iterdir())
+        self.assertTrue(b"image/png" in journal and self.session.split(".")[2].encode() not in journal)
+
     def test_links(self):
         frame = page(site="cross-site", destination="iframe")
         for address, (origin, expected) in itertools.product((self.solo.address, self.open),
@@ -184,6 +221,7 @@ class WebPages(SharedCluster):
             answer = self.send("GET", "/club", origin, address=address)
             self.assertEqual(outcome(answer), expected)
             self.assertFalse([name for name in answer.headers if name.startswith("access-control-")])
+        self.assertIn("Cookie", http2(self.solo.address, "/club", "GET", None, {}).headers["vary"])
         self.send("HEAD", "/club", LINK).expect(200)
         self.send("GET", "/old", LINK).expect(403)
         self.send("GET", READS["Connect GET"][1], LINK).expect(403)
@@ -238,7 +276,8 @@ class WebPages(SharedCluster):
         self.assertEqual(outcome(ask(LINK)), "anonymous")
         self.assertEqual(outcome(ask({"Authorization": f"Bearer {self.token(pad='x' * 12000)}"})), "signed in")
         self.assertEqual(outcome(ask({**TRUSTED["own, old browser"], "Cookie": f"{SESSION}={self.session}"}, "POST")), "signed in")
-        with sse.Stream(f"https://127.0.0.1:{port}/club", headers={"Host": HOST}, flags=("--cacert", self.cluster.workdir / "nginx.crt")) as stream:
+        flags = ("--cacert", self.cluster.workdir / "nginx.crt")
+        with sse.Stream(f"https://127.0.0.1:{port}/club", headers={"Host": HOST}, flags=flags) as stream:
             self.assertEqual(json.loads(stream.event().data)["id"], "")
 
     def test_only_a_trusted_proxy_vouches_for_tls(self):
@@ -249,8 +288,8 @@ class WebPages(SharedCluster):
 
     def listen(self, name, address, *flags, environment=None):
         port = local.free_port()
-        gateway = Process(name, [c.absolute(c.GATEWAY), "--key-range", len(self.cluster.others), "--http-port", port, "--http-address", address,
-                                 *self.solo.connect_flags, *flags], self.cluster.workdir, environment=environment).start()
+        command = [c.absolute(c.GATEWAY), "--key-range", len(self.cluster.others), "--http-port", port, "--http-address", address]
+        gateway = Process(name, [*command, *self.solo.connect_flags, *flags], self.cluster.workdir, environment=environment).start()
         self.cluster.others.append(gateway)
         return gateway, port
 

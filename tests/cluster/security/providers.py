@@ -152,7 +152,8 @@ class Providers(SharedCluster):
         self.check({**claims, "app_metadata": {}, "user_metadata": {"roles": ["staff"]}}, {"id": "supabase:8d1f"}, kid="ec")
 
     def saas(self, tenant="a", **more):
-        return {"iss": f"https://saas.example/{tenant}", "tid": tenant, "aud": "shop", "sub": "ann", "amr": ["pwd", "mfa"], "level": 2, **more}
+        return {"iss": f"https://saas.example/{tenant}", "tid": tenant, "aud": "shop", "sub": "ann", "amr": ["pwd", "mfa"], "level": 2,
+                **more}
 
     def test_any_tenant_and_roles_as_keys(self):
         self.check({**self.saas(), "project:roles": {"staff": {"7": "acme.example"}}}, {"id": "saas:a:ann", "staff": True},
