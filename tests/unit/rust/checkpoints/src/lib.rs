@@ -13,6 +13,10 @@ fn job(name: &str) -> Job {
 }
 
 impl Jobs for App {
+    fn daily(request: Nothing) -> Result<Nothing> {
+        Ok(request)
+    }
+
     fn run(task: &mut Task, request: Job) -> Result<Job> {
         bank::refund::on_failure(task, &request);
         task.sleep(Duration::from_secs(1));
