@@ -118,7 +118,11 @@ impl Status {
 
     /// An error whose message is not the author's.
     fn converted(code: Code, message: String) -> Status {
-        Status::new(code, message).with_mark(if App::MAROON_SEMANTICS >= 2 { MARK_DETAIL } else { "" })
+        Status::new(code, message).with_mark(if App::MAROON_SEMANTICS >= 2 {
+            MARK_DETAIL
+        } else {
+            ""
+        })
     }
 
     pub fn code(&self) -> Code {

@@ -104,7 +104,8 @@ fn outcome<R: Message>(reply: &Line) -> Result<R> {
     match reply.number("code") {
         0 => Ok(decode(reply.text("response"))),
         code => {
-            let error = Status::new(Code::from_number(code as u32), reply.text("message").to_owned());
+            let error =
+                Status::new(Code::from_number(code as u32), reply.text("message").to_owned());
             Err(match reply.text("status").parse() {
                 Ok(status) => error.with_http_mark(status, reply.text("body")),
                 Err(_) => error,
