@@ -303,8 +303,11 @@ static enum mrn_code fail_as_service(const struct schema_method *method, enum mr
     const bool is_authors = method->action && code != MRN_CODE_INTERNAL &&
                             code != MRN_CODE_UNKNOWN && code != MRN_CODE_UNAVAILABLE;
     (void)mrn_fail(context, code, message);
-    return runtime_has_marks(context) && !is_authors ? RUNTIME_MARK(context, code, MRN_MARK_HIDDEN)
-                                                     : code;
+    if (!runtime_has_marks(context) || is_authors)
+        return code;
+    return code == MRN_CODE_DEADLINE_EXCEEDED /* such as the method's own timeout */
+               ? RUNTIME_MARK(context, code, MRN_MARK_DETAIL)
+               : RUNTIME_MARK(context, code, MRN_MARK_HIDDEN);
 }
 
 static uint32_t collect(uint32_t place, void *ret_response) {
