@@ -108,8 +108,8 @@ int rest_response_read(const struct http_rule *route, struct rest_style style,
     if (!error && !(plan && select_in_body(route, style, plan, &all)))
         error = MRN_ERR_NO_MEMORY;
     if (!error)
-        error = take_document(plan, plan->types, all.tokens, TAKE_LENIENT, ret_bytes, ret_length_bytes,
-                              ret_error);
+        error = take_document(plan, plan->types, all.tokens, TAKE_LENIENT, ret_bytes,
+                              ret_length_bytes, ret_error);
     json_tokens_free(&all);
     return error;
 }
