@@ -44,7 +44,8 @@ class Flags:
             return module
         path = self.source / name
         for stem, protobuf_c in re.findall(r'^#\s*include "(\w+)(\.pb-c)?\.h"', path.read_text(), re.M):
-            if (proto := path.with_name(f"{stem}.proto")).exists():  # an application
+            proto = path.with_name(f"{stem}.proto")
+            if proto.exists() or (proto := path.parent.with_name(proto.name)).exists():  # an application, perhaps in several languages
                 native = protobuf_c or name.endswith("_test.c")
                 return [*(api if native else module), "-Wno-unused-parameter", self.generate(proto, "c" if protobuf_c else "maroon")]
         return self.host

@@ -1,4 +1,4 @@
-"""The example `conduit` on three nodes with default settings: exact statuses and error bodies over HTTP, and every list with 100,000 articles.
+"""The example `conduit` on three nodes with default settings: statuses and error bodies, and every list with 100,000 articles.
 
     conduit.py [--collection FILE]
 
@@ -60,7 +60,8 @@ class Site:
 
 def run_collection(site):
     variables = {"APIURL": f"http://{site.address}/api", "USERNAME": "newman", "EMAIL": "newman@example.com", "PASSWORD": PASSWORD}
-    subprocess.run(["newman", "run", arguments.collection, *(f"--global-var={name}={value}" for name, value in variables.items())], check=True)
+    flags = [f"--global-var={name}={value}" for name, value in variables.items()]
+    subprocess.run(["newman", "run", arguments.collection, *flags], check=True)
 
 
 def check_responses(site, ada, bob):
@@ -93,8 +94,8 @@ def check_long_lists(site, token):
     author = {id: f"author{id % AUTHORS if id % 2 else 0}" for id in ids}
     names, time = sorted(set(author.values())), "2026-01-01T00:00:00Z"
     site.load("Account", ({"id": name, "username": name, "email": f"{name}@example.com"} for name in [*names, "fan"]))
-    site.load("Post", ({"id": id, "slug": f"a-{id}", "author": author[id], "title": str(id), "description": "About " * 10, "body": "Text " * 100,
-                        "tagList": ["common"] * (id % 10 == 0), "createdAt": time, "updatedAt": time} for id in ids))
+    site.load("Post", ({"id": id, "slug": f"a-{id}", "author": author[id], "title": str(id), "description": "About " * 10,
+                        "body": "Text " * 100, "tagList": ["common"] * (id % 10 == 0), "createdAt": time, "updatedAt": time} for id in ids))
     site.load("Listing", ({"filter": f"FILTER_{kind}", "value": value, "post": id} for id in ids for kind, value, listed in
                           (("AUTHOR", author[id], True), ("TAG", "common", id % 10 == 0), ("FAVORITED", "fan", id % 7 == 0)) if listed))
     for name in names:

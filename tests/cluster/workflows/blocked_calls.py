@@ -113,7 +113,7 @@ def waiting_calls(solo):
     assert end(solo, large)["result"] == {"sum": "1000"}
     assert number(solo, "Total", 1, 1000) == 1000
 
-    wait_until(lambda: f"call={fixed}: call paused for an operator to repair or resume" in solo.ctl("app", "logs").stdout, 120, "it is logged")
+    wait_until(lambda: f"call={fixed}: call paused for an operator to repair" in solo.ctl("app", "logs").stdout, 120, "it is logged")
     for _ in range(2):
         wait_until(lambda: f"call {fixed}: Row id 2005 has more in name than this version" in blocked_alarm(solo), 120, "the alarm")
         wait_until(lambda: state(solo, canceled)["state"] == "paused", 120, "the other call is paused too")

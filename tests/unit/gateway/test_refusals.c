@@ -18,7 +18,8 @@ static bool is_marked(const char *prefix, enum reason reason, uint32_t code) {
     snprintf(text, sizeof text, "%s%s", prefix, stored);
     struct mrn_gateway_answer answer = {
         .code = code, .bytes = (const uint8_t *)text, .length_bytes = strlen(text)};
-    gateway_format_message(&answer, &message);
+    static struct mrn_gateway gateway;
+    gateway_format_message(&gateway, &answer, &message);
     return answer.no_room;
 }
 

@@ -28,9 +28,9 @@ export function checkOwner({ author }: { author: string }): void {
   if (author !== me()) throw new Failure(Code.PermissionDenied, "only the author may do this");
 }
 
-export function previewOf({ id, author, body, ...shown }: Post): Preview {
+export function previewOf({ id, author, slug, title, description, tagList, favoritesCount, createdAt, updatedAt }: Post): Preview {
   const favorited = listings.get(Filter.Favorited, caller().id, id) !== undefined;
-  return { ...shown, favorited, author: profileOf(accounts.get(author)!) };
+  return { slug, title, description, tagList, favoritesCount, createdAt, updatedAt, favorited, author: profileOf(accounts.get(author)!) };
 }
 
 const respond = (post: Post, status = 200) => ({ article: { ...previewOf(post), body: post.body }, status });
