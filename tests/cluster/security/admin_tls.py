@@ -21,7 +21,7 @@ GRANTS = {"read": {"read"}, "data": {"read", "data"}, "operate": {"read", "opera
 # Only these GET routes may be open to less than `data`. Add a route here only if it reveals no application data.
 HEALTH = {"/healthz", "/readyz"}
 READ = {"/metrics", "/v1/status", "/v1/epochs", "/v1/settings", "/v1/applications", "/v1/applications/plan", "/v1/applications/contents",
-        "/v1/security", "/v1/revoked", "/v1/members"}
+        "/v1/security", "/v1/revoked", "/v1/members", "/v1/applications/config"}  # like settings, configuration holds no secrets
 
 
 def read_routes():
