@@ -86,7 +86,7 @@ class Saga(Workload):
         self.cancelled |= {order for order in paying if self.ctl("cancel", order, "--yes").returncode == 0}
 
     def resolve_held(self):
-        for key, call in set(re.findall(r"\b([0-9a-f]{16}-(\d+)-\d+)\b", self.ctl("held", "--json").stdout)):
+        for key, call in set(re.findall(r"\b([0-9a-f]{16}-(\d+)(?:-\d+)+)", self.ctl("held", "--json").stdout)):
             result = self.provider.settle(key)
             if result is None:
                 continue
