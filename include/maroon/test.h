@@ -93,8 +93,8 @@
 /* ---- rows and versions: these need the module, so they fail with --native ---- */
 
 /* mrn_seed(shop_item, &item): stores a row, or replaces the one with its key, or the configuration. */
-#define mrn_seed(table, ...)                            \
-    ((void)sizeof((const struct table *){__VA_ARGS__}), \
+#define mrn_seed(table, ...)                             \
+    ((void)sizeof(*(const struct table *){__VA_ARGS__}), \
      mrn_test_seed(MRN_TEST_PLACE, #table, __VA_ARGS__))
 
 /* A version is a path relative to the project: a module, a folder with the files that differ from the
