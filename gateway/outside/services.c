@@ -476,11 +476,12 @@ static bool read_files(struct reading *r, const char *paths) {
         r->service = NULL;
         r->method = NULL;
         r->ini.line = 0;
-        if (!ini_read(&r->ini, path, take_section, take_key, r) || !read_fallback(r) ||
+        paths += length;
+        const bool last = !*paths;
+        if (!ini_read(&r->ini, path, take_section, take_key, r) || (last && !read_fallback(r)) ||
             !check_services(r))
             return false;
-        paths += length;
-        if (!*paths)
+        if (last)
             return true;
     }
 }

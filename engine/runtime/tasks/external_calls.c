@@ -266,7 +266,7 @@ static const struct schema_message *response_of(const struct schema *schema,
                                                 const struct maroon_outside *ask) {
     const struct schema_method *method = method_of(schema, ask);
     if (method == NULL)
-        module_stop(MRN_CODE_INTERNAL, "a service outside that the schema does not have");
+        module_stop(MRN_CODE_INTERNAL, "this version does not declare the external call's method");
     return method->response;
 }
 
