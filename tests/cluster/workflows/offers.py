@@ -7,7 +7,7 @@ import threading
 import time
 
 from lib import cluster as c
-from lib import apps, http, mock, scenario
+from lib import apps, mock, scenario
 from lib.process import wait_until
 
 WORKFLOW = "workflow.v1.Workflow"
@@ -15,6 +15,7 @@ METHODS = ["Reserve", "Charge", "Ship"]
 AT_ONCE = 3
 LEASE_S = 10
 OFFER_S = 0.1
+NOTE_BYTES = 700  # makes the packet that reports a response longer than any other but a probe
 
 
 class Provider:
@@ -30,7 +31,7 @@ class Provider:
         self.requests[order].append((method, request.client_address[0]))
         if gate := self.gates.get((order, method)):
             gate.wait()
-        request.reply(200, {"balance": "100"})
+        request.reply(200, {"balance": "100", "note": "x" * NOTE_BYTES if gate else ""})
 
     def methods(self, order):
         return [method for method, _ in self.requests[order]]
@@ -40,7 +41,11 @@ class Test:
     def __init__(self, cluster):
         self.cluster, self.names = cluster, (f"order-{number}" for number in itertools.count())
         self.pool = concurrent.futures.ThreadPoolExecutor(4 * AT_ONCE)
-        module = cluster.build_application(apps.SOURCES / "workflow")
+        source = cluster.copy_application(apps.SOURCES / "workflow")
+        schema = source / "workflow.proto"
+        note = f"string note = 2 [(maroon.max_bytes) = {NOTE_BYTES}];"
+        schema.write_text(schema.read_text().replace("message Receipt {", "message Receipt {" + note))
+        module = apps.build(source)
         cluster.start_network()
         self.provider = Provider(cluster.network.hosts["client"])
         services = cluster.workdir / "services"
@@ -141,16 +146,18 @@ def hung_gateway(test):
     """A lease reaches the socket of a frozen gateway. When that wakes up, the lease has expired, and it must not send the call."""
     test.run_until_pushed(0)
     order, gate, future = test.hold_first_call()
-    gateway, address = test.cluster.gateways[0], test.cluster.gateway_addresses[0]
-    sent = http.metrics(address)["maroon_transactions_submitted_total"]
+    gateway, network = test.cluster.gateways[0], test.cluster.network
+    for index in range(3):
+        network.watch(f"report{index}", "g0", f"n{index}", NOTE_BYTES, NOTE_BYTES + 400)
     for node in test.cluster.nodes:
         node.pause()
     gate.set()
-    wait_until(lambda: http.metrics(address)["maroon_transactions_submitted_total"] > sent, 60, "it reports the response", interval=0.005)
+    # If the gateway froze before its report left, the other gateway would rightly repeat the first call.
+    wait_until(lambda: all(network.counted(f"report{index}") for index in range(3)), 60, "it reports the response", interval=0.005)
     gateway.pause()
     for node in test.cluster.nodes:
         node.resume()
-    wait_until(lambda: test.provider.methods(order) == METHODS, 60, "the other gateway makes the remaining calls")
+    wait_until(lambda: METHODS[-1] in test.provider.methods(order), 60, "the other gateway makes the remaining calls")
     gateway.resume()
     future.result()
     test.run_until_pushed(0)
