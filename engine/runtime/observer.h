@@ -49,6 +49,8 @@ struct runtime_event {
     size_t text_bytes;
 };
 
+struct runtime_choice;
+
 struct runtime_observer {
     /* An application's row is written or deleted. The key has the stored layout (runtime/stored_rows.h). */
     void (*row)(void *user, uint32_t lasting_id, const void *key, uint32_t key_bytes);
@@ -60,6 +62,8 @@ struct runtime_observer {
     void (*kept)(void *user);
     /* The epoch had controls, which may have changed tables and methods. No row has been written yet. */
     void (*controlled)(void *user);
+    /* May be NULL. Unlike the other callbacks, it changes what the runtime does (runtime/replay.h). */
+    uint64_t (*choose)(void *user, const struct runtime_choice *choice);
     void *user;
 };
 

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "runtime/choice.h"
 #include "runtime/internal.h"
 
 #define SECRET_OFFSET 3520 /* in page 0 */
@@ -34,7 +35,8 @@ bool runtime_secret_draw(struct runtime *runtime, void *ret_bytes, uint32_t leng
     struct secret *secret = secret_change(runtime);
     if (sodium_is_zero(secret->key, sizeof secret->key))
         return false;
-    const uint64_t nonce = secret->draw_count++;
+    uint64_t nonce = secret->draw_count++;
+    nonce = RUNTIME_CHOOSE(runtime, nonce, .kind = RUNTIME_CHOICE_NONCE, length_bytes);
     if (length_bytes > 0)
         crypto_stream_chacha20(ret_bytes, length_bytes, (const uint8_t *)&nonce, secret->key);
     return true;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
@@ -189,7 +190,7 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
 
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
     struct runtime *runtime = runtime_here();
-    const bool paused = tasks_external_is_paused(runtime, ask);
+    const bool paused = tasks_external_is_paused(runtime, ask) || ask->id >= RUNTIME_FRESH_NUMBER;
     if (ask->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
         tasks_claim_ended(ask, 0, true);
     ask->gateway = paused ? 0 : gateway;
@@ -674,4 +675,24 @@ void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resol
     else
         answer = answer_of((enum mrn_code)resolution->code, resolution->message);
     settle(&ask, answer);
+}
+
+/* ---- a replay answers ---- */
+
+struct recorded {
+    uint64_t id;
+    struct answer answer;
+};
+
+static void settle_recorded(void *user) {
+    const struct recorded *recorded = user;
+    struct maroon_outside ask;
+    if (maroon_outside_get(recorded->id, &ask) && !ask.answered)
+        settle(&ask, recorded->answer);
+}
+
+void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,
+                            uint32_t length_bytes) {
+    runtime->context.scratch_used_bytes = 0;
+    (void)tasks_try(runtime, settle_recorded, &(struct recorded){id, {code, bytes, length_bytes}});
 }

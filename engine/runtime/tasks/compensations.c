@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
@@ -204,7 +205,10 @@ static void wait_for_answers(void *user) {
 static void ask(void *user) {
     struct compensating *u = user;
     const struct maroon_on_failure *undo = &u->undo;
-    struct maroon_outside row = {.id = tasks_queue(u->runtime),
+    uint64_t id = tasks_queue(u->runtime);
+    id = RUNTIME_CHOOSE(u->runtime, id, .kind = RUNTIME_CHOICE_EXTERNAL,
+                        wire_method_key(undo->service, undo->method));
+    struct maroon_outside row = {.id = id,
                                  .task = u->task.id,
                                  .service = undo->service,
                                  .free_us = tasks_service_us(u->runtime),
@@ -300,8 +304,10 @@ static enum mrn_code call(struct execution *execution, const struct compensating
     if (!tasks_method(runtime, &called, &method))
         return mrn_fail(context, MRN_CODE_UNIMPLEMENTED, "its method is gone");
     method.handler = runtime_module_call;
-    runtime_context_begin(context, &method, tasks_id(runtime), execution->epoch->logical_time_us,
-                          execution->seed);
+    uint64_t id = tasks_id(runtime);
+    id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_COMPENSATION,
+                        wire_method_key(u->undo.service, u->undo.method));
+    runtime_context_begin(context, &method, id, execution->epoch->logical_time_us, execution->seed);
     context->counts_work = true;
     uint8_t *request = mrn_alloc(context, u->undo.request_bytes + 1);
     if (request == NULL)

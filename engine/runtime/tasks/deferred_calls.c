@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
@@ -113,6 +114,11 @@ static void store_checkpoint(struct runtime *runtime, struct maroon_task *task,
     tasks_checkpoint_request(task, deferred->bytes, deferred->request_bytes);
 }
 
+static uint32_t method_key(const struct schema_method *method) {
+    const uint64_t ids = tasks_method_ids(method);
+    return wire_method_key((uint32_t)(ids >> 32), (uint32_t)ids);
+}
+
 void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool succeeded) {
     for (const struct deferred_call *deferred = step->first_deferred; deferred != NULL;
          deferred = deferred->next) {
@@ -127,6 +133,10 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
             continue;
         }
         uint64_t text = tasks_queue(runtime);
+        text = RUNTIME_CHOOSE(runtime, text,
+                              .kind = deferred->undoes ? RUNTIME_CHOICE_REGISTRATION
+                                                       : RUNTIME_CHOICE_EXTERNAL,
+                              method_key(deferred->method));
         pieces_write(text, PIECE_ASK, 0, deferred->bytes,
                      deferred->names_bytes + deferred->request_bytes);
         if (deferred->undoes)

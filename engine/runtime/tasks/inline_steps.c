@@ -2,6 +2,7 @@
  * between. That cannot be observed, because every node executes an epoch as a whole. */
 #include <assert.h>
 
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/room.h"
 
@@ -15,8 +16,10 @@ static bool is_plain(const struct task_step *step) {
 }
 
 static bool keeps_turn(const struct mrn_context *context, const struct task_step *step) {
-    return step->in_turn < TURN_STEPS_MAX && module_spent() < TURN_SPENT_MAX &&
-           !context->exhausted && !context->runtime->state.failed;
+    uint64_t spent = module_spent();
+    spent = RUNTIME_CHOOSE(context->runtime, spent, .kind = RUNTIME_CHOICE_TURN_WORK);
+    return step->in_turn < TURN_STEPS_MAX && spent < TURN_SPENT_MAX && !context->exhausted &&
+           !context->runtime->state.failed;
 }
 
 static void report_step(const struct runtime *runtime, struct runtime_step *made) {

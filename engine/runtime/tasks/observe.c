@@ -4,9 +4,14 @@
 
 #include "proto/wire_import.h"
 #include "runtime/exec/read.h"
+#include "runtime/replay.h"
 
 void runtime_observe(struct runtime *runtime, const struct runtime_observer *observer) {
     runtime->observer = observer;
+}
+
+uint64_t runtime_replay_running(const struct runtime *runtime) {
+    return runtime->context.id;
 }
 
 /* ---- events ---- */

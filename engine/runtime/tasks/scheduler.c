@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "runtime/choice.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
@@ -169,6 +170,17 @@ static void postpone_changed(void *user) {
     maroon_changed_save(&changed);
 }
 
+/* A free step cancels the count that `stepped` adds. */
+__attribute__((noinline, cold)) static void choose_work(struct execution *execution) {
+    struct mrn_context *context = &execution->runtime->context;
+    context->spent =
+        RUNTIME_CHOOSE(execution->runtime, context->spent, .kind = RUNTIME_CHOICE_STEP_WORK);
+    if (context->spent != RUNTIME_STEP_FREE)
+        return;
+    context->spent = 0;
+    execution->progress.step_count--;
+}
+
 /* Runs a step and reports it to the callback. */
 static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
@@ -184,8 +196,11 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     runtime_caller_end(&runtime->context);
     tasks_set_aside(runtime, id);
     tasks_queue_stepped(runtime, id);
-    if (runtime->stepped != NULL)
-        runtime->stepped(runtime->stepped_user, &step);
+    if (runtime->stepped == NULL)
+        return;
+    if (runtime_is_guided(runtime))
+        choose_work(execution);
+    runtime->stepped(runtime->stepped_user, &step);
 }
 
 /* Resumes one call that waits for this row, or dequeues the row if none is left. */
@@ -301,8 +316,8 @@ void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_fac
 /* Accounts for a step. Returns 1 if the caller has asked to pause the epoch. */
 static int stepped(struct execution *execution) {
     struct runtime *runtime = execution->runtime;
-    assert(execution->progress.step_count < STEPS_MAX);
     execution->progress.step_count++;
+    assert(execution->progress.step_count <= STEPS_MAX);
     execution->progress.spent += runtime->context.spent;
     runtime->context.spent = 0;
     if (runtime->state.failed)

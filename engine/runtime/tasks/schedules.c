@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
@@ -38,7 +39,10 @@ static void begin(struct runtime *runtime, const struct method_entry *method,
     memset(schedule->every, 0, sizeof schedule->every);
     memcpy(schedule->every, method->schema->every, strlen(method->schema->every));
     schedule->later = schema_zone_hash(zone_of(runtime, schedule));
-    struct maroon_task task = {.id = tasks_id(runtime),
+    uint64_t id = tasks_id(runtime);
+    id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_SCHEDULE,
+                        wire_method_key(schedule->service, schedule->method));
+    struct maroon_task task = {.id = id,
                                .turn = next_turn(runtime, schedule),
                                .begun_us = now_us,
                                .changed_us = now_us,

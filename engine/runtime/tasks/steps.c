@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/blocked.h"
@@ -253,7 +254,10 @@ enum mrn_code tasks_suspend(struct mrn_context *context,
 uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code,
                      const void *request, uint32_t request_bytes, uint64_t turn) {
     uint64_t now_us = region(runtime)->logical_time_us;
-    struct maroon_task task = {.id = tasks_id(runtime),
+    uint64_t id = tasks_id(runtime);
+    id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_CALL, wire_method_key(service, method),
+                        .request = request, .request_bytes = request_bytes);
+    struct maroon_task task = {.id = id,
                                .turn = turn,
                                .begun_us = now_us,
                                .changed_us = now_us,
