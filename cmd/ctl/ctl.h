@@ -35,7 +35,8 @@ struct ctl_options {
         markdown;
     bool force, allow_stale, any_zone;
     bool given_nodes;                 /* `nodes` is not the default */
-    uint64_t with, to_node;           /* node indexes; UINT64_MAX: not given */
+    uint64_t to_node;                 /* a node index; UINT64_MAX: not given */
+    const char *with, *since;         /* NULL: not given */
     const char *from_node, *from_dir; /* restore; NULL: not given */
     const char *prefer_zone;          /* NULL: not given */
     uint64_t count;                   /* of lines or rounds; 0: the command's own */

@@ -55,6 +55,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--response", response, TEXT), .value = "JSON"},
     {OWN("--role", roles, LIST), .value = "ROLE,...",
      .choices = "read data operate deploy admin node gateway"},
+    {OWN("--since", since, TEXT), .value = "TIME"},
     {OWN("--stage", stage, TEXT), .value = "STAGE", .choices = "waiting undoing paused ended",
      .text = "Select calls in this stage: `waiting`, `undoing`, `paused` or `ended`."},
     {OWN("--step", step, TEXT), .value = "STEP", .choices = "trust switch drop"},
@@ -62,7 +63,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--wait-s", wait_s, DECIMAL), .value = "SECONDS"},
     {OWN("--wasm", wasm, SWITCH)},
     {OWN("--window", window_s, DECIMAL), .value = "SECONDS"},
-    {OWN("--with", with, DECIMAL), .value = "NEW"},
+    {OWN("--with", with, TEXT), .value = "NEW"},
     {OWN("--yes", yes, SWITCH), .text = "Do not ask for confirmation."},
 
     {OWN("--gateway", import.gateway, TEXT), .value = "URL,...",

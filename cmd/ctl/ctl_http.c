@@ -275,6 +275,41 @@ long ctl_http_file(const char *address, const char *path, const char *file) {
     return sink.number ? 0 : status;
 }
 
+struct peek {
+    uint8_t *to;
+    size_t left_bytes;
+    curl_off_t total_bytes;
+};
+
+static size_t on_peek(char *bytes, size_t size, size_t count, void *context) {
+    struct peek *peek = context;
+    if (http_handle_status(&handle) != 200)
+        return http_handle_collect(bytes, size, count, &handle);
+    const size_t taken = size * count < peek->left_bytes ? size * count : peek->left_bytes;
+    (void)curl_easy_getinfo(handle.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &peek->total_bytes);
+    peek->to = mempcpy(peek->to, bytes, taken);
+    peek->left_bytes -= taken;
+    return peek->left_bytes > 0 ? taken : 0; /* which ends the transfer */
+}
+
+long ctl_http_peek(const char *address, const char *path, void *ret_bytes, size_t count,
+                   uint64_t *ret_total_bytes) {
+    struct peek peek = {.to = ret_bytes, .left_bytes = count};
+    char *body = NULL;
+    long status = require_node(address, SEND_TIMEOUT_MS, &body);
+    free(body);
+    if (status != 200)
+        return status;
+    CURL *easy = ctl_must(begin_transfer(path, NULL));
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)SEND_TIMEOUT_MS);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_peek);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &peek);
+    status = transfer(address, path, &body);
+    free(body);
+    *ret_total_bytes = peek.total_bytes > 0 ? (uint64_t)peek.total_bytes : 0;
+    return peek.left_bytes == 0 ? 200 : status == 200 ? 0 : status;
+}
+
 static size_t on_stream_header(char *line, size_t size, size_t count, void *context) {
     static const char EPOCH[] = "Maroon-Epoch:", STALE[] = "Maroon-Stale: true";
     struct ctl_http_stream *stream = context;

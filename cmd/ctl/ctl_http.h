@@ -20,6 +20,10 @@ const char *ctl_http_no_node(const char *otherwise);
 long ctl_http_post_json(const char *address, const char *path, const json_t *request,
                         char **ret_body);
 
+/* Reads only the first `count` bytes of a file from a node, and its length. Returns as ctl_http_file does. */
+long ctl_http_peek(const char *address, const char *path, void *ret_bytes, size_t count,
+                   uint64_t *ret_total_bytes);
+
 struct ctl_http_stream {
     bool (*write)(void *user, const char *bytes, size_t length_bytes); /* false: abort */
     void *user;

@@ -324,9 +324,10 @@ static const char *read_goal(const struct ctl_options *options, struct ctl_membe
         goal.nodes |= wire_node_bit((uint32_t)index);
     }
     if (goal.verb == CTL_MEMBER_REPLACE) {
-        if (options->with >= WIRE_NODES_MAX)
+        uint64_t with;
+        if (!options->with || !decimal_read(options->with, &with) || with >= WIRE_NODES_MAX)
             return "--with must give the index of the new node, from 0 to 6";
-        goal.replacement = wire_node_bit((uint32_t)options->with);
+        goal.replacement = wire_node_bit((uint32_t)with);
         if (goal.replacement == goal.nodes)
             return "--with must give another index; to replace a node under its own index, stop it "
                    "and start an empty node with that index";

@@ -121,7 +121,7 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
     *o = (struct ctl_options){.config = config, .json = config->json == CONFIG_ON};
     o->epoch = o->to_epoch = o->from = o->keep = o->quorum = o->cluster_id = UINT64_MAX;
     o->grace_s = GRACE_S;
-    o->wait_s = o->with = o->to_node = UINT64_MAX;
+    o->wait_s = o->to_node = UINT64_MAX;
     o->given_nodes = config_source_of(config, "admin") != CONFIG_SOURCE_DEFAULT;
     o->window_s = CTL_SECURITY_WINDOW_S;
     for (uint32_t i = 0; i < config->argument_count;) {

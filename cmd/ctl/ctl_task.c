@@ -22,8 +22,7 @@
 
 /* ---- what the words say ---- */
 
-/* "90", "90s", "10m", "2h", "3d". */
-static bool read_span(const char *text, uint64_t *ret_s) {
+bool ctl_task_read_span(const char *text, uint64_t *ret_s) {
     static const struct {
         const char *unit;
         uint64_t s;
@@ -49,7 +48,7 @@ bool ctl_task_id(const char *word, uint64_t *ret_id) {
 
 static bool check_filter(const struct ctl_options *options, const char *method, uint64_t *ret_s) {
     const char *stage = options->stage;
-    if (options->older && !read_span(options->older, ret_s))
+    if (options->older && !ctl_task_read_span(options->older, ret_s))
         fprintf(stderr,
                 "maroonctl: --older %.100s: expected a duration such as 90s, 10m, 2h or 3d\n",
                 options->older);

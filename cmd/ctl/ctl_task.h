@@ -20,6 +20,9 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
  * recent calls of their method. Reports when it leaves some out. */
 void ctl_task_long(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]);
 
+/* Reads "90", "90s", "10m", "2h" or "3d". */
+bool ctl_task_read_span(const char *text, uint64_t *ret_s);
+
 #define CTL_SPAN_BYTES 32
 const char *ctl_task_span(uint64_t us, char ret_text[CTL_SPAN_BYTES]); /* "12 min" */
 const char *ctl_task_time(uint64_t us, char ret_text[CTL_SPAN_BYTES]); /* UTC */

@@ -11,6 +11,7 @@ ctl_sources += files('ctl_cert.c', 'ctl_cert_show.c')
 ctl_sources += files('ctl_key.c', 'ctl_revoke.c', 'ctl_signing_key.c')
 ctl_client_sources = files('ctl_http.c', 'ctl_progress.c', 'ctl_tables.c', 'ctl_terminal.c', 'ctl_tls.c')
 ctl_sources += ctl_client_sources
+ctl_sources += files('history/history.c', 'history/history_node.c', 'history/history_store.c', 'history/history_version.c')
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('app/app_config.c', 'app/app_remove.c')
 ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')

@@ -1,6 +1,7 @@
 #include "controlplane/restore/restore_code.h"
 
 #include <ftw.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include "applications/applications.h"
 #include "controlplane/dump/dump_object.h"
 #include "maroon/error.h"
+#include "proto/wire_record.h"
 #include "runtime/snapshot/snapshot_format.h"
 #include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
@@ -106,4 +108,32 @@ int restore_code_make(struct restore_code *code, const struct runtime *runtime, 
         grown[code->count++] = (struct restore_machine){hash, made};
     }
     return 0;
+}
+
+struct runtime_epoch restore_epoch_of(const struct wire_record *record,
+                                      struct runtime_body *bodies) {
+    struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
+    const uint8_t *at = record->bodies;
+    for (uint32_t i = 0; i < record->body_count; i++) {
+        struct wire_record_body body;
+        const uint8_t *bytes = wire_record_body_next(&at, &body);
+        bodies[i] = (struct runtime_body){body.id, bytes, body.length_bytes};
+    }
+    epoch.bodies = bodies;
+    epoch.body_count = record->body_count;
+    return epoch;
+}
+
+int restore_code_execute(struct restore_code *code, struct runtime *runtime,
+                         const struct runtime_epoch *epoch, runtime_result_callback callback,
+                         void *user, char *text) {
+    int error;
+    /* It waits for machine code, and then for indexes, of which each attempt builds a part. */
+    while ((error = runtime_execute_epoch(runtime, epoch, callback, user)) == MRN_ERR_AGAIN)
+        if ((error = restore_code_make(code, runtime, text)))
+            return error;
+    if (error < 0)
+        snprintf(text, DUMP_TEXT_BYTES, "epoch %" PRIu64 " cannot be executed: %s", epoch->seq,
+                 mrn_error_text(error));
+    return error;
 }

@@ -31,4 +31,15 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
  * MRN_ERR_UNSUPPORTED with a message in `text` (DUMP_TEXT_BYTES). */
 int restore_code_make(struct restore_code *code, const struct runtime *runtime, char *text);
 
+/* The record as an epoch. `bodies` has room for WIRE_EPOCH_BODIES_MAX, and becomes the epoch's. */
+struct wire_record;
+struct runtime_epoch restore_epoch_of(const struct wire_record *record,
+                                      struct runtime_body *bodies);
+
+/* runtime_execute_epoch, after compiling the modules and building the indexes that the epoch needs. An
+ * error has a message in `text` (DUMP_TEXT_BYTES). */
+int restore_code_execute(struct restore_code *code, struct runtime *runtime,
+                         const struct runtime_epoch *epoch, runtime_result_callback callback,
+                         void *user, char *text);
+
 #endif

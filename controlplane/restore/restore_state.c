@@ -140,34 +140,18 @@ static int compare_state(struct restore_state *state, const struct wire_hash *ex
 
 int restore_state_execute(struct restore_state *state, const struct wire_record *record) {
     const struct wire_epoch_head *head = (const void *)record->epoch;
-    struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
-    const uint8_t *at = record->bodies;
     if (head->configuration_id != state->any->head.configuration_id) {
         snprintf(state->text, DUMP_TEXT_BYTES, "epoch %" PRIu64 ": of another configuration",
                  record->seq);
         return MRN_ERR_MISMATCH;
     }
-    for (uint32_t i = 0; i < record->body_count; i++) {
-        struct wire_record_body body;
-        const uint8_t *bytes = wire_record_body_next(&at, &body);
-        state->bodies[i] = (struct runtime_body){body.id, bytes, body.length_bytes};
-    }
-    epoch.bodies = state->bodies;
-    epoch.body_count = record->body_count;
+    const struct runtime_epoch epoch = restore_epoch_of(record, state->bodies);
     if (state->hooks->epoch)
         state->hooks->epoch(state->hooks->context, record);
-    int error = runtime_execute_epoch(state->runtime, &epoch, give_result, state);
-    while (error == MRN_ERR_AGAIN) { /* machine code; then indexes, some rows each time */
-        error = restore_code_make(&state->code, state->runtime, state->text);
-        if (error)
-            return error;
-        error = runtime_execute_epoch(state->runtime, &epoch, give_result, state);
-    }
-    if (error) {
-        snprintf(state->text, DUMP_TEXT_BYTES, "epoch %" PRIu64 " cannot be executed: %s",
-                 record->seq, mrn_error_text(error));
+    int error =
+        restore_code_execute(&state->code, state->runtime, &epoch, give_result, state, state->text);
+    if (error)
         return error;
-    }
     state->seq = record->seq;
     state->term = head->term;
     state->epoch_hash = record->hash;

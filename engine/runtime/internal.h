@@ -204,8 +204,9 @@ struct runtime {
     runtime_step_callback stepped; /* runtime_on_step; NULL: nobody asks */
     void *stepped_user;
     const struct runtime_observer *observer; /* NULL: there is none */
-    bool pause;                              /* wanted after this transaction */
-    bool paused;                             /* within the epoch of this hash, so far: */
+    mrn_handler module_call; /* runtime_module_call, or a wrapper that tells the observer */
+    bool pause;              /* wanted after this transaction */
+    bool paused;             /* within the epoch of this hash, so far: */
     struct wire_hash paused_hash;
     struct execute_progress progress;
     struct { /* of the last epoch: what its result hash is made from, until somebody asks for it */

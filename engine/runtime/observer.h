@@ -5,8 +5,8 @@
  * of four ways: with `undone`, with `kept`, with its result, or with the callback of runtime_on_step.
  * capture/capture.h interprets all of this.
  *
- * Threads: as the runtime. A callback must not execute anything, and `row`, `event` and `log` must not
- * read rows.
+ * Threads: as the runtime. A callback must not execute anything, and `event` and `log` must not read rows.
+ * In `row` and `read`, stored_find and stored_encode show the row as the running transaction sees it.
  * Ownership: arguments live until the callback returns. */
 #ifndef MAROON_RUNTIME_OBSERVER_H
 #define MAROON_RUNTIME_OBSERVER_H
@@ -47,6 +47,50 @@ struct runtime_event {
     const char *name; /* of a method; may be NULL */
     const void *text; /* any bytes; an error message may be a stored reason (proto/reasons.h) */
     size_t text_bytes;
+    /* Only for an observer with `request`, and otherwise NULL: the protobuf request of EXTERNAL_REQUESTED and
+     * COMPENSATION_REGISTERED, or the response of an EXTERNAL_RESPONDED whose code is OK. */
+    const void *message;
+    size_t message_bytes;
+};
+
+struct schema;
+struct schema_index;
+struct schema_method;
+
+enum runtime_read_kind {
+    RUNTIME_READ_KEY, /* a lookup, or a write that the stored row refuses; the row may be missing */
+    RUNTIME_READ_COUNT, /* of the table's rows */
+    RUNTIME_READ_SCAN,  /* a scan returns the row `key`, or ends if that is NULL */
+    RUNTIME_READ_SKIP /* a scan passes `count` rows without reading them, as it does to count them */
+};
+
+/* A method reads an application's table. */
+struct runtime_read {
+    enum runtime_read_kind kind;
+    uint32_t lasting_id;
+    const void *key; /* in the stored layout */
+    uint32_t key_bytes;
+    uint64_t count;
+    /* Of a scan: where it stood, as a key of the module's index. All its rows have the first `fixed_bytes`
+     * in common, and the first `given_parts` are its starting point or the previous row. */
+    const struct schema_index *index;
+    const uint64_t *position;
+    uint32_t fixed_bytes, given_parts;
+    bool descending;
+};
+
+/* A method gets a request: a transaction's, a stored call's at its start or after a checkpoint, or a
+ * compensation's, which has an id of its own. */
+struct runtime_request {
+    uint64_t call;
+    const struct schema *schema; /* of the version that runs */
+    const struct schema_method *method;
+    const void *bytes; /* protobuf, not validated yet */
+    size_t length_bytes;
+    const char *caller; /* encoded (proto/caller.h) */
+    uint32_t caller_bytes;
+    bool
+        runs; /* false: it is queued, an access rule refuses it, or its idempotency key answers it */
 };
 
 struct runtime_choice;
@@ -64,14 +108,20 @@ struct runtime_observer {
     void (*controlled)(void *user);
     /* May be NULL. Unlike the other callbacks, it changes what the runtime does (runtime/replay.h). */
     uint64_t (*choose)(void *user, const struct runtime_choice *choice);
+    /* These two may be NULL, and only cover applications with a schema. `read` slows execution down. */
+    void (*read)(void *user, const struct runtime_read *read);
+    void (*request)(void *user, const struct runtime_request *request);
     void *user;
 };
 
-/* The observer must outlive its use. NULL removes it. */
+/* Call it between epochs. The observer must outlive its use. NULL removes it. */
 void runtime_observe(struct runtime *runtime, const struct runtime_observer *observer);
 
-struct schema;
-struct schema_method;
+/* Between epochs: executes an admin command (proto/wire_orders.h) that is not in the log, at the time of the
+ * last epoch. The state then differs from the cluster's. AGAIN: as for runtime_execute_epoch. INVALID: the
+ * state's level has no such command. NO_MEMORY. */
+int runtime_order_now(struct runtime *runtime, const void *order, uint32_t order_bytes,
+                      struct runtime_order_outcome *ret_outcome);
 
 /* `schema` is NULL for a method of an application without one. */
 typedef void (*runtime_method_callback)(void *user, const char *service, const char *method,

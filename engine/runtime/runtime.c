@@ -28,6 +28,7 @@ int runtime_open(const struct runtime_config *config, struct runtime **ret_runti
     if (runtime == NULL)
         return MRN_ERR_NO_MEMORY;
     runtime->config = *config;
+    runtime->module_call = runtime_module_call;
     if (runtime_hash_none(&config->origin_hash))
         runtime->config.origin_hash = config->genesis_hash;
     int error = runtime_watch_open(runtime);

@@ -155,6 +155,20 @@ int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
     return error;
 }
 
+int runtime_order_now(struct runtime *runtime, const void *order, uint32_t order_bytes,
+                      struct runtime_order_outcome *ret_outcome) {
+    const struct runtime_epoch epoch = {.seq = region(runtime)->exec_seq,
+                                        .logical_time_us = region(runtime)->logical_time_us,
+                                        .order = order,
+                                        .order_bytes = order_bytes};
+    int error = runtime_order_check(runtime, &epoch);
+    if (error == 0)
+        error = runtime_order(runtime, &epoch, ret_outcome);
+    if (error == 0 && runtime->observer != NULL)
+        runtime->observer->controlled(runtime->observer->user);
+    return error;
+}
+
 /* ---- work without a command ---- */
 
 bool runtime_deployment_due(const struct runtime *runtime) {

@@ -7,6 +7,7 @@
 #include "runtime/exec/callers.h"
 #include "runtime/exec/idempotency.h"
 #include "runtime/exec/import.h"
+#include "runtime/exec/observe.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -240,11 +241,15 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (method != NULL && runtime_has_rules(method) &&
         !runtime_rules_admit(&runtime->context, method) &&
         !(MUTANT(rule_after_key) && request->keyed &&
-          runtime_key_is_known(runtime, request->extension.idempotency_key)))
+          runtime_key_is_known(runtime, request->extension.idempotency_key))) {
+        runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
         return runtime_rules_refuse(&runtime->context, method);
+    }
     enum mrn_code code;
-    if (request->keyed && runtime_idempotency_answer(runtime, &request->extension, &code))
+    if (request->keyed && runtime_idempotency_answer(runtime, &request->extension, &code)) {
+        runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
         return code;
+    }
     if (method == NULL)
         return execute_unlisted(execution, id, request);
     bool tasks = method->schema != NULL && runtime->deployment != NULL;

@@ -46,7 +46,7 @@ static int service_add(struct runtime *runtime, struct methods *methods,
         const struct mrn_method *method = &service->methods[i];
         const struct schema_method *schema =
             method_schema(application, descriptor->name, method->name);
-        mrn_handler handler = schema != NULL ? runtime_module_call : method->handler;
+        mrn_handler handler = schema != NULL ? runtime->module_call : method->handler;
         if (handler == NULL ||
             (schema != NULL && schema->call == NULL && application->schema->call == NULL) ||
             protobuf_c_service_descriptor_get_method_by_name(descriptor, method->name) == NULL)
@@ -78,13 +78,14 @@ static int config_add(struct runtime *runtime, struct methods *methods) {
 
 /* ---- of what is deployed ---- */
 
-static int deployed_add(struct methods *methods, const struct row_application *application) {
+static int deployed_add(const struct runtime *runtime, struct methods *methods,
+                        const struct row_application *application) {
     const struct schema *schema = application->schema;
     int error = 0;
     for (uint32_t i = 0; schema != NULL && i < schema->method_count && error == 0; i++) {
         const struct schema_method *method = &schema->methods[i];
         struct method_entry entry = {
-            .handler = runtime_module_call, .schema = method, .application = application};
+            .handler = runtime->module_call, .schema = method, .application = application};
         error = method_add(methods, method->service, method->name, &entry);
     }
     return error;
@@ -114,7 +115,7 @@ int runtime_methods_make(struct runtime *runtime) {
     int error = config_add(runtime, &methods);
     for (uint32_t a = 0; runtime->deployment != NULL && a < RUNTIME_APPLICATIONS_MAX && error == 0;
          a++)
-        error = deployed_add(&methods, &runtime->deployment->applications[a].rows);
+        error = deployed_add(runtime, &methods, &runtime->deployment->applications[a].rows);
     if (error != 0) {
         free(methods.entries);
         return error;

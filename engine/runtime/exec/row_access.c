@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/exec/observe.h"
 #include "runtime/exec/row_slots.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -38,6 +39,7 @@ static void row_text(const struct schema_table *table, const void *row, const ch
 _Noreturn static void stop_row(enum mrn_code code, const struct schema_table *table,
                                const void *row, const char *matter) {
     char text[ROW_NAME_BYTES];
+    module_observe_refused(table, row);
     row_text(table, row, matter, text);
     module_stop(code, text);
 }
@@ -171,6 +173,10 @@ static void stored_key(const struct row_table *table, const void *from, uint64_t
     (void)schema_convert_key(table->to_rows, key, ret_key); /* is as wide or wider */
 }
 
+void module_stored_key(const struct row_table *table, const void *row, uint64_t *ret_key) {
+    stored_key(table, row, ret_key);
+}
+
 bool module_read_stored(const struct row_table *table, const void *row, uint64_t *ret_stored) {
     uint64_t key[KEY_WORDS];
     stored_key(table, row, key);
@@ -240,8 +246,11 @@ __attribute__((noinline, cold)) static bool get_tracked(const struct row_table *
                                                         const void *key, void *ret_row) {
     uint64_t stored[KEY_WORDS];
     stored_key(table, key, stored);
-    read_set_add_key(module_rows()->read_set, watch_table_number(table), stored,
-                     table->schema->key_bytes);
+    if (module_observes_reads())
+        module_observe_read(table, (struct runtime_read){.kind = RUNTIME_READ_KEY, .key = stored});
+    else
+        read_set_add_key(module_rows()->read_set, watch_table_number(table), stored,
+                         table->schema->key_bytes);
     return get_any(table, key, ret_row);
 }
 
@@ -260,10 +269,19 @@ uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
     return get_plain(t, copy, t->schema->key_bytes, ret_row);
 }
 
+__attribute__((noinline, cold)) static void track_count(const struct row_table *table) {
+    if (module_observes_reads())
+        module_observe_read(
+            table, (struct runtime_read){.kind = RUNTIME_READ_COUNT,
+                                         .count = runtime_generations_count(&table->rows)});
+    else
+        read_set_add_table(module_rows()->read_set, watch_table_number(table));
+}
+
 uint64_t mrn_row_count(uint32_t table) {
     const struct row_table *t = module_table(table);
     if (WATCH_ACTIVE(module_rows()->read_set))
-        read_set_add_table(module_rows()->read_set, watch_table_number(t));
+        track_count(t);
     return runtime_generations_count(&t->rows);
 }
 
@@ -304,6 +322,7 @@ static void check_unique(const struct row_table *table, uint32_t place, const vo
     uint64_t other[ROW_WORDS] = {0};
     char name[160], matter[320];
     schema_index_row(index, found, other);
+    module_observe_refused(table->schema, other);
     schema_key_text(table->schema, other, name, sizeof name);
     snprintf(matter, sizeof matter, "has the same values as %s, and %s is unique", name,
              index->name);

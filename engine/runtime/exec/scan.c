@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/exec/observe.h"
 #include "runtime/exec/scan_visits.h"
 #include "runtime/internal.h"
 #include "runtime/tables/words.h"
@@ -342,7 +343,7 @@ __attribute__((noinline)) static uint32_t skip_rows(struct scan *scan,
 /* ---- the next row ---- */
 
 /* Adds the scan's fixed prefix to the read set, and the row that it is about to return. */
-__attribute__((noinline, cold)) static void track_next(const struct scan *scan) {
+static void add_to_read_set(const struct scan *scan) {
     const struct row_table *table = module_table(scan->head.table);
     const struct schema_index *code = index_at(table, scan->head.index);
     const uint32_t place = index_place(table, scan->head.index);
@@ -362,10 +363,52 @@ __attribute__((noinline, cold)) static void track_next(const struct scan *scan) 
     read_set_add_key(rows->read_set, watch_table_number(table), key, table->schema->key_bytes);
 }
 
+/* Set by observe_next for the one call of mrn_scan_next that it makes, which clears it at once. */
+static _Thread_local bool is_observed;
+
+/* Returns whether observe_next must take over. */
+__attribute__((noinline, cold)) static bool track_next(const struct scan *scan) {
+    if (!module_observes_reads()) {
+        add_to_read_set(scan);
+        return false;
+    }
+    const bool was_observed = is_observed;
+    is_observed = false;
+    return !was_observed;
+}
+
+/* Advances the scan, and reports what that has returned. */
+/* NOLINTNEXTLINE(misc-no-recursion): one level deep */
+__attribute__((noinline, cold)) static uint32_t observe_next(struct scan *scan, void *ret_row) {
+    const struct row_table *table = module_table(scan->head.table);
+    const struct schema_index *code = index_at(table, scan->head.index);
+    uint64_t key[KEY_WORDS];
+    struct scan before;
+    memcpy(&before, scan, scan_bytes(code));
+    is_observed = true;
+    const uint32_t count = mrn_scan_next(scan, ret_row);
+    const bool skips = (before.head.flags & MRN_SCAN_SKIP) && module_scans_skip();
+    const uint32_t given = (before.head.flags & ~SCAN_TAG_HIGH) >> SCAN_GIVEN_SHIFT;
+    if (!skips && count > 0)
+        module_stored_key(table, ret_row, key);
+    module_observe_read(
+        table,
+        (struct runtime_read){.kind = skips ? RUNTIME_READ_SKIP : RUNTIME_READ_SCAN,
+                              .key = !skips && count > 0 ? key : NULL,
+                              .count = count,
+                              .index = code,
+                              .position = before.key,
+                              .fixed_bytes = before.head.fixed_bytes,
+                              .given_parts = given < code->part_count ? given : code->part_count,
+                              .descending = (before.head.flags & MRN_SCAN_DOWN) != 0});
+    return count;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
 uint32_t mrn_scan_next(void *at, void *ret_row) {
     struct scan *scan = at;
-    if (WATCH_ACTIVE(module_rows()->read_set))
-        track_next(scan);
+    if (WATCH_ACTIVE(module_rows()->read_set) && track_next(scan))
+        return observe_next(scan, ret_row);
     const struct row_table *table = module_table(scan->head.table);
     const struct schema_index *code = index_at(table, scan->head.index);
     if ((scan->head.flags & MRN_SCAN_SKIP) && module_scans_skip())

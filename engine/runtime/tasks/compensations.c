@@ -92,7 +92,9 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
     tasks_observe(module_current->runtime,
                   (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_REGISTERED,
                                          .call = task->id,
-                                         .name = name});
+                                         .name = name,
+                                         .message = deferred->bytes + deferred->names_bytes,
+                                         .message_bytes = deferred->request_bytes});
 }
 
 static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
@@ -303,7 +305,7 @@ static enum mrn_code call(struct execution *execution, const struct compensating
     context->response_bytes = 0;
     if (!tasks_method(runtime, &called, &method))
         return mrn_fail(context, MRN_CODE_UNIMPLEMENTED, "its method is gone");
-    method.handler = runtime_module_call;
+    method.handler = runtime->module_call;
     uint64_t id = tasks_id(runtime);
     id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_COMPENSATION,
                         wire_method_key(u->undo.service, u->undo.method));

@@ -1,14 +1,11 @@
 #include "runtime/tasks/observe.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/wire_import.h"
 #include "runtime/exec/read.h"
 #include "runtime/replay.h"
-
-void runtime_observe(struct runtime *runtime, const struct runtime_observer *observer) {
-    runtime->observer = observer;
-}
 
 uint64_t runtime_replay_running(const struct runtime *runtime) {
     return runtime->context.id;
@@ -17,8 +14,13 @@ uint64_t runtime_replay_running(const struct runtime *runtime) {
 /* ---- events ---- */
 
 void tasks_observe(const struct runtime *runtime, struct runtime_event event) {
-    if (tasks_observed(runtime))
-        runtime->observer->event(runtime->observer->user, &event);
+    if (!tasks_observed(runtime))
+        return;
+    if (runtime->observer->request == NULL) {
+        event.message = NULL;
+        event.message_bytes = 0;
+    }
+    runtime->observer->event(runtime->observer->user, &event);
 }
 
 void tasks_observe_method(const struct runtime *runtime, struct runtime_event event, uint32_t code,
@@ -61,7 +63,15 @@ static void observe_ask(const struct runtime *runtime, const struct maroon_outsi
     event.number = ask->taken;
     event.compensation = ask->undoes != 0;
     event.name = name;
+    void *request = NULL;
+    if (event.kind == RUNTIME_EVENT_EXTERNAL_REQUESTED && runtime->observer->request != NULL &&
+        (request = malloc((size_t)ask->request_bytes + 1)) != NULL) {
+        pieces_read(runtime, ask->text, PIECE_ASK, ask->names_bytes, request, ask->request_bytes);
+        event.message = request;
+        event.message_bytes = ask->request_bytes;
+    }
     tasks_observe(runtime, event);
+    free(request);
 }
 
 void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
@@ -80,7 +90,9 @@ void tasks_observe_response(const struct runtime *runtime, const struct maroon_o
                 (struct runtime_event){.kind = RUNTIME_EVENT_EXTERNAL_RESPONDED,
                                        .code = code,
                                        .text = message,
-                                       .text_bytes = code != MRN_CODE_OK ? message_bytes : 0});
+                                       .text_bytes = code != MRN_CODE_OK ? message_bytes : 0,
+                                       .message = code == MRN_CODE_OK ? message : NULL,
+                                       .message_bytes = code == MRN_CODE_OK ? message_bytes : 0});
 }
 
 void tasks_observe_kept(const struct runtime *runtime) {

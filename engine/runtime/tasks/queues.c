@@ -5,6 +5,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/observe.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
 #include "schema/pb_reader.h"
@@ -257,8 +258,11 @@ static void enqueue(void *user) {
     tasks_store_unstarted(runtime, step);
     add(runtime, &ticket, step->task.id, false);
     tasks_check_room(runtime);
-    if (tasks_observed(runtime))
-        tasks_observe_wait(runtime, &step->task);
+    if (!tasks_observed(runtime))
+        return;
+    runtime_observe_request(runtime, runtime->context.method, step->task.id, step->request,
+                            request_bytes, false);
+    tasks_observe_wait(runtime, &step->task);
 }
 
 bool tasks_enqueue(struct mrn_context *context, enum mrn_code *ret_code) {

@@ -496,7 +496,7 @@ static enum mrn_code go_on(struct mrn_context *context, const void *request, siz
     pieces_read(runtime, task->id, PIECE_TASK, from_bytes, bytes, length_bytes);
     if (!resumes) {
         note_start(runtime, step, context->method);
-        return runtime_module_call(context, bytes, length_bytes);
+        return runtime->module_call(context, bytes, length_bytes);
     }
     enum mrn_code code = MRN_CODE_OK;
     if (length_bytes >= COMPARED_MIN_BYTES)

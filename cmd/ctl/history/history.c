@@ -1,0 +1,286 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "ctl/ctl_progress.h"
+#include "ctl/ctl_task.h"
+#include "ctl/history/history_private.h"
+#include "hugepages/preflight/groups.h"
+#include "runtime/snapshot/restore_file.h"
+
+#define PROGRAM_BYTES (UINT64_C(128) << 20) /* compilers, buffers and a range of the log */
+
+bool history_fail(const char *format, ...) {
+    va_list arguments;
+    ctl_progress_end();
+    va_start(arguments, format);
+    fputs("maroonctl: ", stderr);
+    vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    return false;
+}
+
+/* ---- the start ---- */
+
+static bool read_time(const char *text, uint64_t *ret_s) {
+    static const char *const FORMATS[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F"};
+    const uint64_t now_s = (uint64_t)time(NULL);
+    uint64_t ago_s;
+    if (ctl_task_read_span(text, &ago_s)) {
+        *ret_s = ago_s < now_s ? now_s - ago_s : 1;
+        return true;
+    }
+    for (size_t i = 0; i < sizeof FORMATS / sizeof *FORMATS; i++) {
+        struct tm parts = {0};
+        const char *rest = strptime(text, FORMATS[i], &parts);
+        if (rest && (!*rest || !strcmp(rest, "Z")) && timegm(&parts) > 0) {
+            *ret_s = (uint64_t)timegm(&parts);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool history_read_start(const struct ctl_options *options, const char *since,
+                        struct history_request *request) {
+    uint64_t since_s = 0;
+    if (since && options->epoch != UINT64_MAX)
+        return history_fail("give either a time or --epoch");
+    if (options->epoch == 0)
+        return history_fail("--epoch 0: the first epoch is 1");
+    if (since && !read_time(since, &since_s))
+        return history_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
+                            "or a UTC time such as \"2026-01-31 14:05\"",
+                            since);
+    request->time_us = since_s * 1000000;
+    request->epoch = options->epoch != UINT64_MAX ? options->epoch : 0;
+    return true;
+}
+
+bool history_precedes(const struct history_request *request, uint64_t epoch, uint64_t time_us) {
+    return request->epoch ? epoch < request->epoch : time_us < request->time_us;
+}
+
+bool history_refuse_start(const char *where, uint64_t epoch, uint64_t time_us, const char *advice) {
+    char time[CTL_SPAN_BYTES];
+    return history_fail("history is missing: the oldest usable start in %s is --since \"%s\" (UTC) "
+                        "or --epoch %" PRIu64 "; %s",
+                        where, ctl_task_time(time_us + 1000000, time), epoch + 1, advice);
+}
+
+/* ---- room ---- */
+
+static uint64_t mib(uint64_t bytes) {
+    return (bytes + (1 << 20) - 1) >> 20;
+}
+
+bool history_fits(const struct history *history) {
+    const struct system system = {""};
+    const uint32_t count = history->request.runtime_count;
+    /* Indexes and page hashes are not in a snapshot. */
+    const uint64_t needed =
+        count * (history->state_bytes + history->state_bytes / 4) + PROGRAM_BYTES;
+    uint64_t available_kb = UINT64_MAX >> 10;
+    struct groups groups;
+    struct statvfs disk;
+    char text[8192];
+    if (!system_read(&system, text, sizeof text, "proc/meminfo"))
+        (void)system_field(text, "MemAvailable:", &available_kb);
+    groups_read(&system, &groups);
+    const bool of_group = groups.memory_bytes < available_kb << 10;
+    const uint64_t available = of_group ? groups.memory_bytes : available_kb << 10;
+    if (needed > available)
+        return history_fail("not enough memory: %" PRIu32 " %s of the state (%" PRIu64
+                            " MiB) would take about %" PRIu64 " MiB, and %" PRIu64
+                            " MiB are available%s%s; run this on a machine with more memory",
+                            count, count == 1 ? "copy" : "copies", mib(history->state_bytes),
+                            mib(needed), available >> 20, of_group ? " to the control group " : "",
+                            of_group ? groups.memory_path : "");
+    if (!statvfs(history->directory, &disk) &&
+        (uint64_t)disk.f_bavail * disk.f_frsize < history->state_bytes)
+        return history_fail("not enough space in %s for the state (%" PRIu64
+                            " MiB); set TMPDIR to a larger file system",
+                            history->directory, mib(history->state_bytes));
+    return true;
+}
+
+/* ---- opening ---- */
+
+static bool make_directory(struct history *history) {
+    const char *temporary = getenv("TMPDIR");
+    snprintf(history->directory, sizeof history->directory, "%.400s/maroonctl-XXXXXX",
+             temporary && *temporary ? temporary : "/tmp");
+    if (!mkdtemp(history->directory))
+        return history_fail("cannot create %s: %s", history->directory, strerror(errno));
+    snprintf(history->file, sizeof history->file, "%s/state", history->directory);
+    restore_code_open(&history->code, history->file);
+    return true;
+}
+
+struct history *history_open(const struct ctl_options *options,
+                             const struct history_request *request) {
+    struct history *history = ctl_must(calloc(1, sizeof *history));
+    history->request = *request;
+    history->base_fd = -1;
+    history->first_wanted = UINT64_MAX;
+    history->may_be_dev = !*options->config->applications;
+    history->bodies = ctl_must(calloc(WIRE_EPOCH_BODIES_MAX, sizeof *history->bodies));
+    bool good = make_directory(history) &&
+                (*options->config->store_url ? history_store_open(history, options)
+                                             : history_node_open(history, options));
+    if (good && request->epoch > history->span.last_epoch)
+        good = history_fail("there is no epoch %" PRIu64 ": the last one in %s is %" PRIu64,
+                            request->epoch, history->span.source, history->span.last_epoch);
+    if (good)
+        return history;
+    history_close(history);
+    return NULL;
+}
+
+void history_close(struct history *history) {
+    if (!history)
+        return;
+    history_node_close(&history->node);
+    restore_state_close(&history->dumps);
+    if (history->has_store)
+        dump_store_close(&history->store.store);
+    restore_code_close(&history->code);
+    if (history->base_fd >= 0)
+        close(history->base_fd);
+    if (*history->file) {
+        (void)unlink(history->file);
+        (void)rmdir(history->directory);
+    }
+    free(history->bodies);
+    free(history);
+}
+
+const struct history_span *history_span(const struct history *history) {
+    return &history->span;
+}
+
+/* ---- runtimes ---- */
+
+/* `fd` is a snapshot, or -1 for the empty state. */
+static struct runtime *load(struct history *history, int fd) {
+    char text[DUMP_TEXT_BYTES], why[APPLICATIONS_ERROR_BYTES];
+    struct runtime_snapshot_info info;
+    struct runtime *runtime = NULL;
+    int error = restore_code_runtime(&history->code, &history->head, &runtime, text);
+    if (error == MRN_ERR_UNSUPPORTED && history->may_be_dev && applications_choose("echo", why)) {
+        runtime_close(runtime); /* that is the only built-in application of `app dev` */
+        runtime = NULL;
+        error = restore_code_runtime(&history->code, &history->head, &runtime, text);
+    }
+    history->may_be_dev = false;
+    if (!error && fd >= 0 && (error = runtime_restore_file(runtime, fd, &info)))
+        snprintf(text, sizeof text, "cannot load the state: %s", mrn_error_text(error));
+    if (!error)
+        return runtime;
+    runtime_close(runtime);
+    (void)history_fail("%s", text);
+    return NULL;
+}
+
+/* The file is unlinked at once, so that no copy of the data remains if the process is killed. */
+static bool download(struct history *history) {
+    struct snapshot_head head;
+    if (!(history->has_store ? history_store_download(history) : history_node_download(history)))
+        return false;
+    history->base_fd = open(history->file, O_RDONLY | O_CLOEXEC);
+    (void)unlink(history->file);
+    if (history->base_fd < 0 || read(history->base_fd, &head, sizeof head) != sizeof head)
+        return history_fail("cannot read the snapshot from %s", history->span.source);
+    return head.seq == history->span.base_epoch ||
+           history_fail("%s has just replaced its snapshot; try again", history->span.source);
+}
+
+struct runtime *history_runtime(struct history *history) {
+    if (history->span.base_epoch > 0 && history->base_fd < 0 && !download(history))
+        return NULL;
+    return load(history, history->base_fd);
+}
+
+static int write_file(void *file, const void *bytes, size_t length_bytes) {
+    return fwrite(bytes, 1, length_bytes, file) == length_bytes ? 0 : MRN_ERR_IO;
+}
+
+struct runtime *history_copy(struct history *history, struct runtime *runtime) {
+    struct runtime_snapshot_info info;
+    struct runtime *copy = NULL;
+    FILE *file = fopen(history->file, "w+e");
+    (void)unlink(history->file);
+    if (file && !runtime_snapshot_write(runtime, write_file, file, &info) && !fflush(file))
+        copy = load(history, fileno(file));
+    else
+        (void)history_fail("cannot copy the state to %s: %s", history->directory, strerror(errno));
+    if (file)
+        (void)fclose(file);
+    return copy;
+}
+
+/* ---- epochs ---- */
+
+int history_deliver(struct history *history, const struct wire_record *record,
+                    const struct wire_hash *result_hash, const struct wire_hash *state_hash) {
+    if (record->seq <= history->after_epoch)
+        return 0;
+    struct history_epoch epoch = {.epoch = restore_epoch_of(record, history->bodies),
+                                  .result_hash = result_hash,
+                                  .state_hash = state_hash};
+    /* Time can be rewound, and the wanted epochs must still be consecutive. */
+    if (record->seq < history->first_wanted &&
+        !history_precedes(&history->request, record->seq, epoch.epoch.logical_time_us))
+        history->first_wanted = record->seq;
+    epoch.is_wanted = record->seq >= history->first_wanted;
+    ctl_progress(history->label, record->seq - history->after_epoch,
+                 history->span.last_epoch - history->after_epoch, "epochs");
+    return history->visit(history->user, &epoch);
+}
+
+bool history_each(struct history *history, uint64_t after_epoch, const char *label,
+                  history_visit *visit, void *user) {
+    history->visit = visit;
+    history->user = user;
+    history->label = label;
+    history->after_epoch = after_epoch;
+    int result = history->has_store ? history_store_each(history) : 0;
+    if (result == 0)
+        result = history_node_each(history);
+    ctl_progress_end();
+    return result >= 0;
+}
+
+bool history_execute(struct history *history, struct runtime *runtime,
+                     const struct runtime_epoch *epoch, runtime_result_callback callback,
+                     void *user) {
+    char text[DUMP_TEXT_BYTES];
+    int result;
+    do
+        result = restore_code_execute(&history->code, runtime, epoch, callback, user, text);
+    while (result > 0); /* a callback has paused it */
+    return result == 0 || history_fail("%s", text);
+}
+
+bool history_verify(struct runtime *runtime, const struct history_epoch *epoch) {
+    const char *differs = NULL;
+    if (epoch->result_hash) {
+        const struct wire_hash hash = runtime_result_hash(runtime);
+        differs = memcmp(&hash, epoch->result_hash, sizeof hash) ? "result" : NULL;
+    }
+    if (!differs && epoch->state_hash) {
+        const struct wire_hash hash = runtime_state_hash(runtime);
+        differs = memcmp(&hash, epoch->state_hash, sizeof hash) ? "state" : NULL;
+    }
+    return !differs || history_fail("the replay is not exact: its %s hash at epoch %" PRIu64
+                                    " differs from the cluster's; use the maroonctl of the nodes' "
+                                    "release, and report a bug if that fails too",
+                                    differs, epoch->epoch.seq);
+}

@@ -1,0 +1,275 @@
+/* History from the object store: a dump, and the log ranges that later dumps have stored. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ctl/ctl_progress.h"
+#include "ctl/ctl_task.h"
+#include "ctl/history/history_private.h"
+
+#define DEFAULT_SPAN_US (UINT64_C(3600) * 1000000)
+
+static bool fail_store(const struct history *history) {
+    return history_fail("cannot read the dumps: %s", history->store.text);
+}
+
+/* ---- searching. It reads few of the manifests, of which a week has 10,080. ---- */
+
+struct search {
+    struct history *history;
+    struct dump_listed *list;
+    uint32_t count;
+    uint64_t cluster_id; /* 0: not known yet */
+};
+
+/* False: it is damaged, or of another cluster. */
+static bool get_manifest(struct search *search, uint32_t index,
+                         struct dump_manifest *ret_manifest) {
+    struct dump_command *store = &search->history->store;
+    if (dump_manifest_get(&store->store, &store->key, search->list[index].path, ret_manifest,
+                          store->text))
+        return false;
+    if (!search->cluster_id)
+        search->cluster_id = ret_manifest->cluster_id;
+    if (ret_manifest->cluster_id != search->cluster_id)
+        dump_manifest_free(ret_manifest);
+    else
+        return true;
+    return false;
+}
+
+enum side { SIDE_UNKNOWN, SIDE_BEFORE, SIDE_AT, SIDE_AFTER };
+typedef enum side side_of(struct search *search, const struct dump_manifest *manifest);
+
+/* Bisects the dumps, and steps over those whose side is unknown. Returns the epoch of the last one that
+ * lies before what is wanted, or 0. */
+static uint64_t bisect(struct search *search, side_of *judge) {
+    uint64_t before = 0;
+    for (uint32_t low = 0, high = search->count; low < high;) {
+        const uint32_t middle = low + (high - low) / 2;
+        enum side side = SIDE_UNKNOWN;
+        uint32_t at = middle;
+        for (; at < high; at++) {
+            struct dump_manifest manifest;
+            ctl_progress("Searching the dumps", 0, 0, NULL);
+            if (!get_manifest(search, at, &manifest))
+                continue;
+            side = judge(search, &manifest);
+            dump_manifest_free(&manifest);
+            if (side != SIDE_UNKNOWN)
+                break;
+        }
+        if (side == SIDE_AT)
+            break;
+        if (side == SIDE_BEFORE) {
+            before = search->list[at].seq;
+            low = at + 1;
+        } else {
+            high = middle;
+        }
+    }
+    ctl_progress_end();
+    return before;
+}
+
+static enum side side_of_start(struct search *search, const struct dump_manifest *manifest) {
+    return history_precedes(&search->history->request, manifest->head.seq,
+                            manifest->head.logical_time_us)
+               ? SIDE_BEFORE
+               : SIDE_AFTER;
+}
+
+struct call_search {
+    struct history_request *request;
+    enum side side;
+};
+
+/* A range's ids are executed in order, so any of them shows on which side the call is. */
+static int find_call(void *context, const struct wire_record *record,
+                     const struct wire_hash *state_hash) {
+    struct call_search *search = context;
+    const uint64_t call = search->request->call;
+    const uint8_t *at = record->bodies;
+    (void)state_hash;
+    for (uint32_t i = 0; i < record->body_count; i++) {
+        struct wire_record_body body;
+        (void)wire_record_body_next(&at, &body);
+        if (wire_tx_range(body.id) != wire_tx_range(call))
+            continue;
+        search->side = body.id < call ? SIDE_BEFORE : body.id == call ? SIDE_AT : SIDE_AFTER;
+        if (body.id == call)
+            search->request->epoch = record->seq;
+        if (body.id >= call)
+            return 1;
+    }
+    return 0;
+}
+
+static enum side side_of_call(struct search *search, const struct dump_manifest *manifest) {
+    struct dump_command *store = &search->history->store;
+    struct dump_manifest only = *manifest;
+    const struct dump_history dumps = {
+        .store = &store->store, .key = &store->key, .manifests = &only, .manifest_count = 1};
+    struct call_search call = {&search->history->request, SIDE_UNKNOWN};
+    uint64_t reached;
+    if (manifest->stretch_count > 0)
+        (void)dump_history_read(&dumps, manifest->stretches[0].first_seq - 1,
+                                &manifest->stretches[0].previous_hash,
+                                manifest->stretches[manifest->stretch_count - 1].last_seq,
+                                find_call, &call, &reached, store->text);
+    return call.side;
+}
+
+/* Completes the request's start, and finds the epoch of the dump before it, or 0. */
+static bool find_base(struct search *search, uint64_t *ret_epoch) {
+    struct history_request *request = &search->history->request;
+    struct dump_manifest newest;
+    uint32_t index = search->count;
+    while (index > 0 && !get_manifest(search, index - 1, &newest))
+        index--;
+    if (index == 0)
+        return *search->history->store.text
+                   ? fail_store(search->history)
+                   : history_fail("the store holds no dump of this cluster");
+    search->count = index;
+    const uint64_t end_us = newest.head.logical_time_us;
+    dump_manifest_free(&newest);
+    if (!request->epoch && !request->time_us && request->call)
+        (void)bisect(search, side_of_call);
+    if (!request->epoch && !request->time_us) {
+        request->time_us = end_us > DEFAULT_SPAN_US ? end_us - DEFAULT_SPAN_US : 1;
+        request->may_start_later = true;
+    }
+    *ret_epoch = bisect(search, side_of_start);
+    return true;
+}
+
+/* ---- opening ---- */
+
+/* The first dump after `epoch` from which the store's epochs have no gap. */
+static const struct dump_manifest *first_usable(const struct dump_history *dumps, uint64_t epoch) {
+    const struct dump_manifest *first = &dumps->manifests[dumps->manifest_count - 1];
+    while (first > dumps->manifests && first[-1].head.seq >= epoch &&
+           dump_history_end(dumps, first[-1].head.seq) >= first->head.seq)
+        first--;
+    return first;
+}
+
+/* Chooses the base among the loaded manifests. `end` is 0 if there is none before the start. */
+static bool choose_base(struct history *history, uint64_t end) {
+    struct restore_state *state = &history->dumps;
+    const struct dump_manifest *newest = state->any;
+    history->store_end = end;
+    if (end >= newest->head.seq)
+        return true;
+    const struct dump_manifest *first = first_usable(&state->history, end);
+    char advice[320];
+    if (history->request.may_start_later && newest->stretch_count > 0) {
+        state->base = first;
+        history->store_end = dump_history_end(&state->history, first->head.seq);
+        return true;
+    }
+    if (first == newest && newest->stretch_count == 0)
+        return history_fail(
+            "the newest dump has no transactions, only the state: dumps record them "
+            "with `durability = disk`, and not with `durability = memory`");
+    if (end == 0)
+        snprintf(advice, sizeof advice, "`maroonctl set dump-keep` keeps more dumps");
+    else
+        snprintf(advice, sizeof advice,
+                 "the dumps have a gap after epoch %" PRIu64
+                 ", as after an outage of the store; a larger `retain-bytes` bridges longer ones",
+                 end);
+    return history_refuse_start("the dumps", first->head.seq, first->head.logical_time_us, advice);
+}
+
+bool history_store_open(struct history *history, const struct ctl_options *options) {
+    struct dump_command *store = &history->store;
+    struct restore_state *state = &history->dumps;
+    struct search search = {.history = history,
+                            .cluster_id =
+                                options->cluster_id == UINT64_MAX ? 0 : options->cluster_id};
+    uint64_t base = 0, end = 0;
+    if (ctl_dump_open(store, options) != 0)
+        return false;
+    history->has_store = true;
+    const bool found = dump_list(&store->store, &search.list, &search.count, store->text)
+                           ? fail_store(history)
+                           : find_base(&search, &base);
+    free(search.list);
+    if (!found)
+        return false;
+    const int error = restore_state_open(state, &store->store, &store->key, search.cluster_id, base,
+                                         &end, store->text);
+    if (error && (error != MRN_ERR_NOT_FOUND || !state->any))
+        return fail_store(history);
+    if (!choose_base(history, end))
+        return false;
+    history->head = (state->base ? state->base : state->any)->head;
+    history->span =
+        (struct history_span){.base_epoch = state->base ? history->head.seq : 0,
+                              .base_time_us = state->base ? history->head.logical_time_us : 0,
+                              .last_epoch = history->store_end,
+                              .source = "the dumps"};
+    for (uint32_t i = 0; i < state->history.manifest_count; i++) {
+        const uint64_t bytes = snapshot_stream_bytes(state->history.manifests[i].tail.page_count);
+        history->state_bytes = bytes > history->state_bytes ? bytes : history->state_bytes;
+    }
+    if (!history_fits(history))
+        return false;
+    history_node_extend(history, options);
+    char time[CTL_SPAN_BYTES];
+    const uint64_t end_us = state->any->head.logical_time_us;
+    if (!history->node.address && !history->request.epoch && history->request.time_us > end_us)
+        return history_fail("the dumps end at %s UTC; give an earlier time, or a node with --admin",
+                            ctl_task_time(end_us, time));
+    return true;
+}
+
+/* ---- reading ---- */
+
+static void show_download(void *context, const struct dump_progress *progress) {
+    (void)context;
+    ctl_progress("Downloading", progress->pages_done * SNAPSHOT_PAGE_BYTES,
+                 progress->pages * SNAPSHOT_PAGE_BYTES, "bytes");
+}
+
+bool history_store_download(struct history *history) {
+    struct dump_command *store = &history->store;
+    const int error = dump_read(&store->store, &store->key, history->dumps.base->path,
+                                history->file, show_download, NULL, NULL, store->text);
+    ctl_progress_end();
+    return !error || fail_store(history);
+}
+
+struct reading {
+    struct history *history;
+    int result;
+};
+
+static int deliver(void *context, const struct wire_record *record,
+                   const struct wire_hash *state_hash) {
+    struct reading *reading = context;
+    const struct dump_manifest *dump =
+        state_hash ? dump_history_base(&reading->history->dumps.history, record->seq) : NULL;
+    reading->result = history_deliver(reading->history, record,
+                                      dump ? &dump->head.result_hash : NULL, state_hash);
+    return reading->result;
+}
+
+int history_store_each(struct history *history) {
+    const struct dump_history *dumps = &history->dumps.history;
+    const struct dump_manifest *from = dump_history_base(dumps, history->after_epoch);
+    struct reading reading = {history, 0};
+    uint64_t reached;
+    if (history->after_epoch >= history->store_end)
+        return 0;
+    const int error = dump_history_read(
+        dumps, from ? from->head.seq : 0, from ? &from->head.epoch_hash : &history->head.origin,
+        history->store_end, deliver, &reading, &reached, history->store.text);
+    if (!error || reading.result != 0)
+        return reading.result;
+    (void)fail_store(history);
+    return -1;
+}

@@ -1,0 +1,96 @@
+/* Builds a version that the cluster does not have, and activates it in a replay. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/buffer.h"
+#include "common/io.h"
+#include "ctl/app/app_language.h"
+#include "ctl/ctl_deploy.h"
+#include "ctl/history/history_private.h"
+#include "proto/reasons.h"
+#include "runtime/observer.h"
+#include "schema/schema.h"
+
+bool history_version_build(const char *path, struct history_version *ret_version) {
+    char built[APP_PATH_BYTES];
+    struct stat facts;
+    *ret_version = (struct history_version){0};
+    if (stat(path, &facts))
+        return history_fail("%.300s: %s", path, strerror(errno));
+    if (S_ISDIR(facts.st_mode)) {
+        app_export_paths();
+        const struct app_language *language = app_language_of(path);
+        if (!language || !language->build(path, built))
+            return false;
+        path = built;
+    }
+    if (!(ret_version->schema = app_module_schema(path)))
+        return false;
+    if (!(ret_version->file = io_load_file(path, &ret_version->file_bytes)))
+        return history_fail("%.300s: %s", path, strerror(errno));
+    ret_version->hash = wire_hash_blake2b(ret_version->file, ret_version->file_bytes);
+    return true;
+}
+
+void history_version_free(struct history_version *version) {
+    free(version->file);
+    if (version->schema)
+        schema_close(version->schema);
+    *version = (struct history_version){0};
+}
+
+static bool order(struct history *history, struct runtime *runtime, const void *bytes,
+                  size_t length_bytes) {
+    char text[DUMP_TEXT_BYTES];
+    struct runtime_order_outcome outcome;
+    struct reason_message reason;
+    int error;
+    while ((error = runtime_order_now(runtime, bytes, (uint32_t)length_bytes, &outcome)) ==
+           MRN_ERR_AGAIN)
+        if (restore_code_make(&history->code, runtime, text))
+            return history_fail("%s", text);
+    if (error)
+        return history_fail("cannot activate the new version: %s", mrn_error_text(error));
+    return outcome.code == MRN_CODE_OK ||
+           history_fail("the cluster would refuse the new version: %s",
+                        reason_text(outcome.code, outcome.text, &reason));
+}
+
+static bool find_active(const struct runtime *runtime, const char *name,
+                        struct wire_hash *ret_hash) {
+    struct runtime_code code;
+    for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++)
+        if (runtime_code_at(runtime, slot, &code) && code.status == RUNTIME_CODE_ACTIVE &&
+            !strcmp(code.application, name)) {
+            *ret_hash = code.hash;
+            return true;
+        }
+    return false;
+}
+
+bool history_activate(struct history *history, struct runtime *runtime,
+                      const struct history_version *version) {
+    const struct wire_order_offer offer = {
+        {WIRE_ORDER_OFFER, ctl_nonce()}, version->hash, (uint32_t)version->file_bytes};
+    const struct wire_order_piece piece = {{WIRE_ORDER_PIECE, ctl_nonce()}, version->hash, 0};
+    struct wire_order_activate activate = {
+        {WIRE_ORDER_ACTIVATE, ctl_nonce()}, version->hash, {{0}}};
+    struct wire_hash active;
+    if (!find_active(runtime, version->schema->name, &active))
+        return history_fail("the application %s was not deployed at that time",
+                            version->schema->name);
+    if (!memcmp(&active, &version->hash, sizeof active))
+        return true;
+    activate.replaces = active;
+    struct buffer whole = {0};
+    buffer_add(&whole, &piece, sizeof piece);
+    buffer_add(&whole, version->file, version->file_bytes);
+    const bool good =
+        order(history, runtime, &offer, sizeof offer) &&
+        order(history, runtime, ctl_must(whole.failed ? NULL : whole.bytes), whole.length_bytes) &&
+        order(history, runtime, &activate, sizeof activate);
+    free(whole.bytes);
+    return good;
+}
