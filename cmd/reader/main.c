@@ -18,6 +18,7 @@
 #include "config/config.h"
 #include "controlplane/admin/admin_access.h"
 #include "maroon/error.h"
+#include "reader/console/method_history.h"
 #include "reader/follower.h"
 #include "reader/nodes.h"
 #include "reader/reader_private.h"
@@ -102,7 +103,7 @@ static int run(struct reader *reader, struct loop *loop) {
     struct follower *follower = NULL;
     uint64_t current_ms = clock_now_ms();
     if (open_files(reader) && !nodes_open(reader, loop, &reader->nodes) &&
-        !server_open(reader, loop, &server))
+        method_history_open(reader, loop) && !server_open(reader, loop, &server))
         follower = follower_start(reader);
     reader->server = server;
     if (!follower)
@@ -114,6 +115,7 @@ static int run(struct reader *reader, struct loop *loop) {
     reader_stop(reader);
     server_close(server);
     follower_join(follower);
+    method_history_close();
     nodes_close(reader->nodes);
     recorder_close(reader->recorder);
     return follower ? 0 : 1;

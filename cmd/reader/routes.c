@@ -1,5 +1,6 @@
 #include "reader/routes.h"
 #include "reader/console/files.h"
+#include "reader/console/method_history.h"
 #include "reader/console/proxy.h"
 #include "reader/console/sessions.h"
 
@@ -17,6 +18,7 @@ static const struct route routes[] = {
     {"GET", "/console/api/session", ROUTE_PUBLIC, console_get_session},
     {"POST", "/console/api/sign-in", ROUTE_PUBLIC, console_sign_in},
     {"POST", "/console/api/sign-out", ROUTE_PUBLIC, console_sign_out},
+    {"GET", "/console/api/methods", ROUTE_DATA, method_history_get},
     {"GET", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
     {"POST", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
     {"GET", CONSOLE_GATEWAY_PREFIX "/*", ROUTE_DATA, console_proxy_gateway},

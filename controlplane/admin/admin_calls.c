@@ -94,36 +94,20 @@ unsigned admin_calls_logs(const struct admin_setup *setup, admin_argument argume
 
 /* ---- metrics ---- */
 
-/* Writes a series up to the end of its method label. */
-static void series_begin(struct metric metric, const struct method_stats *method) {
-    char name[sizeof method->name];
-    memcpy(name, method->name, sizeof name);
-    fprintf(metric.out, "maroon_%s{method=\"", metric.name);
-    for (const char *at = text_clean_string(name); *at != '\0'; at++) {
-        if (*at == '"' || *at == '\\')
-            fputc('\\', metric.out);
-        fputc(*at, metric.out);
-    }
-    fputc('"', metric.out);
-}
-
-static void calls_by_code(struct metric metric, const struct call_stats *stats) {
+static void reads(struct metric metric, const struct call_stats *stats) {
     for (uint32_t i = 0; i < call_stats_count(stats); i++) {
-        const struct method_stats *method = call_stats_at(stats, i);
-        for (uint32_t code = 0; code < MRN_CODE_COUNT; code++) {
-            uint64_t count = atomic_load(&method->by_code[code]);
-            if (count == 0)
-                continue;
-            series_begin(metric, method);
-            fprintf(metric.out, ",code=\"%s\"} %" PRIu64 "\n", mrn_code_text(code), count);
-        }
+        uint64_t count = atomic_load(&call_stats_at(stats, i)->reads);
+        if (count == 0)
+            continue;
+        call_stats_begin_series(metric, call_stats_at(stats, i));
+        fprintf(metric.out, "} %" PRIu64 "\n", count);
     }
 }
 
 /* Every method has a series, so that `increase` sees its first such call. */
 static void near_work_limit(struct metric metric, const struct call_stats *stats) {
     for (uint32_t i = CALL_STATS_OTHER; i < call_stats_count(stats); i++) {
-        series_begin(metric, call_stats_at(stats, i));
+        call_stats_begin_series(metric, call_stats_at(stats, i));
         fprintf(metric.out, "} %" PRIu64 "\n",
                 atomic_load(&call_stats_at(stats, i)->near_work_limit));
     }
@@ -140,7 +124,7 @@ static void schedule_failures(struct metric metric, const struct call_stats *sta
         const struct method_stats *method = call_stats_at(stats, i);
         if (atomic_load(&method->schedule.call_id) == 0) /* no run has ever failed */
             continue;
-        series_begin(metric, method);
+        call_stats_begin_series(metric, method);
         fprintf(metric.out, "} %" PRIu64 "\n", atomic_load(&method->schedule.failures));
     }
 }

@@ -89,6 +89,7 @@ void stage_settings_tell(struct stage *s) {
     atomic_store_explicit(&s->status->blob_bytes, runtime_blobs_used_bytes(x->runtime),
                           memory_order_relaxed);
     tell_calls(s);
+    runtime_report_methods(x->runtime);
     runtime_report_schedules(x->runtime);
     x->settings_seq = runtime_exec_seq(x->runtime);
     x->settings_at_ns = x->worker->now_ns + SETTINGS_INTERVAL_NS;
@@ -277,6 +278,7 @@ void stage_execute_begin(struct stage *s) {
     const struct mailbox *mailbox = s->setup.mailbox;
     s->execute.tap = mailbox_epoch_tap(mailbox);
     runtime_on_step(s->execute.runtime, stepped, s);
+    call_stats_set_clock(mailbox_call_stats(mailbox), rte_get_tsc_hz());
     runtime_report_to(s->execute.runtime,
                       &(struct runtime_reporting){.log = mailbox_app_log(mailbox),
                                                   .failures = mailbox_failure_log(mailbox),

@@ -108,6 +108,7 @@ static void answer_of_state(struct stage *s, struct read *read) {
     if (read->tracked)
         s->execute.reads.record_until_ns =
             s->execute.worker->now_ns + WIRE_WATCH_RECORD_US * UINT64_C(1000);
+    runtime_report_read_start(s->execute.runtime);
     standby_lend(&s->standby);
     int error = (read->tracked ? runtime_read_tracked : runtime_read_as)(
         s->execute.runtime, read->tracked ? 0 : read->head.nonce,

@@ -18,12 +18,20 @@ struct runtime_reporting {    /* each may be NULL */
 
 void runtime_report_to(struct runtime *runtime, const struct runtime_reporting *reporting);
 
-/* Counts a read whose result was sent to a client. A read that is repeated as a transaction, because its
+/* Call this just before a read that runtime_report_read may count. */
+void runtime_report_read_start(struct runtime *runtime);
+
+/* Counts and times a read whose result is sent to a client. A read that is repeated as a transaction, because its
  * result is too large, is counted there. */
 void runtime_report_read(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code);
 
 /* Between epochs: updates method_stats.schedule from the state, which may come from a snapshot or have
  * lost a schedule in a deployment. O(methods). */
 void runtime_report_schedules(struct runtime *runtime);
+
+/* Between epochs: gives deployed methods their entries before they are called, because Prometheus does
+ * not see the first increase of a new series. Most of the table stays free for methods that are called.
+ * O(methods). */
+void runtime_report_methods(struct runtime *runtime);
 
 #endif

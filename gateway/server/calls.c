@@ -262,8 +262,7 @@ bool server_start_call(struct request *r, const struct target *target) {
     call.bytes = bytes;
     r->service = target->service;
     r->output = target->method->output;
-    r->method_key = wire_method_key(wire_name_id(call.service, strlen(call.service)),
-                                    wire_name_id(call.method, strlen(call.method)));
+    server_call_started(r, call.service, call.method);
     r->looked = false; /* there may be a new version until it is answered */
     if (is_action)
         return server_start_action(r, target, bytes, call.length_bytes);

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/call_stats.h"
+#include "common/clock.h"
 #include "common/log_relay.h"
 #include "common/metrics.h"
 #include "common/text.h"
@@ -23,6 +25,31 @@
 #include "security/summary.h"
 
 #define LATENCY_BUCKETS 24 /* up to 8 s */
+
+void server_call_started(struct request *r, const char *service, const char *method) {
+    const uint32_t service_id = wire_name_id(service, strlen(service));
+    const uint32_t method_id = wire_name_id(method, strlen(method));
+    const uint64_t ids = (uint64_t)service_id << 32 | method_id;
+    r->method_key = wire_method_key(service_id, method_id);
+    r->started_ns = clock_read_ns(CLOCK_MONOTONIC);
+    r->stats = call_stats_find(r->server->calls, ids);
+    if (r->stats)
+        return;
+    char name[APP_LOG_NAME_MAX_BYTES + 1];
+    snprintf(name, sizeof name, "%s/%s", service, method);
+    r->stats = call_stats_add(r->server->calls, ids, name);
+}
+
+void server_call_ended(struct request *r) {
+    if (!r->stats)
+        return;
+    uint32_t code = !server_has_response(r) ? MRN_CODE_CANCELED
+                    : r->response.failed    ? r->response.code
+                                            : MRN_CODE_OK;
+    call_stats_increment(&r->stats->by_code[code < MRN_CODE_COUNT ? code : MRN_CODE_UNKNOWN]);
+    call_stats_time(r->server->calls, r->stats, clock_read_ns(CLOCK_MONOTONIC) - r->started_ns, 1);
+    r->stats = NULL;
+}
 
 static void latency(struct metric metric, const struct mrn_gateway_facts *f) {
     uint64_t sum = 0;

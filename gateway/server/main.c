@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "applications/applications.h"
+#include "common/call_stats.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/log_relay.h"
@@ -309,11 +310,14 @@ static int serve(struct net *net, int listener, unsigned port) {
         c.nodes[i].port = g->node[i].port;
     }
     server.net = net;
+    server.calls = call_stats_create();
+    if (server.calls)
+        call_stats_set_clock(server.calls, 1000000000);
     server.monitor = monitor_start();
     c.observer = monitor_event;
     c.observer_user = server.monitor;
     results_start(g->http_results_bytes, g->http_results_s);
-    int error = server.monitor ? open_pinned(&c, net) : MRN_ERR_NO_MEMORY;
+    int error = server.calls && server.monitor ? open_pinned(&c, net) : MRN_ERR_NO_MEMORY;
     if (error) {
         mrn_log_error("gateway_refused", "error=%s why=%s", mrn_error_name(error),
                       mrn_log_quote(mrn_error_text(error)));
@@ -375,6 +379,7 @@ static int serve(struct net *net, int listener, unsigned port) {
     mrn_gateway_close(server.gateway); /* asked until here */
     outside_free();
     monitor_free(server.monitor);
+    free(server.calls);
     mrn_log_info("stopped", "why=%s", taken ? "range_taken" : "signal");
     return taken ? 1 : 0;
 }

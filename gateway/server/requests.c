@@ -34,6 +34,7 @@ struct request *server_request_new(struct server *server, const struct transport
 }
 
 void server_request_free(struct request *r) {
+    server_call_ended(r);
     if (r->watch)
         watch_free(r->watch);
     server_free_action(r);
@@ -87,6 +88,7 @@ bool server_advance(struct request *r) {
         server_header(r, "Cache-Control", "no-store");
     if (r->get && auth_uses_cookies())
         server_header(r, "Vary", "Cookie");
+    server_call_ended(r);
     server_add_origin(r);
     rest_add_vary(r);
     server_encode_response(r);

@@ -36,7 +36,8 @@ struct server {
     struct mrn_gateway *gateway;
     const struct net *net;
     struct monitor *monitor;
-    _Atomic bool stopping; /* each answer ends its connection */
+    struct call_stats *calls; /* the loop's thread writes it; durations are in nanoseconds */
+    _Atomic bool stopping;    /* each answer ends its connection */
     _Atomic uint64_t requests, errors;
 };
 
@@ -113,6 +114,8 @@ struct request {
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
     struct watch *watch;              /* NULL unless it is one; see gateway/watch/watch.h */
     struct route_call *route_call;    /* NULL unless a worker serves it */
+    struct method_stats *stats;       /* in server->calls, until the request is counted there */
+    uint64_t started_ns;
     struct response response;
 };
 
@@ -285,6 +288,11 @@ void server_await_task(struct request *r);
 void server_answer_task(struct request *r);
 
 /* ---- facts.c ---- */
+
+/* Starts to time a call of this method, and sets r->method_key. */
+void server_call_started(struct request *r, const char *service, const char *method);
+/* Counts that call with its latency, once. Without a response, it counts as canceled. */
+void server_call_ended(struct request *r);
 
 void server_status(struct request *r);
 void server_metrics(struct request *r);

@@ -1,6 +1,7 @@
-/* call_stats: this node's call counters, by method and result code, since the process started.
+/* call_stats: a process's calls since it started, by method: their result codes and their durations. A
+ * node records execution time, and a gateway the latency of requests.
  *
- * A method gets an entry at its first call and keeps it. After CALL_STATS_METHODS_MAX methods, further
+ * A method gets an entry by its first call and keeps it. After CALL_STATS_METHODS_MAX methods, further
  * ones share the entry "other". Calls that name no existing method share the entry "unknown", so clients
  * cannot create entries.
  *
@@ -15,9 +16,11 @@
 #include <maroon/code.h>
 
 #include "common/app_log.h"
+#include "common/metrics.h"
 
 #define CALL_STATS_METHODS_MAX 1000
 #define CALL_STATS_BUCKETS 2048 /* a power of two */
+#define CALL_STATS_US_BITS 32   /* of a scaled duration: the fraction of a microsecond */
 
 enum { CALL_STATS_UNKNOWN, CALL_STATS_OTHER, CALL_STATS_FIRST_METHOD };
 
@@ -28,8 +31,11 @@ struct call_stats_throttle {
 };
 
 struct method_stats {
-    uint64_t ids; /* service id << 32 | method id */
+    uint64_t ids;           /* service id << 32 | method id */
+    _Atomic uint64_t ticks; /* the sum of all durations */
     _Atomic uint64_t by_code[MRN_CODE_COUNT];
+    _Atomic uint64_t by_duration[64]; /* by the highest bit of the scaled duration */
+    _Atomic uint64_t reads;           /* the calls in by_code that no other node executed */
     _Atomic uint64_t near_work_limit; /* calls and steps */
     struct {                          /* the latest runs of a scheduled method */
         _Atomic uint64_t failures;    /* consecutive; 0 if the last run succeeded */
@@ -41,6 +47,8 @@ struct method_stats {
 };
 
 struct call_stats {
+    _Atomic uint64_t scale; /* from ticks to a scaled duration */
+    uint64_t since_ticks;   /* when the running call started; private to the writer */
     _Atomic uint64_t by_kind[APP_LOG_KIND_COUNT]; /* traps and failures that the runtime logged */
     _Atomic uint32_t count;
     struct method_stats *buckets[CALL_STATS_BUCKETS]; /* open addressing; private to the writer */
@@ -66,10 +74,32 @@ static inline struct method_stats *call_stats_find(const struct call_stats *stat
 /* For a method that call_stats_find did not find. Returns "other" if the table is full. */
 struct method_stats *call_stats_add(struct call_stats *stats, uint64_t ids, const char *name);
 
-/* With a single writer, a load and a store replace the slower atomic addition. */
-static inline void call_stats_increment(_Atomic uint64_t *counter) {
-    atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1,
+/* With a single writer, a load and a store replace the slower atomic addition. Compilers do not merge
+ * those into one instruction. */
+static inline void call_stats_increase(_Atomic uint64_t *counter, uint64_t amount) {
+#ifdef __x86_64__
+    __asm__("addq %1, %0" : "+m"(*(uint64_t *)counter) : "er"(amount));
+#else
+    atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + amount,
                           memory_order_relaxed);
+#endif
+}
+
+static inline void call_stats_increment(_Atomic uint64_t *counter) {
+    call_stats_increase(counter, 1);
+}
+
+/* Sets the unit of durations, before the first is recorded. */
+static inline void call_stats_set_clock(struct call_stats *stats, uint64_t ticks_per_s) {
+    stats->scale = ticks_per_s ? (UINT64_C(1000000) << CALL_STATS_US_BITS) / ticks_per_s : 0;
+}
+
+/* Records `count` calls, at least one, that took `ticks` together. Each gets their mean. */
+static inline void call_stats_time(const struct call_stats *stats, struct method_stats *method,
+                                   uint64_t ticks, uint32_t count) {
+    uint64_t scaled = ticks * atomic_load_explicit(&stats->scale, memory_order_relaxed) / count;
+    call_stats_increase(&method->ticks, ticks);
+    call_stats_increase(&method->by_duration[63 ^ __builtin_clzll(scaled | 1)], count);
 }
 
 /* ---- readers ---- */
@@ -82,5 +112,15 @@ static inline const struct method_stats *call_stats_at(const struct call_stats *
                                                        uint32_t index) {
     return &stats->methods[index];
 }
+
+/* Writes a series up to the end of its method label. */
+void call_stats_begin_series(struct metric metric, const struct method_stats *method);
+
+/* Writes the calls of each method by result code. */
+void call_stats_write_codes(struct metric metric, const struct call_stats *stats);
+
+/* Writes each method's durations as a histogram, whose bounds are 2^first to 2^last microseconds. */
+void call_stats_write_durations(struct metric metric, const struct call_stats *stats,
+                                uint32_t first, uint32_t last);
 
 #endif

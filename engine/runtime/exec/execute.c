@@ -353,10 +353,13 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
         runtime_caller_end(&runtime->context);
         return 0;
     }
-    report_count(report_stats(runtime, 0, request.header.service, request.header.method), code);
+    struct method_stats *stats =
+        report_stats(runtime, 0, request.header.service, request.header.method);
+    report_count(stats, code);
     finish(execution, interval, bodies->id,
            request.malformed ? 0 : wire_method_key(request.header.service, request.header.method),
            code, runtime->context.caller_bytes > 0);
+    report_time(runtime, stats, 1);
     interval->range->executed += request.part_count;
     return request.part_count;
 }
@@ -389,6 +392,8 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
     const uint32_t method_key = wire_method_key(first.service, first.method);
     struct method_stats *stats =
         method != NULL ? report_stats(runtime, 0, first.service, first.method) : NULL;
+    /* Built-in methods are too short to be timed one by one. */
+    struct method_stats *timed = method != NULL && method->schema != NULL ? stats : NULL;
     const struct runtime_body *body = bodies, *end = bodies + count;
     for (uint64_t id = body->id; method != NULL && body < end && !runtime->pause; body++, id++) {
         uint64_t length_bytes = (uint64_t)body->length_bytes - sizeof header;
@@ -410,8 +415,11 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
             break;
         report_count(stats, code);
         finish(execution, interval, id, method_key, code, false);
+        report_time(runtime, timed, 1);
         interval->range->executed++;
     }
+    if (timed == NULL && body > bodies)
+        report_time(runtime, stats, (uint32_t)(body - bodies));
     return (uint32_t)(body - bodies);
 }
 
@@ -499,6 +507,8 @@ static int execute_controls(struct execution *execution) {
 static int execute_bodies(struct execution *execution) {
     const struct runtime_epoch *epoch = execution->epoch;
     uint32_t *done = &execution->progress.body_count;
+    report_time_start(
+        execution->runtime); /* no method is charged for the upkeep in tasks_run_due */
     while (*done < epoch->body_count) {
         if (execution->runtime->pause)
             return 1;
@@ -573,6 +583,7 @@ static int execute_phases(struct execution *execution) {
     struct runtime *runtime = execution->runtime;
     int error = 0;
     (void)runtime_deployment_ready(runtime); /* it may be another version since the epoch began */
+    report_time_start(runtime);
     if (progress->phase == EXECUTE_DUE) {
         error = runtime->deployment != NULL ? tasks_run_due(execution) : 0;
         if (error != 0)

@@ -12,6 +12,7 @@
 
 #define THROTTLE_US UINT64_C(10000000) /* between two lines of one method in the node's own log */
 #define PREFIX_BYTES 400
+#define UNCALLED_METHODS_MAX (CALL_STATS_METHODS_MAX / 4)
 
 void runtime_report_to(struct runtime *runtime, const struct runtime_reporting *reporting) {
     runtime->reporting = *reporting;
@@ -95,9 +96,30 @@ struct method_stats *report_stats_add(struct runtime *runtime, uint32_t version,
                                                      : &stats->methods[CALL_STATS_UNKNOWN];
 }
 
+void runtime_report_methods(struct runtime *runtime) {
+    const struct call_stats *stats = runtime->reporting.stats;
+    if (stats == NULL || runtime->deployment == NULL)
+        return;
+    for (uint32_t i = 0; i <= runtime->method_mask; i++) {
+        const struct method_entry *method = &runtime->methods[i];
+        if (method->handler != NULL && method->schema != NULL &&
+            method->application->code != CATALOGUE_SYSTEM_CODE &&
+            call_stats_count(stats) < UNCALLED_METHODS_MAX)
+            (void)report_stats(runtime, 0, (uint32_t)(method->ids >> 32), (uint32_t)method->ids);
+    }
+}
+
+void runtime_report_read_start(struct runtime *runtime) {
+    report_time_start(runtime);
+}
+
 void runtime_report_read(struct runtime *runtime, uint32_t service, uint32_t method,
                          uint32_t code) {
-    report_count(report_stats(runtime, 0, service, method), (enum mrn_code)code);
+    struct method_stats *stats = report_stats(runtime, 0, service, method);
+    report_time(runtime, stats, 1);
+    report_count(stats, (enum mrn_code)code);
+    if (stats != NULL)
+        call_stats_increment(&stats->reads);
 }
 
 static struct method_stats *task_stats(struct runtime *runtime, const struct maroon_task *task) {
@@ -340,7 +362,9 @@ void report_task_ended(struct runtime *runtime, const struct maroon_task *task) 
 
 void report_compensation(struct runtime *runtime, const struct maroon_task *task, uint32_t service,
                          uint32_t method, enum mrn_code code) {
-    report_count(report_stats(runtime, task->code, service, method), code);
+    struct method_stats *stats = report_stats(runtime, task->code, service, method);
+    report_time(runtime, stats, 1);
+    report_count(stats, code);
     if (code == MRN_CODE_OK)
         return;
     struct failure failure = task_failure(runtime, task, APP_LOG_COMPENSATION, code);

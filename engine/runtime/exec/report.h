@@ -1,13 +1,14 @@
-/* report: makes calls observable. Counts them by method and result code, and logs what methods pass to
+/* report: makes calls observable. Counts and times them by method, and logs what methods pass to
  * mrn_log, traps, and failures that no client may receive (docs/how-to/log.md).
  *
- * Nothing here reads a clock, changes the state or influences a result. All output goes to
+ * Nothing here changes the state or influences a result. All output goes to
  * the sinks of runtime_report_to, and is discarded where there is none.
  *
  * Threads: as the runtime. */
 #ifndef MAROON_RUNTIME_REPORT_H
 #define MAROON_RUNTIME_REPORT_H
 
+#include "common/ticks.h"
 #include "runtime/internal.h"
 
 struct maroon_task;
@@ -34,6 +35,25 @@ static inline struct method_stats *report_stats(struct runtime *runtime, uint32_
 static inline void report_count(struct method_stats *stats, enum mrn_code code) {
     if (stats != NULL && (uint32_t)code < MRN_CODE_COUNT)
         call_stats_increment(&stats->by_code[code]);
+}
+
+/* ---- execution time ---- */
+
+/* The time from now on belongs to the method of the next report_time. */
+static inline void report_time_start(struct runtime *runtime) {
+    if (runtime->reporting.stats != NULL)
+        runtime->reporting.stats->since_ticks = ticks_now();
+}
+
+/* Charges the time since the last report_time or report_time_start to `count` calls of a method. */
+static inline void report_time(struct runtime *runtime, struct method_stats *method,
+                               uint32_t count) {
+    struct call_stats *stats = runtime->reporting.stats;
+    if (method == NULL)
+        return;
+    const uint64_t ticks = ticks_now() - stats->since_ticks;
+    stats->since_ticks += ticks;
+    call_stats_time(stats, method, ticks, count);
 }
 
 /* ---- log lines ---- */

@@ -185,7 +185,8 @@ __attribute__((noinline, cold)) static void choose_work(struct execution *execut
 static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
     struct runtime_step step;
-    if (tasks_queue_holds_back(runtime, id))
+    const bool has_queues = tasks_has_queues(runtime);
+    if (has_queues && tasks_queue_holds_back(runtime, id))
         return;
     if (!tasks_version_load(runtime, id)) {
         execution->progress.spent = SPENT_MAX; /* the call keeps its turn */
@@ -195,7 +196,8 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     runtime->deployment->step->origin = 0;
     runtime_caller_end(&runtime->context);
     tasks_set_aside(runtime, id);
-    tasks_queue_stepped(runtime, id);
+    if (has_queues)
+        tasks_queue_stepped(runtime, id);
     if (runtime->stepped == NULL)
         return;
     if (runtime_is_guided(runtime))

@@ -691,6 +691,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         failed(execution, code);
     if (!waits)
         tasks_tell(execution, id);
+    report_time(runtime,
+                report_stats(runtime, step->task.code, ret_step->service, ret_step->method), 1);
 }
 
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user) {

@@ -1,5 +1,5 @@
 """A real Prometheus scrapes a node, a gateway, a reader and a sink. Each metric of the alert rules and of the dashboard exists there, each
-panel's query returns data, and an alarm of the node makes its alert fire."""
+panel's query returns data, and an alarm of the node makes its alert fire. The panels name a method that was slow once."""
 import json
 import re
 import shutil
@@ -18,11 +18,17 @@ PROTO = """message Row { option (maroon.table) = {key: "id" max_rows: 1}; uint64
 option (maroon.semantics) = 2;
 service Tiny {
   rpc Add(Row) returns (Row);
+  rpc Slow(Row) returns (Row) { option idempotency_level = NO_SIDE_EFFECTS; option (maroon.work) = 1000000000; }
   rpc Job(Row) returns (Row) { option (maroon.durable) = true; option (maroon.queue).concurrency = 1; }
 }"""
 SOURCE = """enum mrn_code tiny_add(const struct tiny_row *request, struct tiny_row *response) {
     *response = *request;
     tiny_row_save(request);
+    return MRN_CODE_OK;
+}
+enum mrn_code tiny_slow(const struct tiny_row *request, struct tiny_row *response) {
+    for (uint64_t i = 0; i < request->id; i++)
+        response->id = response->id * 31 ^ i;
     return MRN_CODE_OK;
 }
 enum mrn_code tiny_job(struct mrn_task *task, const struct tiny_row *request, struct tiny_row *response) {
@@ -68,8 +74,26 @@ def run(cluster):
     (alert,) = wait_until(fires, 300, "the alert fires", 0.5)
     assert alert["state"] == "firing" and alert["labels"]["instance"] == solo.admin and "runbook" in alert["annotations"], alert
 
-    expressions = [target["expr"].replace("$cluster", ".*").replace("$__rate_interval", "5m")
-                   for panel in PANELS for target in panel.get("targets", ())]
+    def expand(target):
+        return target["expr"].replace("$cluster", ".*").replace("$__rate_interval", "5m")
+
+    def panel(title):
+        (found,) = [each for each in PANELS if each["title"] == title]
+        return {series["metric"]["method"]: float(series["value"][1]) for series in query(expand(found["targets"][0]))}
+
+    def slow_method_leads():
+        assert solo.call("tiny.v1.Tiny", "Add", {"id": "2"}).json()["code"] == "resource_exhausted"
+        for title in ("Share of execution time", "Usage of the execution thread", "Longest execution", "Mean execution time"):
+            values = panel(title)
+            assert values and max(values, key=values.get) == "tiny.v1.Tiny/Slow", (title, values)
+        assert 0.99 < sum(panel("Share of execution time").values()) < 1.01
+        assert panel("Calls by method")["tiny.v1.Tiny/Add"] > 0
+    # One call is enough, because a deployed method's series exist before its first call.
+    wait_until(lambda: query('maroon_call_execution_seconds_count{method="tiny.v1.Tiny/Slow"} == 0'), 300, "Slow has series", 0.5)
+    assert solo.call("tiny.v1.Tiny", "Slow", {"id": "40000000"}).status == 200
+    wait_passes(slow_method_leads, 30, "the panels name the slow method")
+
+    expressions = [expand(target) for each in PANELS for target in each.get("targets", ())]
 
     def rules_and_panels_work():
         rules = [rule for group in api("rules")["groups"] for rule in group["rules"]]

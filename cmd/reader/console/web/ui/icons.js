@@ -4,6 +4,7 @@ import { svg } from "../lib/dom.js";
 const CIRCLE = "M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0";
 const PATHS = {
   cluster: "M9 3h6v5H9zM2.5 16h6v5h-6zM15.5 16h6v5h-6zM12 8v4M5.5 16v-4h13v4",
+  gauge: "M5 19a9 9 0 1 1 14 0zM12 14l4-5",
   box: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5l8-4.5M12 12v9",
   play: "M7 4.5l12 7.5l-12 7.5z",
   pause: "M8 5v14M16 5v14",
