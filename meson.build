@@ -58,7 +58,7 @@ components = [
   ['lib/common', ['proto']],
   ['lib/config', ['proto', 'lib/common']],
   ['lib/security', ['proto', 'lib/common', 'lib/config']],
-  ['lib/common/http', ['lib/common']],
+  ['lib/common/http', ['proto', 'lib/common']],
   ['lib/schema', []],
   ['lib/transcode', ['proto', 'lib/common', 'lib/schema']],
   ['sdk/generator', ['lib/common', 'lib/schema', 'lib/transcode']],

@@ -198,12 +198,13 @@ static void set_key(struct call *call, const struct mrn_gateway_request *request
 }
 
 static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                  const struct mrn_gateway_request *request, bool system,
-                  mrn_gateway_callback callback, void *user) {
+                  const struct wire_trace *trace, const struct mrn_gateway_request *request,
+                  bool system, mrn_gateway_callback callback, void *user) {
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
         request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
         return MRN_ERR_TOO_LARGE;
-    struct call *call = calloc(1, sizeof *call + request->length_bytes);
+    struct call *call =
+        calloc(1, sizeof *call + request->length_bytes + (trace ? sizeof *trace : 0));
     if (!call)
         return MRN_ERR_NO_MEMORY;
     call->id = MRN_GATEWAY_ID_NONE;
@@ -217,6 +218,10 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->length_bytes = (uint32_t)request->length_bytes;
     if (request->length_bytes)
         memcpy(call->bytes, request->bytes, request->length_bytes);
+    if (trace) {
+        call->traced = true;
+        memcpy(call->bytes + call->length_bytes, trace, sizeof *trace);
+    }
     call->system = system;
     if (request->key && !system)
         set_key(call, request);
@@ -225,18 +230,24 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
 
 int mrn_gateway_submit(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                        mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, request, false, callback, user);
+    return submit(g, NULL, NULL, request, false, callback, user);
 }
 
 int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                           const struct mrn_gateway_request *request, mrn_gateway_callback callback,
                           void *user) {
-    return submit(g, caller, request, false, callback, user);
+    return submit(g, caller, NULL, request, false, callback, user);
+}
+
+int gateway_submit_traced(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                          const struct wire_trace *trace, const struct mrn_gateway_request *request,
+                          mrn_gateway_callback callback, void *user) {
+    return submit(g, caller, trace, request, false, callback, user);
 }
 
 int gateway_submit_system(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, request, true, callback, user);
+    return submit(g, NULL, NULL, request, true, callback, user);
 }
 
 uint32_t mrn_gateway_method_key(const char *service, const char *method) {

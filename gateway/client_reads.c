@@ -116,6 +116,7 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
             gateway_reads_forget(&g->reads);
             gateway_watches_forget(&g->watches);
             atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
+            g->takes_traces = false;
         }
         atomic_store(&g->configuration_id, configuration_id);
     }
@@ -139,6 +140,7 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
         memcpy(&vector, frame->payload, sizeof vector);
         gateway_reads_node_has(&g->reads, node, vector.exec_seq);
         gateway_callers_listen(g, frame->flags, vector.is_leader);
+        g->takes_traces |= (frame->flags & WIRE_VECTOR_TRACES) != 0;
         if (vector.is_leader)
             g->leader = node;
         if (node == g->leader) {

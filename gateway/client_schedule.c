@@ -98,9 +98,10 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
         return error;
     if (g->pacer.draining)
         return MRN_ERR_FULL;
-    return gateway_core_submit_as(g->core, g->now_us, call->caller, call->service, call->method,
-                                  call->bytes, call->length_bytes, call->has_key ? call->key : NULL,
-                                  call->hash, call, &call->id);
+    const void *trace = call->traced && g->takes_traces ? call->bytes + call->length_bytes : NULL;
+    return gateway_core_submit_traced(
+        g->core, g->now_us, call->caller, trace, call->service, call->method, call->bytes,
+        call->length_bytes, call->has_key ? call->key : NULL, call->hash, call, &call->id);
 }
 
 /* Calls of the system are measured, but don't count as work: they could keep all others waiting. */

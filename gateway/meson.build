@@ -56,6 +56,7 @@ gateway_server_sources = gateway_text_sources + gateway_transport_sources + file
   'server/tasks.c',
   'server/telemetry.c',
   'server/tls.c',
+  'server/tracing.c',
   'server/waits.c',
 )
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')

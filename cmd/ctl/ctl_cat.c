@@ -219,12 +219,12 @@ static bool take_call(struct cat *cat, uint64_t id, struct call *call) {
     }
     if (head.id != id || head.length_bytes < sizeof call->header)
         return false;
-    size_t skip = sizeof call->header;
-    memcpy(&call->header, bytes, skip);
-    if (call->header.flags & WIRE_BODY_EXTENDED) {
-        memcpy(&call->extension, bytes + skip, sizeof call->extension);
-        skip += sizeof call->extension;
-    }
+    memcpy(&call->header, bytes, sizeof call->header);
+    size_t skip = wire_body_caller_at(call->header.flags);
+    if (skip > head.length_bytes)
+        return false;
+    if (call->header.flags & WIRE_BODY_EXTENDED)
+        memcpy(&call->extension, bytes + sizeof call->header, sizeof call->extension);
     if (call->header.flags & WIRE_BODY_CALLER) {
         const char *caller = "";
         uint32_t caller_bytes;

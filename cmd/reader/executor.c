@@ -13,6 +13,7 @@
 #include "dataplane/stages/machines.h"
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
+#include "reader/tracing.h"
 #include "runtime/reclaim.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
@@ -190,6 +191,7 @@ int executor_load(struct executor *executor, const char *path, uint64_t cluster_
     reader_lock_state(reader);
     reader->runtime = runtime;
     reader->executed = (struct reader_position){cluster_id, info.seq, info.logical_time_us};
+    tracing_attach(runtime, cluster_id);
     error = attach_recorder(reader, resume, ret_error);
     reader_unlock(reader);
     if (!error)

@@ -12,6 +12,7 @@
 #include "applications/applications.h"
 #include "common/clock.h"
 #include "common/files.h"
+#include "common/http/otlp.h"
 #include "common/log.h"
 #include "common/log_relay.h"
 #include "common/thread_stacks.h"
@@ -24,6 +25,7 @@
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
 #include "reader/server.h"
+#include "reader/tracing.h"
 #include "security/security.h"
 
 #define TICK_MS 100
@@ -103,8 +105,10 @@ static int run(struct reader *reader, struct loop *loop) {
     struct follower *follower = NULL;
     uint64_t current_ms = clock_now_ms();
     if (open_files(reader) && !nodes_open(reader, loop, &reader->nodes) &&
-        method_history_open(reader, loop) && !server_open(reader, loop, &server))
+        method_history_open(reader, loop) && !server_open(reader, loop, &server)) {
+        tracing_start(reader->config->data_dir);
         follower = follower_start(reader);
+    }
     reader->server = server;
     if (!follower)
         mrn_log_error("reader_not_started", "do=\"see the errors above\"");
@@ -116,6 +120,7 @@ static int run(struct reader *reader, struct loop *loop) {
     server_close(server);
     follower_join(follower);
     method_history_close();
+    otlp_stop();
     nodes_close(reader->nodes);
     recorder_close(reader->recorder);
     return follower ? 0 : 1;
@@ -125,6 +130,8 @@ static bool check_files(const struct config *config, char ret_error[CONFIG_ERROR
     char token[ADMIN_TOKEN_BYTES];
     return applications_choose_served(config->applications, ret_error) &&
            !security_check_config(config, NULL, ret_error) &&
+           otlp_configure(config->otlp_endpoint, config->otlp_headers_file,
+                          config->otlp_service_name, ret_error, CONFIG_ERROR_BYTES) &&
            (!config->admin_token_file[0] ||
             !admin_token_read(config->admin_token_file, token, ret_error));
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/http/otlp.h"
 #include "common/metrics.h"
 #include "config/config.h"
 #include "controlplane/admin/admin.h"
@@ -60,6 +61,7 @@ void status_metrics(struct reader *reader, struct request *request) {
 #define METRICS_READER
 #include "common/metrics.def"
         feed_write_metrics(reader, out);
+        otlp_write_metrics(out);
         security_write_metrics(reader->security, out);
     }
     if (out && fclose(out) == 0)

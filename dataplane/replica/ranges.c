@@ -397,6 +397,8 @@ static void progress_tell(struct replica *r, struct range *g) {
     a->frame_flags = level_has(level, FEATURE_FOLDED_BODIES) ? WIRE_VECTOR_FOLDS : 0;
     if (level_has(r->exec_level, FEATURE_CALLERS))
         a->frame_flags |= WIRE_VECTOR_CALLERS;
+    if (level_has(r->exec_level, FEATURE_TRACES))
+        a->frame_flags |= WIRE_VECTOR_TRACES;
     if (r->health.stalled)
         a->frame_flags |= WIRE_VECTOR_STALLED;
 }

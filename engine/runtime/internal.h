@@ -21,6 +21,7 @@
 #include "runtime/state/state.h"
 #include "runtime/state/table.h"
 #include "runtime/tables/rows.h"
+#include "runtime/tracing.h"
 #include <maroon/caller.h>
 
 #define REGION_TABLES_OFFSET 256  /* of table heads, in page 0 */
@@ -136,8 +137,10 @@ struct mrn_context {
     uint32_t response_bytes, response_max_bytes;
     uint32_t transaction_max_bytes; /* as the buffers are made for */
     bool local_read;                /* runtime_read, which sees the durable calls of every caller */
+    bool traced;                    /* `trace` is valid; false between calls */
     uint32_t caller_bytes;          /* runtime/exec/callers.h */
     char caller[MRN_CALLER_MAX_BYTES];
+    struct runtime_trace trace; /* `parent` is for the calls that this one starts */
 };
 
 enum execute_phase { EXECUTE_DUE, EXECUTE_BODIES, EXECUTE_WOKEN };
@@ -203,6 +206,8 @@ struct runtime {
     bool stopped;
     runtime_step_callback stepped; /* runtime_on_step; NULL: nobody asks */
     void *stepped_user;
+    runtime_span_callback on_span; /* NULL: nobody asks */
+    void *on_span_user;
     const struct runtime_observer *observer; /* NULL: there is none */
     mrn_handler module_call; /* runtime_module_call, or a wrapper that tells the observer */
     bool pause;              /* wanted after this transaction */

@@ -85,7 +85,7 @@ void gateway_core_allow(struct gateway_core *c, uint32_t transaction_max_bytes,
 
 static void part_fill(struct part *p, struct wire_body_header header, const uint8_t *key,
                       const uint8_t *hash, const struct mrn_gateway_caller *caller,
-                      const uint8_t *payload, uint32_t bytes) {
+                      const struct wire_trace *trace, const uint8_t *payload, uint32_t bytes) {
     header.flags |= key ? WIRE_BODY_EXTENDED : 0;
     memcpy(p->bytes, &header, sizeof header);
     uint32_t at = sizeof header;
@@ -93,6 +93,10 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         memcpy(p->bytes + at, key, 16);
         memcpy(p->bytes + at + 16, hash, 16);
         at += sizeof(struct wire_body_extension);
+    }
+    if (header.flags & WIRE_BODY_TRACE) {
+        memcpy(p->bytes + at, trace, sizeof *trace);
+        at += sizeof *trace;
     }
     if (header.flags & WIRE_BODY_CALLER)
         at += caller_write_prefix(caller, p->bytes + at);
@@ -110,19 +114,38 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
     p->user = user;
 }
 
+#define PART_ROOM_BYTES (WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header))
+
+/* `first_bytes`: the room for the payload in the first part. */
+static uint32_t count_parts(uint32_t length_bytes, uint32_t first_bytes) {
+    return length_bytes <= first_bytes
+               ? 1
+               : 1 + (length_bytes - first_bytes + PART_ROOM_BYTES - 1) / PART_ROOM_BYTES;
+}
+
+/* An epoch may have no room for more parts than the largest request has, and a narrow path loses long packets. */
+static bool trace_fits(const struct gateway_core *c, uint32_t length_bytes, uint32_t first_bytes) {
+    return c->lost_bytes == UINT32_MAX &&
+           count_parts(length_bytes + (uint32_t)sizeof(struct wire_trace), first_bytes) <=
+               count_parts(c->config.transaction_max_bytes, first_bytes);
+}
+
 static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_header header,
-                  const struct mrn_gateway_caller *caller, const void *payload,
-                  uint32_t length_bytes, const uint8_t *key, const uint8_t *request_hash,
-                  void *user, uint64_t *ret_id) {
+                  const struct mrn_gateway_caller *caller, const struct wire_trace *trace,
+                  const void *payload, uint32_t length_bytes, const uint8_t *key,
+                  const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     if (length_bytes > c->config.transaction_max_bytes)
         return MRN_ERR_TOO_LARGE;
     if (c->left)
         return MRN_ERR_UNAVAILABLE;
-    uint32_t room = WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header);
-    uint32_t first = room - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
+    uint32_t first = PART_ROOM_BYTES - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
     if (header.flags & WIRE_BODY_CALLER)
         first -= caller_prefix_bytes(caller);
-    uint32_t parts = length_bytes <= first ? 1 : 1 + (length_bytes - first + room - 1) / room;
+    if (trace && trace_fits(c, length_bytes, first)) {
+        header.flags |= WIRE_BODY_TRACE;
+        first -= (uint32_t)sizeof *trace;
+    }
+    uint32_t parts = count_parts(length_bytes, first);
     if (parts > c->config.parts_max)
         return MRN_ERR_TOO_LARGE;
     uint64_t outstanding = c->end - c->low;
@@ -137,13 +160,13 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
     uint64_t number = c->end;
     for (uint32_t i = 0; i < parts; i++) {
         struct part *p = part_at(c, c->end++);
-        uint32_t bytes = i ? room : first;
+        uint32_t bytes = i ? PART_ROOM_BYTES : first;
         bytes = bytes < length_bytes ? bytes : length_bytes;
         header.parts_following = (uint16_t)(parts - 1 - i);
-        part_fill(p, header, i ? NULL : key, request_hash, caller, at, bytes);
+        part_fill(p, header, i ? NULL : key, request_hash, caller, trace, at, bytes);
         cache_fetch(part_at(c, c->end + PARTS_AHEAD)->bytes, p->length_bytes);
         part_new(p, now_us, i ? NULL : user, i == 0);
-        header.flags = 0; /* nodes refuse SYSTEM and CALLER on any part but the first */
+        header.flags = 0; /* nodes refuse these flags on any part but the first */
         at += bytes;
         length_bytes -= bytes;
     }
@@ -158,7 +181,8 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
                         const void *payload, uint32_t length_bytes, const uint8_t *key,
                         const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {.service = service, .method = method};
-    return submit(c, now_us, header, NULL, payload, length_bytes, key, request_hash, user, ret_id);
+    return submit(c, now_us, header, NULL, NULL, payload, length_bytes, key, request_hash, user,
+                  ret_id);
 }
 
 int gateway_core_submit_as(struct gateway_core *c, uint64_t now_us,
@@ -166,11 +190,20 @@ int gateway_core_submit_as(struct gateway_core *c, uint64_t now_us,
                            uint32_t method, const void *payload, uint32_t length_bytes,
                            const uint8_t *key, const uint8_t *request_hash, void *user,
                            uint64_t *ret_id) {
+    return gateway_core_submit_traced(c, now_us, caller, NULL, service, method, payload,
+                                      length_bytes, key, request_hash, user, ret_id);
+}
+
+int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
+                               const struct mrn_gateway_caller *caller,
+                               const struct wire_trace *trace, uint32_t service, uint32_t method,
+                               const void *payload, uint32_t length_bytes, const uint8_t *key,
+                               const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {.service = service,
                                             .method = method,
                                             .flags =
                                                 caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0};
-    return submit(c, now_us, header, caller, payload, length_bytes, key, request_hash, user,
+    return submit(c, now_us, header, caller, trace, payload, length_bytes, key, request_hash, user,
                   ret_id);
 }
 
@@ -179,7 +212,7 @@ int gateway_core_submit_system(struct gateway_core *c, uint64_t now_us, uint32_t
                                void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {
         .service = service, .method = method, .flags = WIRE_BODY_SYSTEM};
-    return submit(c, now_us, header, NULL, payload, length_bytes, NULL, NULL, user, ret_id);
+    return submit(c, now_us, header, NULL, NULL, payload, length_bytes, NULL, NULL, user, ret_id);
 }
 
 bool gateway_core_keep_id(struct gateway_core *c, uint64_t id) {

@@ -132,6 +132,14 @@ int gateway_core_submit_as(struct gateway_core *core, uint64_t now_us,
                            const uint8_t *key, const uint8_t *request_hash, void *user,
                            uint64_t *ret_id);
 
+/* The same with a trace context, which may be NULL. For any other, a node must have said WIRE_VECTOR_TRACES.
+ * The context is left out if it could keep the transaction from being executed. */
+int gateway_core_submit_traced(struct gateway_core *core, uint64_t now_us,
+                               const struct mrn_gateway_caller *caller,
+                               const struct wire_trace *trace, uint32_t service, uint32_t method,
+                               const void *payload, uint32_t length_bytes, const uint8_t *key,
+                               const uint8_t *request_hash, void *user, uint64_t *ret_id);
+
 /* The same for what the gateway does by itself (WIRE_BODY_SYSTEM): never for what a client sends. */
 int gateway_core_submit_system(struct gateway_core *core, uint64_t now_us, uint32_t service,
                                uint32_t method, const void *payload, uint32_t length_bytes,

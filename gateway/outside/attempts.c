@@ -45,6 +45,7 @@ void outside_call_abort(struct outside_call *call) {
     call->question = NULL;
     if (call->http)
         http_client_cancel(o->http, call->http);
+    outside_request_end_span(call, MRN_CODE_UNKNOWN, 0);
     call->http = NULL;
     loop_timer_clear(o->loop, &call->timer);
     oauth_cancel(&call->token_waiter);
@@ -203,6 +204,7 @@ static bool retry_with_new_token(struct outside_call *call, const struct http_an
                            !a->error && a->status == 401;
     if (!call->token_rejected)
         return false;
+    outside_request_end_span(call, MRN_CODE_UNAUTHENTICATED, a->status);
     oauth_reject(service->tokens, call->token);
     call->attempts--;
     call->state.attempts--;
@@ -277,6 +279,11 @@ static void on_reply(void *context, const struct http_answer *a) {
         call->response = messages_response(
             &call->messages, a->body, a->body_bytes, &head, call->format,
             nodes_limits(call->of->nodes, call->ask->level), &call->response_bytes, &v);
+    outside_request_end_span(call,
+                             v.class == JUDGE_SUCCESS ? MRN_CODE_OK
+                             : v.code                 ? v.code
+                                                      : MRN_CODE_UNKNOWN,
+                             a->status);
     log_request(call, a->status, v.class);
     conclude(call, &v);
 }

@@ -12,6 +12,7 @@
 #include <sys/queue.h>
 
 #include "common/http/http_client.h"
+#include "common/http/otlp.h"
 #include "common/loop.h"
 #include "gateway/outside/judge.h"
 #include "gateway/outside/messages.h"
@@ -101,6 +102,7 @@ struct outside_call {
     uint64_t lookup_ns;              /* when the first lookup of `messages` failed; 0: none has */
     struct nodes_question *question; /* in flight */
     struct http_call *http;          /* in flight */
+    struct otlp_span *span;          /* of that attempt; NULL: it is not traced here */
     struct loop_timer timer;
     struct policy
         policy; /* of the last attempt, like the fields below it: the file may change meanwhile */
@@ -200,6 +202,8 @@ int outside_request_make(const struct outside_call *call, const struct services_
 int outside_request_send(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request,
                          void (*done)(void *context, const struct http_answer *answer));
+/* Exports the span of the attempt that outside_request_send has started, if there is one. */
+void outside_request_end_span(struct outside_call *call, uint32_t code, long status);
 void outside_request_free(struct outside_request *request);
 
 /* ---- reports.c ---- */

@@ -7,9 +7,10 @@
 #include <strings.h>
 
 #include "schema/schema.h"
+#include <maroon/code.h>
 #include <maroon/error.h>
 
-#define OWN_HEADERS_MAX 6
+#define OWN_HEADERS_MAX 7
 
 _Static_assert(SERVICES_HEADERS_MAX + OWN_HEADERS_MAX <= HTTP_HEADERS_MAX, "all headers fit");
 
@@ -134,6 +135,29 @@ void outside_request_free(struct outside_request *request) {
     request->url = request->body = request->field_headers = NULL;
 }
 
+/* A gateway that exports no spans passes on the request's span. Returns NULL if the call is not traced. */
+static const char *begin_span(struct outside_call *call, char ret_header[OTLP_HEADER_BYTES]) {
+    const Maroon__V1__Ask *ask = call->ask;
+    struct wire_trace request;
+    if (ask->trace.len != sizeof request)
+        return NULL;
+    memcpy(&request, ask->trace.data, sizeof request);
+    call->span = otlp_span_begin(&request, OTLP_CLIENT, ask->service, ask->method);
+    if (call->span) {
+        call->span->call = ask->task;
+        call->span->has_call = true;
+        call->span->version = ask->task_version;
+        call->span->attempt = ask->attempts + call->attempts + 1;
+    }
+    return otlp_write_traceparent(call->span ? &call->span->context : &request, ret_header);
+}
+
+void outside_request_end_span(struct outside_call *call, uint32_t code, long status) {
+    if (call->span)
+        otlp_span_end(call->span, code, (uint32_t)status);
+    call->span = NULL;
+}
+
 int outside_request_send(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request,
                          void (*done)(void *context, const struct http_answer *answer)) {
@@ -174,7 +198,14 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         snprintf(bearer, sizeof bearer, "Authorization: Bearer %s", call->token);
         options.headers[count++] = bearer;
     }
+    char traceparent[OTLP_HEADER_BYTES];
+    if (begin_span(call, traceparent) && !services_has_header(service, "traceparent") &&
+        !(request->field_headers && has_field_header(request, "traceparent")))
+        options.headers[count++] = traceparent;
     for (size_t i = 0; service->headers[i]; i++)
         options.headers[count++] = service->headers[i];
-    return http_client_call(call->of->http, &options, &call->http);
+    int error = http_client_call(call->of->http, &options, &call->http);
+    if (error)
+        outside_request_end_span(call, MRN_CODE_INTERNAL, 0);
+    return error;
 }

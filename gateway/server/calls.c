@@ -8,8 +8,10 @@
 #include <strings.h>
 
 #include "common/clock.h"
+#include "gateway/client_system.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/results.h"
+#include "gateway/server/tracing.h"
 #include "gateway/server/waits.h"
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
@@ -198,7 +200,8 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                                           .epoch_seq = epoch_seq,
                                           .timeout_us = call->timeout_us};
     return r->reads ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
-                    : mrn_gateway_submit_as(r->server->gateway, r->caller, call, on_answer, r);
+                    : gateway_submit_traced(r->server->gateway, r->caller,
+                                            r->span ? &r->span->context : NULL, call, on_answer, r);
 }
 
 /* Watches have their own limit, so a crowded gateway accepts them. */
@@ -237,6 +240,7 @@ bool server_start_call(struct request *r, const struct target *target) {
     bool watches = !is_action && watch_choose(r, target);
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
     uint64_t epoch_seq;
+    tracing_begin_request(r, target);
     if (auth_refuse_call(r, target))
         return r->routes_again;
     if ((r->get && !r->route && !server_take_query(r)) || !check_headers(r, &call) ||

@@ -8,6 +8,7 @@
 
 #include "common/call_stats.h"
 #include "common/clock.h"
+#include "common/http/otlp.h"
 #include "common/log_relay.h"
 #include "common/metrics.h"
 #include "common/text.h"
@@ -149,6 +150,7 @@ void server_metrics(struct request *r) {
     const struct gateway_watch_stats watch_reads = gateway_watch_stats(r->server->gateway);
 #define METRICS_GATEWAY
 #include "common/metrics.def"
+    otlp_write_metrics(out);
     security_write_metrics(net_security(r->server->net), out);
     if (fclose(out) == 0)
         server_respond(r, 200, "text/plain; version=0.0.4", text, length);

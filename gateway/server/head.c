@@ -36,6 +36,7 @@ static const struct {
     [HEAD_GRPC_TIMEOUT] = NAME("Grpc-Timeout"),
     [HEAD_GRPC_ENCODING] = NAME("Grpc-Encoding"),
     [HEAD_GRPC_ACCEPT_ENCODING] = NAME("Grpc-Accept-Encoding"),
+    [HEAD_TRACEPARENT] = NAME("Traceparent"),
 };
 
 enum head_name head_add(struct head *head, const char *name, size_t name_bytes, const char *value) {

@@ -30,6 +30,7 @@
 #include "gateway/server/members.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
+#include "gateway/server/tracing.h"
 #include "gateway/server/waits.h"
 #include "hugepages/preflight/preflight.h"
 #include "proto/wire.h"
@@ -431,6 +432,10 @@ int main(int argc, char **argv) {
         fprintf(stderr, "maroon-gateway: %s\n", auth_error);
         return 2;
     }
+    if (!tracing_configure(g, text)) {
+        fprintf(stderr, "maroon-gateway: %s\n", text);
+        return 2;
+    }
     if (g->action == CONFIG_CHECK) {
         char cause[IDENTITY_ERROR_BYTES];
         if (security_check_config(g, NULL, cause)) {
@@ -480,11 +485,13 @@ int main(int argc, char **argv) {
     }
     net_use_names(net, names);
     net_use_security(net, security);
+    otlp_start(NULL, NULL);
     int status_code = 1;
     if (auth_start())
         status_code = serve(net, listener, port);
     else
         mrn_log_error("auth_not_started", "why=\"no memory or thread for it\"");
+    otlp_stop();
     auth_stop();
     net_stop(net);
     if (security)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/http/otlp.h"
 #include "common/log.h"
 #include "gateway/outside/route_calls.h"
 #include "gateway/rest/rest.h"
@@ -100,6 +101,7 @@ bool server_start_action(struct request *r, const struct target *target, uint8_t
                                          .body = (char *)bytes,
                                          .body_bytes = length_bytes};
     make_key(r, r->route_call);
+    r->route_call->trace = r->span ? &r->span->context : NULL;
     r->respond_async = false; /* there is no transaction to ask for later */
     server_suspend(r);
     route_calls_submit(r->route_call);

@@ -37,6 +37,7 @@ void metrics_print_markdown(FILE *out) {
 #define METRICS_READER
 #define METRICS_FEED
 #define METRICS_SINK
+#define METRICS_TRACING
 #define METRICS_SECURITY
 #define METRIC_GROUP(title) \
     fputs("\n## " title "\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", out);

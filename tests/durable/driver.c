@@ -19,6 +19,7 @@
 static struct version versions[2];
 static struct wasm_machine *machines[2];
 static struct feed *feed, *dump;
+static uint8_t trace; /* every byte of the next transaction's trace context; 0: it has none */
 
 static void open_version(int number, const char *path, const char *cache) {
     static uint8_t files[2][1 << 19];
@@ -97,6 +98,19 @@ static void print_results(void) {
     }
 }
 
+static uint64_t feed_traced(const char *service, const char *method, const uint8_t *bytes,
+                            size_t length_bytes) {
+    static uint8_t payload[sizeof(struct wire_trace) + MESSAGE_BYTES];
+    const uint32_t first = feed->body_count;
+    memset(payload, trace, sizeof(struct wire_trace));
+    memcpy(payload + sizeof(struct wire_trace), bytes, length_bytes);
+    const uint64_t id =
+        feed_call(feed, service, method, payload, sizeof(struct wire_trace) + length_bytes);
+    ((struct wire_body_header *)(uintptr_t)feed->bodies[first].bytes)->flags |= WIRE_BODY_TRACE;
+    trace = 0;
+    return id;
+}
+
 /* Reads at once, or adds a transaction to the next epoch. */
 static void call(bool reads, char *words) {
     static uint8_t bytes[MESSAGE_BYTES];
@@ -111,6 +125,8 @@ static void call(bool reads, char *words) {
                                       wire_name_id(method, strlen(method)), bytes, length_bytes,
                                       &result),
                          0);
+    else if (trace != 0)
+        result.id = feed_traced(service, method, bytes, length_bytes);
     else
         result.id = feed_call(feed, service, method, bytes, length_bytes);
     print_result(result.id, result.code, result.bytes, result.length_bytes);
@@ -161,6 +177,8 @@ static void obey(const char *command, uint64_t number, char *words) {
         restore(number);
     } else if (strcmp(command, "rows") == 0) {
         print_result(count_system_rows(), 0, "", 0);
+    } else if (strcmp(command, "trace") == 0) {
+        trace = (uint8_t)number;
     } else if (strcmp(command, "pauses") == 0) {
         feed->pauses = (uint32_t)number;
     } else if (strcmp(command, "open") == 0) {

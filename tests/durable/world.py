@@ -66,6 +66,7 @@ class World:
         self.senders = set()  # of them, those with a transaction in the next epoch
         self.holders = {}  # by external call: the gateway whose lease has not ended with an Answer
         self.changing = self.all_paused = False
+        self.takes_traces, self.traces = not level, {}  # by program: the context with which it started
         runtime.command("create", level)
         if not level:
             self.add_gateways()
@@ -147,6 +148,8 @@ class World:
             return None
         found = decode(data)
         effect = decode(found[9])
+        delayed = found[2] not in self.roots and any(op.kind == programs.Kind.BEGIN for op in self.programs[effect[1]].ops)
+        assert found[24] == self.traces.get(effect[1], 0) or (delayed and not found[24]), f"the external call {ask} has the trace context {found[24]}"
         return Request(ask, found[2], found[4], found[5], effect[1], effect[2], gateway)
 
     def waiting(self):
@@ -227,6 +230,9 @@ class World:
     def start(self):
         number, program = len(self.programs), self.generate()
         self.programs.append(program)
+        if self.takes_traces and number % 2:
+            self.traces[number] = bytes([number]) * 24
+            self.runtime.command("trace", number)
         self.roots[self.send("Run", {1: number, 3: [dict(enumerate(op, 1)) for op in program.ops]})] = number
 
     def touch(self):
@@ -297,6 +303,7 @@ class World:
         self.epoch("deploy", self.version)
 
     def upgrade(self):
+        self.takes_traces = True
         self.runtime.command("raise", 9)
         self.epoch()
         self.add_gateways()

@@ -56,7 +56,7 @@ test_of() {
     revocation_*) echo revocation ;;
     watch_*) echo watches ;;
     pending_*) echo reads ;;
-    offer_* | cleanup_*) echo model ;;
+    offer_* | cleanup_* | trace_*) echo model ;;
     queue_*) echo queues ;;
     workflow_*) echo repairs ;;
     *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;

@@ -45,13 +45,26 @@ static uint16_t flags_known(const struct runtime *runtime) {
            (runtime_has(runtime, FEATURE_FOLDED_BODIES) ? WIRE_BODY_FOLDED : 0);
 }
 
-/* For a first part with flags beyond flags_known. Only a caller may be among them; it becomes the
- * context's. */
-static __attribute__((noinline)) const char *request_caller(struct runtime *runtime,
-                                                            const struct runtime_body *body,
-                                                            uint16_t flags, uint32_t *at) {
+/* For a first part with flags beyond flags_known. Only a trace and a caller may be among them; they
+ * become the context's. */
+static __attribute__((noinline)) const char *request_prefixes(struct runtime *runtime,
+                                                              const struct runtime_body *body,
+                                                              uint16_t flags, uint32_t *at) {
     const char *caller;
     uint32_t caller_bytes;
+    if ((flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
+        struct mrn_context *context = &runtime->context;
+        if (body->length_bytes - *at < sizeof context->trace.request)
+            return "a body is shorter than its trace context";
+        memcpy(&context->trace.request, (const uint8_t *)body->bytes + *at,
+               sizeof context->trace.request);
+        context->trace.parent = context->trace.hops = 0;
+        context->traced = true;
+        *at += (uint32_t)sizeof context->trace.request;
+        flags &= (uint16_t)~WIRE_BODY_TRACE;
+        if (flags == 0)
+            return NULL;
+    }
     if (flags != WIRE_BODY_CALLER || !runtime_has(runtime, FEATURE_CALLERS))
         return "a body has unknown flags";
     uint32_t prefix_bytes = caller_read_prefix((const uint8_t *)body->bytes + *at,
@@ -84,7 +97,7 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
     if (request->header.flags & ~known_flags) {
         uint32_t end = at;
         const char *wrong =
-            request_caller(runtime, body, request->header.flags & ~known_flags, &end);
+            request_prefixes(runtime, body, request->header.flags & ~known_flags, &end);
         if (wrong != NULL)
             return wrong;
         at = end;
@@ -349,6 +362,7 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
     if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
         runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);
     enum mrn_code code = execute_request(execution, bodies->id, &request);
+    runtime->context.traced = false;
     if (runtime->state.failed) {
         runtime_caller_end(&runtime->context);
         return 0;

@@ -4,14 +4,16 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/traces.h"
 
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
     uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
-    uint64_t codes_digest, checkpoints, pins;
+    uint64_t codes_digest, checkpoints, pins, traces, ask_traces;
 };
 
 static bool undoes(const struct runtime *runtime, const struct maroon_task *task) {
@@ -30,6 +32,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
     sums->checkpoints += tasks_has_checkpoint(task);
+    sums->traces += tasks_is_traced(task);
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(task);
@@ -135,6 +138,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
+        sums->ask_traces += (ask.method & TASKS_ASK_TRACED) != 0;
         sums->claimed_bytes += tasks_claimed_room(&ask);
         if (ask.undoes == 0 && !add_pin(runtime, sums, ask.text, ask.method))
             return "tasks: an external call is pinned to no version";
@@ -184,6 +188,9 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.checkpoints != count_pieces(runtime, PIECE_CHECKPOINT) ||
         sums.pins != count_pieces(runtime, PIECE_PIN))
         return "tasks: a checkpoint or a pin has no owner";
+    if (sums.traces != count_pieces(runtime, PIECE_TRACE) ||
+        sums.ask_traces != count_pieces(runtime, PIECE_ASK_TRACE))
+        return "tasks: a trace context has no owner";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);

@@ -18,6 +18,7 @@
 #include "runtime/tasks/offers.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/traces.h"
 #include "schema/external_routes.h"
 
 #define PAUSED_US (60 * UINT64_C(1000000)) /* until a call that is paused is looked at again */
@@ -320,6 +321,7 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     tasks_external_key(context->runtime, &ask, response->key);
     tasks_hold_show(&ask, response);
     tasks_describe_owner(context->runtime, &ask, response);
+    tasks_trace_show(context->runtime, &ask, response);
     memcpy(response->request, text + ask.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
 }

@@ -15,6 +15,7 @@
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/tasks/traces.h"
 
 /* Limits per call, because one transaction deletes all of its compensations. */
 #define COMPENSATIONS_MAX 1000
@@ -233,6 +234,7 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
                                  const struct maroon_outside *ask, uint32_t code,
                                  const char *message, uint32_t message_bytes) {
     char text[sizeof(((struct maroon_on_failure *)0)->message)];
+    tasks_trace_compensation(runtime, task, NULL, ask, code);
     tasks_external_delete(ask);
     uint32_t text_bytes = tasks_copy_message(text, sizeof text, message, message_bytes);
     text[runtime_quote(runtime, MRN_CODE_UNKNOWN, text, text_bytes, sizeof text - 1)] = '\0';
@@ -332,6 +334,7 @@ static void run(struct execution *execution, struct compensating *u) {
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
     report_compensation(runtime, &u->task, u->undo.service, u->undo.method, code);
+    tasks_trace_compensation(runtime, &u->task, &u->undo, NULL, code);
     tasks_observe_method(
         runtime,
         (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_ENDED,

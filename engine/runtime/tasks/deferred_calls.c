@@ -11,6 +11,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/traces.h"
 
 #define REQUEST_MAX_BYTES sizeof(((struct maroon_ask *)0)->request) /* below level 8 */
 #define STEP_REQUESTS_MAX_BYTES (UINT32_C(8) << 20)
@@ -112,6 +113,8 @@ static void store_checkpoint(struct runtime *runtime, struct maroon_task *task,
     tasks_checkpoint(runtime, task, wire_name_id(target->service, strlen(target->service)),
                      wire_name_id(target->name, strlen(target->name)), CHECKPOINT_CONTINUED);
     tasks_checkpoint_request(task, deferred->bytes, deferred->request_bytes);
+    if (runtime->context.traced)
+        tasks_trace_checkpoint(runtime, task);
 }
 
 static uint32_t method_key(const struct schema_method *method) {

@@ -17,6 +17,7 @@
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/traces.h"
 
 /* Per call, counting those whose response is unread; below level 8, and from then on. */
 #define EXTERNAL_CALLS_LEGACY_MAX 50
@@ -60,6 +61,8 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
         .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)) |
                       (runtime->admits ? ROOM_WHILE_CLAIMED : 0),
         .cluster = task->cluster};
+    if (runtime->context.traced)
+        tasks_trace_external(runtime, &ask);
     maroon_outside_insert(&ask);
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &ask);
     if (tasks_is_unreconciled(task))
@@ -71,6 +74,8 @@ void tasks_external_delete(const struct maroon_outside *ask) {
         pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
         tasks_pin_delete(ask->text, ask->method);
     }
+    if (ask->method & TASKS_ASK_TRACED)
+        tasks_trace_delete_external(ask);
     pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
     tasks_hold_forget(ask);
     tasks_claim_release(ask);

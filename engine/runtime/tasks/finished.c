@@ -6,6 +6,7 @@
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/restored.h"
+#include "runtime/tasks/traces.h"
 
 #define FORGOTTEN_MAX 1000 /* results plus their KiB deleted per epoch: more than can be added */
 #define REMEMBERED_LEAST_US (60 * UINT64_C(1000000))
@@ -23,7 +24,8 @@ uint32_t tasks_finished_bytes(const struct maroon_task *task) {
     if (!(task->children & TASKS_FINISHED))
         return 0;
     return (uint32_t)sizeof *task + pieces_room(task->saved_bytes) +
-           pieces_room(tasks_caller_stored_bytes(task));
+           pieces_room(tasks_caller_stored_bytes(task)) +
+           (tasks_is_traced(task) ? pieces_room(1) : 0);
 }
 
 void tasks_count_finished(struct runtime *runtime, struct maroon_task *task) {
@@ -89,6 +91,7 @@ static void forget(void *user) {
     if (tasks_has_key(&task))
         (void)maroon_joined_delete(task.key_low, task.key_high);
     tasks_origin_delete(&task);
+    tasks_trace_delete(&task);
     tasks_child_unlink(module_current->runtime, task.id);
     (void)maroon_task_delete(task.id);
 }

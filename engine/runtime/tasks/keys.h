@@ -20,12 +20,13 @@
 /* Flags in Outside.method and OnFailure.outside_place. */
 #define TASKS_PINNED UINT32_C(0x8000)
 #define TASKS_KEYED_BY_NAME UINT32_C(0x4000)
-static_assert(SCHEMA_METHODS_MAX < TASKS_KEYED_BY_NAME, "positions fit below the flags");
+#define TASKS_ASK_TRACED UINT32_C(0x2000) /* traces.h; not for compensations */
+static_assert(SCHEMA_METHODS_MAX < TASKS_ASK_TRACED, "positions fit below the flags");
 
 /* Outside.method and OnFailure.outside_place have the counter above the method's position, in the
  * same bits as Task.children. */
 static inline uint32_t tasks_external_method(const struct maroon_outside *ask) {
-    return ask->method & ~(TASKS_KEY_MASK | TASKS_PINNED | TASKS_KEYED_BY_NAME);
+    return ask->method & ~(TASKS_KEY_MASK | TASKS_PINNED | TASKS_KEYED_BY_NAME | TASKS_ASK_TRACED);
 }
 
 /* These two take a word with a counter: Task.children, Outside.method or OnFailure.outside_place. */

@@ -16,6 +16,7 @@
 #include "runtime/tasks/rewind.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/tasks/traces.h"
 
 /* An epoch runs at most this many steps for timers, and as many again for woken calls, including
  * calls that those steps wake. The rest is due immediately, in the next epoch. */
@@ -195,6 +196,8 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     tasks_step(execution, id, woken, &step);
     runtime->deployment->step->origin = 0;
     runtime_caller_end(&runtime->context);
+    if (runtime->context.traced)
+        tasks_trace_end_turn(runtime);
     tasks_set_aside(runtime, id);
     if (has_queues)
         tasks_queue_stepped(runtime, id);

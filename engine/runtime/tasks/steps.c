@@ -20,6 +20,7 @@
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/tasks/traces.h"
 #include "wasm/limits.h"
 
 #define COMPARED_MIN_BYTES 1024 /* a smaller saved call is written as a whole */
@@ -140,6 +141,8 @@ static void store_first(struct runtime *runtime, struct task_step *step) {
         join_key(step);
     if (runtime->context.caller_bytes > 0)
         tasks_caller_store(runtime, task);
+    if (runtime->context.traced)
+        tasks_trace_adopt(runtime, task);
     pieces_write(task->id, PIECE_TASK, 0, step->request, task->request_bytes);
     count_living(runtime, task, 1);
 }
@@ -272,6 +275,8 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
         tasks_origin_store(&task, runtime->deployment->step->origin);
     if (runtime->context.caller_bytes > 0)
         tasks_caller_store(runtime, &task);
+    if (runtime->context.traced && turn_kind(turn) != TURN_TIME)
+        tasks_trace_inherit(runtime, &task);
     pieces_write(task.id, PIECE_TASK, 0, request, request_bytes);
     count_living(runtime, &task, 1);
     tasks_reserve(runtime, &task, pieces_room(TASKS_MESSAGE_MAX_BYTES));
@@ -635,6 +640,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_observe_turn(runtime, &step->task);
     if (tasks_caller_bytes(&step->task) > 0)
         tasks_caller_load(runtime, &step->task);
+    if (tasks_is_traced(&step->task))
+        tasks_trace_begin_turn(runtime, &step->task);
     if (step->task.cluster != tasks_cluster(runtime) || tasks_is_unreconciled(&step->task))
         step->origin = tasks_origin(runtime, &step->task);
     /* Timers run before woken calls, so a change may still be queued behind a pause or a backlog. */

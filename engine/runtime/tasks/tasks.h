@@ -42,6 +42,7 @@
 
 /* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
 #define TASKS_OPEN_CHILDREN_MASK UINT32_C(0x3ff) /* children.h */
+#define TASKS_TRACED (UINT64_C(1) << 13)         /* traces.h */
 #define TASKS_CHECKPOINTED (UINT64_C(1) << 14)   /* checkpoints.h */
 #define TASKS_RESTARTABLE (UINT64_C(1) << 15)    /* repair.h */
 #define TASKS_KEY_SHIFT 16                       /* keys.h */
@@ -102,6 +103,7 @@ struct task_step {
     uint32_t compensation_count, compensation_bytes;
     uint32_t watch_count;
     struct task_watch watches[TASKS_WATCHES_MAX];
+    struct maroon_task before; /* a traced call as its turn found it; only if spans are reported */
 };
 
 /* Whether the limits of level 8 apply to saved calls, requests and responses. */
@@ -172,7 +174,9 @@ enum piece_kind {
     PIECE_CALLER,     /* callers.h */
     PIECE_ORIGIN,     /* restored.h */
     PIECE_CHECKPOINT, /* checkpoints.h */
-    PIECE_PIN         /* checkpoints.h */
+    PIECE_PIN,        /* checkpoints.h */
+    PIECE_TRACE,      /* traces.h */
+    PIECE_ASK_TRACE   /* traces.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is

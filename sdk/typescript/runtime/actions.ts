@@ -11,6 +11,8 @@ export interface Context {
   readonly key: string;
   /** Aborts when the gateway stops waiting for this attempt. */
   readonly signal: AbortSignal;
+  /** The W3C header of a traced call. `fetch` sends it by itself; give it to any other client. */
+  readonly traceparent?: string;
 }
 
 export interface FailureOptions extends BaseOptions {

@@ -3,7 +3,7 @@ import type { Buffer } from "node:buffer";
 import * as http from "node:http";
 import * as https from "node:https";
 import { buffer } from "node:stream/consumers";
-import { Code, Failure } from "./actions";
+import { Code, type Context, Failure } from "./actions";
 import { httpOptions } from "./common";
 import type { Project } from "./attempts";
 import { decodeMessage, encodeMessage } from "./protobuf";
@@ -50,11 +50,11 @@ function errorOf(path: string, { statusCode, headers }: http.IncomingMessage, bo
 }
 
 /** Returns a function that makes `app` for one request. */
-export function connectApp(project: Project): (signal: AbortSignal) => object {
+export function connectApp(project: Project): (context: Context) => object {
   const { url, apiKey } = gatewaySettings();
   const transport = url?.startsWith("https:") ? https : http;
   const agent = new transport.Agent({ keepAlive: true, timeout: IDLE_MAX_MS });
-  return (signal) =>
+  return ({ signal, traceparent }) =>
     createApp(project, async (target, request, { key }) => {
       if (url === undefined) throw new Error("`app` needs MAROON_WORKER_GATEWAY_URL, the address of the gateways");
       const body = encodeMessage(project.layout, target.request, request);
@@ -64,6 +64,7 @@ export function connectApp(project: Project): (signal: AbortSignal) => object {
         "Maroon-Read": "latest", // A changed password must count at once, whichever gateway took it.
         ...(apiKey && { Authorization: `Bearer ${apiKey}` }),
         ...(key !== undefined && { "Idempotency-Key": key }),
+        ...(traceparent && { traceparent }),
       };
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
         const call = transport.request(`${url}/${target.path}`, { method: "POST", headers, agent, signal, timeout: SILENCE_MAX_MS }, resolve);

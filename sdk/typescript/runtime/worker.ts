@@ -18,6 +18,7 @@ import { decodeMessage } from "./protobuf";
 import type { RouteContextOf } from "./route-actions";
 import { connectApp, nameOfCode } from "./worker-app";
 import { followCertificate, followSecrets, listenAddress, log, maskSecrets } from "./worker-settings";
+import { inTrace, traceFetches } from "./worker-tracing";
 
 /** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
 const CONNECTION_MAX_MS = 1000;
@@ -57,7 +58,7 @@ function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code
 class Worker {
   private readonly actions: Map<string, Action>;
   private readonly isAuthorized = followSecrets();
-  private readonly createApp: (signal: AbortSignal) => object;
+  private readonly createApp: (context: Context) => object;
   private readonly server: http.Server;
   private readonly firstUseMs = new WeakMap<Socket, number>();
   /** Requests whose gateways wait for a response. */
@@ -142,10 +143,11 @@ class Worker {
   }
 
   private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context | RouteContextOf<object> {
-    const key = String(headers["idempotency-key"]);
-    if (action.method.allow === undefined) return { key, signal };
+    const traced = headers.traceparent === undefined ? {} : { traceparent: String(headers.traceparent) };
+    const context = { key: String(headers["idempotency-key"]), signal, ...traced };
+    if (action.method.allow === undefined) return context;
     const caller = new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
-    return { key, signal, caller, app: this.createApp(signal) };
+    return { ...context, caller, app: this.createApp(context) };
   }
 
   private async run(action: Action, body: Buffer, context: Context): Promise<Result | Refusal> {
@@ -157,7 +159,7 @@ class Worker {
     } catch (error) {
       return { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` };
     }
-    const result = await attempt(layout, action, request, context);
+    const result = await inTrace(context.traceparent, () => attempt(layout, action, request, context));
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
     if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);
@@ -184,6 +186,7 @@ class Worker {
 /** One action's stray error must not put all other attempts in doubt. */
 export function serve(project: Project): void {
   let worker: Worker;
+  traceFetches();
   try {
     worker = new Worker(project);
     worker.listen();

@@ -71,6 +71,35 @@ static void test_the_caller_takes_room_in_the_first_part(void **state) {
             assert_int_equal(w->sent[i].body.flags, w->sent[i].id == ID ? WIRE_BODY_CALLER : 0);
 }
 
+/* Returns the flags of the first part, of a traced transaction that must have this many parts. */
+static uint16_t submit_traced(struct world *w, uint32_t length_bytes, uint32_t part_count) {
+    static const uint8_t payload[2 * WIRE_BODY_SENT_BYTES];
+    static const struct wire_trace trace = {{1}, {2}};
+    const uint32_t before = w->sent_count, sent_before = world_count(w, WIRE_TX);
+    uint16_t flags = 0;
+    uint64_t id;
+    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, NULL, &trace, 1, 2, payload,
+                                                length_bytes, NULL, NULL, NULL, &id),
+                     0);
+    world_tick(w, 1);
+    assert_int_equal(world_count(w, WIRE_TX) - sent_before, 3 * part_count);
+    for (uint32_t i = before; i < w->sent_count; i++)
+        if (w->sent[i].kind == WIRE_TX && w->sent[i].id == id)
+            flags = w->sent[i].body.flags;
+    return flags;
+}
+
+static void test_a_trace_adds_no_part_to_the_largest_request(void **state) {
+    struct world *w = *state;
+    const uint32_t room = WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header);
+    world_grant(w, RANGE, 0);
+    world_vector(w, 0, 1, RANGE, 0, 0, 100);
+    gateway_core_allow(w->core, 2 * room, 100);
+    assert_int_equal(submit_traced(w, room, 2), WIRE_BODY_TRACE);
+    assert_int_equal(submit_traced(w, 2 * room - sizeof(struct wire_trace), 2), WIRE_BODY_TRACE);
+    assert_int_equal(submit_traced(w, 2 * room, 2), 0);
+}
+
 static void test_a_query_leaves_the_transaction_alone(void **state) {
     struct world *w = *state;
     submit(w, 10);
@@ -125,6 +154,7 @@ static void test_pieces_are_not_inherited(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_TEST(test_the_caller_takes_room_in_the_first_part),
+        WORLD_TEST(test_a_trace_adds_no_part_to_the_largest_request),
         WORLD_TEST(test_a_query_leaves_the_transaction_alone),
         WORLD_TEST(test_answers_for_others_do_not_count),
         WORLD_TEST(test_an_anonymous_query_at_the_owner),

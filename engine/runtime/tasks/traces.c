@@ -1,0 +1,152 @@
+#include "runtime/tasks/traces.h"
+
+#include <string.h>
+
+#include "common/mutant.h"
+#include "runtime/exec/read.h"
+#include "runtime/tasks/keys.h"
+
+static_assert(sizeof(struct runtime_trace) == 40, "it is stored, and has no padding");
+
+void runtime_on_span(struct runtime *runtime, runtime_span_callback callback, void *user) {
+    runtime->on_span = callback;
+    runtime->on_span_user = user;
+}
+
+/* ---- storing ---- */
+
+static void store(uint64_t id, const struct runtime_trace *trace) {
+    pieces_write(id, PIECE_TRACE, 0, trace, sizeof *trace);
+}
+
+/* Returns false if the call has no trace, or has left it. */
+static bool load(const struct runtime *runtime, const struct maroon_task *task,
+                 struct runtime_trace *ret_trace) {
+    if (!tasks_is_traced(task))
+        return false;
+    pieces_read(runtime, task->id, PIECE_TRACE, 0, ret_trace, sizeof *ret_trace);
+    return task->steps < TRACE_STEPS_MAX && ret_trace->hops <= TRACE_HOPS_MAX;
+}
+
+void tasks_trace_adopt(struct runtime *runtime, struct maroon_task *task) {
+    store(task->id, &runtime->context.trace);
+    task->children |= TASKS_TRACED;
+    runtime->context.trace.parent = task->id;
+}
+
+void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task) {
+    struct runtime_trace trace = runtime->context.trace;
+    if (++trace.hops > TRACE_HOPS_MAX)
+        return;
+    store(task->id, &trace);
+    task->children |= TASKS_TRACED;
+}
+
+void tasks_trace_external(const struct runtime *runtime, struct maroon_outside *ask) {
+    const struct wire_trace *request = &runtime->context.trace.request;
+    pieces_write(ask->id, PIECE_ASK_TRACE, 0, request, sizeof *request);
+    ask->method |= TASKS_ASK_TRACED;
+}
+
+void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task) {
+    struct runtime_trace trace;
+    (void)load(runtime, task, &trace);
+    trace.hops++;
+    store(task->id, &trace);
+}
+
+void tasks_trace_delete(const struct maroon_task *task) {
+    if (tasks_is_traced(task))
+        pieces_cut(task->id, PIECE_TRACE, sizeof(struct runtime_trace), 0);
+}
+
+void tasks_trace_delete_external(const struct maroon_outside *ask) {
+    pieces_cut(ask->id, PIECE_ASK_TRACE, sizeof(struct wire_trace), 0);
+}
+
+/* A compensation cannot outlive its call, so it needs no copy. */
+void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *ask,
+                      struct maroon_ask *response) {
+    struct maroon_task task;
+    struct runtime_trace trace;
+    if (response->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
+        return;
+    if (ask->method & TASKS_ASK_TRACED)
+        pieces_read(runtime, ask->id, PIECE_ASK_TRACE, 0, &trace.request, sizeof trace.request);
+    else if (!ask->undoes || !tasks_read(runtime, ask->task, &task) ||
+             !load(runtime, &task, &trace))
+        return;
+    static_assert(sizeof response->trace == sizeof trace.request, "Ask.trace is a wire_trace");
+    memcpy(response->trace, &trace.request, sizeof trace.request);
+    response->trace_bytes = sizeof trace.request;
+}
+
+/* ---- spans ---- */
+
+static void report(const struct runtime *runtime, const struct maroon_task *task,
+                   struct runtime_span span) {
+    span.call = task->id;
+    span.version = task->code != 0 ? runtime_code_record(runtime, task->code - 1)->version : 0;
+    span.code = span.code < MRN_CODE_COUNT ? span.code : MRN_CODE_OK; /* TASKS_MOVED */
+    span.end_us = region(runtime)->logical_time_us;
+    span.epoch = region(runtime)->exec_seq + 1;
+    runtime->on_span(runtime->on_span_user, &span);
+}
+
+void tasks_trace_begin_turn(struct runtime *runtime, const struct maroon_task *task) {
+    struct mrn_context *context = &runtime->context;
+    context->traced = load(runtime, task, &context->trace) && !MUTANT(trace_lost_in_wait);
+    context->trace.parent = task->id;
+    if (runtime->on_span != NULL)
+        runtime->deployment->step->before = *task;
+}
+
+void tasks_trace_end_turn(struct runtime *runtime) {
+    const struct maroon_task *before = &runtime->deployment->step->before;
+    struct maroon_task task;
+    struct runtime_trace trace;
+    char name[200];
+    runtime->context.traced = false;
+    if (runtime->on_span == NULL || before->stage == MAROON_STAGE_ENDED ||
+        !tasks_read(runtime, before->id, &task))
+        return;
+    const bool stays = load(runtime, &task, &trace), ended = task.stage == MAROON_STAGE_ENDED;
+    const bool paused = task.stage == MAROON_STAGE_PAUSED;
+    tasks_method_name(runtime, task.code, task.service, task.method, name);
+    if (before->stage == MAROON_STAGE_WAITING && !turn_is_parked(task.turn))
+        report(runtime, &task,
+               (struct runtime_span){.kind = RUNTIME_SPAN_STEP,
+                                     .trace = &trace,
+                                     .method = name,
+                                     .step = before->steps + 1,
+                                     .code = paused ? MRN_CODE_INTERNAL : task.result,
+                                     .start_us = before->changed_us});
+    if (ended || !stays)
+        report(runtime, &task,
+               (struct runtime_span){.kind = RUNTIME_SPAN_CALL,
+                                     .trace = &trace,
+                                     .method = name,
+                                     .code = task.result,
+                                     .continues = !ended,
+                                     .start_us = task.begun_us});
+}
+
+void tasks_trace_compensation(const struct runtime *runtime, const struct maroon_task *task,
+                              const struct maroon_on_failure *undo,
+                              const struct maroon_outside *ask, uint32_t code) {
+    struct runtime_trace trace;
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    if (runtime->on_span == NULL || !load(runtime, task, &trace))
+        return;
+    if (ask != NULL)
+        runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    else
+        tasks_method_name(runtime, task->code, undo->service, undo->method, name);
+    report(runtime, task,
+           (struct runtime_span){.kind = RUNTIME_SPAN_COMPENSATION,
+                                 .trace = &trace,
+                                 .method = name,
+                                 .code = code,
+                                 .start_us = ask != NULL ? ask->begun_us
+                                                         : region(runtime)->logical_time_us});
+}

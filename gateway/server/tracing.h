@@ -1,0 +1,20 @@
+/* tracing: samples requests, and makes their spans (common/http/otlp.h).
+ *
+ * Threads: the loop's, after main has called tracing_configure.
+ * Ownership: a traced request has its span in r->span.
+ * Errors: without memory, a request is not traced. */
+#ifndef MAROON_SERVER_TRACING_H
+#define MAROON_SERVER_TRACING_H
+
+#include "common/http/otlp.h"
+#include "gateway/server/server.h"
+
+/* Checks the keys for tracing, and configures the exporter. */
+bool tracing_configure(const struct config *config, char ret_error[CONFIG_ERROR_BYTES]);
+
+/* Decides whether the call is traced, unless that has been done. */
+void tracing_begin_request(struct request *r, const struct target *target);
+/* Exports r->span, which must exist. A request without a response counts as canceled. */
+void tracing_end_request(struct request *r);
+
+#endif

@@ -1,0 +1,29 @@
+// Passes an action's trace on to the requests that it makes with `fetch`.
+import { AsyncLocalStorage } from "node:async_hooks";
+import { subscribe } from "node:diagnostics_channel";
+
+/** Of undici, which implements `fetch`. The headers are one text in older versions, and later names and values in turn. */
+interface OutgoingRequest {
+  headers: string | unknown[];
+  addHeader(name: string, value: string): void;
+}
+
+const current = new AsyncLocalStorage<string | undefined>();
+
+function hasTraceparent({ headers }: OutgoingRequest): boolean {
+  if (typeof headers === "string") return /^traceparent:/im.test(headers);
+  return headers.some((name, index) => index % 2 === 0 && String(name).toLowerCase() === "traceparent");
+}
+
+/** Unlike a wrapper of `fetch`, this also reaches libraries that keep their own reference to it. */
+export function traceFetches(): void {
+  subscribe("undici:request:create", (message) => {
+    const { request } = message as { request: OutgoingRequest };
+    const traceparent = current.getStore();
+    if (traceparent !== undefined && !hasTraceparent(request)) request.addHeader("traceparent", traceparent);
+  });
+}
+
+export function inTrace<Result>(traceparent: string | undefined, run: () => Result): Result {
+  return current.run(traceparent, run);
+}
