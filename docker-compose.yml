@@ -69,6 +69,7 @@ x-gateway-environment: &gateway-environment
   MAROON_FABRIC: af_packet
   MAROON_INTERFACE: eth0
   MAROON_HTTP_ADDRESS: 0.0.0.0
+  MAROON_OTLP_ENDPOINT: ${OTLP_ENDPOINT}
 
 x-etcd: &etcd
   <<: *common
@@ -178,6 +179,7 @@ services:
       MAROON_ADMIN_TOKEN_FILE: /var/lib/maroon/token
       MAROON_LISTEN: 0.0.0.0:5100
       MAROON_GATEWAY: ${GATEWAY_0}:5000
+      MAROON_OTLP_ENDPOINT: ${OTLP_ENDPOINT}
       MAROON_STORE_URL: s3://${S3_BUCKET}/main
       MAROON_STORE_ENDPOINT: http://s3:9000
       MAROON_STORE_PATH_STYLE: "on"

@@ -26,7 +26,7 @@ run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl nghttp2-client tinyproxy-bin systemd dbus
-  debootstrap flake8 mypy shellcheck ccache kmod libpq-dev"
+  debootstrap flake8 mypy shellcheck ccache kmod libpq-dev tmux"
 kernel_package= kernel=/var/cache/maroon/kernel
 if [ "$(uname -m)" = x86_64 ]; then
     test_packages="$test_packages qemu-system-x86"

@@ -34,3 +34,17 @@ def prepare(workdir):
     shutil.copytree(SCRIPTS, directory)
     (directory / "node_modules").symlink_to(packages)
     return directory
+
+
+def find_in_conda_forge(name):
+    """Returns the path of a program that Debian does not have, or None. May download it, so call it before scenario.main."""
+    prefix = cache() / name
+    found = shutil.which(name) or shutil.which(prefix / "bin" / name)
+    if not found and shutil.which("micromamba"):
+        prefix.parent.mkdir(parents=True, exist_ok=True)
+        create = '[ -x "$0/bin/$1" ] || timeout 300 micromamba create -q -y -p "$0" -c conda-forge "$1"'
+        subprocess.run(["flock", f"{prefix}.lock", "sh", "-c", create, prefix, name], check=False)
+        found = shutil.which(prefix / "bin" / name)
+    if not found:
+        print(f"skipping the checks with {name}: it is not on PATH, and micromamba could not install it")
+    return found

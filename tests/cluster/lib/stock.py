@@ -1,5 +1,4 @@
 """Deploys the application of tests/cluster/apps/stock, and prepares other people's clients for it."""
-import shutil
 import subprocess
 
 from . import cluster as c
@@ -40,14 +39,4 @@ def wait_ready(gateway, port):
 
 
 def find_grpcurl():
-    """Returns the path of grpcurl, which Debian does not have, or None. May download it, so call it before scenario.main."""
-    prefix = clients.cache() / "grpcurl"
-    found = shutil.which("grpcurl") or shutil.which(prefix / "bin/grpcurl")
-    if not found and shutil.which("micromamba"):
-        prefix.parent.mkdir(parents=True, exist_ok=True)
-        create = '[ -x "$0/bin/grpcurl" ] || timeout 300 micromamba create -q -y -p "$0" -c conda-forge grpcurl'
-        subprocess.run(["flock", f"{prefix}.lock", "sh", "-c", create, prefix], check=False)
-        found = shutil.which(prefix / "bin/grpcurl")
-    if not found:
-        print("skipping the checks with grpcurl: it is not on PATH, and micromamba could not install it")
-    return found
+    return clients.find_in_conda_forge("grpcurl")
