@@ -116,8 +116,8 @@ struct request {
     struct route_call *route_call;    /* NULL unless a worker serves it */
     struct method_stats *stats;       /* in server->calls, until the request is counted there */
     uint64_t started_ns;
-    struct otlp_span *span;           /* NULL unless it is traced; see tracing.h */
-    bool sampled;                     /* that has been decided */
+    struct otlp_span *span; /* NULL unless it is traced; see tracing.h */
+    bool sampled;           /* that has been decided */
     struct response response;
 };
 
