@@ -72,7 +72,7 @@ class Site:
 
     def header_of(self, trace, name):
         """Returns the traceparent that names this span."""
-        return next(f"00-{trace}-{span.id}-01" for span in self.collector.of(trace) if span.name.endswith(name) and not span.failed)
+        return next(f"00-{trace}-{span.id}-01" for span in self.collector.of(trace) if span.name.endswith(name) and span.kind != 1)
 
 
 def checkout(site):
@@ -95,7 +95,7 @@ def checkout(site):
     if site.tui:
         site.tui.wait_shown(f"{TILL}/Checkout")
         site.tui.tmux("send-keys", "Enter")
-        print(site.tui.wait_shown(trace, "step 2 till.v1.Till/Pack", "till.v1.Payments/Pay"))
+        site.tui.wait_shown(trace, "step 2 till.v1.Till/Pack", "till.v1.Payments/Pay")
 
 
 def compensations(site):
