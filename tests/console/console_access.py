@@ -4,6 +4,7 @@ import json
 from lib import cluster as c
 from lib import http, local, mock, scenario
 from lib.identities import write_private
+from lib.process import wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
 
@@ -107,6 +108,8 @@ def check_secured(cluster, token_file):
     assert anonymous.rights() == (False, False) and certified.rights() == (True, False)
     assert certified.ask(f"{NODE}/v1/tasks").status == certified.ask(f"{GATEWAY}/v1/services").status == 200
     assert certified.change() == certified.ask(f"{GATEWAY}/echo.v1.Echo/Echo", "{}").status == 403
+    assert anonymous.ask("/console/api/methods").status == 401
+    wait_until(lambda: certified.ask("/console/api/methods").json()["samples"], 120, "the reader samples a secured node", 0.5)
     for user in (anonymous, certified):
         assert user.sign_in() == 200 and user.cookie.endswith("; Secure")
         assert user.ask(f"{NODE}/v1/tasks").status == 200 and user.change() == 202

@@ -410,6 +410,24 @@ await step("cluster", async () => {
   await rows("Recent epochs").first().waitFor();
 });
 
+await step("methods, on three nodes", async () => {
+  await page.keyboard.type("gm");
+  await see("Shop/Buy", rows("Cost per method"));
+  await see("Shop/Orders", rows("Cost per method"));
+  await shot("methods", true);
+  const counts = await page.evaluate(async () => {
+    const { costsOf } = await import("/console/static/screens/methods/costs.js");
+    const methods = {
+      write: { calls: { ok: 24, aborted: 6 }, seconds: { "": 3 } },
+      read: { calls: { ok: 24, aborted: 6 }, reads: { "": 30 }, seconds: { "": 1.5 } },
+    };
+    return costsOf([{ nodes: 3, intervalMs: 5000, methods }]).map((cost) => [cost.calls, cost.errors, cost.busy]);
+  });
+  assert.deepEqual(counts[0], [10, 2, 0.2], "every node counts a transaction");
+  assert.deepEqual(counts[1], [30, 6, 0.1], "one node counts a read");
+  await page.keyboard.type("gc");
+});
+
 await step(
   "members",
   async () => {
