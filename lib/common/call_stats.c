@@ -82,9 +82,9 @@ static void write_histogram(struct metric metric, const struct method_stats *met
     (void)label_of(method, label);
     for (uint32_t bit = 0; bit < 64; bit++) {
         count += atomic_load(&method->by_duration[bit]);
-        if (bit + 1 < CALL_STATS_US_BITS + first || bit + 1 > CALL_STATS_US_BITS + last)
+        const uint32_t bound_us = (uint32_t)(UINT64_C(1) << bit >> (CALL_STATS_US_BITS - 1));
+        if (bound_us < UINT32_C(1) << first || bound_us > UINT32_C(1) << last)
             continue;
-        uint32_t bound_us = UINT32_C(1) << (bit + 1 - CALL_STATS_US_BITS);
         fprintf(metric.out, "maroon_%s_bucket{method=\"%s\",le=\"%u.%06u\"} %" PRIu64 "\n",
                 metric.name, label, bound_us / 1000000, bound_us % 1000000, count);
     }

@@ -96,8 +96,10 @@ function charts(samples, costs) {
 }
 
 /** @param {Cost} cost */
-const methodLink = ({ name }) =>
-  name.includes("/") ? h("a.plain", { href: href(["logs"], { method: name }), title: "Show its log" }, name) : name;
+function methodLink({ name }) {
+  if (name.startsWith("maroon.")) return [name, " ", badge("built in")];
+  return name.includes("/") ? h("a.plain", { href: href(["logs"], { method: name }), title: "Show its log" }, name) : name;
+}
 
 /** @param {Cost} cost */
 const errorCell = ({ errors, commonError }) =>
