@@ -107,6 +107,10 @@ struct question *mailbox_question(const struct mailbox *mailbox) {
     return &question;
 }
 
+void runtime_report_read_start(struct runtime *runtime) {
+    (void)runtime;
+}
+
 void runtime_report_read(struct runtime *runtime, uint32_t service, uint32_t method,
                          uint32_t code) {
     (void)runtime, (void)service, (void)method, (void)code;
