@@ -7,6 +7,7 @@ reader_deps = [common_dep, controlplane_dep, config_dep, version_dep, runtime_de
 reader_sources += files('sql/child.c', 'sql/routes.c')
 reader_deps += sql_dep
 feed_store_sources = files('feed/frame_file.c', 'feed/search.c', 'feed/store.c', 'feed/store_read.c')
-reader_sources += feed_store_sources + files('feed/changes.c', 'feed/history.c', 'feed/recorder.c', 'feed/snapshot.c')
+reader_sources += feed_store_sources + files('feed/calls.c', 'feed/changes.c', 'feed/history.c', 'feed/recorder.c', 'feed/row_key.c',
+  'feed/snapshot.c')
 reader_deps += capture_dep
 subdir('console')

@@ -29,6 +29,7 @@ static const struct route routes[] = {
     {"GET", "/metrics", ROUTE_READ, status_metrics},
     {"GET", "/v1/status", ROUTE_READ, status_get},
     {"GET", "/v1/changes", ROUTE_DATA, feed_changes},
+    {"GET", "/v1/calls", ROUTE_DATA, feed_calls},
     {"GET", "/v1/calls/*", ROUTE_DATA, feed_history},
     {"GET", "/v1/logs", ROUTE_DATA, feed_logs},
     {"POST", "/v1/sql", ROUTE_DATA, sql_route_query},

@@ -8,14 +8,16 @@
 #include "capture/decoder.h"
 #include "capture/describe.h"
 #include "common/buffer.h"
+#include "proto/caller.h"
 #include "proto/reasons.h"
 #include "runtime/observer.h"
+#include "runtime/stored_calls.h"
 
 #define NAME_BYTES 200
 
 struct written {
-    const struct stored_table *table;
-    size_t key_at; /* in capture.keys */
+    const struct stored_table *table; /* NULL: an earlier write has the same key */
+    size_t key_at;                    /* in capture.keys */
 };
 
 /* A frame that waits for the end of its transaction. */
@@ -35,6 +37,16 @@ struct step {
     uint8_t flags, code;
     bool idle;
     const char *method, *message;
+    const uint8_t *key; /* a transaction's idempotency key, or NULL */
+};
+
+/* The last request that a method got. */
+struct received {
+    uint64_t call; /* 0: its step has been emitted */
+    const struct schema_method *method;
+    char caller[MRN_CALLER_ID_MAX_BYTES + 1];
+    size_t length_bytes;
+    uint8_t bytes[NOTE_REQUEST_MAX_BYTES]; /* unset if the request is longer */
 };
 
 struct capture {
@@ -52,6 +64,11 @@ struct capture {
 
     uint64_t epoch, time_us;
     uint32_t sequence, change_count;
+    const struct runtime_body *bodies; /* of the transactions that have no result yet */
+    uint32_t body_count;
+
+    struct received received;
+    struct buffer terms, request; /* of the next note */
 
     struct buffer written, keys, slots; /* struct written; their keys; a hash set of them */
     struct buffer logs, events;         /* struct pending */
@@ -192,6 +209,7 @@ static void on_controls(void *user) {
 
 struct capture_frame capture_schema(const struct capture *capture) {
     return (struct capture_frame){.kind = CAPTURE_SCHEMA,
+                                  .code = CAPTURE_SCHEMA_NOTES,
                                   .payload = (const uint8_t *)capture->schema,
                                   .payload_bytes = capture->schema_bytes};
 }
@@ -250,7 +268,8 @@ static void emit_row(struct capture *capture, const struct written *written, uin
     emit(capture, frame);
 }
 
-static void emit_rows(struct capture *capture, uint64_t call) {
+static void drop_repeated_writes(struct capture *capture) {
+    struct written *all = (void *)capture->written.bytes;
     size_t count = capture->written.length_bytes / sizeof(struct written), slot_count = 4;
     while (slot_count < 2 * count)
         slot_count *= 2;
@@ -259,9 +278,79 @@ static void emit_rows(struct capture *capture, uint64_t call) {
     if (slots)
         memset(slots, 0, capture->slots.length_bytes);
     for (size_t i = 0; i < count && !capture->failed; i++)
-        if (count == 1 || is_first_write(capture, i))
-            emit_row(capture, (const struct written *)(const void *)capture->written.bytes + i,
-                     call);
+        if (!is_first_write(capture, i))
+            all[i].table = NULL;
+}
+
+static void emit_rows(struct capture *capture, uint64_t call) {
+    const struct written *all = (const void *)capture->written.bytes;
+    for (size_t i = 0; i < capture->written.length_bytes / sizeof *all && !capture->failed; i++)
+        if (all[i].table)
+            emit_row(capture, &all[i], call);
+}
+
+/* ---- notes ---- */
+
+static void on_request(void *user, const struct runtime_request *request) {
+    struct received *received = &((struct capture *)user)->received;
+    const char *caller =
+        request->caller_bytes > 0 ? caller_id(request->caller, request->caller_bytes) : "";
+    received->call = request->call;
+    received->method = request->method;
+    received->length_bytes = request->length_bytes;
+    *(char *)mempcpy(received->caller, caller, strnlen(caller, MRN_CALLER_ID_MAX_BYTES)) = '\0';
+    if (request->length_bytes > 0 && request->length_bytes <= sizeof received->bytes)
+        memcpy(received->bytes, request->bytes, request->length_bytes);
+}
+
+/* Returns the transaction's idempotency key before the runtime scopes it to the caller, or NULL. Results
+ * come in the order of the bodies. */
+static const uint8_t *take_key(struct capture *capture, uint64_t id) {
+    static const uint8_t NONE[NOTE_KEY_BYTES];
+    struct wire_body_header header;
+    for (; capture->body_count > 0 && capture->bodies->id != id; capture->body_count--)
+        capture->bodies++;
+    if (capture->body_count == 0 ||
+        capture->bodies->length_bytes < sizeof header + sizeof(struct wire_body_extension))
+        return NULL;
+    memcpy(&header, capture->bodies->bytes, sizeof header);
+    const uint8_t *key = (const uint8_t *)capture->bodies->bytes + sizeof header +
+                         offsetof(struct wire_body_extension, idempotency_key);
+    return (header.flags & WIRE_BODY_EXTENDED) && memcmp(key, NONE, sizeof NONE) != 0 ? key : NULL;
+}
+
+static void add_term(struct capture *capture, uint64_t term) {
+    append(capture, &capture->terms, &term, sizeof term);
+}
+
+/* A transaction that succeeds is found by its rows, so only other calls pay for terms of their values. */
+static void append_note(struct capture *capture, const struct step *step) {
+    const struct written *all = (const void *)capture->written.bytes;
+    struct received *received = &capture->received;
+    struct note note = {.caller = ""};
+    capture->terms.length_bytes = capture->request.length_bytes = 0;
+    for (size_t i = 0; i < capture->written.length_bytes / sizeof *all && !capture->failed; i++)
+        if (all[i].table)
+            add_term(capture, stored_row_hash(all[i].table, capture->keys.bytes + all[i].key_at));
+    if (step->key)
+        add_term(capture, note_term(NOTE_TERM_KEY, step->key, NOTE_KEY_BYTES));
+    if (received->call == step->call) {
+        bool has_values =
+            received->method->durable || capture->in_turn || step->code != MRN_CODE_OK;
+        note.caller = received->caller;
+        if (*note.caller)
+            add_term(capture, note_term(NOTE_TERM_CALLER, note.caller, strlen(note.caller)));
+        note.has_request =
+            received->length_bytes <= sizeof received->bytes &&
+            note_copy_request(received->method->request,
+                              bytes_of(received->bytes, received->length_bytes), &capture->request,
+                              has_values ? &capture->terms : NULL);
+    }
+    received->call = 0;
+    note.terms = buffer_bytes(&capture->terms);
+    note.request = buffer_bytes(&capture->request);
+    note_write(&note, &capture->payloads);
+    capture->failed |= capture->terms.failed || capture->request.failed || capture->payloads.failed;
 }
 
 /* ---- frames that wait for their transaction ---- */
@@ -314,11 +403,14 @@ static void emit_step(struct capture *capture, const struct step *step) {
     append_string(capture, step->method);
     if (step->code != MRN_CODE_OK)
         append(capture, &capture->payloads, step->message, strlen(step->message));
+    size_t note_at = capture->payloads.length_bytes;
+    append_note(capture, step);
     if (!capture->failed)
         emit(capture,
              (struct capture_frame){.kind = CAPTURE_STEP,
                                     .state = step->flags,
                                     .code = step->code,
+                                    .number = (uint32_t)(capture->payloads.length_bytes - note_at),
                                     .call = step->call,
                                     .other = step->waited_us,
                                     .payload = capture->payloads.bytes + payload_at,
@@ -328,11 +420,12 @@ static void emit_step(struct capture *capture, const struct step *step) {
 /* Emits all that is pending. `step` is NULL for a transaction of the runtime's own. */
 static void flush(struct capture *capture, const struct step *step) {
     uint64_t call = step && !step->idle ? step->call : 0;
+    if (capture->written.length_bytes > sizeof(struct written))
+        drop_repeated_writes(capture);
     if (call != 0)
         emit_step(capture, step);
     emit_pending(capture, &capture->logs, call, true);
-    if (capture->written.length_bytes > 0)
-        emit_rows(capture, call);
+    emit_rows(capture, call);
     emit_pending(capture, &capture->events, call, true);
     emit_pending(capture, &capture->events, call, false);
     emit_pending(capture, &capture->logs, call, false);
@@ -468,6 +561,7 @@ void capture_on_result(void *user, const struct runtime_result *result) {
               capture->payloads.length_bytes);
     struct step step = {.call = result->id,
                         .flags = CAPTURE_STEP_FIRST,
+                        .key = take_key(capture, result->id),
                         .method = method_name(capture, result->method_key)};
     set_failure(capture, &step, result->code, result->bytes, result->length_bytes);
     flush(capture, &step);
@@ -479,6 +573,8 @@ void capture_begin_epoch(struct capture *capture, const struct runtime_epoch *ep
     capture->epoch = epoch->seq;
     capture->time_us = epoch->logical_time_us;
     capture->sequence = capture->change_count = 0;
+    capture->bodies = epoch->bodies;
+    capture->body_count = epoch->body_count;
 }
 
 int capture_end_epoch(struct capture *capture) {
@@ -499,6 +595,7 @@ struct capture *capture_open(struct runtime *runtime, capture_callback callback,
                                                   .undone = on_undone,
                                                   .kept = on_kept,
                                                   .controlled = on_controls,
+                                                  .request = on_request,
                                                   .user = capture};
     capture->schema = load_catalog(capture, &capture->schema_bytes);
     (void)extend(capture, &capture->payloads, 0); /* so that no payload is NULL */
@@ -520,6 +617,8 @@ void capture_close(struct capture *capture) {
     free(capture->written.bytes);
     free(capture->keys.bytes);
     free(capture->slots.bytes);
+    free(capture->terms.bytes);
+    free(capture->request.bytes);
     free(capture->logs.bytes);
     free(capture->events.bytes);
     free(capture->payloads.bytes);

@@ -22,7 +22,8 @@ struct capture *capture_open(struct runtime *runtime, capture_callback callback,
 /* Call this before the runtime is closed or restored. Accepts NULL. */
 void capture_close(struct capture *capture);
 
-/* Called once before an epoch, however often runtime_execute_epoch must be tried. */
+/* Called once before an epoch, however often runtime_execute_epoch must be tried. The epoch's bodies must stay
+ * in place until capture_end_epoch. */
 void capture_begin_epoch(struct capture *capture, const struct runtime_epoch *epoch);
 /* The callback for runtime_execute_epoch; its `user` is the capture. */
 void capture_on_result(void *capture, const struct runtime_result *result);

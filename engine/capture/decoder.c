@@ -218,10 +218,35 @@ static bool write_row_event(const struct decoder *decoder, const struct capture_
     return write_row(out, frame, table, is_long || frame->kind == CAPTURE_DELETE);
 }
 
-static void write_step(const struct capture_frame *frame, struct buffer *out) {
+/* `list` is "requests" or "responses". */
+static void write_typed(const struct decoder *decoder, const char *list, const char *key,
+                        const char *before, struct bytes bytes, struct buffer *out) {
+    const json_t *index = json_object_get(json_object_get(decoder->responses, list), key);
+    const struct value_type *type =
+        index ? value_types_at(decoder->response_types, (size_t)json_integer_value(index)) : NULL;
+    size_t before_bytes = out->length_bytes;
+    buffer_add_text(out, before);
+    if (!type || !value_write(out, type, bytes.at, pb_length(bytes), false))
+        out->length_bytes = before_bytes; /* an older version gave the message another type */
+}
+
+void decoder_write_note(const struct decoder *decoder, const char *method, const struct note *note,
+                        struct buffer *out) {
+    if (*note->caller)
+        write_member(out, ",\"caller\":", note->caller);
+    if (note->has_request)
+        write_typed(decoder, "requests", method, ",\"request\":", note->request, out);
+}
+
+static void write_step(const struct decoder *decoder, struct capture_frame step,
+                       struct buffer *out) {
+    const struct capture_frame *frame = &step;
     size_t at = 0;
     begin_event(out, "step", frame);
-    write_member(out, ",\"method\":", capture_frame_string(frame, &at));
+    const struct note note = note_take(&step);
+    const char *method = capture_frame_string(frame, &at);
+    write_member(out, ",\"method\":", method);
+    decoder_write_note(decoder, method, &note, out);
     write_flag(out, ",\"first\":", frame->state & CAPTURE_STEP_FIRST);
     value_write_number(out, ",\"waitedUs\":", frame->other, true);
     write_flag(out, ",\"compensating\":", frame->state & CAPTURE_STEP_COMPENSATING);
@@ -258,15 +283,9 @@ static void write_end(const struct decoder *decoder, const struct capture_frame 
     }
     value_write_number(out, ",\"responseBytes\":", frame->other, false);
     snprintf(key, sizeof key, "%" PRIu32, frame->number);
-    const json_t *index = json_object_get(json_object_get(decoder->responses, "responses"), key);
-    const struct value_type *type =
-        index ? value_types_at(decoder->response_types, (size_t)json_integer_value(index)) : NULL;
-    if (!type || frame->other != frame->payload_bytes)
-        return;
-    size_t before_bytes = out->length_bytes;
-    buffer_add_text(out, ",\"response\":");
-    if (!value_write(out, type, frame->payload, frame->payload_bytes, false))
-        out->length_bytes = before_bytes; /* an older version gave the response another type */
+    if (frame->other == frame->payload_bytes)
+        write_typed(decoder, "responses", key,
+                    ",\"response\":", bytes_of(frame->payload, frame->payload_bytes), out);
 }
 
 static void write_child(const struct capture_frame *frame, const char *state, struct buffer *out) {
@@ -348,7 +367,7 @@ bool decoder_write_event(const struct decoder *decoder, const struct capture_fra
     case CAPTURE_SCHEMA: return false;
     case CAPTURE_PUT:
     case CAPTURE_DELETE: good = write_row_event(decoder, frame, out); break;
-    case CAPTURE_STEP: write_step(frame, out); break;
+    case CAPTURE_STEP: write_step(decoder, *frame, out); break;
     case CAPTURE_LOG: good = write_log(frame, out); break;
     case CAPTURE_END: write_end(decoder, frame, out); break;
     case CAPTURE_STARTED: write_child(frame, "started", out); break;

@@ -6,7 +6,7 @@
 #ifndef MAROON_CAPTURE_DECODER_H
 #define MAROON_CAPTURE_DECODER_H
 
-#include "capture/frame.h"
+#include "capture/note.h"
 #include "capture/values.h"
 
 struct decoder;
@@ -32,7 +32,11 @@ void decoder_write_schema(const struct decoder *decoder, struct buffer *out);
 bool decoder_write_change(const struct decoder *decoder, const struct capture_frame *frame,
                           bool in_snapshot, struct buffer *out);
 
-/* Writes an event of a history. `decoder` is needed only for rows and ends. False: the frame is no
+/* Writes the members "caller" and "request", each with a comma before it, if the note has them. */
+void decoder_write_note(const struct decoder *decoder, const char *method, const struct note *note,
+                        struct buffer *out);
+
+/* Writes an event of a history. `decoder` may be NULL for a log line. False: the frame is no
  * event, or does not match the schema. */
 bool decoder_write_event(const struct decoder *decoder, const struct capture_frame *frame,
                          struct buffer *out);

@@ -22,7 +22,7 @@ struct type {
 
 struct describing {
     struct type *types; /* in the order of "messages"; a queue, because types may be recursive */
-    json_t *responses;
+    json_t *requests, *responses;
     bool failed;
 };
 
@@ -205,20 +205,24 @@ static json_t *describe_table(struct describing *d, const struct stored_table *t
         "key", key, "fields", describe_fields(d, &type));
 }
 
-static void describe_response(void *user, const char *service, const char *method,
-                              const struct schema_method *schema) {
+static void describe_method(void *user, const char *service, const char *method,
+                            const struct schema_method *schema) {
     struct describing *d = user;
-    char key[16];
+    char key[200];
     if (!schema)
         return;
     const struct type type = {
         .stored = schema->response, .declared_count = 1, .declared = {schema->response}};
     snprintf(key, sizeof key, "%" PRIu32, capture_method_key(service, method));
     set(d, d->responses, key, json_integer(enqueue(d, &type)));
+    const struct type request = {
+        .stored = schema->request, .declared_count = 1, .declared = {schema->request}};
+    snprintf(key, sizeof key, "%.120s/%.70s", service, method);
+    set(d, d->requests, key, json_integer(enqueue(d, &request)));
 }
 
-/* Returns the text of {key: value, "messages": [the queued types]}, and empties the queue. */
-static char *finish(struct describing *d, const char *key, json_t *value) {
+/* Takes the document, and returns its text with the queued types as "messages". Empties the queue. */
+static char *finish(struct describing *d, json_t *document) {
     json_t *messages = json_array();
     for (const struct type *type = d->types; type; type = type->next)
         push(d, messages,
@@ -226,7 +230,7 @@ static char *finish(struct describing *d, const char *key, json_t *value) {
                        "fields", describe_fields(d, type)));
     for (struct type *type; (type = d->types) != NULL; free(type))
         d->types = type->next;
-    json_t *document = json_pack("{s:o,s:o}", key, value, "messages", messages);
+    set(d, document, "messages", messages);
     char *text = document && !d->failed ? json_dumps(document, JSON_COMPACT) : NULL;
     json_decref(document);
     return text;
@@ -234,13 +238,15 @@ static char *finish(struct describing *d, const char *key, json_t *value) {
 
 char *capture_describe(const struct runtime *runtime, const struct stored_table *tables,
                        uint32_t table_count, size_t *ret_bytes) {
-    struct describing d = {.responses = json_object()};
+    struct describing d = {.requests = json_object(), .responses = json_object()};
     json_t *list = json_array();
     for (uint32_t i = 0; i < table_count; i++)
         push(&d, list, describe_table(&d, &tables[i]));
-    char *first = finish(&d, "tables", list);
-    runtime_visit_methods(runtime, describe_response, &d);
-    char *second = finish(&d, "responses", d.responses), *both = NULL;
+    char *first = finish(&d, json_pack("{s:o}", "tables", list));
+    runtime_visit_methods(runtime, describe_method, &d);
+    char *second =
+        finish(&d, json_pack("{s:o,s:o}", "responses", d.responses, "requests", d.requests));
+    char *both = NULL;
     if (first && second) {
         size_t first_bytes = strlen(first) + 1, second_bytes = strlen(second) + 1;
         *ret_bytes = first_bytes + second_bytes - 1;

@@ -1,4 +1,4 @@
-/* describe: the types of a state's rows and responses, as JSON, so that frames can be decoded without
+/* describe: the types of a state's rows, requests and responses, as JSON, so that frames can be decoded without
  * the state. The stored layout gives the fields. The application's versions add what it lacks: names of
  * types, enum values and JSON names.
  *
@@ -6,6 +6,8 @@
  *
  *   {"tables": [...], "messages": [...]}      as in a `schema` record (docs/reference/change-feed.md)
  *   {"responses": {...}, "messages": [...]}   for each method key, the index of its response's type
+ *
+ * The second also has "requests": for each method's name, the index of its request's type.
  *
  * It depends only on the state, so all readers produce the same bytes.
  *

@@ -26,6 +26,10 @@ enum capture_kind {
 };
 #define CAPTURE_KIND_COUNT (CAPTURE_EVENT + 1)
 
+/* The payload of a CAPTURE_STEP ends with a note (capture/note.h), unless an older reader stored it.
+ * This `code` of a CAPTURE_SCHEMA means that the frames after it have notes. */
+#define CAPTURE_SCHEMA_NOTES 1
+
 enum { CAPTURE_STEP_FIRST = 1, CAPTURE_STEP_COMPENSATING = 2 };
 #define CAPTURE_EVENT_COMPENSATION 0x80 /* in `state` of an event */
 #define CAPTURE_RESPONSE_MAX_BYTES 4096 /* a longer response is not kept */

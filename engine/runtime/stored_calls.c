@@ -1,18 +1,24 @@
 #include "runtime/stored_calls.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/tasks/wake.h"
+#include "runtime/upcalls.h"
 
 /* Positions of indexes in tables.proto. */
-enum { TASK_BY_ID = 1, CHILD_BY_PARENT = 0, OUTSIDE_BY_TASK = 1 };
+enum { TASK_BY_ID = 1, CHILD_BY_PARENT = 0, OUTSIDE_BY_TASK = 1, WATCH_BY_ROW = 0 };
 
+#define PROBLEM_EXAMINED_MAX 1000
+#define PROBLEM_DEPTH_MAX 8
 #define EXTERNAL_CALL_DISCARDED 3 /* in Outside.answered */
 
 static_assert(STORED_CALL_TEXT_BYTES >= REASON_TEXT_BYTES &&
@@ -46,7 +52,7 @@ static void scan_range(struct stored_call_scan *scan, uint32_t index, const void
 }
 
 static const void *scan_next(struct stored_call_scan *scan) {
-    const struct maroon_child *link;
+    const void *link;
     switch (scan->kind) {
     case STORED_SCAN_NONE: break;
     case STORED_SCAN_ONE:
@@ -59,8 +65,11 @@ static const void *scan_next(struct stored_call_scan *scan) {
                        scan->table.row_bytes);
     case STORED_SCAN_INDEX: return stored_scan_next(&scan->index, scan->buffer);
     case STORED_SCAN_CHILDREN:
+    case STORED_SCAN_WATCHERS:
         while ((link = stored_scan_next(&scan->index, scan->buffer)) != NULL) {
-            const uint64_t id = link->id;
+            const uint64_t id = scan->kind == STORED_SCAN_CHILDREN
+                                    ? ((const struct maroon_child *)link)->id
+                                    : ((const struct maroon_watch *)link)->task;
             if (runtime_generations_read(&tasks_table(scan->table.runtime, TASKS_TABLE_TASK)->rows,
                                          &id, scan->buffer))
                 return scan->buffer;
@@ -68,6 +77,10 @@ static const void *scan_next(struct stored_call_scan *scan) {
         break;
     }
     return NULL;
+}
+
+uint64_t stored_row_hash(const struct stored_table *table, const void *key) {
+    return tasks_row_hash_in(table->runtime, table->rows, key);
 }
 
 /* ---- durable calls ---- */
@@ -84,6 +97,13 @@ void stored_calls_by_parent(struct stored_call_scan *ret_scan, const struct runt
     const struct maroon_child link = {.parent = parent};
     if (scan_open(ret_scan, runtime, TASKS_TABLE_CHILD, STORED_SCAN_CHILDREN))
         scan_range(ret_scan, CHILD_BY_PARENT, &link, &link, false);
+}
+
+void stored_calls_by_row(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                         uint64_t row_hash) {
+    const struct maroon_watch watch = {.row = row_hash};
+    if (scan_open(ret_scan, runtime, TASKS_TABLE_WATCH, STORED_SCAN_WATCHERS))
+        scan_range(ret_scan, WATCH_BY_ROW, &watch, &watch, false);
 }
 
 static const char *stage_name(uint32_t stage) {
@@ -154,7 +174,10 @@ static void write_waits_for(const struct runtime *runtime, const struct maroon_t
     struct describing describing = {.runtime = runtime, .task = task};
     /* This writes only scratch memory and caches, which are not part of the state. */
     (void)module_system((struct mrn_context *)&runtime->context, describe, &describing);
-    memcpy(ret_text, describing.line.waits_for, sizeof describing.line.waits_for);
+    struct reason_message formatted;
+    snprintf(ret_text, STORED_CALL_TEXT_BYTES, "%s",
+             reason_text(describing.line.blocked ? MRN_CODE_UNKNOWN : MRN_CODE_OK,
+                         describing.line.waits_for, &formatted));
 }
 
 static void write_message(const struct runtime *runtime, const struct maroon_task *task,
@@ -165,7 +188,8 @@ static void write_message(const struct runtime *runtime, const struct maroon_tas
         pieces_read(runtime, task->id, PIECE_TASK, 0, stored,
                     task->saved_bytes < sizeof stored ? task->saved_bytes : sizeof stored - 1);
     tasks_blocked_reason(runtime, task, stored);
-    snprintf(ret_text, STORED_CALL_TEXT_BYTES, "%s", reason_text(task->result, stored, &formatted));
+    uint32_t code = task->turn == TURN_BLOCKED ? MRN_CODE_UNKNOWN : task->result;
+    snprintf(ret_text, STORED_CALL_TEXT_BYTES, "%s", reason_text(code, stored, &formatted));
 }
 
 void stored_call_text(const struct stored_call_scan *scan, enum stored_call_text which,
@@ -184,6 +208,34 @@ void stored_call_text(const struct stored_call_scan *scan, enum stored_call_text
             tasks_caller_id(runtime, task, ret_text);
         break;
     }
+}
+
+bool stored_call_has_key(const struct stored_call_scan *scan, const uint8_t key[16]) {
+    const struct maroon_task *task = scan->row;
+    const uint64_t own[2] = {task->key_low, task->key_high};
+    char caller[MRN_CALLER_ID_MAX_BYTES + 1];
+    if (memcmp(own, key, sizeof own) == 0)
+        return true;
+    if (tasks_caller_bytes(task) == 0 || (own[0] | own[1]) == 0)
+        return false;
+    tasks_caller_id(scan->table.runtime, task, caller);
+    const struct wire_hash scoped = runtime_callers_key(key, caller);
+    return memcmp(own, scoped.bytes, sizeof own) == 0;
+}
+
+const struct schema_method *stored_call_request(const struct stored_call_scan *scan,
+                                                uint8_t *ret_request, uint32_t room_bytes,
+                                                uint32_t *ret_bytes) {
+    const struct maroon_task *task = scan->row;
+    struct maroon_held held = {.stage = task->stage};
+    if (task->stage == MAROON_STAGE_PAUSED)
+        (void)runtime_generations_read(&tasks_table(scan->table.runtime, TASKS_TABLE_HELD)->rows,
+                                       &task->id, &held);
+    if (held.stage != MAROON_STAGE_WAITING || task->request_bytes > room_bytes)
+        return NULL;
+    pieces_read(scan->table.runtime, task->id, PIECE_TASK, 0, ret_request, task->request_bytes);
+    *ret_bytes = task->request_bytes;
+    return tasks_method_of(scan->table.runtime, task->code, task->service, task->method);
 }
 
 /* ---- external calls ---- */
@@ -242,4 +294,97 @@ bool stored_external_calls_next(struct stored_call_scan *scan,
     tasks_external_key(runtime, call, ret_call->idempotency_key);
     snprintf(ret_call->message, sizeof ret_call->message, "%s", call->message);
     return true;
+}
+
+/* ---- calls that are failing ---- */
+
+struct diagnosis {
+    const struct runtime *runtime;
+    uint32_t examined;
+    uint64_t call; /* that has the problem */
+    char reason[STORED_CALL_TEXT_BYTES];
+    struct reason_message formatted;
+};
+
+static const char *external_problem(struct diagnosis *d, const struct maroon_task *task) {
+    struct stored_call_scan scan;
+    const struct maroon_outside *call;
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    stored_external_calls_by_task(&scan, d->runtime, task->id);
+    while (d->examined++ < PROBLEM_EXAMINED_MAX && (call = scan_next(&scan)) != NULL) {
+        if (call->answered != 0)
+            continue;
+        bool held = tasks_is_held(d->runtime, call);
+        bool unclaimed =
+            !held && call->gateway == 0 && tasks_untaken(d->runtime, call->service, name);
+        if (!held && !unclaimed && call->message[0] == '\0')
+            continue;
+        runtime_outside_name(d->runtime, call->text, call->names_bytes, name);
+        snprintf(d->reason, sizeof d->reason, "%s: %.1000s", name,
+                 unclaimed ? "no gateway may call this service"
+                           : reason_text(MRN_CODE_UNKNOWN, call->message, &d->formatted));
+        return held ? "held" : unclaimed ? "unclaimed" : "retrying";
+    }
+    return NULL;
+}
+
+static const char *compensation_problem(struct diagnosis *d, const struct maroon_task *task) {
+    const struct maroon_on_failure key = {.task = task->id, .number = task->undos - 1};
+    struct maroon_on_failure undo;
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    if (task->undos == 0 ||
+        !runtime_generations_read(&tasks_table(d->runtime, TASKS_TABLE_ON_FAILURE)->rows, &key,
+                                  &undo) ||
+        undo.attempts == 0)
+        return NULL;
+    if (undo.names_bytes == 0)
+        tasks_method_name(d->runtime, task->code, undo.service, undo.method, name);
+    else
+        runtime_outside_name(d->runtime, undo.text, undo.names_bytes, name);
+    snprintf(d->reason, sizeof d->reason, "compensation %s: %.1000s", name,
+             reason_text(MRN_CODE_UNKNOWN, undo.message, &d->formatted));
+    return "retrying";
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): at most PROBLEM_DEPTH_MAX deep */
+static const char *find_problem(struct diagnosis *d, const struct maroon_task *task,
+                                uint32_t depth) {
+    d->call = task->id;
+    if (task->stage == MAROON_STAGE_PAUSED) {
+        write_message(d->runtime, task, d->reason);
+        if (d->reason[0] == '\0')
+            snprintf(d->reason, sizeof d->reason, "an operator paused it");
+        return "paused";
+    }
+    if (turn_is_parked(task->turn)) {
+        snprintf(d->reason, sizeof d->reason, "the state has no room for its next step");
+        return "parked";
+    }
+    const char *problem = external_problem(d, task);
+    if (problem == NULL)
+        problem = compensation_problem(d, task);
+    if (problem != NULL || tasks_open_children(task) == 0 || depth == PROBLEM_DEPTH_MAX)
+        return problem;
+    struct stored_call_scan children;
+    const struct maroon_task *child;
+    stored_calls_by_parent(&children, d->runtime, task->id);
+    while (problem == NULL && d->examined++ < PROBLEM_EXAMINED_MAX &&
+           (child = scan_next(&children)) != NULL)
+        problem = find_problem(d, child, depth + 1);
+    return problem;
+}
+
+const char *stored_call_problem(const struct stored_call_scan *scan,
+                                char ret_reason[STORED_CALL_TEXT_BYTES]) {
+    const struct maroon_task *task = scan->row;
+    struct diagnosis d;
+    d.runtime = scan->table.runtime;
+    d.examined = 0;
+    const char *problem = find_problem(&d, task, 0);
+    if (problem != NULL && d.call != task->id)
+        snprintf(ret_reason, STORED_CALL_TEXT_BYTES, "child call %" PRIu64 ": %.1400s", d.call,
+                 d.reason);
+    else if (problem != NULL)
+        memcpy(ret_reason, d.reason, sizeof d.reason);
+    return problem;
 }

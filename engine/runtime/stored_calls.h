@@ -1,4 +1,4 @@
-/* stored_calls: read-only access to durable calls and their external calls, for SQL.
+/* stored_calls: read-only access to durable calls and their external calls, for SQL and searches.
  *
  * Threads: as the runtime, between epochs. It works at every level, and needs no machine code.
  * Ownership: a scan must not move, and ends when the runtime executes or restores. */
@@ -14,7 +14,8 @@ enum stored_call_scan_kind {
     STORED_SCAN_ONE,
     STORED_SCAN_ROWS,
     STORED_SCAN_INDEX,
-    STORED_SCAN_CHILDREN
+    STORED_SCAN_CHILDREN,
+    STORED_SCAN_WATCHERS
 };
 
 /* All members are private. */
@@ -26,6 +27,10 @@ struct stored_call_scan {
     const void *row;   /* the current one */
     uint64_t buffer[STORED_ROW_WORDS];
 };
+
+/* Identifies a row of a table with a schema, in all versions and on all nodes of a cluster. `key` has the
+ * stored layout. */
+uint64_t stored_row_hash(const struct stored_table *table, const void *key);
 
 /* ---- durable calls ---- */
 
@@ -46,9 +51,12 @@ void stored_calls_by_id(struct stored_call_scan *ret_scan, const struct runtime 
                         uint64_t low, uint64_t high, bool descending);
 void stored_calls_by_parent(struct stored_call_scan *ret_scan, const struct runtime *runtime,
                             uint64_t parent);
+/* The calls that wait for the row with this stored_row_hash, first come first. A call may repeat. */
+void stored_calls_by_row(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                         uint64_t row_hash);
 bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_call);
 
-/* The following two describe the scan's current call, and cost more than its other fields. */
+/* The following functions describe the scan's current call, and cost more than its other fields. */
 
 /* 0: it is not a child call. */
 uint64_t stored_call_parent(const struct stored_call_scan *scan);
@@ -62,6 +70,20 @@ enum stored_call_text {
 /* Writes "" if the call has no such text. */
 void stored_call_text(const struct stored_call_scan *scan, enum stored_call_text which,
                       char ret_text[STORED_CALL_TEXT_BYTES]);
+
+/* Whether the call has this wire_body_extension.idempotency_key, as its caller sent it. */
+bool stored_call_has_key(const struct stored_call_scan *scan, const uint8_t key[16]);
+
+/* Copies the request with which the call started, or that of its last checkpoint, and returns its method.
+ * NULL: its method has returned or is gone, or the request has more than `room_bytes`. */
+const struct schema_method *stored_call_request(const struct stored_call_scan *scan,
+                                                uint8_t *ret_request, uint32_t room_bytes,
+                                                uint32_t *ret_bytes);
+
+/* Returns "paused", "parked", "held", "unclaimed" or "retrying" if the call or one of its descendants is
+ * failing, and writes the reason. Otherwise NULL. It examines at most 1,000 external and child calls. */
+const char *stored_call_problem(const struct stored_call_scan *scan,
+                                char ret_reason[STORED_CALL_TEXT_BYTES]);
 
 /* ---- external calls ---- */
 

@@ -144,6 +144,7 @@ foreach name, scenario : {
   'feed_disk': ['consensus/workloads.py', 600, '--workloads Feed --faults RestartReader KillLeader KillReader'.split()],
   'feed_memory': ['consensus/workloads.py', 600, '--workloads Feed --faults RestartReader KillLeader KillReader --durability memory'.split()],
   'feed_history': ['reader/feed_history.py', 600, []],
+  'search_calls': ['reader/search_calls.py', 600, []],
   'reader_cluster': ['reader/reader_cluster.py', 600, []],
   'reader_released': ['reader/reader_released.py', 900, []],
   'reads': ['consensus/reads.py', 240, []],

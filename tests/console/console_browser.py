@@ -197,10 +197,9 @@ class Stage:
         wait_until(lambda: self.reader.request("/healthz").status == 200, 120, "the new reader responds")
 
 
-def run(cluster, scripts):
-    stage = Stage(cluster)
+def browse(stage, script):
     settings = {"url": stage.reader.url, "token": TOKEN, "chromium": shutil.which("chromium"), "shots": SHOTS}
-    with subprocess.Popen(["node", scripts / "tour.mjs", json.dumps(settings)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    with subprocess.Popen(["node", script, json.dumps(settings)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as tour:
         try:
             for line in tour.stdout:
@@ -212,11 +211,15 @@ def run(cluster, scripts):
     assert tour.returncode == 0, "the tour failed; see above"
 
 
-if __name__ == "__main__":
+def main(run, **options):
     if not shutil.which("chromium"):
         scenario.skip("needs chromium (deploy/install-deps.sh browser)")
     packages = clients.install("console-npm", HERE)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as parent:
         copy = pathlib.Path(shutil.copytree(HERE, pathlib.Path(parent) / "console"))
         (copy / "node_modules").symlink_to(packages)
-        scenario.main(lambda cluster: run(cluster, copy), programs=(c.NODE, c.GATEWAY, c.CTL, READER))
+        scenario.main(lambda cluster: run(cluster, copy), programs=(c.NODE, c.GATEWAY, c.CTL, READER), **options)
+
+
+if __name__ == "__main__":
+    main(lambda cluster, scripts: browse(Stage(cluster), scripts / "tour.mjs"))

@@ -1,5 +1,5 @@
 # The scenarios use tests/cluster/lib.
-foreach name : ['console_access', 'console_browser', 'cookie_sign_in']
+foreach name : ['console_access', 'console_browser', 'console_search', 'cookie_sign_in']
   test(name, python, args: files(name + '.py'), suite: ['cluster', 'long'], timeout: 900, env: cluster_environment,
     depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon])
 endforeach

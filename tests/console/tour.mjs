@@ -241,8 +241,9 @@ await step(
     await seeCount(rows("Durable calls"), 7);
     await shot("calls");
     await checkNarrow("calls");
-    await labeled("Call or transaction ID").fill(paid);
-    await button("Open").click();
+    await labeled("Search").fill(paid);
+    await button("Search").click();
+    await link(paid, labeled("The call with this ID")).click();
     await see(/Started.*shop.Order.*Repeated \d+ more times.*Payments\/Pay.*Completed.*rcpt-/s, labeled("Timeline"));
     await shot("call-completed", true);
     const entries = page.locator(".timeline li");

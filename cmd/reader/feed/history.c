@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/decimal.h"
 #include "reader/feed/feed.h"
+#include "reader/feed/page.h"
 #include "reader/feed/routes.h"
 #include "reader/feed/search.h"
 
@@ -41,7 +42,8 @@ static const char *parse_until(const char *text, char separator, uint64_t *ret_n
     return end - text < NUMBER_BYTES && decimal_read(digits, ret_number) ? end : NULL;
 }
 
-static bool read_page(struct request *request, uint64_t limit, struct search *search) {
+bool feed_read_page(struct request *request, uint64_t limit, uint64_t limit_max,
+                    struct search *search) {
     const char *after = request_argument(request, "after");
     const char *rest = after ? parse_until(after, '.', &search->cursor.epoch) : "";
     uint64_t sequence = 0;
@@ -51,7 +53,7 @@ static bool read_page(struct request *request, uint64_t limit, struct search *se
         return false;
     }
     search->cursor.sequence = (uint32_t)sequence;
-    bool good = read_number(request, "limit", 1, LIMIT_MAX, &limit);
+    bool good = read_number(request, "limit", 1, limit_max, &limit);
     search->limit = (uint32_t)limit;
     return good;
 }
@@ -69,7 +71,7 @@ static bool read_level(struct request *request, struct search *search) {
     return !name;
 }
 
-static bool read_view(struct reader *reader, struct request *request, struct search *search) {
+bool feed_read_view(struct reader *reader, struct request *request, struct search *search) {
     char message[READER_ERROR_BYTES];
     struct reader_position position;
     bool serving = reader_position(reader, &position, message);
@@ -80,6 +82,25 @@ static bool read_view(struct reader *reader, struct request *request, struct sea
     return serving;
 }
 
+void feed_write_page(const struct search *search, struct buffer *out) {
+    value_write_number(out, "\"epoch\":", search->view.epoch, true);
+    value_write_number(out, ",\"oldestEpoch\":", search->view.oldest_cursor + 1, true);
+    value_write_number(out, ",\"oldestTimeUs\":", search->view.oldest_time_us, true);
+    value_write_number(out, ",\"cursor\":\"", search->cursor.epoch, false);
+    value_write_number(out, ".", search->cursor.sequence, false);
+    buffer_add_text(out, search->more ? "\",\"more\":true" : "\",\"more\":false");
+}
+
+void feed_reply(struct request *request, const struct buffer *out, int error, const char *list) {
+    if (error == MRN_ERR_CLOSED)
+        request_reply_error(request, 503, "the reader is loading its state; retry");
+    else if (error || out->failed)
+        request_reply_error(request, 500, "cannot read the stored %s: %s", list,
+                            mrn_error_text(error ? error : MRN_ERR_NO_MEMORY));
+    else
+        request_reply(request, 200, "application/json", out->text, out->length_bytes);
+}
+
 /* Frees the search's text. */
 static void reply(struct request *request, struct search *search, int error, const char *list) {
     struct buffer out = {0};
@@ -88,23 +109,14 @@ static void reply(struct request *request, struct search *search, int error, con
         value_write_number(&out, "\"call\":", search->call, true);
         buffer_add_text(&out, ",");
     }
-    value_write_number(&out, "\"epoch\":", search->view.epoch, true);
-    value_write_number(&out, ",\"oldestEpoch\":", search->view.oldest_cursor + 1, true);
-    value_write_number(&out, ",\"cursor\":\"", search->cursor.epoch, false);
-    value_write_number(&out, ".", search->cursor.sequence, false);
-    buffer_add_text(&out, search->more ? "\",\"more\":true,\"" : "\",\"more\":false,\"");
+    feed_write_page(search, &out);
+    buffer_add_text(&out, ",\"");
     buffer_add_text(&out, list);
     buffer_add_text(&out, "\":[");
     if (search->out.length_bytes > 0)
         buffer_add(&out, search->out.text, search->out.length_bytes);
     buffer_add_text(&out, "]}\n");
-    if (error == MRN_ERR_CLOSED)
-        request_reply_error(request, 503, "the reader is loading its state; retry");
-    else if (error || out.failed)
-        request_reply_error(request, 500, "cannot read the stored %s: %s", list,
-                            mrn_error_text(error ? error : MRN_ERR_NO_MEMORY));
-    else
-        request_reply(request, 200, "application/json", out.text, out.length_bytes);
+    feed_reply(request, &out, error, list);
     free(out.text);
     free(search->out.text);
 }
@@ -118,11 +130,11 @@ void feed_history(struct reader *reader, struct request *request) {
                             "no such route; use /v1/calls/ID/history with the id of a call");
         return;
     }
-    if (!read_page(request, HISTORY_LIMIT, &search))
+    if (!feed_read_page(request, HISTORY_LIMIT, LIMIT_MAX, &search))
         return;
     if (!request_argument(request, "after")) /* the call may have returned a moment ago */
         (void)reader_wait_until_current(reader, CURRENT_TIMEOUT_MS);
-    if (read_view(reader, request, &search))
+    if (feed_read_view(reader, request, &search))
         reply(request, &search, search_run(&search), "events");
 }
 
@@ -137,10 +149,10 @@ void feed_logs(struct reader *reader, struct request *request) {
                             .application = optional_text(request, "application"),
                             .method = optional_text(request, "method")};
     uint64_t wait_s = 0;
-    if (!read_page(request, LOGS_LIMIT, &search) || !read_level(request, &search) ||
+    if (!feed_read_page(request, LOGS_LIMIT, LIMIT_MAX, &search) || !read_level(request, &search) ||
         !read_number(request, "call", 1, STORE_KEY_SCHEMAS - 1, &search.call) ||
         !read_number(request, "wait", 0, WAIT_MAX_S, &wait_s) ||
-        !read_view(reader, request, &search))
+        !feed_read_view(reader, request, &search))
         return;
     uint64_t deadline_ms = clock_now_ms() + 1000 * wait_s, generation = search.view.generation;
     int error = request_argument(request, "after") ? 0 : search_seek_newest(&search);

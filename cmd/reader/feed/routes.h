@@ -1,4 +1,4 @@
-/* The routes of the change feed, call histories and log lines (docs/reference/reader-api.md), and their
+/* The routes of the change feed, searches, call histories and log lines (docs/reference/reader-api.md), and their
  * metrics.
  *
  * Threads: any. */
@@ -9,7 +9,7 @@
 
 #include "reader/request.h"
 
-request_handler feed_changes, feed_history, feed_logs;
+request_handler feed_calls, feed_changes, feed_history, feed_logs;
 
 void feed_write_metrics(struct reader *reader, FILE *out);
 

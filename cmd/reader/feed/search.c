@@ -9,6 +9,9 @@
 #define READ_AHEAD_BYTES 4096
 #define PAGE_MAX_BYTES (4 << 20)
 #define EXAMINED_MAX 200000 /* frames for one page */
+#define HITS_EXAMINED_MAX 20000
+#define SEGMENTS_MAX 256 /* for one page of calls, and for the end of one call */
+#define END_RUNS_MAX 4   /* late responses may follow a call's end */
 
 /* A search within one segment. A run is the frames that an offset of the index stands for. */
 struct visit {
@@ -34,16 +37,19 @@ static void leave_segment(struct visit *v) {
     v->runs = v->schemas = (struct store_offsets){0};
 }
 
-static int enter_segment(struct visit *v, uint64_t epoch) {
+static int enter_segment_for(struct visit *v, uint64_t epoch, uint64_t key) {
     const struct search *s = v->search;
     int error =
         store_segment_open(s->store, s->view.generation, epoch - 1, READ_AHEAD_BYTES, &v->segment);
     if (!error)
-        error = store_segment_find(s->store, &v->segment, s->call != 0 ? s->call : STORE_KEY_LOGS,
-                                   &v->runs);
+        error = store_segment_find(s->store, &v->segment, key, &v->runs);
     if (!error && v->runs.count > 0 && !s->logs_only)
         error = store_segment_find(s->store, &v->segment, STORE_KEY_SCHEMAS, &v->schemas);
     return error;
+}
+
+static int enter_segment(struct visit *v, uint64_t epoch) {
+    return enter_segment_for(v, epoch, v->search->call != 0 ? v->search->call : STORE_KEY_LOGS);
 }
 
 /* Loads the schema that holds at an offset. This invalidates the last frame. */
@@ -209,6 +215,127 @@ int search_seek_newest(struct search *s) {
             wanted -= count < wanted ? count : wanted;
         }
         leave_segment(&v);
+    }
+    return error == MRN_ERR_NOT_FOUND ? 0 : error;
+}
+
+/* ---- calls by term ---- */
+
+/* If an older release wrote the start of the segment, the view then starts where its notes do. */
+static int limit_to_notes(struct visit *v) {
+    struct store_view *view = &v->search->view;
+    struct capture_frame frame;
+    uint64_t offset_bytes = 0;
+    int error = read_frame(v, &offset_bytes, &frame);
+    if (error || frame.state == STORE_SEGMENT_NOTES)
+        return error;
+    if (v->schemas.count == 0)
+        error = store_segment_find(v->search->store, &v->segment, STORE_KEY_SCHEMAS, &v->schemas);
+    for (size_t i = 0; !error && i < v->schemas.count; i++) {
+        offset_bytes = v->schemas.items[i];
+        error = read_frame(v, &offset_bytes, &frame);
+        if (!error && frame.code == CAPTURE_SCHEMA_NOTES) {
+            view->oldest_cursor = frame.epoch;
+            view->oldest_time_us = frame.time_us;
+            break;
+        }
+    }
+    return error;
+}
+
+static bool has_hit(const struct search *s, const struct search_hit *hits, uint64_t call) {
+    for (uint32_t i = 0; i < s->count; i++)
+        if (hits[i].call == call)
+            return true;
+    return false;
+}
+
+static int add_hit(struct visit *v, uint64_t offset_bytes, uint64_t term, struct search_hit *hits) {
+    struct search *s = v->search;
+    struct capture_frame frame;
+    int error = load_schema(v, offset_bytes);
+    if (!error)
+        error = read_frame(v, &offset_bytes, &frame);
+    if (error || !is_before(&frame, s->cursor))
+        return error;
+    struct capture_frame copy = frame;
+    bool wanted = !has_hit(s, hits, frame.call) && note_has_term(note_take(&copy).terms, term);
+    s->more = v->examined >= HITS_EXAMINED_MAX || (wanted && s->count == s->limit);
+    if (s->more)
+        return 0;
+    v->examined += 1 + (uint32_t)(frame.payload_bytes / READ_AHEAD_BYTES);
+    s->cursor = (struct search_cursor){frame.epoch, frame.sequence};
+    if (!wanted)
+        return 0;
+    size_t at_bytes = s->out.length_bytes;
+    if (!decoder_write_event(v->decoder, &frame, &s->out))
+        return MRN_ERR_CORRUPT;
+    hits[s->count++] =
+        (struct search_hit){frame.call, frame.epoch, at_bytes, s->out.length_bytes - at_bytes};
+    return 0;
+}
+
+static int add_segment_hits(struct visit *v, uint64_t epoch, uint64_t term,
+                            struct search_hit *hits) {
+    struct search *s = v->search;
+    size_t last = 0;
+    int error = enter_segment_for(v, epoch, store_term_key(term));
+    if (!error)
+        error = limit_to_notes(v);
+    if (!error)
+        error = find_first_run(v, &last);
+    for (size_t run = v->runs.count > 0 ? last + 1 : 0; !error && !s->more && run > 0; run--)
+        error = add_hit(v, v->runs.items[run - 1], term, hits);
+    if (!error && !s->more)
+        s->cursor = (struct search_cursor){v->segment.after_epoch + 1, 0};
+    leave_segment(v);
+    return error;
+}
+
+int search_calls(struct search *s, uint64_t term, struct search_hit *ret_hits) {
+    struct visit v = {.search = s};
+    int error = 0;
+    if (s->cursor.epoch == 0 || s->cursor.epoch > s->view.epoch)
+        s->cursor = (struct search_cursor){s->view.epoch + 1, 0};
+    for (uint32_t segments = 0; !error && !s->more; segments++) {
+        uint64_t epoch = s->cursor.epoch - (s->cursor.sequence == 0);
+        if (epoch <= s->view.oldest_cursor)
+            break;
+        s->more = segments == SEGMENTS_MAX;
+        if (!s->more)
+            error = add_segment_hits(&v, epoch, term, ret_hits);
+    }
+    if (error == MRN_ERR_NOT_FOUND) {
+        store_view(s->store, &s->view);
+        error = 0;
+    }
+    return error ? error : s->out.failed ? MRN_ERR_NO_MEMORY : 0;
+}
+
+static int write_end_of_run(struct visit *v, size_t run) {
+    struct search *s = v->search;
+    struct capture_frame frame;
+    uint64_t offset_bytes = v->runs.items[run];
+    int result = load_schema(v, offset_bytes);
+    while (result == 0 && s->count == 0 && v->examined++ < HITS_EXAMINED_MAX &&
+           (result = next_in_run(v, run, &offset_bytes, &frame)) == 0)
+        if (frame.kind == CAPTURE_END || frame.kind == CAPTURE_JOINED)
+            s->count = decoder_write_event(v->decoder, &frame, &s->out);
+    return result < 0 ? result : 0;
+}
+
+int search_end(struct search *s) {
+    struct visit v = {.search = s};
+    uint64_t epoch = s->cursor.epoch;
+    int error = 0;
+    for (uint32_t segments = 0; !error && s->count == 0 && segments < SEGMENTS_MAX; segments++) {
+        error = enter_segment(&v, epoch);
+        for (size_t i = 1; !error && s->count == 0 && i <= v.runs.count && i <= END_RUNS_MAX; i++)
+            error = write_end_of_run(&v, v.runs.count - i);
+        leave_segment(&v);
+        if (v.segment.last_epoch >= s->view.epoch)
+            break;
+        epoch = v.segment.last_epoch + 1;
     }
     return error == MRN_ERR_NOT_FOUND ? 0 : error;
 }

@@ -11,6 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "capture/note.h"
 #include "common/log.h"
 #include "maroon/error.h"
 #include "reader/feed/store_private.h"
@@ -175,15 +176,14 @@ static void *grow(struct store *store, void *items, size_t count, size_t *capaci
     return items;
 }
 
+/* Needs the mutex. */
 static void add_entry(struct store *store, uint64_t key, uint64_t offset_bytes) {
-    pthread_mutex_lock(&store->mutex);
     struct store_entry *entries =
         grow(store, store->entries, store->entry_count, &store->entry_capacity, sizeof *entries);
     if (entries) {
         store->entries = entries;
         entries[store->entry_count++] = (struct store_entry){key, offset_bytes};
     }
-    pthread_mutex_unlock(&store->mutex);
 }
 
 /* The file becomes the newest, without entries. */
@@ -202,13 +202,23 @@ static void add_file(struct store *store, struct store_file file) {
 static void index_frame(struct store *store, const struct capture_frame *frame,
                         uint64_t offset_bytes) {
     uint64_t call = frame->kind != CAPTURE_SEGMENT ? frame->call : 0;
-    if (call != 0 && call != store->run_call)
-        add_entry(store, call, offset_bytes);
+    bool starts_run = call != 0 && call != store->run_call;
+    struct capture_frame copy = *frame;
+    const struct bytes terms = note_take(&copy).terms;
     store->run_call = call;
+    if (!starts_run && pb_length(terms) == 0 && frame->kind != CAPTURE_LOG &&
+        frame->kind != CAPTURE_SCHEMA)
+        return;
+    pthread_mutex_lock(&store->mutex);
+    if (starts_run)
+        add_entry(store, call, offset_bytes);
+    for (size_t i = 0; i < note_term_count(terms); i++)
+        add_entry(store, store_term_key(note_term_at(terms, i)), offset_bytes);
     if (frame->kind == CAPTURE_LOG)
         add_entry(store, STORE_KEY_LOGS, offset_bytes);
     if (frame->kind == CAPTURE_SCHEMA)
         add_entry(store, STORE_KEY_SCHEMAS, offset_bytes);
+    pthread_mutex_unlock(&store->mutex);
 }
 
 static void append(struct store *store, const struct capture_frame *frame) {
@@ -229,18 +239,20 @@ static void append_commit(struct store *store) {
 
 static void append_schema(struct store *store, struct capture_frame schema) {
     schema.epoch = store->epoch;
+    schema.time_us = store->time_us;
     append(store, &schema);
 }
 
 /* Starts a segment after the last committed epoch. */
 static void begin_segment(struct store *store, const struct capture_frame *schema) {
     assert(!store->epoch_has_frames && store->buffer.length_bytes == 0); /* no epoch is split */
-    const struct capture_frame head = {.kind = CAPTURE_SEGMENT,
-                                       .epoch = store->epoch,
-                                       .time_us = store->time_us,
-                                       .call = store->view.cluster_id,
-                                       .other = store->file_count > 0 ? newest(store)->after_epoch
-                                                                      : NO_PREVIOUS};
+    const struct capture_frame head = {
+        .kind = CAPTURE_SEGMENT,
+        .state = schema->code == CAPTURE_SCHEMA_NOTES ? STORE_SEGMENT_NOTES : 0,
+        .epoch = store->epoch,
+        .time_us = store->time_us,
+        .call = store->view.cluster_id,
+        .other = store->file_count > 0 ? newest(store)->after_epoch : NO_PREVIOUS};
     int fd = create_file(store, store->epoch, "log");
     if (fd < 0)
         return;
@@ -257,23 +269,31 @@ static void begin_segment(struct store *store, const struct capture_frame *schem
     store->head_bytes = store->error ? 0 : newest(store)->log_bytes;
 }
 
-static int compare_entries(const void *left, const void *right) {
-    const struct store_entry *a = left, *b = right;
-    if (a->key != b->key)
-        return a->key > b->key ? 1 : -1;
-    return (a->offset_bytes > b->offset_bytes) - (a->offset_bytes < b->offset_bytes);
+/* One pass of a radix sort. It is stable, so the offsets of a key stay in order. */
+static void sort_by_byte(const struct store_entry *from, struct store_entry *to, size_t count,
+                         unsigned shift) {
+    size_t starts[UINT8_MAX + 2] = {0};
+    for (size_t i = 0; i < count; i++)
+        starts[(uint8_t)(from[i].key >> shift) + 1]++;
+    for (size_t i = 1; i <= UINT8_MAX; i++)
+        starts[i] += starts[i - 1];
+    for (size_t i = 0; i < count; i++)
+        to[starts[(uint8_t)(from[i].key >> shift)]++] = from[i];
 }
 
 /* Sorts a copy, because other threads use the entries until the next segment begins. */
 static void write_index(struct store *store) {
     size_t index_bytes = store->entry_count * sizeof *store->entries;
-    struct store_entry *sorted = malloc(index_bytes);
+    struct store_entry *sorted = malloc(2 * index_bytes);
     if (!sorted) {
         fail(store, MRN_ERR_NO_MEMORY);
         return;
     }
-    memcpy(sorted, store->entries, index_bytes);
-    qsort(sorted, store->entry_count, sizeof *sorted, compare_entries);
+    for (unsigned shift = 0; shift < 64; shift += 16) {
+        struct store_entry *spare = sorted + store->entry_count;
+        sort_by_byte(shift == 0 ? store->entries : sorted, spare, store->entry_count, shift);
+        sort_by_byte(spare, sorted, store->entry_count, shift + 8);
+    }
     int fd = create_file(store, newest(store)->after_epoch, "idx");
     if (fd >= 0) {
         write_at(store, fd, sorted, index_bytes, 0);
@@ -302,7 +322,8 @@ int store_commit(struct store *store, uint64_t epoch, uint64_t time_us,
     store->epoch_has_frames = false;
     append_commit(store);
     if (newest(store)->log_bytes + store->buffer.length_bytes <
-        store->head_bytes + store->segment_bytes)
+            store->head_bytes + store->segment_bytes &&
+        store->entry_count * sizeof *store->entries < store->segment_bytes)
         return result(store);
     flush(store);
     if (!store->error)

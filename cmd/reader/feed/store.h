@@ -1,9 +1,10 @@
-/* store: the frames of consecutive epochs on disk, within a limit, and indexed by call.
+/* store: the frames of consecutive epochs on disk, within a limit, and indexed by call and by the
+ * terms of their notes (capture/note.h).
  *
  * The store is a chain of segments. N.log has the epochs after N, up to the next segment's number. It
  * starts with a CAPTURE_SEGMENT frame and the schema at N, and each of its epochs ends with a CAPTURE_COMMIT.
  * Epochs without frames are left out. Once a segment is full it gets N.idx, the sorted offsets of its
- * frames by call. Only the newest segment's index is in memory, so memory does not grow with the store.
+ * frames by key. Only the newest segment's index is in memory, so memory does not grow with the store.
  *
  * Nothing is synced before store_sync. After a crash, store_start cuts off all that follows the position
  * of the reader's checkpoint, and with it any torn frame.
@@ -21,6 +22,14 @@
 /* In place of a call's id: all log lines, and all schema frames. */
 #define STORE_KEY_LOGS UINT64_MAX
 #define STORE_KEY_SCHEMAS (UINT64_MAX - 1)
+
+/* In the `state` of a CAPTURE_SEGMENT: the whole segment has notes. */
+#define STORE_SEGMENT_NOTES 1
+
+/* Users choose the keys of rows, so a term must not be able to equal one of the keys above. */
+static inline uint64_t store_term_key(uint64_t term) {
+    return term >> 1;
+}
 
 struct store;
 

@@ -10,6 +10,7 @@
 #include "reader/feed/store_private.h"
 
 #define ENTRIES_PER_READ 256
+#define ENTRIES_PER_LOCK 16384 /* the writer waits meanwhile */
 
 /* Needs the mutex. */
 static void copy_view(const struct store *store, struct store_view *ret_view) {
@@ -148,13 +149,20 @@ int store_segment_find(struct store *store, const struct store_segment *segment,
     struct store_segment now = *segment;
     int fd = -1;
     *ret_offsets = (struct store_offsets){0};
-    pthread_mutex_lock(&store->mutex);
-    int error = locate(store, segment->after_epoch, &now);
-    if (!error && now.last_epoch == UINT64_MAX)
-        error = collect(&c, store->entries, store->entry_count);
-    pthread_mutex_unlock(&store->mutex);
+    int error = 0;
+    for (size_t done = 0, count = ENTRIES_PER_LOCK; !error && count == ENTRIES_PER_LOCK;
+         done += count) {
+        pthread_mutex_lock(&store->mutex);
+        error = locate(store, segment->after_epoch, &now);
+        count = !error && now.last_epoch == UINT64_MAX ? store->entry_count - done : 0;
+        count = count < ENTRIES_PER_LOCK ? count : ENTRIES_PER_LOCK;
+        if (count > 0)
+            error = collect(&c, store->entries + done, count);
+        pthread_mutex_unlock(&store->mutex);
+    }
     if (error || now.last_epoch == UINT64_MAX)
         return error;
+    ret_offsets->count = 0; /* the segment may have filled up during the loop */
     error = open_file(store, &now, "idx", &fd);
     if (!error)
         error = search_file(fd, &c);

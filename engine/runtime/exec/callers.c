@@ -90,19 +90,24 @@ static bool retries_anonymous_call(const struct runtime *runtime, const struct m
            !schema_access_has(&method->schema->allow, SCHEMA_ALLOW_ANYONE);
 }
 
-void runtime_callers_scope_key(const struct runtime *runtime, const struct method_entry *method,
-                               struct wire_body_extension *extension) {
+struct wire_hash runtime_callers_key(const uint8_t key[16], const char *caller) {
     /* An anonymous key is the hash of at most 64 bytes that a client chose. This input is longer,
      * so no client can produce a caller's key. */
     struct {
-        uint8_t key[sizeof extension->idempotency_key];
+        uint8_t key[16];
         char id[MRN_CALLER_ID_MAX_BYTES + 1];
     } input = {{0}, {0}};
+    memcpy(input.key, key, sizeof input.key);
+    memcpy(input.id, caller, strlen(caller));
+    return wire_hash_blake2b(&input, sizeof input);
+}
+
+void runtime_callers_scope_key(const struct runtime *runtime, const struct method_entry *method,
+                               struct wire_body_extension *extension) {
     if (MUTANT(key_unscoped))
         return;
-    memcpy(input.key, extension->idempotency_key, sizeof input.key);
-    memcpy(input.id, runtime->context.caller, strlen(runtime->context.caller));
-    struct wire_hash scoped = wire_hash_blake2b(&input, sizeof input);
+    struct wire_hash scoped =
+        runtime_callers_key(extension->idempotency_key, runtime->context.caller);
     if (!retries_anonymous_call(runtime, method, extension) ||
         runtime_key_is_known(runtime, scoped.bytes))
         memcpy(extension->idempotency_key, scoped.bytes, sizeof extension->idempotency_key);

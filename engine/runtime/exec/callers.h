@@ -44,6 +44,9 @@ void runtime_callers_note(struct runtime *runtime);
 /* Whether a result is stored under this key, or a durable call has it. */
 bool runtime_key_is_known(const struct runtime *runtime, const uint8_t key[16]);
 
+/* Returns the key under which the caller with this id stores its idempotency key. */
+struct wire_hash runtime_callers_key(const uint8_t key[16], const char *caller);
+
 /* Replaces the idempotency key in `extension` by the one under which the context's caller finds its
  * results. `method` may be NULL. */
 void runtime_callers_scope_key(const struct runtime *runtime, const struct method_entry *method,

@@ -38,6 +38,7 @@ export interface ReaderStatus {
 export interface Column {
   name: string;
   type: string | null;
+  number?: number | null;
   nullable?: boolean;
   hidden?: boolean;
   values?: string[];
@@ -86,9 +87,11 @@ export type RowEvent = {
   rowBytes?: string | number;
 };
 
+export type Requested = { method: string; caller?: string; request?: unknown };
+
 export type HistoryEvent = { epoch: string; timeUs: string; code?: string; message?: string } & (
   | { type: "created"; method: string; parent?: string }
-  | { type: "step"; method: string; first: boolean; compensating: boolean; failed: boolean }
+  | ({ type: "step"; first: boolean; compensating: boolean; failed: boolean } & Requested)
   | RowEvent
   | ({ type: "log" } & LogLine)
   | { type: "wait"; for: string }
@@ -99,6 +102,31 @@ export type HistoryEvent = { epoch: string; timeUs: string; code?: string; messa
   | { type: "joined"; id: string }
   | { type: "end"; code: string; response?: unknown }
 );
+
+export interface CallState extends Requested {
+  stage: string;
+  startedUs: string;
+  waitsFor: string;
+  problem?: string;
+  reason?: string;
+}
+
+export interface FoundCall {
+  id: string;
+  state?: CallState;
+  step?: Requested & { timeUs: string };
+  end?: { type: "end"; code: string; message?: string } | { type: "joined"; id: string };
+}
+
+export interface FoundCalls {
+  oldestEpoch: string;
+  oldestTimeUs: string;
+  cursor: string;
+  more: boolean;
+  moreRunning: boolean;
+  running: FoundCall[];
+  calls: FoundCall[];
+}
 
 // ---- nodes: docs/reference/admin-api.md ----
 

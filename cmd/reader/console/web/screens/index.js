@@ -7,6 +7,7 @@ import { callList } from "./calls/list.js";
 import { clusterScreen } from "./cluster/screen.js";
 import { logsScreen } from "./logs/screen.js";
 import { methodsScreen } from "./methods/screen.js";
+import { searchScreen } from "./search/screen.js";
 import { sqlScreen } from "./sql/screen.js";
 import { tablesScreen } from "./tables/screen.js";
 import { tryScreen } from "./try/screen.js";
@@ -15,6 +16,7 @@ import { tryScreen } from "./try/screen.js";
 export const SCREENS = [
   { name: "cluster", title: "Cluster", icon: "cluster", key: "c", draw: clusterScreen },
   { name: "methods", title: "Methods", icon: "gauge", key: "m", draw: methodsScreen },
+  { name: "search", title: "Search", icon: "search", key: "f", draw: searchScreen },
   { name: "applications", title: "Applications", icon: "box", key: "a", draw: applicationsScreen },
   { name: "try", title: "Try", icon: "play", key: "r", draw: tryScreen },
   { name: "tables", title: "Tables", icon: "table", key: "t", draw: tablesScreen },

@@ -1,5 +1,5 @@
 // Shows application data: query results, changed rows and log lines.
-/** @import { Child, Column, LogLine, RowEvent, SqlResult, Tone } from "../types.js" */
+/** @import { CallState, Child, Column, LogLine, RowEvent, SqlResult, Tone } from "../types.js" */
 import { h } from "../lib/dom.js";
 import { bytes, visible } from "../lib/format.js";
 import { href } from "../lib/router.js";
@@ -11,6 +11,10 @@ const CELL_MAX_CHARACTERS = 200;
 
 /** @param {string} id */
 export const callLink = (id) => h("a.mono", { href: href(["calls", id]) }, id);
+
+/** Says why a call is failing, if it is. @param {CallState} [state] */
+export const problemMark = (state) =>
+  state?.problem && h("p.problem", badge(state.problem, "bad"), " ", visible((state.reason ?? "").split("\n")[0]));
 
 /** @param {unknown} value @returns {Child} */
 function cell(value) {
@@ -28,8 +32,9 @@ function showRow(columns, row) {
 /**
  * @param {string} label @param {SqlResult} result
  * @param {(row: unknown[]) => {"data-key"?: string, class?: string | false}} [rowProps]
+ * @param {(row: unknown[]) => Child} [rowLink] Follows the row's number.
  */
-export function resultGrid(label, { columns, rows }, rowProps) {
+export function resultGrid(label, { columns, rows }, rowProps, rowLink) {
   /** @type {Map<unknown[], number>} */
   const numbers = new Map(rows.map((row, i) => [row, i + 1]));
   /** @param {unknown[]} row */
@@ -45,14 +50,24 @@ export function resultGrid(label, { columns, rows }, rowProps) {
     (row) => cell(row[i]),
     (type ? /int|float|double/.test(type) : typeof rows[0]?.[i] === "number") ? "number" : "",
   ]);
-  return h("div.grid", table(label, [["#", opener, "gutter"], ...cells, ["", () => null, "filler"]], rows, rowProps));
+  return h(
+    "div.grid",
+    table(
+      label,
+      [["#", (row) => [opener(row), rowLink?.(row)], "gutter"], ...cells, ["", () => null, "filler"]],
+      rows,
+      rowProps,
+    ),
+  );
 }
+
+/** Names and values, in one line. @param {object} object */
+export const pairs = (object) =>
+  Object.entries(object).map(([field, value]) => h("span.pair", h("span.muted", `${visible(field)} `), cell(value)));
 
 /** @param {RowEvent} event */
 export function rowChange({ op, table: name, row, key, rowBytes }) {
-  const values = Object.entries(row ?? key ?? {}).map(([field, value]) =>
-    h("span.pair", h("span.muted", `${field} `), cell(value)),
-  );
+  const values = pairs(row ?? key ?? {});
   return h(
     "div.detail",
     badge(op, op === "put" ? "good" : "bad"),

@@ -1,13 +1,15 @@
 // One durable call or transaction: /console/calls/ID. Nodes have its state, and the reader has its history.
-/** @import { Call, Child, ExternalCall, HistoryEvent, Screen } from "../../types.js" */
+/** @import { Call, CallState, Child, ExternalCall, HistoryEvent, Screen } from "../../types.js" */
 import { ApiError, messageOf } from "../../lib/api.js";
+import { loadStates } from "../../lib/calls.js";
 import { h, patch } from "../../lib/dom.js";
 import { capitalize, dateTime, duration, integer, nowUs, plural, shortName, visible } from "../../lib/format.js";
 import { History } from "../../lib/history.js";
 import { askAny } from "../../lib/nodes.js";
 import { href } from "../../lib/router.js";
-import { callLink } from "../../ui/data.js";
-import { act } from "../../ui/dialogs.js";
+import { callLink, problemMark } from "../../ui/data.js";
+import { act, copyText } from "../../ui/dialogs.js";
+import { jsonView } from "../../ui/json.js";
 import { live } from "../../ui/live.js";
 import { badge, button, card, codeBadge, emptyState, facts, notice, pageHead, quiet } from "../../ui/widgets.js";
 import { CHANGES, changeCall, skipStep, skippable } from "./actions.js";
@@ -18,7 +20,7 @@ import { timeline } from "./timeline.js";
 
 const EXTERNALS_MAX = 10;
 
-/** @typedef {{call: Call | null, externals: ExternalCall[], events: HistoryEvent[], problem: string | void}} State */
+/** @typedef {{call: Call | null, externals: ExternalCall[], events: HistoryEvent[], problem: string | void, current?: CallState}} State */
 
 /** @param {unknown} error */
 function nullIfMissing(error) {
@@ -79,15 +81,35 @@ function stateCards(call, externals) {
   ];
 }
 
-/** @param {Call} call */
-const waitNotice = ({ stage, waitsFor, message, repairNote }) =>
+/** @param {Call} call @param {CallState} [current] */
+const waitNotice = ({ stage, waitsFor, message, repairNote }, current) =>
   notice(
-    stage === "waiting" ? "info" : "warn",
+    stage === "waiting" && !current?.problem ? "info" : "warn",
     h("strong", { paused: "Paused", undoing: "Compensating" }[stage] ?? "Waiting"),
     waitsFor && h("div", `Waits for: ${visible(waitsFor)}`),
     h("div", visible(message)),
+    !(stage === "paused" && message) && problemMark(current),
     stage === "paused" && repairNote && h("div", `Repair: ${repairNote}.`),
   );
+
+/** @param {unknown} request */
+const requestCard = (request) =>
+  card(
+    "Request",
+    request === undefined
+      ? quiet("The reader does not have the request. Replay the call to see it.")
+      : jsonView(JSON.stringify(request)),
+  );
+
+/** The epoch selects the dump from which the replay starts. @param {string} id @param {HistoryEvent} [start] */
+function replayCard(id, start) {
+  const command = `maroonctl replay ${id}${start ? ` --epoch ${start.epoch}` : ""}`;
+  return card(
+    "Replay",
+    h("pre.code", command),
+    button("Copy", "copy", () => copyText(command), { class: "small" }),
+  );
+}
 
 /** Why the timeline is incomplete, if it is. @param {State} state */
 function gapIn({ events: [first], problem }) {
@@ -138,13 +160,17 @@ export function callDetail({ args: [id], signal }) {
   const [title, actions] = [h("span", "Call"), h("div.actions")];
 
   async function load() {
-    const [known, problem] = await Promise.all([askNodes(id), history.update().catch(messageOf)]);
-    return { ...known, events: history.events, problem };
+    const [known, problem, states] = await Promise.all([
+      askNodes(id),
+      history.update().catch(messageOf),
+      loadStates(/^\d+$/.test(id) ? [id] : []),
+    ]);
+    return { ...known, events: history.events, problem, current: states.get(id) };
   }
 
   /** @param {State} state @returns {Child} */
   function draw(state) {
-    const { call, externals, events, problem } = state;
+    const { call, externals, events, problem, current } = state;
     const end = events.find((event) => event.type === "end");
     const method = call?.method ?? events.find((event) => event.type === "step")?.method;
     const running = call && call.stage !== "ended";
@@ -162,8 +188,12 @@ export function callDetail({ args: [id], signal }) {
       running ? nowUs(call.logicalTimeUs) : Number(call?.changedUs ?? 0),
     );
     const gap = gapIn(state);
+    const first = events
+      .filter((event) => event.type === "step")
+      .find((step) => step.request !== undefined || step.caller);
+    const caller = call?.caller || first?.caller;
     return [
-      running && waitNotice(call),
+      running && waitNotice(call, current),
       h(
         "div.with-aside",
         { "data-key": "body" },
@@ -185,12 +215,14 @@ export function callDetail({ args: [id], signal }) {
               ["Started", dateTime(begunUs)],
               [running ? "Running for" : "Duration", endUs > begunUs && duration(endUs - begunUs)],
               ["Steps", call && integer(call.steps)],
-              ["Caller", call?.caller && visible(call.caller)],
+              ["Caller", caller && h("a", { href: href(["search"], { q: caller }) }, visible(caller))],
               ["Parent", call && call.parent !== "0" && callLink(call.parent)],
               ["Error", !running && call?.message && visible(call.message)],
             ]),
           ),
+          requestCard(first?.request ?? current?.request),
           call && stateCards(call, externals),
+          replayCard(id, gap ? undefined : events[0]),
         ),
       ),
     ];

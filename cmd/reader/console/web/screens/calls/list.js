@@ -1,15 +1,17 @@
 // The list of durable calls: /console/calls?method=M&stage=S&older=SECONDS&after=ID.
-/** @import { CallLine, CallPage, Live, NodeStatus, Query, Screen } from "../../types.js" */
+/** @import { CallLine, CallPage, CallState, Live, NodeStatus, Query, Screen } from "../../types.js" */
 /** @import { Change } from "./actions.js" */
+import { loadStates } from "../../lib/calls.js";
 import { h } from "../../lib/dom.js";
 import { age, dateTime, duration, integer, plural, shortName, visible } from "../../lib/format.js";
 import { askAny } from "../../lib/nodes.js";
 import { href, navigate } from "../../lib/router.js";
-import { callLink } from "../../ui/data.js";
+import { callLink, problemMark } from "../../ui/data.js";
 import { act } from "../../ui/dialogs.js";
 import { icon } from "../../ui/icons.js";
 import { live } from "../../ui/live.js";
 import { methodFilter } from "../../ui/method-filter.js";
+import { searchBox } from "../../ui/search-box.js";
 import {
   badge,
   button,
@@ -18,7 +20,6 @@ import {
   emptyState,
   field,
   form,
-  input,
   notice,
   pageHead,
   select,
@@ -43,6 +44,8 @@ const AGES = [
 
 /** @typedef {{method: string, every: string, zone?: string, nextUs: string, running: string}} Schedule */
 
+/** @typedef {CallPage & {states: Map<string, CallState | undefined>}} MarkedPage */
+
 /** @param {Pick<CallLine, "stage" | "code">} call */
 export const stageBadge = ({ stage, code }) => (code ? codeBadge(code) : wordBadge(stage));
 
@@ -60,8 +63,11 @@ async function loadPage(filter, after) {
   }
 }
 
-/** For a call that a bug has paused, the first line of the error. @param {CallLine} call */
-const waitsFor = ({ waitsFor, message, repair, repairNote }) =>
+/** Only the reader knows which calls are failing. @param {CallPage} page @returns {Promise<MarkedPage>} */
+const withStates = async (page) => ({ ...page, states: await loadStates(page.tasks.map((call) => call.id)) });
+
+/** For a call that a bug has paused, the first line of the error. @param {CallLine} call @param {CallState} [state] */
+const waitsFor = ({ waitsFor, message, repair, repairNote }, state) =>
   message
     ? h(
         "span",
@@ -70,17 +76,17 @@ const waitsFor = ({ waitsFor, message, repair, repairNote }) =>
         " ",
         visible(message.split("\n")[0]),
       )
-    : visible(waitsFor);
+    : [visible(waitsFor), problemMark(state)];
 
-/** @param {CallPage} page */
-const callTable = ({ tasks, logicalTimeUs }) =>
+/** @param {MarkedPage} page */
+const callTable = ({ tasks, logicalTimeUs, states }) =>
   table(
     "Durable calls",
     [
       ["ID", (call) => callLink(call.id)],
       ["Method", (call) => h("span", { title: call.method }, shortName(call.method)), "mono"],
       ["Stage", stageBadge],
-      ["Waits for", waitsFor, "wrap"],
+      ["Waits for", (call) => waitsFor(call, states.get(call.id)), "wrap"],
       ["Version", (call) => (call.version === "0" ? "–" : `v${call.version}`), "number"],
       ["Steps", (call) => integer(call.steps), "number"],
       ["Age", (call) => h("span", { title: dateTime(call.begunUs) }, age(call.begunUs, logicalTimeUs)), "number"],
@@ -146,23 +152,6 @@ function filterForm(method, stage, older) {
   );
 }
 
-function openForm() {
-  const label = "Call or transaction ID";
-  const id = input("", {
-    "aria-label": label,
-    placeholder: label,
-    inputmode: "numeric",
-    pattern: "\\s*\\d+\\s*",
-    required: true,
-  });
-  return form(
-    "toolbar",
-    () => navigate(href(["calls", id.value.trim()])),
-    id,
-    button("Open", null, null, { type: "submit" }),
-  );
-}
-
 /** @type {Screen} */
 export function callList({ query, signal }) {
   const [method, stage, older, after] = ["method", "stage", "older", "after"].map((name) => query.get(name) || null);
@@ -175,10 +164,10 @@ export function callList({ query, signal }) {
     .filter(Boolean)
     .join(" ");
 
-  /** @returns {Promise<[CallPage, NodeStatus, {methods: Schedule[]}]>} */
+  /** @returns {Promise<[MarkedPage, NodeStatus, {methods: Schedule[]}]>} */
   const load = () =>
     Promise.all([
-      loadPage({ ...selection, ended: stage === "all" ? 1 : null }, after ?? "0"),
+      loadPage({ ...selection, ended: stage === "all" ? 1 : null }, after ?? "0").then(withStates),
       askAny("/v1/status"),
       askAny("/v1/tasks/clock"),
     ]);
@@ -195,7 +184,7 @@ export function callList({ query, signal }) {
   /** @param {string | null} from */
   const pageUrl = (from) => href(["calls"], { method, stage, older, after: from });
 
-  /** @param {CallPage} page */
+  /** @param {MarkedPage} page */
   const callsCard = (page) =>
     card(
       "Calls",
@@ -260,7 +249,7 @@ export function callList({ query, signal }) {
   const head = pageHead(
     "Durable calls",
     "Calls that wait for time, rows, child calls or external services",
-    openForm(),
+    searchBox(""),
   );
   return [head, filterForm(method, stage, older), view.element];
 }

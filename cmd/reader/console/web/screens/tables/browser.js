@@ -2,6 +2,7 @@
 /** @import { ReaderStatus, SqlResult, Table } from "../../types.js" */
 /** @import { Cursor, Filter, Settings } from "./query.js" */
 import { getJson, messageOf } from "../../lib/api.js";
+import { hasCalls, rowUrl } from "../../lib/calls.js";
 import { h, patch } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
 import { href, remember } from "../../lib/router.js";
@@ -88,10 +89,15 @@ function filterForm(table, add) {
 /** @param {Table} table @param {Page} page */
 function drawRows(table, { settings, result, earlier }) {
   if (result.rows.length) {
-    return resultGrid(`Rows of ${table.name}`, result, (row) => ({
-      "data-key": JSON.stringify(table.key.length ? valuesOf(result, row, table.key) : row),
-      class: earlier?.has(JSON.stringify(row)) === false && "changed",
-    }));
+    return resultGrid(
+      `Rows of ${table.name}`,
+      result,
+      (row) => ({
+        "data-key": JSON.stringify(table.key.length ? valuesOf(result, row, table.key) : row),
+        class: earlier?.has(JSON.stringify(row)) === false && "changed",
+      }),
+      (row) => hasCalls(table) && h("a.row-calls", { href: rowUrl(table, valuesOf(result, row, table.key)) }, "calls"),
+    );
   }
   if (settings.filters.length || settings.cursor)
     return emptyState("search", "No rows match", "Remove a filter, or go back to the first page.");

@@ -20,7 +20,7 @@ function columnOf(table, name) {
 }
 
 /** @param {Column} column @param {unknown} value */
-function parameter({ name, type }, value) {
+export function parameter({ name, type }, value) {
   const text = String(value).trim();
   /** @param {boolean} valid @param {string} expected */
   const check = (valid, expected) => {
