@@ -50,7 +50,7 @@ void tasks_trace_external(const struct runtime *runtime, struct maroon_outside *
 
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task) {
     struct runtime_trace trace;
-    (void)load(runtime, task, &trace);
+    pieces_read(runtime, task->id, PIECE_TRACE, 0, &trace, sizeof trace);
     trace.hops++;
     store(task->id, &trace);
 }

@@ -38,12 +38,13 @@ class Collector(mock.Server):
         if self.script:
             return request.reply(*self.script.pop(0))
         if self.forward_to:
-            answer = http.request(self.forward_to, request.path, "POST", request.body, {"Content-Type": request.headers["Content-Type"]}, 60)
+            headers = {"Content-Type": request.headers["Content-Type"]}
+            answer = http.request(self.forward_to, request.path, "POST", request.body, headers, 60)
             if answer.status != 200:
                 return request.reply(answer.status, answer.body)
         for group in request.json()["resourceSpans"]:
-            self.spans += [Span(span["traceId"], span["spanId"], span["parentSpanId"], span["name"], span["kind"], span["status"]["code"] == 2,
-                                int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]),
+            self.spans += [Span(span["traceId"], span["spanId"], span["parentSpanId"], span["name"], span["kind"],
+                                span["status"]["code"] == 2, int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]),
                                 values(group["resource"]["attributes"])["service.name"], values(span["attributes"]))
                            for scope in group["scopeSpans"] for span in scope["spans"]]
         return request.reply(200, {})
@@ -75,7 +76,8 @@ class Tui:
 
     def __init__(self, cluster, program, port):
         self.address, self.socket = f"127.0.0.1:{port}", cluster.workdir / "tmux.socket"
-        server = Process("tmux", ["tmux", "-f", "/dev/null", "-S", self.socket, "-D"], cluster.workdir, environment={"HOME": str(cluster.workdir)})
+        server = Process("tmux", ["tmux", "-f", "/dev/null", "-S", self.socket, "-D"], cluster.workdir,
+                         environment={"HOME": str(cluster.workdir)})
         cluster.others.append(server.start())
         wait_until(self.socket.exists, 60, "tmux listens", alive=[server])
         self.tmux("new-session", "-d", "-x", "240", "-y", "120", program, "--host", "127.0.0.1", "--http", port, "--grpc", port + 1,

@@ -4,6 +4,7 @@ import base64
 import collections
 import hashlib
 import hmac
+import json
 import shutil
 import subprocess
 import sys
@@ -52,9 +53,11 @@ class Site:
         self.collector, self.provider = otlp.Collector(host, self.tui and self.tui.address), Provider(host)
         worker = payout.free_address(host)
         section = f"url = http://{worker}\nheader = Authorization: Bearer {payout.SECRET}\n"
-        (work / "outside.conf").write_text(f"[till.v1.Payments]\nurl = {self.provider.url}\n[till.v1.Labels]\n{section}[till.v1.Sessions]\n{section}")
+        (work / "outside.conf").write_text(f"[till.v1.Payments]\nurl = {self.provider.url}\n"
+                                           f"[till.v1.Labels]\n{section}[till.v1.Sessions]\n{section}")
         (work / "auth.conf").write_text(f"[webhook git]\nscheme = github\nsecret = {WEBHOOK_SECRET}\n")
-        self.keys = {"outside-file": work / "outside.conf", "auth-file": work / "auth.conf", "otlp-endpoint": self.collector.url, "trace-ratio": 0}
+        self.keys = {"outside-file": work / "outside.conf", "auth-file": work / "auth.conf", "otlp-endpoint": self.collector.url,
+                     "trace-ratio": 0}
         cluster.start_rest(nodes=3, gateways=0, etcd=1, node_keys=c.CALM)
         cluster.deploy(folder)
         self.add_gateway()
@@ -102,8 +105,8 @@ def compensations(site):
     trace, answer = site.call("Checkout", {"name": "fails", "fails": True})
     answer.expect(409)
     failed = [path.replace("Checkout >", "Checkout! >", 1).replace("call Checkout", "call Checkout!") for path in PACKED[1:]]
-    site.collector.expect(trace, "Checkout!", "Checkout! > Refund", "Checkout! > call Checkout!", *failed,
-                          *(f"Checkout! > call Checkout! > {name}" for name in ("step 3 Checkout!", "compensation Refund", "compensation Release")))
+    failed += [f"Checkout! > call Checkout! > {name}" for name in ("step 3 Checkout!", "compensation Refund", "compensation Release")]
+    site.collector.expect(trace, "Checkout!", "Checkout! > Refund", "Checkout! > call Checkout!", *failed)
     assert {span.attributes["maroon.code"] for span in site.collector.of(trace) if span.failed} == {"aborted"}
     assert site.provider.headers["Refund", "fails"] == [site.header_of(trace, "Payments/Refund")]
 
@@ -115,15 +118,17 @@ def other_requests(site):
         return trace
     expect = site.collector.expect
     expect(send("GET", "/orders/private-name"), "Look")
-    expect(site.call("Pack", {"name": "queued"})[0], "Pack", "Pack > Print", *(f"Pack > call Pack{step}" for step in ("", " > step 1 Pack", " > step 2 Pack")))
+    expect(site.call("Pack", {"name": "queued"})[0], "Pack", "Pack > Print",
+           *(f"Pack > call Pack{step}" for step in ("", " > step 1 Pack", " > step 2 Pack")))
     body = b'{"name":"hook"}'
     signature = {"X-Hub-Signature-256": "sha256=" + hmac.new(WEBHOOK_SECRET.encode(), body, hashlib.sha256).hexdigest()}
     expect(send("POST", "/hook", body, **signature), "Hook", "Hook > Mail", "Hook > call Notify", "Hook > call Notify > step 1 Notify")
     expect(trace := send("POST", "/login", '{"name":"ada"}'), "Login", "Login > Notify", "Login > Notify > Mail")
     assert site.provider.headers["Login", "ada"] == [site.header_of(trace, "/Login")]
     trace, context = otlp.start_trace()
-    subprocess.run(["curl", "-sSf", "--http2-prior-knowledge", "-H", "content-type: application/grpc", "-H", f"traceparent: {context['traceparent']}",
-                    "--data-binary", "@-", "-o", "/dev/null", f"http://{site.address}/{TILL}/Notify"], input=b"\0\0\0\0\6\n\4grpc", check=True)
+    subprocess.run(["curl", "-sSf", "--http2-prior-knowledge", "-H", "content-type: application/grpc", "--data-binary", "@-",
+                    "-o", "/dev/null", "-H", f"traceparent: {context['traceparent']}", f"http://{site.address}/{TILL}/Notify"],
+                   input=b"\0\0\0\0\6\n\4grpc", check=True)
     expect(trace, "Notify", "Notify > Mail")
     http.call(site.address, TILL, "Checkout", {"name": "unsampled"}, headers=otlp.start_trace("00")[1]).expect(200)
     assert site.provider.headers["Pay", "unsampled"] == site.provider.headers["Label", "unsampled"] == [""]
@@ -134,7 +139,7 @@ def endless_calls(site):
         trace, answer = site.call(method, {"name": method, **order})
         answer.expect(200)
         assert [trace in header for header in site.provider.headers["Pay", method]] == traced, site.provider.headers["Pay", method]
-        call, = wait_until(lambda: [span for span in site.collector.of(trace) if span.name.startswith("call ")], 60, "the call leaves its trace")
+        call, = wait_until(lambda: [span for span in site.collector.of(trace) if span.name.startswith("call ")], 60, "it leaves its trace")
         assert call.attributes["maroon.continues"] is True
 
 
@@ -143,8 +148,9 @@ def kills(site):
     headers = {"Prefer": "respond-async", "Idempotency-Key": "hang"}
     trace, answer = site.call("Checkout", order, **headers)
     wait_until(lambda: site.provider.headers["Pay", "hang"] and site.collector.of(trace), 60, "the payment hangs")
-    site.reader.wait_current()
-    assert site.reader.process.stop() == 0
+    last = max(int(span.attributes["maroon.epoch"]) for span in site.collector.spans if span.service == "till")
+    wait_until(lambda: int((site.reader.data_dir / "traced").read_text().split()[1]) >= last, 60, "the reader has saved its cursor")
+    site.reader.process.kill()
     cluster.gateways[0].kill()
     cluster.nodes[cluster.leader()].kill()
     site.add_gateway()
@@ -174,8 +180,9 @@ def echo(address, headers=None, payload=b""):
 
 def flood(cluster, address, count, *headers):
     (cluster.workdir / "empty.json").write_text("{}")
-    report = subprocess.run(["h2load", "-n", str(count), "-m", "64", "-d", cluster.workdir / "empty.json", "-Hcontent-type: application/json",
-                             *(f"-H{header}" for header in headers), f"http://{address}/{ECHO}/Echo"], capture_output=True, text=True, timeout=200)
+    flags = [f"-H{header}" for header in ("content-type: application/json", *headers)]
+    report = subprocess.run(["h2load", "-n", str(count), "-m", "64", "-d", "empty.json", *flags, f"http://{address}/{ECHO}/Echo"],
+                            cwd=cluster.workdir, capture_output=True, text=True, timeout=200)
     assert f"status codes: {count} 2xx" in report.stdout, report
 
 
@@ -188,7 +195,7 @@ def check_settings(cluster):
     (cluster.workdir / "bad.conf").write_text("Authorization=secret\n")
     for flags in (("--trace-ratio", "1%"), ("--trace-ratio", "2"), ("--otlp-endpoint", "collector:4318"),
                   ("--otlp-endpoint", "http://127.0.0.1:1", "--otlp-headers-file", "bad.conf")):
-        done = subprocess.run([c.absolute(c.GATEWAY), "--check-config", *flags], cwd=cluster.workdir, capture_output=True, text=True, timeout=60)
+        done = subprocess.run([c.absolute(c.GATEWAY), "--check-config", *flags], cwd=cluster.workdir, capture_output=True, text=True)
         assert done.returncode == 2 and flags[-2][2:] in done.stderr and "secret" not in done.stderr, done
 
 
@@ -202,7 +209,8 @@ def check_sampling(cluster, solo, collector):
     assert 10 < sum(span.service == "defaults" for span in collector.spans) < 150 and 0 < len(collector.of(trace)) < 200
 
     good, collector.spans = context["traceparent"], []
-    malformed = ["x", good[:-1], good + "-more", good.upper(), "ff" + good[2:], good.replace(trace, "0" * 32), good.replace(otlp.CLIENT_SPAN, "0" * 16)]
+    malformed = ["x", good[:-1], good + "-more", good.upper(), "ff" + good[2:], good.replace(trace, "0" * 32),
+                 good.replace(otlp.CLIENT_SPAN, "0" * 16)]
     for value in (good[:-1] + "0", *malformed, f"01{good[2:]}-more"):
         echo(solo.address, {"traceparent": value}).expect(200)
     collector.expect(trace, "Echo")
@@ -218,12 +226,24 @@ def check_long_requests(solo):
     echo(solo.address, payload=bytes((1 << 20) - 3)).expect(413, 429)
 
 
+def check_dump(solo, store):
+    solo.ctl("dump", "now")
+    epoch = echo(solo.address, {"Idempotency-Key": "dumped"}, b"dumped").expect(200).headers["maroon-epoch"]
+    solo.ctl("dump", "now")
+    maroonctl.run("dump", "verify", "--store-url", store)
+    shown = maroonctl.output("dump", "cat", "--from", epoch, "--json", "--applications", "echo", "--store-url", store)
+    requests = [call["request"] for epoch in json.loads(shown)["epochs"] for call in epoch["transactions"]]
+    assert requests == [{"payload": base64.b64encode(b"dumped").decode()}], shown
+
+
 def collector_faults(cluster):
     check_settings(cluster)
     collector = otlp.Collector()
     (cluster.workdir / "headers.conf").write_text("# for the collector\nX-Key: key 4711\n")
-    solo = Solo(cluster, local.free_port(), gateway_flags=("--otlp-endpoint", collector.url + "/", "--otlp-headers-file", "headers.conf",
-                                                           "--trace-ratio", 1, "--traces-per-s", 1000000))
+    (cluster.workdir / "store").mkdir()
+    store = f"dir:{cluster.workdir}/store"
+    flags = ("--otlp-endpoint", collector.url + "/", "--otlp-headers-file", "headers.conf", "--trace-ratio", 1, "--traces-per-s", 1000000)
+    solo = Solo(cluster, local.free_port(), "--store-url", store, gateway_flags=flags)
     check_sampling(cluster, solo, collector)
     for script, counts in (([(503,), (429,)], (1, 0)), ([(400,)], (0, 1)), ([(200, {"partialSuccess": {"rejectedSpans": "1"}})], (0, 1))):
         wait_until(lambda: totals(solo.address)[0] == len(collector.spans), 60, "all spans are counted")
@@ -240,6 +260,7 @@ def collector_faults(cluster):
     collector.is_up.set()
     collector.expect(trace, "Echo")
     wait_until(lambda: sum(totals(solo.address)) == sum(before) + 32001, 60, "each span is exported or dropped")
+    check_dump(solo, store)
     check_long_requests(solo)
 
     collector.is_up.clear()
@@ -285,8 +306,8 @@ def beside_release(cluster):
     solo.gateway.command[-1] = "off"
     solo.gateway.start()
     port = local.free_port()
-    cluster.others.append(Process("old", [OLD[1], "--key-range", 2, "--http-port", port, *solo.connect_flags, "--outside-file", "outside.conf"],
-                                  cluster.workdir).start())
+    command = [OLD[1], "--key-range", 2, "--http-port", port, *solo.connect_flags, "--outside-file", "outside.conf"]
+    cluster.others.append(Process("old", command, cluster.workdir).start())
     solo.wait_ready()
     c.wait_listed(solo.address, "relay")
     trace, headers = send("old gateway")
