@@ -89,7 +89,7 @@ def from_directories(cluster: c.Cluster, rebuilt: pathlib.Path) -> None:
     assert len(stored) == 206, len(stored)
     found = reader.request("/v1/calls?idempotencyKey=review-1").json()  # the stored history has no notes, and the search says so
     assert int(found["oldestEpoch"]) > int(reader.request("/v1/logs").json()["oldestEpoch"]), found
-    assert [call["state"]["request"]["id"] for call in found["running"]] == ["1"], found
+    assert [call["state"]["request"]["id"] for call in found["running"]] == [1], found
     rows = upgrade_with_calls(cluster, rebuilt, SAMPLE)
     changes = puts(reader)
     assert changes[:206] == stored and {row["id"]: row for row in changes} == {row["id"]: row for row in rows}
