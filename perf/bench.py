@@ -8,6 +8,7 @@
   gateway     the gateway's CPU time per call for each protocol, beside a release; needs h2load and a build without PGO
   security    encrypted packets, beside plaintext
   reader      a node's CPU time while a reader follows it
+  replay      the CPU time and memory of `maroonctl app replay`
   feed        the time from commit to a client of the change feed
   watches     the time from a write to its watcher, and the reads of unaffected watches
   sql         queries and exports over a million rows
@@ -400,6 +401,7 @@ def main():
                 "gateway": imported("gateway_cost", "gateway"), "security": imported("security_cost", "security"),
                 "reader": imported("reader_cost", "reader_profile"), "feed": imported("feed_latency", "feed"),
                 "sql": imported("sql_cost", "sql"), "import": imported("bulk_load", "bulk_load"),
+                "replay": imported("replay_cost", "replay"),
                 "members": imported("member_changes", "members_profile")}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])

@@ -50,6 +50,8 @@ struct ctl_options {
     const char *step;                                  /* cert rotate; NULL: not given */
     uint64_t days;                                     /* cert issue; 0: not given */
     char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue */
+    const char *replay;                                /* app deploy; NULL: not given */
+    char ignore[CTL_LIST_BYTES];                       /* app replay, app deploy */
     struct ctl_import_flags import;
     const char *format;        /* NULL: not given */
     const char *stage, *older; /* NULL: not said */

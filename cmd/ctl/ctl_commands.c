@@ -1,6 +1,7 @@
 #include "ctl/ctl_commands.h"
 
 #include "ctl/app/app_examples.h"
+#include "ctl/compare/compare_command.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_cert.h"
 #include "ctl/ctl_clock.h"
@@ -149,11 +150,35 @@ const struct ctl_command ctl_commands[] = {
                     "changes, asks for confirmation, and activates the new version.",
      .examples = {"app deploy shop --to 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100",
                   "app deploy shop/shop.wasm --yes --allow waiting-calls"},
-     .flags = {{.name = "--yes"}, {.name = "--allow"}, {.name = "--quorum"}},
-     .sets = CTL_SET_NODES,
+     .flags = {{.name = "--yes"},
+               {.name = "--allow"},
+               {.name = "--quorum"},
+               {"--replay", "Show `app replay --since TIME` with the plan. With `--yes`, deploy "
+                            "only if no call differs."},
+               {.name = "--ignore"}},
+     .sets = CTL_SET_NODES | CTL_SET_STORE,
      .takes_paths = true,
      .follows = CTL_FOLLOWS_READY,
      .run = ctl_app_deploy},
+    {.name = "app replay",
+     ARGUMENTS("[FILE | DIR]", 0, 1),
+     .summary = "Report which recorded calls a new version would change",
+     .description =
+         "Runs recorded calls in both versions, in this process, and sends nothing. It compares "
+         "result codes, responses, written rows and outgoing requests, but not logs, error "
+         "messages or new fields. Causes come first; consequences have read something that "
+         "already differed. An external call without a recorded response keeps waiting. "
+         "Exits with 1 if calls differ, and 2 if nothing could be compared.",
+     .examples = {"app replay shop --since 1h", "app replay shop --ignore shop.Order.cents --json"},
+     .flags = {{"--since", "Start this long ago (`1h`), or at this UTC time, but after the last "
+                           "deployment or prune."},
+               {"--epoch", "Start at epoch N."},
+               {.name = "--ignore"},
+               {.name = "--json"},
+               {.name = "--cluster-id"}},
+     .sets = CTL_SET_NODES | CTL_SET_STORE,
+     .takes_paths = true,
+     .run = ctl_app_replay},
     {.name = "app versions",
      .summary = "List the deployed versions",
      .description = "Lists each version with its hash (CODE), its status, and the number of nodes "

@@ -14,6 +14,7 @@
 #include "common/text.h"
 #include "controlplane/dump/dump_object.h"
 #include "ctl/app/app_language.h"
+#include "ctl/compare/compare_command.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_progress.h"
@@ -381,7 +382,20 @@ static bool order_activation(const struct ctl_options *options, const char *code
     return ordered == CTL_DONE;
 }
 
-static int activate(const struct ctl_options *options, const char *code) {
+/* Shows the report of --replay. Returns the exit status if it stops the deployment, and otherwise 0. */
+static int replay_stops(const struct ctl_options *options, const json_t *replayed) {
+    const enum compare_status status = replayed ? compare_show(options, replayed) : COMPARE_SAME;
+    if (status == COMPARE_SAME || !options->yes)
+        return 0;
+    fprintf(stderr, "maroonctl: nothing was changed%s\n",
+            status == COMPARE_DIFFERENT
+                ? ": calls differ; accept intended differences with --ignore"
+                : "");
+    return (int)status;
+}
+
+/* `replayed` may be NULL. */
+static int activate(const struct ctl_options *options, const char *code, const json_t *replayed) {
     char name[WIRE_APPLICATION_NAME_BYTES], replaces[65];
     /* Stop before nodes build indexes. Preparing a version also protects it from the next prune. */
     if (plan_stops(options, code, false, "") || !wait_ready(options, code))
@@ -398,6 +412,9 @@ static int activate(const struct ctl_options *options, const char *code) {
     json_decref(plan);
     if (same)
         return say_active(options, name, code);
+    const int stopped = replay_stops(options, replayed);
+    if (stopped)
+        return stopped;
     if (!accepted || !ctl_agreed(options, "activate?") ||
         (!options->yes && !still_accepted(options, code)))
         return 1;
@@ -439,21 +456,22 @@ static void warn_about_work(const struct ctl_options *options, const struct file
     schema_close(schema);
 }
 
-static bool deploy_file(const struct ctl_options *options, const char *path) {
+static int deploy_file(const struct ctl_options *options, const char *path,
+                       const json_t *replayed) {
     struct file file;
     if (!read_file(path, &file))
-        return false;
+        return 1;
     bool there = !has_unsafe_rules(path, &file) && upload(options, &file);
     if (there)
         warn_about_work(options, &file);
     free(file.bytes);
-    return there && activate(options, file.code) == 0;
+    return there ? activate(options, file.code, replayed) : 1;
 }
 
 bool ctl_deploy_file(const struct ctl_options *options, const char *path) {
     struct ctl_options lenient = *options;
     lenient.allow = SCHEMA_NEEDS_ANY;
-    return deploy_file(&lenient, path);
+    return deploy_file(&lenient, path, NULL) == 0;
 }
 
 int ctl_deploy(const struct ctl_options *options, const char *path) {
@@ -464,7 +482,11 @@ int ctl_deploy(const struct ctl_options *options, const char *path) {
             return 1;
         path = built;
     }
-    return !deploy_file(options, path);
+    json_t *replayed = options->replay ? compare_history(options, path, options->replay) : NULL;
+    const int status =
+        options->replay && !replayed ? COMPARE_NOTHING : deploy_file(options, path, replayed);
+    json_decref(replayed);
+    return status;
 }
 
 /* ---- versions ---- */
@@ -543,7 +565,7 @@ static bool find_version(const struct ctl_options *options, const char *name, co
 
 int ctl_activate(const struct ctl_options *options, const char *name, const char *code) {
     char whole[65];
-    return find_version(options, name, code, whole) ? activate(options, whole) : 1;
+    return find_version(options, name, code, whole) ? activate(options, whole, NULL) : 1;
 }
 
 static bool has_outcome(const json_t *node, uint64_t nonce) {

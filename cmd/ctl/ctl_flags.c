@@ -36,6 +36,9 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--handover", handover, SWITCH)},
     {OWN("--history", history, SWITCH)},
     {OWN("--host", hosts, LIST), .value = "HOST,..."},
+    {OWN("--ignore", ignore, LIST), .value = "NAME,...",
+     .text = "Accept differences in a field, table or method, named as in the report. "
+             "`METHOD:FIELD` combines both."},
     {OWN("--keep", keep, DECIMAL), .value = "N"},
     {OWN("--key", key, TEXT), .value = "KEY"},
     {OWN("--lang", lang, TEXT), .value = "LANGUAGE", .choices = "ts rust c"},
@@ -51,6 +54,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--reconciled", reconciled, SWITCH)},
     {OWN("--refused", refused, TEXT), .value = "CODE"},
     {OWN("--replace", replace, SWITCH)},
+    {OWN("--replay", replay, TEXT), .value = "TIME"},
     {OWN("--request", request, TEXT), .value = "JSON"},
     {OWN("--response", response, TEXT), .value = "JSON"},
     {OWN("--role", roles, LIST), .value = "ROLE,...",
