@@ -202,7 +202,8 @@ class Replay(SharedCluster):
         self.replay(1, module, "--ignore", "depot.Order.cent,Depot/Bu,Depot/Quote:response")
 
     def test_work_near_the_limit_is_reported(self):
-        module = self.version({"    stamp(7);": "for (volatile int i = 0; i < 8500000; i++); stamp(7);"})
+        burn = '_Pragma("nounroll") for (uint32_t i = 3200000; i > 0; i--) mrn_time_us();'  # 28 units each, as in apps/effort
+        module = self.version({"stamp(7);": f"{burn} stamp(7);"})
         self.assertEqual(self.replay(0, module)["nearWorkLimit"], ["Depot/Fragile"])
 
     def test_nothing_to_compare(self):
