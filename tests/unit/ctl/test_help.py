@@ -39,7 +39,7 @@ def test_every_command_has_help_and_valid_examples():
 
 def test_ways_to_get_help():
     deploy = ctl("app", "deploy", "--help").stdout
-    assert "--allow" in deploy and "--admin" in deploy and "--store-url" not in deploy, deploy
+    assert "--allow" in deploy and "--admin" in deploy and "--etcd-endpoints" not in deploy, deploy
     assert ctl("help", "app", "deploy").stdout == ctl("--admin", "status", "-h", "app", "--quorum", "x", "deploy", "shop").stdout == deploy
     family = ctl("dump", "--help").stdout
     assert "dump prune" in family and "task" not in family, family
