@@ -267,7 +267,7 @@ static int write_hit(struct query *q, const struct search_hit *hit) {
 }
 
 static int write_response(struct query *q, bool first_page) {
-    struct search_hit hits[LIMIT_MAX];
+    struct search_hit hits[LIMIT_MAX] = {0};
     int error = first_page && q->subject != BY_ID ? find_running(q) : 0;
     if (!error && q->subject != BY_ID && q->subject != BY_FAILING)
         error = search_calls(&q->search, q->term, hits);

@@ -56,7 +56,7 @@ static bool read_field(const struct stored_table *table, const struct schema_fie
     uint64_t number;
     if (field->kind == SCHEMA_TEXT) {
         if (length_bytes <= field->max_bytes)
-            memcpy(key + field->offset, text, length_bytes);
+            memcpy(key + field->offset, text, length_bytes + 1);
         return length_bytes <= field->max_bytes;
     }
     if (field->kind == SCHEMA_BYTES) {
