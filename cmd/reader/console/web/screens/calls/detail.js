@@ -1,6 +1,6 @@
 // One durable call or transaction: /console/calls/ID. Nodes have its state, and the reader has its history.
 /** @import { Call, CallState, Child, ExternalCall, HistoryEvent, Screen } from "../../types.js" */
-import { ApiError, messageOf } from "../../lib/api.js";
+import { ApiError, messageOf, session } from "../../lib/api.js";
 import { loadStates } from "../../lib/calls.js";
 import { h, patch } from "../../lib/dom.js";
 import { capitalize, dateTime, duration, integer, nowUs, plural, shortName, visible } from "../../lib/format.js";
@@ -103,7 +103,9 @@ const requestCard = (request) =>
 
 /** The epoch selects the dump from which the replay starts. @param {string} id @param {HistoryEvent} [start] */
 function replayCard(id, start) {
-  const command = `maroonctl replay ${id}${start ? ` --epoch ${start.epoch}` : ""}`;
+  const nodes = session.nodes.filter((address) => /^[\w.:/[\]-]+$/.test(address)); // a shell will read them
+  const flags = [start && `--epoch ${start.epoch}`, nodes.length > 0 && `--admin ${nodes.join(",")}`];
+  const command = ["maroonctl replay", id, ...flags].filter(Boolean).join(" ");
   return card(
     "Replay",
     h("pre.code", command),
