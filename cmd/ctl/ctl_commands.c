@@ -15,6 +15,7 @@
 #include "ctl/ctl_sql.h"
 #include "ctl/ctl_task.h"
 #include "ctl/import/import_command.h"
+#include "ctl/replay/replay.h"
 
 #define ARGUMENTS(synopsis, least, most) \
     .arguments = (synopsis), .arguments_min = (least), .arguments_max = (most)
@@ -252,6 +253,25 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--applications"}},
      .sets = CTL_SET_NODES,
      .run = ctl_app_rows},
+    {.name = "replay",
+     ARGUMENTS("ID", 1, 1),
+     .summary = "Show what a past call read, wrote and sent",
+     .description = "Executes recorded history in this process, and sends nothing. It needs "
+                    "`durability = disk`, and memory for the whole state. A node keeps at most "
+                    "`snapshot-bytes` of history; dumps keep a week by default.",
+     .examples = {"replay 1073742573 --with shop",
+                  "replay 1073742573 --store-url s3://backups/main"},
+     .flags = {{"--with=DIR", "Deploy this project in the replay just before the call starts. "
+                              "External calls get the recorded responses; new ones keep waiting."},
+               {"--since", "Start at a time, such as `2h` or `2026-01-31 14:05` (UTC)."},
+               {"--epoch", "Start at epoch N."},
+               {"--reader", "Ask this reader when the call started."},
+               {"--all", "Do not shorten long steps and lines."},
+               {.name = "--cluster-id"},
+               {.name = "--applications"}},
+     .rejects = "--to-epoch --from",
+     .sets = CTL_SET_NODES | CTL_SET_STORE,
+     .run = ctl_replay},
     {.name = "sql",
      ARGUMENTS("[STATEMENT]", 0, 1),
      .summary = "Query tables and durable calls",

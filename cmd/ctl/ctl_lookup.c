@@ -33,7 +33,7 @@ const struct ctl_command *ctl_command_find(const char *const *words, uint32_t wo
 
 const char *ctl_command_flag_text(const struct ctl_command *command, const struct ctl_flag *flag) {
     for (const struct ctl_command_flag *own = command->flags; own->name; own++)
-        if (!strcmp(own->name, flag->name))
+        if (ctl_flag_find(own->name) == flag)
             return own->text ? own->text : flag->text;
     return flag->set & (command->sets | CTL_SET_GLOBAL) ? flag->text : NULL;
 }

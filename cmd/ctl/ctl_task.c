@@ -533,11 +533,12 @@ int ctl_task_show(const struct ctl_options *options) {
     } else if (shown) {
         print_call(options, answer, externals);
     }
+    const uint64_t begun_us = ctl_number(answer, "begunUs");
     json_decref(externals);
     json_decref(answer);
     if (shown && options->history) {
         printf("\n");
-        shown = ctl_history(options, id);
+        shown = ctl_history(options, id, begun_us);
     }
     return shown ? 0 : 1;
 }

@@ -14,6 +14,7 @@ ctl_sources += ctl_client_sources
 ctl_sources += files('history/history.c', 'history/history_node.c', 'history/history_store.c', 'history/history_version.c')
 ctl_sources += files('compare/compare_command.c', 'compare/compare_fields.c', 'compare/compare_judge.c', 'compare/compare_map.c',
   'compare/compare_match.c', 'compare/compare_observe.c', 'compare/compare_report.c')
+ctl_sources += files('replay/replay.c', 'replay/replay_changed.c', 'replay/replay_trace.c', 'replay/replay_values.c')
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('app/app_config.c', 'app/app_remove.c')
 ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')

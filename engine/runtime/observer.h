@@ -18,7 +18,7 @@
 enum runtime_event_kind {
     RUNTIME_EVENT_TURN,    /* a stored call gets its turn: name, number (of its steps), state */
     RUNTIME_EVENT_FAILURE, /* its step has failed: code, text */
-    RUNTIME_EVENT_CREATED, /* name */
+    RUNTIME_EVENT_CREATED, /* name, number (1: a child or scheduled call, 0: a background call) */
     RUNTIME_EVENT_WAIT,    /* text */
     RUNTIME_EVENT_EXTERNAL_REQUESTED,      /* these six: other (its id), name, compensation */
     RUNTIME_EVENT_EXTERNAL_ATTEMPT,        /* number */
@@ -47,8 +47,8 @@ struct runtime_event {
     const char *name; /* of a method; may be NULL */
     const void *text; /* any bytes; an error message may be a stored reason (proto/reasons.h) */
     size_t text_bytes;
-    /* Only for an observer with `request`, and otherwise NULL: the protobuf request of EXTERNAL_REQUESTED and
-     * COMPENSATION_REGISTERED, or the response of an EXTERNAL_RESPONDED whose code is OK. */
+    /* Only for an observer with `request`, and otherwise NULL: the protobuf request of CREATED,
+     * EXTERNAL_REQUESTED and COMPENSATION_REGISTERED, or the response of an EXTERNAL_RESPONDED whose code is OK. */
     const void *message;
     size_t message_bytes;
 };

@@ -39,6 +39,14 @@ struct runtime_choice {
     uint32_t request_bytes;
 };
 
+/* What runtime_observe and runtime_on_step have set, for a listener that passes everything on. */
+struct runtime_listeners {
+    const struct runtime_observer *observer;
+    runtime_step_callback stepped;
+    void *stepped_user;
+};
+struct runtime_listeners runtime_listeners(const struct runtime *runtime);
+
 /* The id of the last transaction or step whose method was entered. */
 uint64_t runtime_replay_running(const struct runtime *runtime);
 

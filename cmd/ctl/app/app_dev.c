@@ -244,9 +244,11 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     if (!is_free(dev->admin) || !is_free(http))
         return false;
     share_code_cache(dev->store);
-    dev->node = start((char *[]){node, "--applications", of_node, "--port", dev->node_port,
-                                 "--admin", dev->admin, "--data-dir", dev->store, "--log-level",
-                                 "error", "--address", "127.0.0.1", NULL});
+    /* `maroonctl replay` needs a journal. */
+    dev->node =
+        start((char *[]){node, "--applications", of_node, "--port", dev->node_port, "--admin",
+                         dev->admin, "--data-dir", dev->store, "--log-level", "error", "--address",
+                         "127.0.0.1", "--durability=disk", "--segment-bytes=4M", NULL});
     if (dev->node < 0 || !ready(dev->admin, dev->node))
         return false;
     follow_logs(dev);

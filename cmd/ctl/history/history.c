@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ctl/ctl_commands.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
 #include "ctl/history/history_private.h"
@@ -124,6 +125,10 @@ static bool make_directory(struct history *history) {
     return true;
 }
 
+bool history_uses_store(const struct ctl_options *options) {
+    return *options->config->store_url && (options->command->sets & CTL_SET_STORE);
+}
+
 struct history *history_open(const struct ctl_options *options,
                              const struct history_request *request) {
     struct history *history = ctl_must(calloc(1, sizeof *history));
@@ -133,7 +138,7 @@ struct history *history_open(const struct ctl_options *options,
     history->may_be_dev = !*options->config->applications;
     history->bodies = ctl_must(calloc(WIRE_EPOCH_BODIES_MAX, sizeof *history->bodies));
     bool good = make_directory(history) &&
-                (*options->config->store_url ? history_store_open(history, options)
+                (history_uses_store(options) ? history_store_open(history, options)
                                              : history_node_open(history, options));
     if (good && request->epoch > history->span.last_epoch)
         good = history_fail("there is no epoch %" PRIu64 ": the last one in %s is %" PRIu64,

@@ -30,6 +30,9 @@ struct history_request {
 bool history_read_start(const struct ctl_options *options, const char *since,
                         struct history_request *request);
 
+/* Whether a store is configured, and the command takes its flags. */
+bool history_uses_store(const struct ctl_options *options);
+
 /* Finds the history, using the flags of the sets NODES and STORE, and --cluster-id. Refuses if the start is
  * not kept, there is a gap, or memory or temporary disk space is short. Downloads no state. */
 struct history *history_open(const struct ctl_options *options,
@@ -40,6 +43,7 @@ struct history_span {
     uint64_t base_epoch, base_time_us; /* both 0: the cluster's empty state */
     uint64_t last_epoch;
     char source[160]; /* "the dumps", "node 127.0.0.1:9100" */
+    char older[400];  /* advice on how to reach further back */
 };
 const struct history_span *history_span(const struct history *history);
 

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/text.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
 #include "ctl/history/history_private.h"
@@ -16,9 +17,6 @@
 #define KEPT_PATH "/v1/snapshot?kept=1"
 #define STATUS_TRIES 100
 #define STATUS_PAUSE_US 20000
-#define KEEPS_MORE                                                                               \
-    "a node keeps the last `snapshot-bytes` of its journal at most; for older calls, use dumps " \
-    "(`store-url` on the nodes, and --store-url here)"
 
 /* ---- the node ---- */
 
@@ -38,6 +36,8 @@ static bool read_status(const char *address, struct history_node *ret_node) {
         const bool good =
             said && !sodium_hex2bin(ret_node->result_hash.bytes, sizeof ret_node->result_hash, hash,
                                     strlen(hash), NULL, NULL, NULL);
+        snprintf(ret_node->store_url, sizeof ret_node->store_url, "%s",
+                 ctl_said(json_object_get(said, "dumps"), "store"));
         executing = i == 0 ? ctl_number(said, "executingSeq") : executing;
         json_decref(said);
         free(body);
@@ -208,11 +208,17 @@ bool history_node_open(struct history *history, const struct ctl_options *option
     const char *address = offer.node.address;
     if (!offer.node.is_durable)
         return history_fail("%s keeps no history, because it runs with `durability = memory`; "
-                            "replay needs `durability = disk`",
+                            "replaying it needs `durability = disk`",
                             address);
-    *span = (struct history_span){offer.head.seq, offer.head.logical_time_us, offer.node.last_epoch,
-                                  ""};
+    *span = (struct history_span){.base_epoch = offer.head.seq,
+                                  .base_time_us = offer.head.logical_time_us,
+                                  .last_epoch = offer.node.last_epoch};
     snprintf(span->source, sizeof span->source, "node %.100s", address);
+    snprintf(span->older, sizeof span->older,
+             "a node keeps at most `snapshot-bytes` of its journal; %s%s",
+             *offer.node.store_url ? "for older calls, add --store-url "
+                                   : "set `store-url` on the nodes to keep a week in dumps",
+             text_clean_string(offer.node.store_url));
     if (offer.status == 200 && span->base_epoch == 0)
         offer.status = peek_current(&offer);
     if (offer.status != 200)
@@ -221,7 +227,8 @@ bool history_node_open(struct history *history, const struct ctl_options *option
         return history_fail("%s has just replaced its snapshot; try again", span->source);
     if (span->base_epoch > 0 && (request->epoch || request->time_us) && !request->may_start_later &&
         !history_precedes(request, span->base_epoch, span->base_time_us))
-        return history_refuse_start(span->source, span->base_epoch, span->base_time_us, KEEPS_MORE);
+        return history_refuse_start(span->source, span->base_epoch, span->base_time_us,
+                                    span->older);
     history->node = offer.node;
     history->head = offer.head;
     history->state_bytes = offer.bytes;

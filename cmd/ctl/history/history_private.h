@@ -13,6 +13,7 @@ struct history_node {
     uint64_t cluster_id, last_epoch;
     struct wire_hash result_hash; /* after last_epoch */
     bool is_durable;
+    char store_url[256]; /* of its dumps, or "" */
     /* Its epochs, as downloaded pages of records in unlinked files. */
     struct history_page {
         uint8_t *bytes;

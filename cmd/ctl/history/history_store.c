@@ -9,6 +9,7 @@
 #include "ctl/history/history_private.h"
 
 #define DEFAULT_SPAN_US (UINT64_C(3600) * 1000000)
+#define CALL_PROBES_MAX 128 /* dumps whose epochs are downloaded in search of an id */
 
 static bool fail_store(const struct history *history) {
     return history_fail("cannot read the dumps: %s", history->store.text);
@@ -42,35 +43,49 @@ static bool get_manifest(struct search *search, uint32_t index,
 enum side { SIDE_UNKNOWN, SIDE_BEFORE, SIDE_AT, SIDE_AFTER };
 typedef enum side side_of(struct search *search, const struct dump_manifest *manifest);
 
-/* Bisects the dumps, and steps over those whose side is unknown. Returns the epoch of the last one that
- * lies before what is wanted, or 0. */
-static uint64_t bisect(struct search *search, side_of *judge) {
-    uint64_t before = 0;
-    for (uint32_t low = 0, high = search->count; low < high;) {
-        const uint32_t middle = low + (high - low) / 2;
-        enum side side = SIDE_UNKNOWN;
-        uint32_t at = middle;
-        for (; at < high; at++) {
-            struct dump_manifest manifest;
-            ctl_progress("Searching the dumps", 0, 0, NULL);
-            if (!get_manifest(search, at, &manifest))
-                continue;
-            side = judge(search, &manifest);
-            dump_manifest_free(&manifest);
-            if (side != SIDE_UNKNOWN)
-                break;
-        }
+/* Returns the `nth` dump to try among `count` from `low` on. It starts in the middle, and approaches the
+ * last one with a known side, or else the newest. Then it spreads out evenly, until it has covered all. */
+static uint32_t probe_at(uint32_t low, uint32_t count, uint32_t nth) {
+    const uint32_t bits = 32 - (uint32_t)__builtin_clz(count);
+    uint64_t fraction = 0;
+    if (nth < bits)
+        return low > 0 ? low + (count >> nth >> 1) : count - 1 - (count >> nth >> 1);
+    for (uint32_t i = 0; i < bits; i++)
+        fraction = fraction << 1 | ((nth - bits) >> i & 1);
+    return low + (uint32_t)(fraction * count >> bits);
+}
+
+static enum side probe(struct search *search, uint32_t index, side_of *judge) {
+    struct dump_manifest manifest;
+    ctl_progress("Searching the dumps", 0, 0, NULL);
+    if (!get_manifest(search, index, &manifest))
+        return SIDE_UNKNOWN;
+    const enum side side = judge(search, &manifest);
+    dump_manifest_free(&manifest);
+    return side;
+}
+
+/* Bisects the dumps, of which some have no known side. Returns the epoch of the last one that was found
+ * to lie before what is wanted, or 0. */
+static uint64_t bisect(struct search *search, side_of *judge, uint32_t probes_left) {
+    bool *tried = ctl_must(calloc(search->count, sizeof *tried));
+    uint32_t low = 0, high = search->count;
+    for (uint32_t nth = 0; low < high && nth < 2 * (high - low) + 32 && probes_left > 0; nth++) {
+        const uint32_t at = probe_at(low, high - low, nth);
+        if (tried[at])
+            continue;
+        tried[at] = true;
+        probes_left--;
+        const enum side side = probe(search, at, judge);
         if (side == SIDE_AT)
             break;
-        if (side == SIDE_BEFORE) {
-            before = search->list[at].seq;
-            low = at + 1;
-        } else {
-            high = middle;
-        }
+        low = side == SIDE_BEFORE ? at + 1 : low;
+        high = side == SIDE_AFTER ? at : high;
+        nth = side == SIDE_UNKNOWN ? nth : UINT32_MAX; /* which starts over */
     }
+    free(tried);
     ctl_progress_end();
-    return before;
+    return low > 0 ? search->list[low - 1].seq : 0;
 }
 
 static enum side side_of_start(struct search *search, const struct dump_manifest *manifest) {
@@ -136,12 +151,12 @@ static bool find_base(struct search *search, uint64_t *ret_epoch) {
     const uint64_t end_us = newest.head.logical_time_us;
     dump_manifest_free(&newest);
     if (!request->epoch && !request->time_us && request->call)
-        (void)bisect(search, side_of_call);
+        (void)bisect(search, side_of_call, CALL_PROBES_MAX);
     if (!request->epoch && !request->time_us) {
         request->time_us = end_us > DEFAULT_SPAN_US ? end_us - DEFAULT_SPAN_US : 1;
         request->may_start_later = true;
     }
-    *ret_epoch = bisect(search, side_of_start);
+    *ret_epoch = bisect(search, side_of_start, UINT32_MAX);
     return true;
 }
 
@@ -194,9 +209,15 @@ bool history_store_open(struct history *history, const struct ctl_options *optio
     if (ctl_dump_open(store, options) != 0)
         return false;
     history->has_store = true;
-    const bool found = dump_list(&store->store, &search.list, &search.count, store->text)
-                           ? fail_store(history)
-                           : find_base(&search, &base);
+    if (dump_list(&store->store, &search.list, &search.count, store->text))
+        return fail_store(history);
+    if (search.count == 0 && config_source_of(options->config, "store-url") != CONFIG_SOURCE_FLAG) {
+        free(search.list);
+        dump_store_close(&store->store);
+        history->has_store = false;
+        return history_node_open(history, options); /* a new cluster has no dump yet */
+    }
+    const bool found = find_base(&search, &base);
     free(search.list);
     if (!found)
         return false;
@@ -211,7 +232,9 @@ bool history_store_open(struct history *history, const struct ctl_options *optio
         (struct history_span){.base_epoch = state->base ? history->head.seq : 0,
                               .base_time_us = state->base ? history->head.logical_time_us : 0,
                               .last_epoch = history->store_end,
-                              .source = "the dumps"};
+                              .source = "the dumps",
+                              .older = "for an older call, give --since or --reader; `dump-keep` "
+                                       "limits how far dumps reach back"};
     for (uint32_t i = 0; i < state->history.manifest_count; i++) {
         const uint64_t bytes = snapshot_stream_bytes(state->history.manifests[i].tail.page_count);
         history->state_bytes = bytes > history->state_bytes ? bytes : history->state_bytes;

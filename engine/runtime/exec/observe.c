@@ -1,6 +1,7 @@
 #include "runtime/exec/observe.h"
 
 #include "runtime/exec/callers.h"
+#include "runtime/replay.h"
 #include "runtime/watch/private.h"
 
 /* ---- requests ---- */
@@ -38,6 +39,10 @@ void runtime_observe(struct runtime *runtime, const struct runtime_observer *obs
             runtime->methods[i].handler = runtime->module_call;
     runtime->rows.read_set =
         observer != NULL && observer->read != NULL ? &runtime->watch->read_set : NULL;
+}
+
+struct runtime_listeners runtime_listeners(const struct runtime *runtime) {
+    return (struct runtime_listeners){runtime->observer, runtime->stepped, runtime->stepped_user};
 }
 
 /* ---- reads ---- */

@@ -285,9 +285,14 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                            "the state has no room for one more durable call: raise state-bytes",
                            "%" PRIu64, runtime->rules.state_bytes);
     tasks_store(runtime, &task);
-    tasks_observe_method(runtime,
-                         (struct runtime_event){.kind = RUNTIME_EVENT_CREATED, .call = task.id},
-                         code, service, method);
+    if (tasks_observed(runtime))
+        tasks_observe_method(runtime,
+                             (struct runtime_event){.kind = RUNTIME_EVENT_CREATED,
+                                                    .call = task.id,
+                                                    .number = module_current->method->name == NULL,
+                                                    .message = request,
+                                                    .message_bytes = request_bytes},
+                             code, service, method);
     return task.id;
 }
 

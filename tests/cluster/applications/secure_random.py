@@ -5,7 +5,7 @@ import json
 import re
 import shutil
 
-from lib import apps, http, maroonctl, scenario
+from lib import apps, http, maroonctl, scenario, secrets
 from lib import cluster as c
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -55,8 +55,6 @@ enum mrn_code dice_peek(const struct dice_throw *request, struct dice_value *res
 }
 """
 KEYS = {**c.CALM, "durability": "disk", "segment-bytes": 1 << 20}
-# The control entry of an order of 42 bytes, and the head of WIRE_ORDER_SECRET.
-SECRET = re.compile(rb"\x05.{8}\x2a\0{7}\x0a\0{9}(.{32})", re.DOTALL)
 
 
 def call(cluster, method, **request):
@@ -65,10 +63,6 @@ def call(cluster, method, **request):
 
 def draw(cluster):
     return call(cluster, "Draw").expect(200).json()["hex"]
-
-
-def secrets(cluster, index):
-    return {key for path in (cluster.workdir / f"n{index}.data/journal").iterdir() for key in SECRET.findall(path.read_bytes())}
 
 
 def check_draws(cluster, reader):
@@ -122,11 +116,11 @@ def run(cluster):
     cluster.deploy(module)
     check_draws(cluster, reader)
 
-    before = secrets(cluster, 1)
+    before = secrets.in_journal(cluster.workdir / "n1.data")
     cluster.restart(cluster.leader())
     draw(cluster)
     cluster.wait_equal()
-    keys = secrets(cluster, 1)
+    keys = secrets.in_journal(cluster.workdir / "n1.data")
     assert before and before < keys, (before, keys)
     reader.wait_current()
     check_hidden(cluster, reader, keys)

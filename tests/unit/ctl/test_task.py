@@ -82,7 +82,7 @@ def main():
     assert (said := ctl("task", "list")).stdout.splitlines()[-1] == "not ended: 6" and not said.stderr, said
     said = ctl("task", "show", "1", "--history")
     assert said.returncode == 1 and "waits for   payments.v1.Payments/Pay" in said.stdout, said
-    assert "`durability = disk` only" in said.stderr, said
+    assert "needs `durability = disk`" in said.stderr, said
 
     CALLS[3]["method"] = CALLS[5]["method"] = "shop.v1.Shop/Check"
     said = ctl("task", "cancel", "shop.v1.Shop/Check", "--yes")

@@ -1,0 +1,213 @@
+#include "ctl/replay/replay_values.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "applications/applications.h"
+#include "ctl/ctl.h"
+#include "schema/descriptors.h"
+#include "schema/schema.h"
+#include "transcode/plan.h"
+#include "transcode/transcode.h"
+
+/* ---- messages ---- */
+
+/* With `whole`, fails if the type lacks a field that the message has. */
+static bool write_as(struct buffer *out, const struct schema *schema,
+                     const struct replay_message *message, bool whole) {
+    const char *slash = strchr(message->method, '/');
+    char service[200], *json = NULL;
+    if (!schema || !slash)
+        return false;
+    snprintf(service, sizeof service, "%.*s", (int)(slash - message->method), message->method);
+    struct plan_owner plans = {.declared = NULL};
+    struct descriptors *types = descriptors_of_schema(schema, &plans);
+    plans.declared = types;
+    const ProtobufCMethodDescriptor *method = descriptors_method(types, service, slash + 1, NULL);
+    const bool done =
+        method && !(whole ? gateway_transcode_out_whole : gateway_transcode_out)(
+                      message->is_response ? method->output : method->input,
+                      message->bytes ? message->bytes : "", message->length_bytes, &json);
+    if (done)
+        buffer_add_text(out, json);
+    free(json);
+    plan_owner_end(&plans);
+    descriptors_close(types);
+    return done;
+}
+
+static bool write_as_any(struct buffer *out, const struct runtime *runtime,
+                         const struct replay_message *message, bool whole) {
+    const struct schema *schemas[RUNTIME_CODES_MAX];
+    struct runtime_code code;
+    uint32_t count;
+    for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++) {
+        if (!runtime_code_at(runtime, slot, &code) || code.status != RUNTIME_CODE_ACTIVE)
+            continue;
+        count = runtime_version_schemas(runtime, code.application, schemas);
+        for (uint32_t i = 0; i < count; i++)
+            if (write_as(out, schemas[i], message, whole))
+                return true;
+    }
+    const struct mrn_application *const *configured = applications_list(&count);
+    for (uint32_t i = 0; i < count; i++)
+        if (write_as(out, configured[i]->schema, message, whole))
+            return true;
+    return false;
+}
+
+void replay_write_message(struct buffer *out, const struct runtime *runtime,
+                          const struct replay_message *message) {
+    if (!write_as(out, message->schema, message, false) &&
+        !write_as_any(out, runtime, message, true) && !write_as_any(out, runtime, message, false))
+        buffer_printf(out, "(%zu bytes that no schema describes)", message->length_bytes);
+}
+
+void replay_write_caller(struct buffer *out, const char *caller, size_t length_bytes) {
+    const char *at = caller + strlen(caller) + 1, *end = caller + length_bytes;
+    buffer_add_text(out, caller);
+    for (const char *before = ", roles: "; at < end && *at; at += strlen(at) + 1, before = " ")
+        buffer_printf(out, "%s%s", before, at);
+    for (at++; at < end; at += strlen(at) + 1) {
+        const char *name = at;
+        at += strlen(at) + 1;
+        buffer_printf(out, "; %s=%s", name, at);
+    }
+}
+
+/* ---- scans ---- */
+
+/* An index key is a sequence of big-endian words. */
+static uint8_t byte_at(const uint64_t *key, uint32_t at) {
+    return (uint8_t)(key[at / 8] >> (56 - 8 * (at % 8)));
+}
+
+static uint64_t number_at(const uint64_t *key, uint32_t at, uint32_t bytes) {
+    uint64_t number = 0;
+    for (uint32_t i = 0; i < bytes; i++)
+        number = number << 8 | byte_at(key, at + i);
+    return number;
+}
+
+static double real_of(uint64_t ordered, uint32_t bytes) {
+    const uint64_t sign = UINT64_C(1) << (8 * bytes - 1);
+    const uint64_t bits = ordered & sign ? ordered ^ sign : ~ordered;
+    const uint32_t low = (uint32_t)bits;
+    double wide;
+    float narrow;
+    memcpy(&wide, &bits, sizeof wide);
+    memcpy(&narrow, &low, sizeof narrow);
+    return bytes == sizeof narrow ? (double)narrow : wide;
+}
+
+static void write_string(struct buffer *out, const struct schema_field *field, const uint64_t *key,
+                         uint32_t at, uint32_t end) {
+    const bool is_text = field->kind == SCHEMA_TEXT ||
+                         (field->kind == SCHEMA_SPAN && field->span == SCHEMA_SPAN_TEXT);
+    if (field->kind != SCHEMA_TEXT) { /* its length follows in two bytes */
+        const uint64_t length = number_at(key, end - 2, 2);
+        end = length < end - 2 - at ? at + (uint32_t)length : end - 2;
+    }
+    buffer_add_text(out, is_text ? "\"" : "0x");
+    for (; at < end && (!is_text || byte_at(key, at) != 0); at++)
+        buffer_printf(out, is_text ? "%c" : "%02x", byte_at(key, at));
+    buffer_add_text(out, is_text ? "\"" : "");
+}
+
+static void write_part(struct buffer *out, const struct schema_part *part, const uint64_t *key) {
+    const struct schema_field *field = part->field;
+    const uint32_t at = part->at_bytes + part->optional, bytes = part->bytes - part->optional;
+    const uint64_t number = number_at(key, at, bytes < 8 ? bytes : 8);
+    buffer_printf(out, "%s ", field->name);
+    if (part->optional && byte_at(key, part->at_bytes) == 0) {
+        buffer_add_text(out, "unset");
+        return;
+    }
+    switch (field->kind) {
+    case SCHEMA_BOOL: buffer_add_text(out, number ? "true" : "false"); break;
+    case SCHEMA_ENUM:
+    case SCHEMA_INT32: buffer_printf(out, "%" PRId32, (int32_t)(number ^ part->sign)); break;
+    case SCHEMA_INT64: buffer_printf(out, "%" PRId64, (int64_t)(number ^ part->sign)); break;
+    case SCHEMA_UINT32:
+    case SCHEMA_UINT64: buffer_printf(out, "%" PRIu64, number); break;
+    case SCHEMA_FLOAT:
+    case SCHEMA_DOUBLE: buffer_printf(out, "%g", real_of(number, bytes)); break;
+    case SCHEMA_MESSAGE: /* a Timestamp or Duration */
+        buffer_printf(out, "%" PRId64 " s", (int64_t)(number ^ UINT64_C(1) << 63));
+        break;
+    case SCHEMA_TEXT:
+    case SCHEMA_BYTES:
+    case SCHEMA_SPAN: write_string(out, field, key, at, at + bytes); break;
+    }
+}
+
+void replay_write_scan(struct buffer *out, const struct runtime_read *read) {
+    const struct schema_index *index = read->index;
+    bool has_start = false;
+    buffer_add_text(out, index->name);
+    for (uint32_t i = 0; i < read->given_parts; i++) {
+        const bool is_fixed = schema_index_bytes(index, i + 1) <= read->fixed_bytes;
+        buffer_add_text(out, is_fixed || has_start ? ", " : ", from ");
+        has_start |= !is_fixed;
+        write_part(out, &index->parts[i], read->position);
+    }
+    buffer_add_text(out, read->descending ? ", descending" : "");
+}
+
+/* ---- rows ---- */
+
+static void write_change(struct buffer *out, size_t start, const char *name, const json_t *before,
+                         const json_t *after) {
+    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;
+    char *old = before ? json_dumps(before, flags) : NULL,
+         *now = after ? json_dumps(after, flags) : NULL;
+    buffer_printf(out, "%s%s %s -> %s", out->length_bytes > start ? ", " : "", name,
+                  old ? old : "unset", now ? now : "unset");
+    free(old);
+    free(now);
+}
+
+void replay_write_changes(struct buffer *out, const char *before, const char *after) {
+    json_t *old = json_loads(before, JSON_ALLOW_NUL, NULL),
+           *now = json_loads(after, JSON_ALLOW_NUL, NULL);
+    const size_t start = out->length_bytes;
+    const char *name;
+    json_t *value;
+    if (old && now) {
+        json_object_foreach(now, name, value) {
+            if (!json_equal(value, json_object_get(old, name)))
+                write_change(out, start, name, json_object_get(old, name), value);
+        }
+        json_object_foreach(old, name, value) {
+            if (!json_object_get(now, name))
+                write_change(out, start, name, value, NULL);
+        }
+    }
+    if (out->length_bytes == start)
+        buffer_add_text(out, strcmp(before, after) ? after : "unchanged");
+    json_decref(old);
+    json_decref(now);
+}
+
+/* ---- versions ---- */
+
+/* runtime_version_schemas lists the active version, and then the others by descending number. */
+bool replay_find_version(const struct runtime *runtime, const struct schema *schema,
+                         struct runtime_code *ret_code) {
+    const struct schema *schemas[RUNTIME_CODES_MAX];
+    const uint32_t count = runtime_version_schemas(runtime, schema->name, schemas);
+    uint64_t below = UINT64_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        struct runtime_code code, best = {0};
+        for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++)
+            if (runtime_code_at(runtime, slot, &code) && !strcmp(code.application, schema->name) &&
+                (code.status == RUNTIME_CODE_ACTIVE) == (i == 0) && code.version < below &&
+                code.version > best.version)
+                best = code;
+        *ret_code = best;
+        if (schemas[i] == schema)
+            return best.version != 0;
+        below = i == 0 ? below : best.version;
+    }
+    return false;
+}

@@ -1,0 +1,35 @@
+/* replay_values: messages, callers and the bounds of scans as text, for `maroonctl replay`.
+ *
+ * Threads: as the runtime. Errors: a value that cannot be decoded is described instead. */
+#ifndef MAROON_CTL_REPLAY_VALUES_H
+#define MAROON_CTL_REPLAY_VALUES_H
+
+#include "common/buffer.h"
+#include "runtime/observer.h"
+
+struct replay_message {
+    const char *method; /* "shop.v1.Shop/Buy" */
+    bool is_response;
+    const void *bytes;
+    size_t length_bytes;
+    const struct schema *schema; /* NULL: the newest version that has all of its fields */
+};
+
+/* Appends the message as JSON. */
+void replay_write_message(struct buffer *out, const struct runtime *runtime,
+                          const struct replay_message *message);
+
+/* "alice, roles: admin; tenant=7" */
+void replay_write_caller(struct buffer *out, const char *caller, size_t length_bytes);
+
+/* "by_customer, customer 17, from id 5, descending" */
+void replay_write_scan(struct buffer *out, const struct runtime_read *read);
+
+/* Appends "stock 10 -> 8" for each field in which two JSON rows differ, or "unchanged". */
+void replay_write_changes(struct buffer *out, const char *before, const char *after);
+
+/* Finds the deployed version that has this schema. */
+bool replay_find_version(const struct runtime *runtime, const struct schema *schema,
+                         struct runtime_code *ret_code);
+
+#endif
