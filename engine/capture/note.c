@@ -47,13 +47,17 @@ static bool is_cookie(const struct schema_message *type, const struct schema_fie
     return false;
 }
 
-static bool is_secret(const struct schema_message *type, const struct schema_field *field) {
+bool note_is_secret_name(const char *name) {
     static const char *const WORDS[] = {"password",   "passphrase", "secret", "token",
                                         "credential", "api_key",    "apikey", "cookie"};
     for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++)
-        if (strcasestr(field->name, WORDS[i]))
+        if (strcasestr(name, WORDS[i]))
             return true;
-    return is_cookie(type, field);
+    return false;
+}
+
+static bool is_secret(const struct schema_message *type, const struct schema_field *field) {
+    return note_is_secret_name(field->name) || is_cookie(type, field);
 }
 
 static void add_value(struct copying *c, const void *text, size_t length_bytes) {

@@ -49,6 +49,9 @@ static inline uint64_t note_term_at(struct bytes terms, size_t index) {
 
 bool note_has_term(struct bytes terms, uint64_t term);
 
+/* Whether a field's name, in either spelling, contains a word such as "password" or "token". */
+bool note_is_secret_name(const char *name);
+
 /* Appends the request in the form that capture/values.h reads, and without its secrets: strings in
  * fields with names such as "password" or "token", or bound to a cookie, become NOTE_HIDDEN. Bytes and
  * messages in such fields are left out. Appends the terms of its values to `terms`, unless that is NULL.

@@ -5,6 +5,7 @@
 
 #include "ctl/ctl_history.h"
 #include "ctl/ctl_task.h"
+#include "ctl/replay/replay_values.h"
 
 bool replay_is_of_client(uint64_t call) {
     return wire_tx_range(call) < WIRE_TASK_RANGE_FIRST;
@@ -140,6 +141,8 @@ int ctl_replay(const struct ctl_options *options) {
         return 2;
     const bool has_start = request.epoch || request.time_us;
     request.call = call;
+    if (options->all)
+        replay_reveal_secrets();
     if (!has_start && !find_start(options, &request))
         return 1;
     /* A durable call that the nodes know may have later steps in the history, without its start. */

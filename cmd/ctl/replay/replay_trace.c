@@ -251,30 +251,39 @@ static const struct stored_table *find_table(const struct replay_trace *trace,
 
 /* A row as the running step sees it. */
 struct row {
-    char name[NAME_BYTES + KEY_TEXT_BYTES]; /* "shop.Item sku tea" */
-    char *json;                             /* NULL: there is no such row */
+    const struct stored_table *table;
+    char key[KEY_TEXT_BYTES];     /* "sku tea" */
+    char id[KEY_TEXT_BYTES + 16]; /* in step.rows */
+    char *json;                   /* NULL: there is no such row */
 };
 
 static void read_row(struct replay_trace *trace, const struct stored_table *table, const void *key,
                      struct row *ret_row) {
     struct row_json **printer = &trace->printers[table - trace->tables];
     uint64_t buffer[STORED_ROW_WORDS];
-    char text[KEY_TEXT_BYTES];
-    schema_key_text(table->stored, key, text, sizeof text);
-    snprintf(ret_row->name, sizeof ret_row->name, "%.64s.%.120s %s", table->application,
-             table->name, text);
+    ret_row->table = table;
+    schema_key_text(table->stored, key, ret_row->key, sizeof ret_row->key);
+    snprintf(ret_row->id, sizeof ret_row->id, "%" PRIu32 " %s", table->lasting_id, ret_row->key);
     if (!*printer)
         *printer = ctl_must(row_json_open(table));
     const void *row = stored_find(table, key, buffer);
     ret_row->json = row ? row_json_row(*printer, row) : NULL;
     if (row && !ret_row->json)
-        ret_row->json = ctl_must(strdup("(a row without a JSON form)"));
+        ret_row->json = ctl_must(strdup("\"(a row without a JSON form)\""));
+}
+
+static struct buffer *begin_row(struct replay_trace *trace, const char *verb,
+                                const struct row *row) {
+    struct buffer *line = begin_line(trace, verb);
+    buffer_printf(line, "%s.%s ", row->table->application, row->table->name);
+    replay_write_key(line, row->table->stored, row->key);
+    return line;
 }
 
 /* Ends the line, and keeps the row for the next write. */
 static void end_row(struct replay_trace *trace, struct row *row) {
     end_line(trace);
-    (void)json_object_set_new_nocheck(trace->step.rows, row->name,
+    (void)json_object_set_new_nocheck(trace->step.rows, row->id,
                                       row->json ? json_string_nocheck(row->json) : json_null());
     free(row->json);
 }
@@ -290,13 +299,13 @@ static void on_row(void *user, uint32_t lasting_id, const void *key, uint32_t ke
     if (++trace->step.write_count > ACCESSES_MAX && !trace->shows_all)
         return;
     read_row(trace, table, key, &row);
-    const char *before = json_string_value(json_object_get(trace->step.rows, row.name));
-    struct buffer *line = begin_line(trace, row.json ? "write" : "delete");
-    buffer_printf(line, "%s%s", row.name, row.json ? ": " : "");
+    const char *before = json_string_value(json_object_get(trace->step.rows, row.id));
+    struct buffer *line = begin_row(trace, row.json ? "write" : "delete", &row);
+    buffer_add_text(line, row.json ? ": " : "");
     if (row.json && before)
         replay_write_changes(line, before, row.json);
     else if (row.json)
-        buffer_add_text(line, row.json);
+        replay_write_row(line, row.json);
     end_row(trace, &row);
 }
 
@@ -324,7 +333,7 @@ static void print_scan(struct replay_trace *trace, const struct stored_table *ta
         print_line(trace, "", step->scan_rows > 0 ? "no more rows" : "no rows");
     } else {
         read_row(trace, table, read->key, &row);
-        buffer_add_text(begin_line(trace, ""), row.json ? row.json : row.name);
+        replay_write_row(begin_line(trace, ""), row.json ? row.json : "null");
         end_row(trace, &row);
     }
     step->scan_index = read->count > 0 ? read->index : NULL;
@@ -342,8 +351,9 @@ static void on_read(void *user, const struct runtime_read *read) {
                    read->count);
     } else if (read->kind == RUNTIME_READ_KEY) {
         read_row(trace, table, read->key, &row);
-        buffer_printf(begin_line(trace, "read"), "%s: %s", row.name,
-                      row.json ? row.json : "no such row");
+        buffer_add_text(begin_row(trace, "read", &row), row.json ? ": " : ": no such row");
+        if (row.json)
+            replay_write_row(&trace->line, row.json);
         end_row(trace, &row);
     } else {
         print_scan(trace, table, read);

@@ -4,11 +4,86 @@
 #include <stdlib.h>
 
 #include "applications/applications.h"
+#include "capture/note.h"
 #include "ctl/ctl.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
+#include "transcode/camel.h"
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
+
+/* ---- secrets ---- */
+
+static bool reveals;
+
+void replay_reveal_secrets(void) {
+    reveals = true;
+}
+
+static bool hides(const char *name) {
+    return !reveals && note_is_secret_name(name);
+}
+
+/* Counters and empty values are no secrets. */
+static bool may_be_secret(const json_t *value) {
+    const char *text = json_string_value(value);
+    return text ? *text && strcmp(text, "0") != 0
+                : json_object_size(value) + json_array_size(value) > 0;
+}
+
+/* Returns whether it has changed anything. */
+/* NOLINTNEXTLINE(misc-no-recursion): the transcoder limits the depth */
+static bool hide_members(json_t *json) {
+    bool changed = false;
+    const char *name;
+    json_t *value;
+    for (size_t i = 0; i < json_array_size(json); i++)
+        changed |= hide_members(json_array_get(json, i));
+    json_object_foreach(json, name, value) {
+        if (hides(name) && may_be_secret(value))
+            changed |= !json_object_set_new(json, name, json_string(NOTE_HIDDEN));
+        else
+            changed |= hide_members(value);
+    }
+    return changed;
+}
+
+static bool hide_cookies(json_t *json, const ProtobufCMessageDescriptor *type) {
+    bool changed = false;
+    for (unsigned i = 0; type && !reveals && i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        const char *header = descriptors_header(field), *rest = field->name;
+        char camel[SCHEMA_NAME_BYTES] = "";
+        for (size_t at = 0; at < sizeof camel - 1 && (camel[at] = camel_next(&rest));)
+            at++;
+        const char *name = field->reserved2 ? field->reserved2 : camel; /* schema/descriptors.h */
+        if (header && strcasestr(header, "cookie") && may_be_secret(json_object_get(json, name)))
+            changed |= !json_object_set_new(json, name, json_string(NOTE_HIDDEN));
+    }
+    return changed;
+}
+
+/* `type` may be NULL. */
+static void write_json(struct buffer *out, const char *text,
+                       const ProtobufCMessageDescriptor *type) {
+    json_t *json = json_loads(text, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    const bool has_cookies = hide_cookies(json, type);
+    char *hidden =
+        hide_members(json) || has_cookies ? ctl_must(json_dumps(json, JSON_COMPACT)) : NULL;
+    buffer_add_text(out, hidden ? hidden : json || reveals ? text : "(--all shows this value)");
+    free(hidden);
+    json_decref(json);
+}
+
+void replay_write_row(struct buffer *out, const char *json) {
+    write_json(out, json, NULL);
+}
+
+void replay_write_key(struct buffer *out, const struct schema_table *table, const char *text) {
+    for (uint32_t i = 0; i < table->key_count; i++)
+        text = hides(table->key[i]->name) ? NOTE_HIDDEN : text;
+    buffer_add_text(out, text);
+}
 
 /* ---- messages ---- */
 
@@ -29,7 +104,7 @@ static bool write_as(struct buffer *out, const struct schema *schema,
                       message->is_response ? method->output : method->input,
                       message->bytes ? message->bytes : "", message->length_bytes, &json);
     if (done)
-        buffer_add_text(out, json);
+        write_json(out, json, message->is_response ? method->output : method->input);
     free(json);
     plan_owner_end(&plans);
     descriptors_close(types);
@@ -71,7 +146,7 @@ void replay_write_caller(struct buffer *out, const char *caller, size_t length_b
     for (at++; at < end; at += strlen(at) + 1) {
         const char *name = at;
         at += strlen(at) + 1;
-        buffer_printf(out, "; %s=%s", name, at);
+        buffer_printf(out, "; %s=%s", name, hides(name) ? NOTE_HIDDEN : at);
     }
 }
 
@@ -123,6 +198,10 @@ static void write_part(struct buffer *out, const struct schema_part *part, const
         buffer_add_text(out, "unset");
         return;
     }
+    if (hides(field->name)) {
+        buffer_add_text(out, NOTE_HIDDEN);
+        return;
+    }
     switch (field->kind) {
     case SCHEMA_BOOL: buffer_add_text(out, number ? "true" : "false"); break;
     case SCHEMA_ENUM:
@@ -156,15 +235,21 @@ void replay_write_scan(struct buffer *out, const struct runtime_read *read) {
 
 /* ---- rows ---- */
 
-static void write_change(struct buffer *out, size_t start, const char *name, const json_t *before,
-                         const json_t *after) {
-    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;
-    char *old = before ? json_dumps(before, flags) : NULL,
-         *now = after ? json_dumps(after, flags) : NULL;
-    buffer_printf(out, "%s%s %s -> %s", out->length_bytes > start ? ", " : "", name,
-                  old ? old : "unset", now ? now : "unset");
-    free(old);
-    free(now);
+static void write_member(struct buffer *out, const char *name, json_t *value) {
+    (void)hide_members(value);
+    char *text = value ? ctl_must(json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY)) : NULL;
+    buffer_add_text(out, !text                                 ? "unset"
+                         : hides(name) && may_be_secret(value) ? NOTE_HIDDEN
+                                                               : text);
+    free(text);
+}
+
+static void write_change(struct buffer *out, size_t start, const char *name, json_t *before,
+                         json_t *after) {
+    buffer_printf(out, "%s%s ", out->length_bytes > start ? ", " : "", name);
+    write_member(out, name, before);
+    buffer_add_text(out, " -> ");
+    write_member(out, name, after);
 }
 
 void replay_write_changes(struct buffer *out, const char *before, const char *after) {
@@ -183,8 +268,10 @@ void replay_write_changes(struct buffer *out, const char *before, const char *af
                 write_change(out, start, name, value, NULL);
         }
     }
-    if (out->length_bytes == start)
-        buffer_add_text(out, strcmp(before, after) ? after : "unchanged");
+    if (!strcmp(before, after))
+        buffer_add_text(out, "unchanged");
+    else if (out->length_bytes == start)
+        replay_write_row(out, after);
     json_decref(old);
     json_decref(now);
 }

@@ -1,11 +1,18 @@
 /* replay_values: messages, callers and the bounds of scans as text, for `maroonctl replay`.
  *
+ * As in a reader's histories, values of cookies and of fields with names such as "password" are hidden.
+ *
  * Threads: as the runtime. Errors: a value that cannot be decoded is described instead. */
 #ifndef MAROON_CTL_REPLAY_VALUES_H
 #define MAROON_CTL_REPLAY_VALUES_H
 
 #include "common/buffer.h"
 #include "runtime/observer.h"
+
+struct schema_table;
+
+/* From now on, shows those values. */
+void replay_reveal_secrets(void);
 
 struct replay_message {
     const char *method; /* "shop.v1.Shop/Buy" */
@@ -18,6 +25,12 @@ struct replay_message {
 /* Appends the message as JSON. */
 void replay_write_message(struct buffer *out, const struct runtime *runtime,
                           const struct replay_message *message);
+
+/* Appends a row's JSON. */
+void replay_write_row(struct buffer *out, const char *json);
+
+/* Appends the text of a row's key (schema_key_text). */
+void replay_write_key(struct buffer *out, const struct schema_table *table, const char *text);
 
 /* "alice, roles: admin; tenant=7" */
 void replay_write_caller(struct buffer *out, const char *caller, size_t length_bytes);

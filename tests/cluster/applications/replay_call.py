@@ -69,14 +69,14 @@ class Site:
 
 def transactions(site, changed):
     bought = site.call("Buy", sku="tea", count=2, headers={"authorization": "Bearer dev:alice:clerk", "idempotency-key": "k"})
-    token = site.answer.json()["token"]
+    serial = site.answer.json()["serial"]
     expect(site.replay(bought), "step 1 2*UTC, epoch", f"method {STALL}/Buy, version 1 (", "caller dev:alice, roles: clerk",
            'request {"id":"0","sku":"tea","count":2,', 'read stall.Item sku tea: {"sku":"tea","stock":10}', r"log info: selling\x1b[2J",
-           "write stall.Item sku tea: stock 10 -> 8", "count stall.Order: 0 rows", f'write stall.Order id 1: {{"id":"1",*"{token}"',
-           f'end ok {{"id":"1",*"{token}"')
-    expect(site.replay(bought, "--with", changed.parent), "method *, changed code", "log info: the stock is 10", f'end ok *"{token}"')
+           "write stall.Item sku tea: stock 10 -> 8", "count stall.Order: 0 rows", f'write stall.Order id 1: {{"id":"1",*"{serial}"',
+           f'end ok {{"id":"1",*"{serial}"')
+    expect(site.replay(bought, "--with", changed.parent), "method *, changed code", "log info: the stock is 10", f'end ok *"{serial}"')
     again = site.call("Buy", sku="tea", count=2, headers={"authorization": "Bearer dev:alice:clerk", "idempotency-key": "k"})
-    expect(site.replay(again), "method *, not run on arrival", "caller dev:alice", 'request {*"tea"', f'end ok *"{token}"')
+    expect(site.replay(again), "method *, not run on arrival", "caller dev:alice", 'request {*"tea"', f'end ok *"{serial}"')
 
     expect(site.replay(site.call("Buy", 404, sku="mate")), "caller anonymous", "read stall.Item sku mate: no such row",
            "end not_found: no such item")
@@ -84,8 +84,10 @@ def transactions(site, changed):
     expect(site.replay(failed), "write stall.Item sku tea: stock 8 -> -1", "write stall.Order id 2", "rollback", "end aborted: sold out")
     expect(site.replay(failed, "--with", changed), "write stall.Item sku tea: stock 8 -> -1", "end ok", "recorded aborted: sold out")
 
-    site.call("Buy", sku="tea", count=1)
-    expect(site.replay(site.call("Audit", sku="tea", id=7)), 'scan stall.Order by_sku, sku "tea", from id 7, descending', '{"id":"2"',
+    private = site.call("Buy", sku="tea", count=1, password="sesame")
+    assert (text := site.replay(private)).count('"password":"(hidden)"') == 3 and "sesame" not in text, text
+    assert site.replay(private, "--all").count("sesame") == 3
+    expect(site.replay(site.call("Audit", sku="tea", id=7)), 'scan stall.Order by_sku, sku "tea", from id 7, descending', '{*(hidden)',
            '{"id":"1"', "no more rows", 'scan stall.Order by_sku, sku "tea"', "counts or skips 2 rows", 'end ok {"id":"2",*"count":3')
     expect(site.replay(site.call("Audit", sku="mate")), "scan", "no rows")
     flood = site.call("Flood", id=1000, count=150)

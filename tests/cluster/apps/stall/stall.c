@@ -22,7 +22,7 @@ enum mrn_code stall_buy(const struct stall_order *request, struct stall_order *r
     stall_item_save(&item);
     *response = *request;
     response->id = stall_order_count() + 1;
-    mrn_secure_random(&response->token, sizeof response->token);
+    mrn_secure_random(&response->serial, sizeof response->serial);
     stall_order_insert(response);
     return item.stock >= 0 || CHANGED ? MRN_CODE_OK : mrn_fail(MRN_CODE_ABORTED, "sold out");
 }
