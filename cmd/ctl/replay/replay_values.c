@@ -165,7 +165,7 @@ static uint64_t number_at(const uint64_t *key, uint32_t at, uint32_t bytes) {
 }
 
 static double real_of(uint64_t ordered, uint32_t bytes) {
-    const uint64_t sign = UINT64_C(1) << (8 * bytes - 1);
+    const uint64_t sign = UINT64_C(1) << (bytes == sizeof(float) ? 31 : 63);
     const uint64_t bits = ordered & sign ? ordered ^ sign : ~ordered;
     const uint32_t low = (uint32_t)bits;
     double wide;

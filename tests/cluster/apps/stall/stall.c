@@ -17,7 +17,7 @@ enum mrn_code stall_buy(const struct stall_order *request, struct stall_order *r
     struct stall_item item;
     if (!stall_item_get(request->sku, &item))
         return mrn_fail(MRN_CODE_NOT_FOUND, "no such item");
-    mrn_log(MRN_LOG_INFO, CHANGED ? "the stock is %d" : "selling\x1b[2J", item.stock);
+    mrn_log(MRN_LOG_INFO, "%s %d", CHANGED ? "the stock is" : "selling\x1b[2J", item.stock);
     item.stock -= (int32_t)request->count;
     stall_item_save(&item);
     *response = *request;
@@ -57,7 +57,7 @@ enum mrn_code stall_checkout(struct mrn_task *task, const struct stall_order *re
         return code;
     if (CHANGED) {
         stall_stock_on_failure(task, &(struct stall_item){.sku = "extra"});
-        stall_ship_begin(&(struct stall_item){.sku = "tea"});
+        response->cents = stall_ship_begin(&(struct stall_item){.sku = "tea"});
     }
     stall_release_on_failure(task, &order);
     mrn_sleep(task, 1000);
