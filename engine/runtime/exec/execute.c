@@ -45,26 +45,13 @@ static uint16_t flags_known(const struct runtime *runtime) {
            (runtime_has(runtime, FEATURE_FOLDED_BODIES) ? WIRE_BODY_FOLDED : 0);
 }
 
-/* For a first part with flags beyond flags_known. Only a trace and a caller may be among them; they
- * become the context's. */
-static __attribute__((noinline)) const char *request_prefixes(struct runtime *runtime,
-                                                              const struct runtime_body *body,
-                                                              uint16_t flags, uint32_t *at) {
+/* For a first part with flags beyond flags_known. Only a caller may be among them; it becomes the
+ * context's. */
+static __attribute__((noinline)) const char *request_caller(struct runtime *runtime,
+                                                            const struct runtime_body *body,
+                                                            uint16_t flags, uint32_t *at) {
     const char *caller;
     uint32_t caller_bytes;
-    if ((flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
-        struct mrn_context *context = &runtime->context;
-        if (body->length_bytes - *at < sizeof context->trace.request)
-            return "a body is shorter than its trace context";
-        memcpy(&context->trace.request, (const uint8_t *)body->bytes + *at,
-               sizeof context->trace.request);
-        context->trace.parent = context->trace.hops = 0;
-        context->traced = true;
-        *at += (uint32_t)sizeof context->trace.request;
-        flags &= (uint16_t)~WIRE_BODY_TRACE;
-        if (flags == 0)
-            return NULL;
-    }
     if (flags != WIRE_BODY_CALLER || !runtime_has(runtime, FEATURE_CALLERS))
         return "a body has unknown flags";
     uint32_t prefix_bytes = caller_read_prefix((const uint8_t *)body->bytes + *at,
@@ -77,7 +64,13 @@ static __attribute__((noinline)) const char *request_prefixes(struct runtime *ru
     return NULL;
 }
 
-/* Reads header, extension and caller; *ret_at is where the payload begins. */
+static inline void trace_begin(struct mrn_context *context, const uint8_t *bytes) {
+    memcpy(&context->trace.request, bytes, sizeof context->trace.request);
+    context->trace.parent = context->trace.hops = 0;
+    context->traced = true;
+}
+
+/* Reads header, extension, trace context and caller; *ret_at is where the payload begins. */
 static const char *request_head(struct runtime *runtime, const struct runtime_body *body,
                                 uint16_t known_flags, struct request *request, uint32_t *ret_at) {
     uint32_t at = sizeof request->header;
@@ -94,10 +87,17 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
         request->keyed = memcmp(request->extension.idempotency_key, none, sizeof none) != 0;
         at += (uint32_t)sizeof request->extension;
     }
+    if ((request->header.flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
+        if (body->length_bytes < at + sizeof(struct wire_trace))
+            return "a body is shorter than its trace context";
+        trace_begin(&runtime->context, (const uint8_t *)body->bytes + at);
+        known_flags |= WIRE_BODY_TRACE;
+        at += (uint32_t)sizeof(struct wire_trace);
+    }
     if (request->header.flags & ~known_flags) {
         uint32_t end = at;
         const char *wrong =
-            request_prefixes(runtime, body, request->header.flags & ~known_flags, &end);
+            request_caller(runtime, body, request->header.flags & ~known_flags, &end);
         if (wrong != NULL)
             return wrong;
         at = end;
@@ -382,7 +382,8 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
  * low-water mark, and call it at once. Else NULL. */
 static const struct method_entry *plain_method(const struct runtime *runtime,
                                                const struct wire_body_header *header) {
-    if (header->parts_following != 0 || header->flags & ~(flags_known(runtime) & WIRE_BODY_FOLDED))
+    if (header->parts_following != 0 || header->flags & ~WIRE_BODY_FOLDED ||
+        header->flags & ~flags_known(runtime))
         return NULL;
     const struct method_entry *method =
         runtime_method_find(runtime, header->service, header->method);
