@@ -55,8 +55,8 @@ def measure(cluster: Any, count: int) -> list[str]:
         if report["calls"] < count or (report["differing"] > 0) != (name == "a bug"):
             raise SystemExit(f"wrong report for {name}: {report}")
         met = cpu_s <= TARGET_S_PER_MILLION * report["calls"] / 1e6 and peak_mib <= 2 * state_mib + TARGET_EXTRA_MIB
-        lines.append(f"| {name} | {report['calls']:,} | {report['to']['epoch']} | {report['differing']:,} | {cpu_s:.1f} s | {peak_mib:.0f} MiB "
-                     f"| {state_mib:.0f} MiB | {'met' if met else 'missed'} |")
+        lines.append(f"| {name} | {report['calls']:,} | {report['to']['epoch']} | {report['differing']:,} | {cpu_s:.1f} s "
+                     f"| {peak_mib:.0f} MiB | {state_mib:.0f} MiB | {'met' if met else 'missed'} |")
     return lines
 
 

@@ -9,7 +9,8 @@
  * call. A call *differs* if the runtimes do not give it the same effects in the same epoch. It is a
  * *consequence* if it has seen something that already differed, and otherwise a *cause*.
  *
- * Memory: one epoch's effects, and what still differs, up to COMPARE_KEPT_MAX_BYTES.
+ * Memory: one epoch's effects; the hashes of up to COMPARE_ROWS_MAX rows that differ, beyond which some causes
+ * pass for consequences; and up to COMPARE_KEPT_MAX_BYTES for unfinished calls that differ.
  * Threads: one. Errors: the process exits if memory runs out (ctl_must). */
 #ifndef MAROON_CTL_COMPARE_H
 #define MAROON_CTL_COMPARE_H
@@ -18,7 +19,8 @@
 
 #include "runtime/runtime.h"
 
-#define COMPARE_KEPT_MAX_BYTES (UINT64_C(96) << 20)
+#define COMPARE_ROWS_MAX 1500000 /* 32 MiB */
+#define COMPARE_KEPT_MAX_BYTES (UINT64_C(64) << 20)
 
 enum compare_side { COMPARE_BASELINE, COMPARE_CANDIDATE };
 

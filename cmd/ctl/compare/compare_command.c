@@ -252,8 +252,7 @@ static void print_window(const json_t *report) {
         printf("the window starts after the last deployment or prune of %s\n",
                ctl_text(report, "application"));
     if (json_is_true(json_object_get(report, "stoppedEarly")))
-        printf(
-            "the replay stopped early, because too many rows and calls differ to keep track of\n");
+        printf("the replay stopped early, because too many unfinished calls differ\n");
 }
 
 enum compare_status compare_show(const struct ctl_options *options, const json_t *report) {

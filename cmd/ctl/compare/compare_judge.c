@@ -82,6 +82,10 @@ static bool is_differing_row(const struct comparison *comparison, uint64_t hash)
 static void set_differing(struct comparison *comparison, const struct effect *row, bool differing) {
     if (differing == is_differing_row(comparison, row->subject))
         return;
+    if (differing && comparison->rows.count == COMPARE_ROWS_MAX) {
+        row->table->has_unlisted_rows = true;
+        return;
+    }
     row->table->differing_rows += differing ? 1 : UINT64_MAX;
     if (differing)
         compare_map_put(&comparison->rows,
@@ -111,6 +115,8 @@ static bool judge_row(struct judging *judging, struct pair pair) {
 static void judge_own_row(struct judging *judging, const struct effect *row, uint32_t index) {
     struct comparison *comparison = judging->comparison;
     struct observed_side *baseline = &comparison->sides[COMPARE_BASELINE];
+    const size_t effects_bytes = baseline->effects.length_bytes,
+                 bytes = baseline->bytes.length_bytes;
     struct judging own = *judging;
     if (index == 0) {
         own.difference.exposed |= is_differing_row(comparison, row->subject);
@@ -123,6 +129,8 @@ static void judge_own_row(struct judging *judging, const struct effect *row, uin
     const struct effect *recorded = &effects_of(baseline)[index - 1];
     set_differing(comparison, row,
                   judge_row(&own, pair_of(comparison, recorded, row, COMPARE_CANDIDATE)));
+    baseline->effects.length_bytes = effects_bytes; /* drops the copy */
+    baseline->bytes.length_bytes = bytes;
 }
 
 /* Copies the candidate's value of the baseline's row `index`. */
@@ -265,7 +273,8 @@ static bool has_read_differences(const struct comparison *comparison) {
         if (is_differing_row(comparison, rows[i]))
             return true;
     for (uint32_t i = 0; i < comparison->table_count; i++)
-        if (comparison->scanned[i] && comparison->tables[i].differing_rows > 0)
+        if (comparison->scanned[i] &&
+            (comparison->tables[i].differing_rows > 0 || comparison->tables[i].has_unlisted_rows))
             return true;
     return false;
 }

@@ -190,7 +190,7 @@ static void on_read(void *user, const struct runtime_read *read) {
     const struct compare_table *table = own_table(side, read->lasting_id);
     if (!table)
         return;
-    if (read->kind != RUNTIME_READ_KEY) {
+    if (read->kind != RUNTIME_READ_KEY || table->has_unlisted_rows) {
         comparison->scanned[table - comparison->tables] = true;
         return;
     }
@@ -392,7 +392,7 @@ void compare_begin_epoch(struct comparison *comparison) {
 }
 
 static uint64_t kept_bytes(const struct comparison *comparison) {
-    return (comparison->rows.capacity + comparison->calls.capacity) * sizeof(struct compare_slot) +
+    return comparison->calls.capacity * sizeof(struct compare_slot) +
            comparison->calls.count * 2 * sizeof(struct compared_call) + comparison->loose_bytes +
            comparison->groups.capacity_bytes;
 }

@@ -33,6 +33,7 @@ struct compare_table {
     uint32_t lasting_id;
     struct stored_table stored[2]; /* `stored` is NULL if that side lacks the table */
     uint64_t differing_rows;
+    bool has_unlisted_rows; /* that differ, beyond COMPARE_ROWS_MAX: any read counts as a scan */
 };
 
 enum effect_kind {

@@ -122,13 +122,14 @@ class Replay(SharedCluster):
         faults.crash([cluster.nodes[cluster.leader()]], cls.shop)
         site.wait_ready()
 
-        held, parked, resumed, repaired = [cls.call(*request, 202, prefer="respond-async")["id"] for request in (
+        held, parked, resumed, cls.repaired = [cls.call(*request, 202, prefer="respond-async")["id"] for request in (
             ("Checkout", {"sku": "tea", "count": HELD}), ("Park", {"sku": "tea", "count": 2}), ("Fragile", {}), ("Fragile", {}))]
         key = wait_until(lambda: re.search(rf"[0-9a-f]{{16}}-{held}(-\d+)+", site.ctl("task", "held", "--json").stdout), 60, "it is held")
         site.ctl("task", "resolve", held, "--key", key[0], "--response", '{"reference": "by hand"}', "--yes")
         wait_until(lambda: len(cls.tasks("--stage", "paused")) == 2, 60, "the bug pauses both calls")
+        cls.paused_epoch = int(cluster.status(cluster.leader())["execSeq"])
         site.ctl("app", "config", "set", "depot", "is_broken=false")
-        for command, call in (("cancel", parked), ("resume", resumed), ("repair", repaired)):
+        for command, call in (("cancel", parked), ("resume", resumed), ("repair", cls.repaired)):
             site.ctl("task", command, call, "--yes")
         wall_clock.set_clocks(cluster, 60 - int(time.time()) % 60)
         wait_until(lambda: "4242" in site.ctl("sql", "select value from depot_stamp where value = 4242").stdout, 90, "the schedule runs")
@@ -184,12 +185,16 @@ class Replay(SharedCluster):
         self.assertRegex(self.ctl(1, "replay", module).stdout, r"(?s)causes:.*Depot/Release.*consequences.*Depot/Checkout")
 
     def test_a_late_request_gets_its_recorded_response(self):
-        """Only the late call's own payment differs: it still writes its receipt, although later."""
+        """The new call shows that the method has continued with the response."""
         module = self.version({SLEEP: f"mrn_sleep(task, request->count == {LONG} ? MRN_SECOND : MRN_SECOND / 10);",
                                "    mrn_copy(order->receipt, receipt.reference);":
-                               f"if (order->count == {LONG} && receipt.reference[0] == 'r') depot_nothing_begin(&(struct depot_number){{0}});"
-                               "mrn_copy(order->receipt, receipt.reference);"})
+                               f"if (order->count == {LONG} && receipt.reference[0] == 'r') "
+                               "depot_nothing_begin(&(struct depot_number){0}); mrn_copy(order->receipt, receipt.reference);"})
         self.assertIn("calls of Depot/Nothing", self.replay(1, module)["new"])
+
+    def test_a_waiting_call_keeps_its_version_until_a_repair(self):
+        report = self.replay(1, self.version(BUGS["repaired call"][0]), "--epoch", self.paused_epoch + 1)
+        self.assertEqual((report["differing"], report["causes"][0]["first"]["call"]), (1, self.repaired))
 
     def test_the_report_and_ignore(self):
         module = self.version(OVERFLOW)

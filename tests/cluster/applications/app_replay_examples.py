@@ -20,17 +20,28 @@ EXTERNAL = ("shop.v1.Payments", "transfer.v1.Partner", "reminder.v1.Mail", "agen
             "fanout.v1.Hotel", "webhooks.v1.Actions")
 
 
+def field(number, value):
+    return bytes([number << 3 | 2, len(value)]) + value
+
+
+def act(request, method):
+    """Stands in for the workers, which speak protobuf. The model searches once, and then answers."""
+    tool_call = field(3, field(1, b"1") + field(2, b"search") + field(3, b'{"query": "tea"}'))
+    body = {"Search": field(1, b"leaves"), "Complete": field(2, b"done") if b"leaves" in request.body else tool_call}.get(method, b"")
+    request.reply(200, body, {"Content-Type": "application/proto", "Maroon-Outcome": "done"})
+
+
 def respond(request):
-    """Stands in for all external services and workers."""
+    """Stands in for all external services."""
     method = request.path.rsplit("/", 1)[1]
     message = request.json() if request.body.startswith(b"{") else {}
-    if message.get("cents") == "1350" or "closed" in (message.get("account"), method == "Reserve" and message.get("guest")):
+    if "Maroon-Action" in request.headers:
+        act(request, method)
+    elif message.get("cents") == "1350" or "closed" in (message.get("account"), method == "Reserve" and message.get("guest")):
         request.reply(400, {"code": "failed_precondition", "message": "refused"})
-    elif method == "Complete" and len(message["messages"]) == 1:
-        request.reply(200, {"toolCalls": [{"id": "1", "name": "search", "arguments": '{"query": "tea"}'}]})
     else:
-        request.reply(200, {"Pay": {"reference": "r"}, "Reserve": {"number": 7, "rating": 4.5}, "Complete": {"text": "done"},
-                            "Search": {"summary": "leaves"}, "payment_intents": {"id": "pi_1", "status": "processing"}}.get(method, {}))
+        request.reply(200, {"Pay": {"reference": "r"}, "Reserve": {"number": 7, "rating": 4.5},
+                            "payment_intents": {"id": "pi_1", "status": "processing"}}.get(method, {}))
 
 
 # ---- one round of each example's traffic: `call(method, message)` returns the response, and `n` counts from 0 ----
@@ -101,7 +112,8 @@ def fanout(call, n):
 
 
 def agent(call, n):
-    call("Agent/Run", {"conversation": f"c{n}", "prompt": "tea?"}, wait=False)
+    answer = call("Agent/Run", {"conversation": f"c{n}", "prompt": "tea?"}, wait=n == 0)
+    assert n > 0 or answer == {"answer": "done", "turns": 2}, answer
 
 
 def webhooks(call, n):
@@ -192,18 +204,23 @@ class Surroundings(faults.Fault):
 
     def inject(self):
         wall_clock.set_clocks(self.cluster, 15 * 86400)
-        wait_until(lambda: wall_clock.logical_ahead(self.cluster) > 14 * 86400 or self.site.ctl("clock", "confirm", "--yes", check=False)
-                   and False, PATIENCE_S, "the time has passed", interval=0.5)
+
+        def has_passed():
+            self.site.ctl("clock", "confirm", "--yes", check=False)
+            return wall_clock.logical_ahead(self.cluster) > 14 * 86400
+        wait_until(has_passed, PATIENCE_S, "the time has passed", interval=0.5)
         self.site.progress()
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--lang", choices=LOGS, default="c")
-    LANGUAGE = parser.parse_known_args()[0].lang
+    parser.add_argument("--examples", nargs="+", help="default: all")
+    options = parser.parse_known_args()[0]
+    LANGUAGE = options.lang
     PACKAGES = typescript.download(c.BUILD) if LANGUAGE == "ts" else None
     if LANGUAGE == "rust":
         rust.need_toolchain()
     os.environ["MAROON_COMPILERS"] = "tcc"
-    names = re.findall(rf"^{LANGUAGE} +(\w+)", (c.ROOT / "examples/index.txt").read_text(), re.MULTILINE)
+    names = options.examples or re.findall(rf"^{LANGUAGE} +(\w+)", (c.ROOT / "examples/index.txt").read_text(), re.MULTILINE)
     run([Example(LANGUAGE, name) for name in names], [faults.KillLeader(), Surroundings(), faults.KillGateways()])
