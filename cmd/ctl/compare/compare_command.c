@@ -152,6 +152,13 @@ static bool has_deployed(struct replay *replay, const struct runtime_epoch *epoc
             outcome.code == MRN_CODE_OK);
 }
 
+/* Copying the state for such an epoch would probably be wasted. */
+static bool only_deploys(const struct runtime_epoch *epoch) {
+    const uint16_t kind =
+        epoch->order && epoch->body_count == 0 ? wire_order_kind(epoch->order) : 0;
+    return kind == WIRE_ORDER_OFFER || kind == WIRE_ORDER_PIECE || kind == WIRE_ORDER_ACTIVATE;
+}
+
 static void on_recorded_result(void *comparison, const struct runtime_result *result) {
     compare_result(comparison, COMPARE_BASELINE, result);
 }
@@ -164,8 +171,7 @@ static int visit(void *user, const struct history_epoch *recorded) {
     struct replay *replay = user;
     const struct runtime_epoch *epoch = &recorded->epoch;
     if (!replay->comparison && recorded->is_wanted && replay->recorded.version != 0 &&
-        !replay->is_refused && (epoch->body_count > 0 || !epoch->order) &&
-        !start_comparing(replay, epoch))
+        !replay->is_refused && !only_deploys(epoch) && !start_comparing(replay, epoch))
         return -1;
     if (!history_execute(replay->history, replay->baseline, epoch,
                          replay->comparison ? on_recorded_result : NULL, replay->comparison) ||

@@ -207,7 +207,7 @@ class Replay(SharedCluster):
         self.replay(1, module, "--ignore", "depot.Order.cent,Depot/Bu,Depot/Quote:response")
 
     def test_work_near_the_limit_is_reported(self):
-        burn = '_Pragma("nounroll") for (uint32_t i = 3200000; i > 0; i--) mrn_time_us();'  # 28 units each, as in apps/effort
+        burn = "for (volatile int i = 0; i < 7500000; i++);"  # 12 units each
         module = self.version({"stamp(7);": f"{burn} stamp(7);"})
         self.assertEqual(self.replay(0, module)["nearWorkLimit"], ["Depot/Fragile"])
 

@@ -14,7 +14,7 @@ from lib.process import wait_until
 from lib.workloads import PATIENCE_S, Workload, run
 
 LOGS = {"c": ("*.c", r"^enum mrn_code \w+\([^{]*\{", ' mrn_log(MRN_LOG_INFO, "replayed");'),
-        "rust": ("src/lib.rs", r"^    (async )?fn \w+\([^{]*\{", ' generated::maroon::log!("replayed");'),
+        "rust": ("src/lib.rs", r"^    (async )?fn (?s:.*?)\{$", ' generated::maroon::log!("replayed");'),
         "ts": ("src/*.ts", r"^export (async )?function .*\{$", ' console.log("replayed");')}
 EXTERNAL = ("shop.v1.Payments", "transfer.v1.Partner", "reminder.v1.Mail", "agent.v1.Actions", "approval.v1.Mailer", "billing.v1.Payments",
             "fanout.v1.Hotel", "webhooks.v1.Actions")
