@@ -215,7 +215,7 @@ class Surroundings(faults.Fault):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--lang", choices=LOGS, default="c")
-    parser.add_argument("--examples", nargs="+", help="default: all")
+    parser.add_argument("--examples", type=lambda names: names.split(","), help="as in --examples=agent,shop; default: all")
     options = parser.parse_known_args()[0]
     LANGUAGE = options.lang
     PACKAGES = typescript.download(c.BUILD) if LANGUAGE == "ts" else None
