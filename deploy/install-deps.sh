@@ -7,7 +7,7 @@
 #   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
 #   install-deps.sh rust   the distribution's Rust toolchain, with the WebAssembly target (see rust.sh)
 #   install-deps.sh browser  Chromium, for one of the long tests
-#   install-deps.sh servers  PostgreSQL, PgBouncer and Prometheus, for the long tests; their services stay off, also after a reboot
+#   install-deps.sh servers  PostgreSQL, PgBouncer, Prometheus, nginx and HAProxy, for the long tests; their services stay off, also after a reboot
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh kubernetes  the container runtime and image builder for `make test-kubernetes`; their services stay off, also after a reboot
@@ -55,7 +55,7 @@ rust) packages=$rust_packages ;;
 engine) packages="$run_packages $engine_packages" ;;
 typescript) packages="$engine_packages $node_packages" ;;
 browser) packages=chromium ;;
-servers) packages="postgresql pgbouncer prometheus nginx" ;;
+servers) packages="postgresql pgbouncer prometheus nginx haproxy" ;;
 peers) packages=$peer_packages ;;
 kubernetes) packages=$kubernetes_packages ;;
 compose)
@@ -112,7 +112,7 @@ if [ -n "$missing" ] && ! install; then # the lists may be older than the archiv
 fi
 for package in $missing; do
     case $package in
-    redis-server | postgresql | pgbouncer | prometheus | containerd) # each has a service of the same name
+    redis-server | postgresql | pgbouncer | prometheus | haproxy | containerd) # each has a service of the same name
         ! command -v systemctl >/dev/null || systemctl disable --quiet "$package" || echo "install-deps: $package may start with the machine" >&2
         ;;
     podman)
