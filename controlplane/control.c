@@ -636,6 +636,10 @@ const struct control_limits *control_limits(const struct control *control) {
     return &arbiter_genesis(control->arbiter)->limits;
 }
 
+uint32_t control_partition(const struct control *control) {
+    return arbiter_genesis_partition(arbiter_genesis(control->arbiter));
+}
+
 bool control_is_durable(const struct control *control) {
     return control->config.durable;
 }

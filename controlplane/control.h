@@ -117,6 +117,7 @@ struct control_config {
     const char *dump_key_file; /* NULL or "": objects are not sealed */
     uint32_t dump_interval_s;  /* 0: only when asked */
     uint32_t dump_keep;        /* of a cluster that this node founds; 0: all */
+    uint32_t partition;        /* likewise */
     const struct mrn_application *const *applications; /* of the node, to be named in dumps */
     uint32_t application_count;
     uint8_t dump_key[CONTROL_KEY_BYTES]; /* public; control_prepare fills it */
@@ -152,6 +153,9 @@ int control_prepare(const struct control_config *config, struct control **ret_co
 
 /* Of the cluster: they rule, whatever this node was started with. Until control_destroy. */
 const struct control_limits *control_limits(const struct control *control);
+
+/* The cluster's setting `partition`, which its genesis lists before its state has it. */
+uint32_t control_partition(const struct control *control);
 
 /* The cluster's durability, and its members as etcd lists them. Call these before control_start. */
 bool control_is_durable(const struct control *control);

@@ -45,7 +45,7 @@ static void advertise(const struct config *config, struct control_config *c) {
 static void size_from_config(const struct config *config, struct control_config *c) {
     static const enum wire_setting chosen[] = {
         WIRE_SETTING_state_bytes, WIRE_SETTING_idempotency_bytes, WIRE_SETTING_idempotency_keys,
-        WIRE_SETTING_DUMP_KEEP};
+        WIRE_SETTING_DUMP_KEEP, WIRE_SETTING_PARTITION};
     struct groups_memory memory;
     groups_read_memory(&(struct system){""}, &memory);
     c->memory = (struct control_memory){
@@ -92,6 +92,7 @@ void control_from_config(const struct config *config, struct control_config *ret
     c->dump_key_file = config->dump_key_file;
     c->dump_interval_s = config->dump_interval_s;
     c->dump_keep = config->dump_keep;
+    c->partition = config->partition;
 }
 
 static int limit_to_config(const char *key, uint64_t ours, uint64_t cluster, struct config *config,

@@ -87,13 +87,16 @@ void gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answ
     if (answer->code == 0 ||
         !reason_format(answer->code, answer->bytes, answer->length_bytes, buffer))
         return;
-    answer->no_room = answer->code == MRN_CODE_RESOURCE_EXHAUSTED && !buffer->permanent &&
-                      reason_number(answer->bytes, answer->length_bytes) != 0;
+    const uint32_t reason = reason_number(answer->bytes, answer->length_bytes);
+    answer->no_room =
+        answer->code == MRN_CODE_RESOURCE_EXHAUSTED && !buffer->permanent && reason != 0;
     if (g->keeps_marks)
         append_mark(answer, buffer);
     answer->bytes = (const uint8_t *)buffer->text;
     answer->length_bytes = buffer->length_bytes;
-    answer->permanent = buffer->permanent;
+    /* A method may relay another reason with this code; see mrn_gateway_is_misdirected. */
+    answer->permanent = answer->code == MRN_CODE_UNIMPLEMENTED ? reason == REASON_WRONG_PARTITION
+                                                               : buffer->permanent;
 }
 
 /* Once for each call; its id is then known outside. */

@@ -44,6 +44,9 @@ struct wire_served {
     /* With semantics 2 this replaces schema_bytes, which is then 0. Gateways that predate level 9
      * would show private errors and ignore headers; they find the set unreadable instead. */
     uint64_t abi_3_schema_bytes;
+    /* The cluster's settings, repeated in each entry because the head cannot grow. Nodes that
+     * predate level 9 send neither. */
+    uint8_t partition, partitions;
 };
 
 struct wire_schema_request {
@@ -54,7 +57,7 @@ struct wire_schema_request {
 #pragma pack(pop)
 
 WIRE_SIZE(wire_served_head, 36);
-WIRE_SIZE(wire_served, 216);
+WIRE_SIZE(wire_served, 218);
 WIRE_SIZE(wire_schema_request, 40);
 
 #endif

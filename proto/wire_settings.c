@@ -14,6 +14,8 @@ static const struct wire_setting_spec SPECS[] = {
 #undef WIRE_SETTING
     {WIRE_SETTING_DUMP_KEEP, "dump-keep", 0, UINT32_MAX},
     {WIRE_SETTING_MAX_WORK, "max-work", WIRE_MAX_WORK_LEAST, UINT32_MAX},
+    {WIRE_SETTING_PARTITION, "partition", 0, WIRE_PARTITIONS_MAX - 1},
+    {WIRE_SETTING_PARTITIONS, "partitions", 1, WIRE_PARTITIONS_MAX},
 };
 
 const struct wire_setting_spec *wire_setting_at(uint32_t place) {
@@ -61,20 +63,29 @@ bool wire_setting_is_room(enum wire_setting setting) {
 }
 
 enum level_feature wire_setting_feature(enum wire_setting setting) {
+    if (setting == WIRE_SETTING_PARTITION || setting == WIRE_SETTING_PARTITIONS)
+        return FEATURE_PARTITIONS;
     return setting == WIRE_SETTING_DUMP_KEEP  ? FEATURE_MEMORY_BUDGET
            : setting == WIRE_SETTING_MAX_WORK ? FEATURE_METHOD_WORK
                                               : FEATURE_SETTINGS;
 }
 
 bool wire_setting_only_grows(enum wire_setting setting) {
-    return setting == WIRE_SETTING_results_kept || setting == WIRE_SETTING_max_transaction_bytes;
+    return setting == WIRE_SETTING_results_kept || setting == WIRE_SETTING_max_transaction_bytes ||
+           setting == WIRE_SETTING_PARTITIONS;
 }
 
 bool wire_setting_refused(const struct wire_setting_spec *spec,
                           const struct wire_setting_fact *fact, uint64_t value,
                           char ret_text[WIRE_SETTING_TEXT_BYTES]) {
     enum level_feature feature = wire_setting_feature(spec->setting);
-    if (fact->fixed && !level_has(wire_level_newest, feature))
+    if (spec->setting == WIRE_SETTING_PARTITION)
+        snprintf(
+            ret_text, WIRE_SETTING_TEXT_BYTES,
+            "partition is %" PRIu64
+            " and cannot be changed; create another cluster with the configuration key `partition`",
+            fact->value);
+    else if (fact->fixed && !level_has(wire_level_newest, feature))
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
                  "%s stays %" PRIu64
                  ", as this cluster was made with it: changing it needs cluster "

@@ -21,6 +21,12 @@ enum wire_setting {
 #define WIRE_MAX_WORK_LEAST 10000000 /* the work limit at level 8 */
 #define WIRE_MAX_WORK_DEFAULT 1000000000
 
+/* From FEATURE_PARTITIONS on. The cluster's number takes only an initial value, and is 0 without one.
+ * The number of partitions only grows, and always exceeds the cluster's own number. */
+#define WIRE_SETTING_PARTITION ((enum wire_setting)11)
+#define WIRE_SETTING_PARTITIONS ((enum wire_setting)12)
+#define WIRE_PARTITIONS_MAX 16
+
 /* Added to a setting's number, it marks the initial value of a new cluster. The state takes that
  * only if the setting has never been set, and only if it is higher. From FEATURE_MEMORY_BUDGET on. */
 #define WIRE_SETTING_INITIAL 0x8000u
@@ -33,7 +39,7 @@ struct wire_setting_spec {
 
 enum {
 #define WIRE_SETTING(number, field, name, least, greatest) +1
-    WIRE_SETTINGS_COUNT = 2 /* dump-keep and max-work */
+    WIRE_SETTINGS_COUNT = 4 /* dump-keep, max-work, partition and partitions */
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
 };

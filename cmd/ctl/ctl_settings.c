@@ -255,12 +255,12 @@ static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) 
     return 0;
 }
 
-/* A setting's value is written like that of its configuration key, but max-work has none. */
+/* A setting's value is written like that of its configuration key, but two have none. */
 static bool read_value(const char *name, const char *word, uint64_t *ret_value,
                        char ret_error[CONFIG_ERROR_BYTES]) {
-    if (strcmp(name, "max-work") != 0)
+    if (strcmp(name, "max-work") != 0 && strcmp(name, "partitions") != 0)
         return config_number_read(name, word, ret_value, ret_error) == 0;
-    snprintf(ret_error, CONFIG_ERROR_BYTES, "max-work must be a plain number, such as 500000000");
+    snprintf(ret_error, CONFIG_ERROR_BYTES, "%s must be a plain number, without a suffix", name);
     return decimal_read(word, ret_value);
 }
 

@@ -88,6 +88,15 @@ static void fetches_print(const json_t *status) {
 }
 
 /* As the node that has executed the most sees it. */
+static void partition_print(json_t *statuses[CTL_NODES_MAX]) {
+    for (int i = 0; i < CTL_NODES_MAX; i++)
+        if (ctl_number(statuses[i], "partitions") > 1) {
+            printf("partition %" PRIu64 " of %" PRIu64 "\n", ctl_number(statuses[i], "partition"),
+                   ctl_number(statuses[i], "partitions"));
+            return;
+        }
+}
+
 static void usage_print(json_t *statuses[CTL_NODES_MAX]) {
     const json_t *newest = NULL;
     for (int i = 0; i < CTL_NODES_MAX; i++)
@@ -130,6 +139,7 @@ int ctl_status(const struct ctl_options *options) {
     ctl_table_print(&table, stdout);
     ctl_member_print_missing(statuses);
     ctl_level_print(statuses);
+    partition_print(statuses);
     ctl_security_mode_print(statuses);
     usage_print(statuses);
     for (int i = 0; i < options->node_count; i++) {

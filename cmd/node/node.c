@@ -252,6 +252,20 @@ static int join_cluster(void *context) {
     return control_prepare(c, &node->control, &node->identity);
 }
 
+/* Clients and proxies would take this node for a part of the configured partition. */
+static int check_partition(void *context) {
+    const struct node *node = context;
+    const uint32_t partition = control_partition(node->control);
+    if (node->config->partition == partition ||
+        config_source_of(node->config, "partition") == CONFIG_SOURCE_DEFAULT)
+        return 0;
+    mrn_log_error(
+        "partition_mismatch", "ours=%" PRIu32 " cluster=%" PRIu32 " do=\"%s\"",
+        node->config->partition, partition,
+        "a cluster keeps its number: correct `partition`, or use another `cluster` and `data-dir`");
+    return MRN_ERR_MISMATCH;
+}
+
 /* Whatever this node was started with, it works with the values of its cluster. */
 static int follow_cluster(void *context) {
     struct node *node = context;
@@ -413,6 +427,7 @@ static const struct part parts[] = {
     {"network", start_net, stop_net},
     {"mailbox", start_mailbox, stop_mailbox},
     {"membership", join_cluster, leave_cluster}, /* its own parts: control.c */
+    {"partition", check_partition, NULL},
     {"the cluster's settings", follow_cluster, NULL},
     {"dataplane", open_dataplane, close_dataplane}, /* its own parts: open.c */
     {"memory for the settings", look_at_memory, NULL},

@@ -88,6 +88,8 @@ char *admin_epochs_json(const struct admin_setup *setup, uint64_t from, uint32_t
 json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts);
 json_t *admin_dumps_json(const struct admin_setup *setup);
 char *admin_settings_json(const struct admin_setup *setup);
+/* The setting `partitions`. */
+uint32_t admin_partitions(const struct admin_setup *setup);
 /* Whether the cluster cannot have this value now, or this machine not; then why. `ret_soon` NULL: it
  * is only a question. Else gateways are asked to do with it, and *ret_soon says that they may in a
  * second. */

@@ -179,12 +179,23 @@ const char *admin_orders_refused(const struct admin_setup *setup, unsigned *ret_
     return "the cluster is on its way to level 5: ask again";
 }
 
+/* Until a new cluster's state has its number, an application would serve the keys of partition 0. */
+static bool awaits_partition(const struct admin_setup *setup) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    return atomic_load(&status->settings[wire_setting_index(WIRE_SETTING_PARTITION)].value) !=
+           arbiter_genesis_partition(arbiter_genesis(setup->arbiter));
+}
+
 unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t file_bytes,
                              char **ret_body) {
     unsigned status;
     struct mailbox_facts facts;
     const char *why = admin_orders_refused(setup, &status);
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    if (!why && awaits_partition(setup)) {
+        why = "the new cluster is still applying its initial settings: retry";
+        status = MHD_HTTP_SERVICE_UNAVAILABLE;
+    }
     if (!why && wasm_needs_upgrade(file, file_bytes, facts.level)) {
         why = WASM_UPGRADE_ADVICE;
         status = MHD_HTTP_CONFLICT;

@@ -57,6 +57,20 @@ static json_t *max_work_json(const struct admin_setup *setup) {
     return setting_json(setup, "max-work", initial, fact.value != 0 ? fact.value : initial);
 }
 
+uint32_t admin_partitions(const struct admin_setup *setup) {
+    const uint32_t least = arbiter_genesis_partition(arbiter_genesis(setup->arbiter)) + 1;
+    const uint64_t count = fact_of(mailbox_status(setup->mailbox), place_of("partitions")).value;
+    return count > least ? (uint32_t)count : least;
+}
+
+static void add_partitions(const struct admin_setup *setup, json_t *list) {
+    const uint32_t partition = arbiter_genesis_partition(arbiter_genesis(setup->arbiter));
+    (void)json_array_append_new(
+        list, setting_json(setup, "partition", partition, setup->config->partition));
+    (void)json_array_append_new(
+        list, setting_json(setup, "partitions", partition + 1, admin_partitions(setup)));
+}
+
 char *admin_settings_json(const struct admin_setup *setup) {
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
@@ -71,6 +85,7 @@ char *admin_settings_json(const struct admin_setup *setup) {
     (void)json_array_append_new(list,
                                 setting_json(setup, "dump-keep", 0, setup->config->dump_keep));
     (void)json_array_append_new(list, max_work_json(setup));
+    add_partitions(setup, list);
     (void)json_object_set_new(root, "settings", list);
     (void)json_object_set_new(root, "usage", admin_usage_json(setup));
     (void)json_object_set_new(root, "level", json_integer(facts.level));

@@ -243,6 +243,9 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "durable", json_boolean(setup->config->durable));
     set(root, "security", json_string(security_mode_name(security_mode(setup->config->security))));
     levels(root, setup, facts.level);
+    set(root, "partition",
+        json_integer(arbiter_genesis_partition(arbiter_genesis(setup->arbiter))));
+    set(root, "partitions", json_integer(admin_partitions(setup)));
     admin_number(root, "term", facts.term);
     set(root, "leader", node_or_null(facts.leader));
     admin_number(root, "commitSeq", facts.commit_seq);

@@ -82,6 +82,11 @@ struct arbiter_genesis {
     uint64_t initial_settings[WIRE_SETTINGS_COUNT];
 };
 
+/* The genesis of a restored cluster lists it too. */
+static inline uint32_t arbiter_genesis_partition(const struct arbiter_genesis *genesis) {
+    return (uint32_t)genesis->initial_settings[wire_setting_index(WIRE_SETTING_PARTITION)];
+}
+
 struct arbiter_leader {
     uint64_t revision, term, token;
     uint8_t node; /* MAILBOX_NODE_NONE: the key is absent */

@@ -97,4 +97,5 @@ void budget_plan_cluster(const struct control_config *config, const struct arbit
     plan_default(config, WIRE_SETTING_idempotency_keys,
                  wire_setting_of_number(WIRE_SETTING_idempotency_keys)->greatest, genesis);
     genesis->initial_settings[wire_setting_index(WIRE_SETTING_DUMP_KEEP)] = config->dump_keep;
+    genesis->initial_settings[wire_setting_index(WIRE_SETTING_PARTITION)] = config->partition;
 }

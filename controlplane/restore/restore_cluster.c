@@ -41,6 +41,9 @@ void restore_cluster_plan(const struct control_config *config, const struct rest
     for (uint32_t i = 0; i < config->node_count; i++)
         plan->genesis.incarnations[i] = look->etcd ? plan->term_base + look->revision + 1 : 1;
     plan->genesis.protocol_version = runtime_level(state->runtime);
+    struct wire_setting_fact partition;
+    runtime_setting_fact(state->runtime, WIRE_SETTING_PARTITION, &partition);
+    plan->genesis.initial_settings[wire_setting_index(WIRE_SETTING_PARTITION)] = partition.value;
     plan->genesis.restored = (struct arbiter_restored){.seq = state->seq,
                                                        .term = state->term,
                                                        .cluster_id = state->any->cluster_id,

@@ -95,8 +95,14 @@ static void list(const struct served *served, const struct wire_hash *known, uin
     struct wire_served entry;
     const void *schema;
     uint32_t place = 0;
-    while (head.count < WIRE_SERVED_MAX && served_next(served, &place, &entry, &schema))
+    struct wire_setting_fact partition, partitions;
+    runtime_setting_fact(served->runtime, WIRE_SETTING_PARTITION, &partition);
+    runtime_setting_fact(served->runtime, WIRE_SETTING_PARTITIONS, &partitions);
+    while (head.count < WIRE_SERVED_MAX && served_next(served, &place, &entry, &schema)) {
+        entry.partition = (uint8_t)partition.value;
+        entry.partitions = (uint8_t)partitions.value;
         memcpy(entries + head.count++ * sizeof entry, &entry, sizeof entry);
+    }
     head.hash = wire_hash_blake2b(entries, head.count * sizeof entry);
     if (known && !memcmp(known, &head.hash, sizeof head.hash))
         head.count = 0;

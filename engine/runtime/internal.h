@@ -187,6 +187,7 @@ struct runtime {
     uint64_t span_us;
     bool admits;                     /* FEATURE_ADMISSION (runtime/exec/admission.h) */
     uint32_t max_work;               /* the setting; 0 below FEATURE_METHOD_WORK */
+    uint32_t partition, partitions;  /* the settings; 0 and 1 below FEATURE_PARTITIONS */
     struct key_indexes *key_indexes; /* runtime/state/key_store.h */
     struct {
         uint64_t count, bytes, byte_seconds;

@@ -90,6 +90,7 @@ struct runtime_config {
     const struct mrn_application *const *applications;
     uint32_t application_count;
     struct runtime_machine machine; /* for applications that are deployed */
+    bool serves_all_partitions;     /* in `app test`: no partition key is refused */
 };
 
 /* 256 MiB of state, 1,024 ranges, 4,096 results kept, 64 MiB of results, 1,048,576 keys with 64

@@ -64,6 +64,7 @@ static const char *reason_of(unsigned status) {
     case 504: return "TIMEOUT";
     case 413: return "REQUEST_TOO_LARGE";
     case 415: return "UNSUPPORTED_CONTENT_TYPE";
+    case 421: return "WRONG_PARTITION";
     case 426: return "UPGRADE_REQUIRED";
     case 429: return "RATE_LIMITED";
     case 431: return "HEADERS_TOO_LARGE";
@@ -218,6 +219,8 @@ static bool is_stored_error(const struct mrn_gateway_answer *a) {
 
 /* HTTP clients and proxies retry 429 by themselves, so a limit that a retry would hit again is 422. */
 static unsigned error_status(const struct mrn_gateway_answer *a) {
+    if (mrn_gateway_is_misdirected(a))
+        return 421;
     return a->permanent && a->code == MRN_CODE_RESOURCE_EXHAUSTED ? 422
                                                                   : mrn_code_http_status(a->code);
 }
@@ -238,6 +241,8 @@ static const char *reason_of_result(const struct mrn_gateway_answer *a) {
         return "RESULT_NOT_JSON";
     if (a->code == UINT32_MAX)
         return "RESULT_EXPIRED";
+    if (mrn_gateway_is_misdirected(a))
+        return reason_of(421);
     if (a->no_room)
         return "NO_ROOM";
     if (a->code == MRN_CODE_RESOURCE_EXHAUSTED && (a->permanent || !a->epoch_seq))

@@ -56,7 +56,8 @@ struct catalog {
     uint32_t service_count;
     const struct catalog_service *outside; /* external services that its applications call */
     uint32_t outside_count;
-    struct rest_table *routes; /* of `services` */
+    struct rest_table *routes;      /* of `services` */
+    uint32_t partition, partitions; /* the cluster's settings; both 0 unless a node has sent them */
 };
 
 /* Builds a catalog from copies of its input. The caller holds the first reference. On failure,

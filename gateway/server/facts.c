@@ -220,6 +220,11 @@ void server_status(struct request *r) {
         f.range_held_by, f.configuration_id, f.submitted, f.answered, f.resent, f.window_full,
         f.sealed, f.lost, f.doubt, undelivered.count, paths, link.lost ? "true" : "false",
         outside.calls, outside.services, outside.away);
+    struct catalog *catalog = catalog_take();
+    if (catalog && catalog->partitions)
+        at += snprintf(t + at, (size_t)(2048 - at), ",\"partition\":%u,\"partitions\":%u",
+                       catalog->partition, catalog->partitions);
+    catalog_give(catalog);
     at += (int)members_json(&m, t + at);
     server_respond(r, 200, "application/json", t, (size_t)at + security_json(r->server, t + at));
 }

@@ -230,7 +230,12 @@ static struct catalog *catalog_of(const struct list *list, char *ret_text) {
                services[i][sources[i].service_count])
             sources[i].service_count++;
     }
-    return catalog_of_sources(sources, list->count, ret_text);
+    struct catalog *catalog = catalog_of_sources(sources, list->count, ret_text);
+    if (catalog) {
+        catalog->partition = list->applications[0].entry.partition;
+        catalog->partitions = list->applications[0].entry.partitions;
+    }
+    return catalog;
 }
 
 static void use(struct list *list) {

@@ -14,6 +14,8 @@
 #include "gateway/server/connections.h"
 #include "gateway/server/failures.h"
 #include "proto/caller.h"
+#include "proto/reasons.h"
+#include "schema/partition.h"
 #include "schema/spans.h"
 #include "transcode/transcode.h"
 
@@ -69,6 +71,16 @@ static void make_key(const struct request *r, struct route_call *call) {
     sodium_bin2hex(call->key, sizeof call->key, hash, sizeof hash);
 }
 
+/* No node sees the request, so the gateway checks its partition key. */
+static void refuse_partition(struct request *r, const struct schema_field *key, uint32_t named) {
+    char stored[REASON_STORED_BYTES];
+    struct reason_message message;
+    reason_print(stored, REASON_WRONG_PARTITION, "%u|%u|%s", named, r->catalog->partition,
+                 key->name);
+    server_refuse(r, MRN_CODE_UNIMPLEMENTED, 421,
+                  reason_text(MRN_CODE_UNIMPLEMENTED, stored, &message));
+}
+
 static void on_done(void *context) {
     server_resume(context);
 }
@@ -79,8 +91,12 @@ bool server_start_action(struct request *r, const struct target *target, uint8_t
     char error[SCHEMA_ERROR_BYTES];
     struct connections_facts connections;
     connections_facts(&connections);
+    const struct schema_field *key = declared ? declared->partition_key : NULL;
+    const uint32_t named = key ? schema_partition_of(key, bytes, length_bytes) : 0;
     if (length_bytes > server_limits(r->server).transaction_bytes)
         server_refuse_too_large(r);
+    else if (key && named != r->catalog->partition)
+        refuse_partition(r, key, named);
     else if (declared && !fits(declared->request, bytes, length_bytes, error))
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, error);
     else if (!declared || !(r->route_call = malloc(sizeof *r->route_call)))

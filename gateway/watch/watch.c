@@ -130,6 +130,10 @@ static void on_failed(struct query_member *member, const struct mrn_gateway_answ
     w->request->answer.epoch_seq = answer->epoch_seq;
     struct failure_view view;
     failure_view(w->request, answer, &view);
+    if (mrn_gateway_is_misdirected(answer)) {
+        fail_with(w, view.code, 421, "WRONG_PARTITION", view.message);
+        return;
+    }
     fail_with(w, view.code < MRN_CODE_COUNT ? view.code : MRN_CODE_UNKNOWN, hit_limit ? 422 : 0,
               hit_limit ? "LIMIT_EXCEEDED" : NULL, view.message);
     if (w->phase == PHASE_WAITING) /* the failure is the HTTP response */

@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include <maroon/caller.h>
+#include <maroon/code.h>
 
 #define MRN_GATEWAY_NODES_MAX 7
 #define MRN_GATEWAY_RANGE_NONE UINT64_MAX
@@ -93,6 +94,12 @@ struct mrn_gateway_answer {
     const uint8_t *bytes; /* response, or message */
     size_t length_bytes;
 };
+
+/* Whether the request's partition key names another partition. The call had no effect here, and nothing is
+ * stored under its idempotency key. */
+static inline bool mrn_gateway_is_misdirected(const struct mrn_gateway_answer *answer) {
+    return answer->code == MRN_CODE_UNIMPLEMENTED && answer->permanent;
+}
 
 /* What mrn_gateway_query says of a durable call that has not ended: `bytes` are a maroon.v1.TaskState
  * (proto/tasks.proto). Its end is told as any result. */

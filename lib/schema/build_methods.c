@@ -5,6 +5,7 @@
 #include "schema/clock.h"
 #include "schema/http_options.h"
 #include "schema/http_rule.h"
+#include "schema/partition.h"
 
 #define EVERY_MAX_BYTES 100 /* schedules are rows, too: runtime/tasks/tables.proto */
 
@@ -92,6 +93,8 @@ static void build_method(struct build *build, const struct build_place *place, c
     build_queue(build, declared, to);
     if (build->schema->semantics >= 2)
         to->headers = read_headers(build, declared);
+    if (build->schema->semantics >= 2 && to->request != NULL)
+        to->partition_key = schema_partition_key(to->request);
 }
 
 static bool is_external(const Schema__Service *service) {

@@ -211,6 +211,18 @@ static void compare_kinds(struct changes *c, const char *name, const struct sche
                     n->every);
 }
 
+/* Existing keys may look like those of another partition. Without a key, a misrouted call runs. */
+static void compare_partition_keys(struct changes *c, const char *name,
+                                   const struct schema_field *a, const struct schema_field *n) {
+    if (n == NULL && a != NULL)
+        changes_add(c, SCHEMA_BREAKS_CLIENTS, name, "it runs in any partition that a call reaches",
+                    "- partition key %.60s", a->name);
+    else if (n != NULL && (a == NULL || a->number != n->number))
+        changes_add(c, SCHEMA_BREAKS_CLIENTS, name,
+                    "values that name another partition are refused", "%s partition key %.60s",
+                    a == NULL ? "+" : "now", n->name);
+}
+
 static void compare_methods(struct changes *c, const struct schema_method *a,
                             const struct schema_method *n) {
     char name[SCHEMA_SUBJECT_BYTES];
@@ -228,6 +240,7 @@ static void compare_methods(struct changes *c, const struct schema_method *a,
     changes_queue(c, name, a, n);
     if (a->internal || n->internal)
         return; /* no client knows it */
+    compare_partition_keys(c, name, a->partition_key, n->partition_key);
     if (a->reads && !n->reads)
         changes_add(c, SCHEMA_BREAKS_CLIENTS, name, "calls by GET are refused", "writes");
     compare_messages(c, a->request, n->request, CHANGES_CLIENT_REQUEST);

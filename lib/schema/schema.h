@@ -239,6 +239,7 @@ struct schema_method {
     uint32_t work;                    /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */
     struct schema_access allow;       /* (maroon.allow), in either ABI; levels below 8 ignore it */
     const struct schema_queue *queue; /* queue.h; NULL: it has none */
+    const struct schema_field *partition_key; /* of `request` (partition.h); NULL: it has none */
     const struct http_headers
         *headers; /* http_options.h; NULL: no route, or no header in `response` */
 };

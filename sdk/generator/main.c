@@ -298,6 +298,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         plugin_check_proto2(&report, schema);
         plugin_check_access(&report, schema);
         plugin_check_queues(&report, schema);
+        plugin_check_partitions(&report, schema);
         plugin_check_config(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }

@@ -1,5 +1,5 @@
 plugin_sources = files('access.c', 'c_files.c', 'config.c', 'cron.c', 'zones.c', 'expand.c', 'proto2.c', 'rejected.c', 'report.c', 'reserved.c', 'unreadable.c',
-  'header.c', 'http_options.c', 'main.c', 'main_source.c', 'names.c', 'queues.c', 'routes.c', 'rows.c', 'waits.c') + [schema_proto[1]]
+  'header.c', 'http_options.c', 'main.c', 'main_source.c', 'names.c', 'partitions.c', 'queues.c', 'routes.c', 'rows.c', 'waits.c') + [schema_proto[1]]
 
 plugin_sources += files('rust_comments.c', 'rust_fields.c', 'rust_files.c', 'rust_names.c',
   'rust_services.c', 'rust_tables.c', 'rust_types.c')

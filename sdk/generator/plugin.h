@@ -108,6 +108,10 @@ void plugin_check_access(struct plugin_report *report, const struct schema *sche
 void plugin_expand_config(struct plugin_report *report);
 void plugin_check_config(struct plugin_report *report, const struct schema *schema);
 
+/* ---- partitions.c ---- */
+
+void plugin_check_partitions(struct plugin_report *report, const struct schema *schema);
+
 /* ---- queues.c ---- */
 
 void plugin_check_queues(struct plugin_report *report, const struct schema *schema);

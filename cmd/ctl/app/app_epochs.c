@@ -149,6 +149,7 @@ int app_epochs_open(const struct mrn_application *application, struct app_epochs
     struct runtime_config config;
     runtime_config_defaults(&config);
     config.max_result_bytes = config.max_transaction_bytes + 4096; /* as nodes have it */
+    config.serves_all_partitions = true;
     struct app_epochs *epochs = calloc(1, sizeof *epochs);
     if (!epochs)
         return MRN_ERR_NO_MEMORY;

@@ -8,6 +8,7 @@
 #include "runtime/exec/idempotency.h"
 #include "runtime/exec/import.h"
 #include "runtime/exec/observe.h"
+#include "runtime/exec/partition.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -258,6 +259,14 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
         runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
         return runtime_rules_refuse(&runtime->context, method);
     }
+    const struct schema_field *key = runtime_partition_key(method);
+    if (runtime_is_foreign(runtime, key, request->bytes, request->length_bytes) &&
+        !(MUTANT(partition_after_key) && request->keyed &&
+          runtime_key_is_known(runtime, request->extension.idempotency_key))) {
+        runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
+        return runtime_refuse_foreign(&runtime->context, key, request->bytes,
+                                      request->length_bytes);
+    }
     enum mrn_code code;
     if (request->keyed && runtime_idempotency_answer(runtime, &request->extension, &code)) {
         runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
@@ -378,8 +387,8 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
     return request.part_count;
 }
 
-/* Of the method, if bodies with this header pass all checks of execute_any but those of their length and
- * low-water mark, and call it at once. Else NULL. */
+/* Of the method, if bodies with this header pass all checks of execute_any but those of their length,
+ * low-water mark and partition, and call it at once. Else NULL. */
 static const struct method_entry *plain_method(const struct runtime *runtime,
                                                const struct wire_body_header *header) {
     if (header->parts_following != 0 || header->flags & ~WIRE_BODY_FOLDED ||
@@ -409,6 +418,7 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
         method != NULL ? report_stats(runtime, 0, first.service, first.method) : NULL;
     /* Built-in methods are too short to be timed one by one. */
     struct method_stats *timed = method != NULL && method->schema != NULL ? stats : NULL;
+    const struct schema_field *key = runtime_partition_key(method);
     const struct runtime_body *body = bodies, *end = bodies + count;
     for (uint64_t id = body->id; method != NULL && body < end && !runtime->pause; body++, id++) {
         uint64_t length_bytes = (uint64_t)body->length_bytes - sizeof header;
@@ -418,13 +428,16 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
         if (memcmp(&header, &first, offsetof(struct wire_body_header, low_water)) != 0 ||
             header.low_water > wire_tx_offset(id))
             break;
+        const uint8_t *request = (const uint8_t *)body->bytes + sizeof header;
+        if (runtime_is_foreign(runtime, key, request, length_bytes) &&
+            !(MUTANT(partition_unchecked_in_batch) && body > bodies))
+            break;
         if (end - body > BODIES_AHEAD)
             cache_fetch(body[BODIES_AHEAD].bytes, body[BODIES_AHEAD].length_bytes);
         if (header.low_water > interval->range->low_water)
             runtime_results_low_water(runtime, interval->range_offset, header.low_water);
         transaction_begin(execution, method, id);
-        enum mrn_code code = runtime_handle(
-            &runtime->context, (const uint8_t *)body->bytes + sizeof header, length_bytes);
+        enum mrn_code code = runtime_handle(&runtime->context, request, length_bytes);
         transaction_end(runtime, code);
         if (runtime->state.failed)
             break;

@@ -6,6 +6,7 @@
 
 #include "proto/wire_import.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/partition.h"
 #include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
 #include "schema/app_config.h"
@@ -108,7 +109,8 @@ struct batch {
     struct wire_import_rows head;
     const uint8_t *at, *end;
     struct wire_import_counts counts;
-    uint32_t position; /* of the current row */
+    const struct schema_field *partition_key; /* of the table's message, or NULL */
+    uint32_t position;                        /* of the current row */
 };
 
 static const struct schema_memory *scratch_memory(void *instance) {
@@ -182,6 +184,10 @@ static void import_row(struct batch *batch, const uint8_t *bytes, uint32_t lengt
     memset(row, 0, message->bytes);
     if (!schema_decode_spans(message, bytes, length_bytes, row, &module_scratch_memory, text))
         module_stop(MRN_CODE_INVALID_ARGUMENT, text);
+    if (runtime_is_foreign(module_current->runtime, batch->partition_key, bytes, length_bytes))
+        module_stop_reason(REASON_IMPORT_PARTITION, NULL, "%" PRIu32 "|%" PRIu32,
+                           schema_partition_of(batch->partition_key, bytes, length_bytes),
+                           module_current->runtime->partition);
     if (!module_read_stored(table, row, stored)) {
         if (writes)
             mrn_row_insert(batch->head.table, row);
@@ -250,6 +256,9 @@ static enum mrn_code write_rows(struct mrn_context *context, const void *bytes,
         &application->schema->tables[batch.head.table] == schema_config(application->schema))
         return runtime_fail(context, MRN_CODE_PERMISSION_DENIED,
                             "the configuration cannot be imported; use `maroonctl app config set`");
+    if (application->schema->semantics >= 2)
+        batch.partition_key =
+            schema_partition_key(application->schema->tables[batch.head.table].message);
     enum mrn_code code = runtime_edit_rows(context, application, import_rows, &batch);
     return code == MRN_CODE_OK ? mrn_respond_bytes(context, &batch.counts, sizeof batch.counts)
                                : fail_at_row(context, code, batch.position);

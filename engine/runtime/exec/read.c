@@ -6,6 +6,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/app_config.h"
 #include "runtime/exec/callers.h"
+#include "runtime/exec/partition.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 
@@ -37,6 +38,18 @@ static uint64_t call_hash(const struct runtime *runtime, const struct method_ent
                : hash;
 }
 
+static enum mrn_code read_checked(struct mrn_context *context, const struct method_entry *method,
+                                  const void *request, size_t request_bytes) {
+    const struct schema_field *key = runtime_partition_key(method);
+    if (runtime_has_rules(method) && !runtime_rules_admit(context, method) &&
+        !MUTANT(rule_unchecked_in_read))
+        return runtime_rules_refuse(context, method);
+    if (runtime_is_foreign(context->runtime, key, request, request_bytes) &&
+        !MUTANT(partition_unchecked_in_read))
+        return runtime_refuse_foreign(context, key, request, request_bytes);
+    return runtime_handle(context, request, request_bytes);
+}
+
 int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
                     uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
                     size_t request_bytes, struct runtime_result *ret_result) {
@@ -60,10 +73,7 @@ int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
     runtime_context_begin(context, found, 0, header->logical_time_us, seed);
     if (caller_bytes > 0)
         runtime_caller_begin(context, caller, caller_bytes);
-    bool admitted = !runtime_has_rules(found) || runtime_rules_admit(context, found) ||
-                    MUTANT(rule_unchecked_in_read);
-    enum mrn_code code = admitted ? runtime_handle(context, request, request_bytes)
-                                  : runtime_rules_refuse(context, found);
+    enum mrn_code code = read_checked(context, found, request, request_bytes);
     runtime_caller_end(context);
     *ret_result = (struct runtime_result){.epoch_seq = header->exec_seq,
                                           .logical_time_us = header->logical_time_us,

@@ -10,6 +10,14 @@ static uint32_t load_max_work(const struct runtime *runtime) {
     return stored != 0 ? (uint32_t)stored : WIRE_MAX_WORK_DEFAULT;
 }
 
+static void load_partitions(struct runtime *runtime) {
+    const uint64_t *settings = region_growth(runtime)->settings;
+    const bool has = runtime_has(runtime, FEATURE_PARTITIONS);
+    const uint32_t count = has ? (uint32_t)settings[WIRE_SETTING_PARTITIONS] : 0;
+    runtime->partition = has ? (uint32_t)settings[WIRE_SETTING_PARTITION] : 0;
+    runtime->partitions = count > runtime->partition ? count : runtime->partition + 1;
+}
+
 void runtime_settings_load(struct runtime *runtime) {
     const struct runtime_config *config = &runtime->config;
     runtime->rules = (struct runtime_rules){
@@ -25,6 +33,7 @@ void runtime_settings_load(struct runtime *runtime) {
     runtime->span_us = config->idempotency_span_us;
     runtime->admits = runtime_has(runtime, FEATURE_ADMISSION);
     runtime->max_work = load_max_work(runtime);
+    load_partitions(runtime);
     if (!runtime_grows(runtime))
         return;
 #define WIRE_SETTING(number, field, name, least, greatest) \
@@ -74,7 +83,7 @@ static uint64_t in_use(const struct runtime *runtime, enum wire_setting setting)
     case WIRE_SETTING_idempotency_bytes: return runtime_key_store_bytes(runtime);
     case WIRE_SETTING_idempotency_span_s: break;
     }
-    return 0;
+    return setting == WIRE_SETTING_PARTITIONS ? runtime->partitions : 0;
 }
 
 static bool busy(const struct runtime *runtime, enum wire_setting setting) {
@@ -94,6 +103,8 @@ static uint64_t value_of(const struct runtime *runtime, enum wire_setting settin
     }
     if (setting == WIRE_SETTING_MAX_WORK)
         return runtime->max_work != 0 ? runtime->max_work : WIRE_MAX_WORK_LEAST;
+    if (setting == WIRE_SETTING_PARTITIONS)
+        return runtime->partitions;
     return region_growth(runtime)->settings[setting];
 }
 
@@ -146,8 +157,11 @@ int runtime_setting(struct runtime *runtime, uint16_t number, uint64_t value) {
         region_growth_change(runtime)->settings[WAS_SET] |= UINT64_C(1) << spec->setting;
     if (number & WIRE_SETTING_INITIAL && (!marks || fact.was_set || value < fact.value))
         return 0;
+    const bool founds =
+        number == (WIRE_SETTING_PARTITION | WIRE_SETTING_INITIAL) && value <= spec->greatest;
     number = (uint16_t)spec->setting;
-    if (wire_setting_refused(spec, &fact, value, text)) { /* it was looked at before: a race */
+    if (!founds &&
+        wire_setting_refused(spec, &fact, value, text)) { /* it was looked at before: a race */
         runtime->counters.controls_ignored++;
         return 0;
     }
