@@ -17,6 +17,7 @@
 #include "ctl/compare/compare_command.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_http.h"
+#include "ctl/ctl_partitions.h"
 #include "ctl/ctl_progress.h"
 #include "proto/levels.h"
 #include "proto/wire_orders.h"
@@ -394,31 +395,99 @@ static int replay_stops(const struct ctl_options *options, const json_t *replaye
     return (int)status;
 }
 
-/* `replayed` may be NULL. */
-static int activate(const struct ctl_options *options, const char *code, const json_t *replayed) {
-    char name[WIRE_APPLICATION_NAME_BYTES], replaces[65];
+/* A version that is to become active in one cluster, or in all partitions. */
+struct rollout {
+    char name[WIRE_APPLICATION_NAME_BYTES], code[65];
+    char replaces[CTL_PARTITIONS_MAX][65]; /* equals `code` where nothing is left to do */
+};
+
+/* Prepares the version in one partition, and shows its plan. Returns the exit status if that stops the
+ * deployment, and otherwise 0. `replayed` may be NULL. */
+static int review(const struct ctl_options *options, struct rollout *rollout, uint32_t partition,
+                  const json_t *replayed) {
+    const char *code = rollout->code;
     /* Stop before nodes build indexes. Preparing a version also protects it from the next prune. */
     if (plan_stops(options, code, false, "") || !wait_ready(options, code))
         return 1;
     json_t *plan = plan_of(options, code, true);
     if (!plan)
         return 1;
-    snprintf(name, sizeof name, "%s", ctl_text(plan, "name"));
-    snprintf(replaces, sizeof replaces, "%s", ctl_said(plan, "replaces"));
-    bool same = !strcmp(replaces, code);
+    snprintf(rollout->name, sizeof rollout->name, "%s", ctl_text(plan, "name"));
+    snprintf(rollout->replaces[partition], sizeof *rollout->replaces, "%s",
+             ctl_said(plan, "replaces"));
+    bool same = !strcmp(rollout->replaces[partition], code);
     if (!same)
         show_plan(options, plan, code);
     bool accepted = same || accept_plan(plan);
     json_decref(plan);
     if (same)
-        return say_active(options, name, code);
+        return say_active(options, rollout->name, code);
     const int stopped = replay_stops(options, replayed);
-    if (stopped)
-        return stopped;
-    if (!accepted || !ctl_agreed(options, "activate?") ||
-        (!options->yes && !still_accepted(options, code)))
+    return stopped ? stopped : !accepted;
+}
+
+/* Asks once, and then activates the reviewed version wherever it is not active, up to the first failure. */
+static int activate(const struct ctl_options *options, const struct rollout *rollout) {
+    uint32_t pending[CTL_PARTITIONS_MAX], count = 0;
+    for (uint32_t i = 0; i < ctl_partitions_count(options); i++)
+        if (strcmp(rollout->replaces[i], rollout->code) != 0)
+            pending[count++] = i;
+    if (count > 0 && !ctl_agreed(options, "activate?"))
         return 1;
-    return order_activation(options, code, replaces) ? say_active(options, name, code) : 1;
+    /* Plans age while the operator reads them, and while other partitions compile. */
+    for (uint32_t i = 0; (!options->yes || options->partitions) && i < count; i++) {
+        if (still_accepted(ctl_partitions_select(options, pending[i]), rollout->code))
+            continue;
+        if (options->partitions)
+            fprintf(stderr, "maroonctl: stopped by partition %" PRIu32 "\n", pending[i]);
+        return 1;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct ctl_options *partition = ctl_partitions_announce(options, pending[i]);
+        if (!order_activation(partition, rollout->code, rollout->replaces[pending[i]]))
+            return 1;
+        (void)say_active(partition, rollout->name, rollout->code);
+    }
+    return 0;
+}
+
+/* Adds a row with the version that a partition serves now. Returns whether it is the new one. */
+static bool outcome_row(struct ctl_table *table, const struct ctl_options *options,
+                        const struct rollout *rollout, uint32_t partition) {
+    char number[16], digits[SHORT_DIGITS + 1];
+    struct ctl_listed listed;
+    ctl_list(ctl_partitions_select(options, partition), &listed);
+    const bool is_known = listed.leader >= 0;
+    const char *code =
+        is_known ? ctl_said(ctl_list_active(listed.nodes[listed.leader], rollout->name), "code")
+                 : "";
+    const bool is_done = !strcmp(code, rollout->code);
+    snprintf(number, sizeof number, "%" PRIu32, partition);
+    snprintf(digits, sizeof digits, "%s", *code ? code : "-");
+    ctl_table_row(table, 3, number, digits,
+                  is_done    ? "done"
+                  : is_known ? "not done"
+                             : "unknown: no leader responds");
+    ctl_list_free(&listed);
+    return is_done;
+}
+
+/* `status` is that of the reviews. Returns the exit status. */
+static int finish(const struct ctl_options *options, const struct rollout *rollout, int status) {
+    status = status ? status : activate(options, rollout);
+    if (!options->partitions || !rollout->name[0])
+        return status;
+    struct ctl_table table = {0};
+    uint32_t done = 0;
+    ctl_table_row(&table, 3, "PARTITION", "ACTIVE", "STATUS");
+    for (uint32_t i = 0; i < ctl_partitions_count(options); i++)
+        done += outcome_row(&table, options, rollout, i);
+    printf("\n");
+    ctl_table_print(&table, stdout);
+    printf("%s %.*s is active in %" PRIu32 " of %" PRIu32 " partitions%s\n", rollout->name,
+           SHORT_DIGITS, rollout->code, done, ctl_partitions_count(options),
+           status ? "; fix the cause, and run the command again" : "");
+    return status;
 }
 
 /* A node below level 8 would accept such a module, and serve its methods to every caller. */
@@ -456,22 +525,53 @@ static void warn_about_work(const struct ctl_options *options, const struct file
     schema_close(schema);
 }
 
-static int deploy_file(const struct ctl_options *options, const char *path,
-                       const json_t *replayed) {
+/* Returns whether the version is active. Sets the application's name if the cluster has the version. */
+static bool look_up(const struct ctl_options *options, struct rollout *rollout) {
+    struct ctl_listed listed;
+    ctl_list(options, &listed);
+    const json_t *version =
+        listed.leader < 0 ? NULL : ctl_list_code(listed.nodes[listed.leader], rollout->code);
+    if (*ctl_said(version, "name"))
+        snprintf(rollout->name, sizeof rollout->name, "%s", ctl_said(version, "name"));
+    const bool is_active = !strcmp(ctl_said(version, "status"), "active");
+    ctl_list_free(&listed);
+    return is_active;
+}
+
+/* Returns as `review` does. A partition that an earlier run has finished has no calls to replay. */
+static int upload_and_review(const struct ctl_options *options, const char *path,
+                             const struct file *file, struct rollout *rollout, uint32_t partition) {
+    const bool replays = options->replay && !(options->partitions && look_up(options, rollout));
+    json_t *replayed = replays ? compare_history(options, path, options->replay) : NULL;
+    if (replays && !replayed)
+        return COMPARE_NOTHING;
+    int status = 1;
+    if (upload(options, file)) {
+        (void)look_up(options, rollout);
+        warn_about_work(options, file);
+        status = review(options, rollout, partition, replayed);
+    }
+    json_decref(replayed);
+    return status;
+}
+
+static int deploy_file(const struct ctl_options *options, const char *path) {
     struct file file;
+    struct rollout rollout = {0};
     if (!read_file(path, &file))
         return 1;
-    bool there = !has_unsafe_rules(path, &file) && upload(options, &file);
-    if (there)
-        warn_about_work(options, &file);
+    memcpy(rollout.code, file.code, sizeof rollout.code);
+    int status = has_unsafe_rules(path, &file);
+    for (uint32_t i = 0; !status && i < ctl_partitions_count(options); i++)
+        status = upload_and_review(ctl_partitions_announce(options, i), path, &file, &rollout, i);
     free(file.bytes);
-    return there ? activate(options, file.code, replayed) : 1;
+    return finish(options, &rollout, status);
 }
 
 bool ctl_deploy_file(const struct ctl_options *options, const char *path) {
     struct ctl_options lenient = *options;
     lenient.allow = SCHEMA_NEEDS_ANY;
-    return deploy_file(&lenient, path, NULL) == 0;
+    return deploy_file(&lenient, path) == 0;
 }
 
 int ctl_deploy(const struct ctl_options *options, const char *path) {
@@ -482,11 +582,7 @@ int ctl_deploy(const struct ctl_options *options, const char *path) {
             return 1;
         path = built;
     }
-    json_t *replayed = options->replay ? compare_history(options, path, options->replay) : NULL;
-    const int status =
-        options->replay && !replayed ? COMPARE_NOTHING : deploy_file(options, path, replayed);
-    json_decref(replayed);
-    return status;
+    return deploy_file(options, path);
 }
 
 /* ---- versions ---- */
@@ -564,8 +660,18 @@ static bool find_version(const struct ctl_options *options, const char *name, co
 }
 
 int ctl_activate(const struct ctl_options *options, const char *name, const char *code) {
-    char whole[65];
-    return find_version(options, name, code, whole) ? activate(options, whole, NULL) : 1;
+    struct rollout rollout = {0};
+    char digits[sizeof rollout.code + 1];
+    int status = 0;
+    for (uint32_t i = 0; !status && i < ctl_partitions_count(options); i++) {
+        const struct ctl_options *partition = ctl_partitions_announce(options, i);
+        /* The same digits could name another version in a later partition. */
+        snprintf(digits, sizeof digits, "%s", i == 0 ? code : rollout.code);
+        status = find_version(partition, name, digits, rollout.code)
+                     ? review(partition, &rollout, i, NULL)
+                     : 1;
+    }
+    return finish(options, &rollout, status);
 }
 
 static bool has_outcome(const json_t *node, uint64_t nonce) {

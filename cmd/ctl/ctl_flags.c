@@ -128,6 +128,10 @@ const struct ctl_flag ctl_flags[] = {
              "and no token. The default is $MAROON_IDENTITY_FILE."},
     {KEY("--admin-token-file", NODES), .value = "FILE",
      .text = "File with the admin token, if the nodes require one."},
+    {OWN("--partitions", partitions, TEXT), .set = CTL_SET_NODES, .value = "FILE,...",
+     .text = "Run `set`, `app deploy`, `activate`, `versions`, `config` or `prune` in all "
+             "partitions. Each has a "
+             "configuration file with `admin`, and any credentials of its own."},
 
     {KEY("--store-url", STORE), .value = "URL",
      .text = "The object store: `s3://BUCKET/PREFIX` or `dir:/PATH`."},

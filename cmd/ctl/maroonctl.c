@@ -8,13 +8,11 @@
 #include "applications/applications.h"
 #include "common/buffer.h"
 #include "common/thread_stacks.h"
-#include "controlplane/admin/admin_access.h"
 #include "ctl/ctl.h"
-#include "ctl/ctl_discovery.h"
 #include "ctl/ctl_help.h"
+#include "ctl/ctl_partitions.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_terminal.h"
-#include "ctl/ctl_tls.h"
 #include "transcode/names.h"
 
 /* Returns false after reporting an invalid command line. */
@@ -32,22 +30,12 @@ static bool read_command(struct ctl_options *ret_options, struct config *config)
     return ret_options->command != NULL;
 }
 
-static int run(struct ctl_options *options) {
-    if (options->command->follows != CTL_FOLLOWS_NONE) {
-        if (!ctl_discovery_is_one_cluster(options))
-            return 1;
-        ctl_discovery_follow_members(options, options->command->follows == CTL_FOLLOWS_READY);
-    }
-    return options->command->run(options);
-}
-
 static void *reallocate_or_exit(void *memory, size_t size_bytes) {
     return ctl_must(realloc(memory, size_bytes));
 }
 
 int main(int argc, char **argv) {
     static struct config config;
-    static char token[ADMIN_TOKEN_BYTES];
     struct ctl_options options;
     char text[CONFIG_ERROR_BYTES];
     thread_stacks_init(main, argc, argv);
@@ -75,20 +63,12 @@ int main(int argc, char **argv) {
     }
     if (!read_command(&options, &config))
         return 2;
-    if (config.admin_token_file[0]) {
-        if (admin_token_read(config.admin_token_file, token, text)) {
-            fprintf(stderr, "maroonctl: %s\n", text);
-            return 2;
-        }
-        ctl_http_authorize(token);
-    }
-    ctl_tls_use(config.identity_file);
     if (!options.command->raw_streams) {
         ctl_terminal_protect();
         ctl_progress_enable(true);
     }
     curl_global_init(CURL_GLOBAL_DEFAULT);
-    int status = run(&options);
+    int status = ctl_partitions_run(&options);
     ctl_progress_end();
     ctl_http_close();
     curl_global_cleanup();

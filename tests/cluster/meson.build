@@ -87,6 +87,7 @@ foreach name, scenario : {
   'idle': ['operations/idle.py', 120, []],
   'drills': ['consensus/drills.py', 180, []],
   'deploy': ['applications/deploy.py', 240, []],
+  'deploy_partitions': ['applications/deploy_partitions.py', 400, []],
   'waits': ['workflows/waits.py', 300, []],
   'long_calls': ['applications/long_calls.py', 600, []],
   'module_sizes': ['applications/module_sizes.py', 900, []],
