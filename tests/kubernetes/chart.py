@@ -7,12 +7,14 @@ CHART = pathlib.Path(__file__).resolve().parents[2] / "deploy/helm/maroon"
 REQUIRED = ["--set=image.repository=maroon", "--set=etcd.endpoints={http://etcd:2379}"]
 EVERYTHING = {
     "image": {"pullSecrets": ["pull"]},
-    "cluster": {"name": "123"},
+    "cluster": {"name": "123", "partition": 2},
     "security": {"identityKey": "", "tokenSecret": "token"},
     "store": {"url": "s3://bucket/$(prefix)", "pathStyle": True, "credentialsSecret": "s3", "dumpKeySecret": "dump-key"},
     "nodes": {"config": {"state-bytes": 4294967296}, "tolerations": [{"operator": "Exists"}], "extraEnv": [{"name": "A", "value": "b"}],
               "extraVolumes": [{"name": "extra", "emptyDir": {}}], "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}]},
-    "gateways": {"config": {"http-import": True}, "outsideSecret": "outside", "antiAffinity": "required"},
+    "gateways": {"config": {"http-import": True}, "outsideSecret": "outside", "antiAffinity": "required",
+                 "ingress": {"hosts": ["p{partition}.example", "first.example"], "className": "nginx", "tlsSecret": "tls",
+                             "annotations": {"a": "b"}}},
     "reader": {"enabled": True},
     "workers": [{"name": "shop", "services": ["shop.v1.Actions"], "image": "shop:1", "secret": "shop-worker", "envSecret": "keys",
                  "maxReplicas": 5, "resources": {"requests": {"cpu": 1}}, "config": {"timeout-ms": 600000}},
@@ -22,7 +24,8 @@ EXPECTED = ['"--state-bytes=4294967296"', '"--http-import=on"', '"s3://bucket/$$
             "MAROON_IDENTITY_FILE, value: /etc/maroon/identity}", "MAROON_DUMP_KEY_FILE", "AWS_SECRET_ACCESS_KEY",
             'MAROON_OUTSIDE_FILE, value: "/etc/maroon/outside/outside.conf,/etc/maroon/workers/workers.conf"', "timeout-ms = 600000",
             "[mail.v1.Render]", "${file:/etc/maroon/worker-shop/secret}", "mountPath: /etc/maroon/worker-shop,", "maxReplicas: 5",
-            'MAROON_WORKER_GATEWAY_URL, value: "http', '-gateway:5000"}']
+            'MAROON_WORKER_GATEWAY_URL, value: "http', '-gateway:5000"}', 'MAROON_PARTITION, value: "2"', 'host: "p2.example"',
+            'hosts: ["p2.example"]', 'ingressClassName: "nginx"']
 WORKER = "workers[0].name=a,workers[0].services={a.Actions},workers[0].image=a"
 # Bad settings, and a part of the error for each.
 REFUSED = {
@@ -34,6 +37,9 @@ REFUSED = {
     "cluster.name=Main": "name",
     "store.url=bucket": "url",
     "nodes.config.index=1": "cannot set index",
+    "nodes.config.partition=1": "cannot set partition",
+    "cluster.partition=16": "partition",
+    "cluster.partition=1,gateways.ingress.hosts={first.example}": "no name for partition 1",
     WORKER: "secret",
     WORKER + ",workers[0].secret=a,workers[0].maxReplicas=3": "resources.requests.cpu",
     "reader.enabled=true,security.enabled=false": "security.tokenSecret",
@@ -59,6 +65,10 @@ def main():
         assert text in manifests, f"{text} is not in the manifests"
     worker = render("--show-only=templates/workers.yaml", values=EVERYTHING)
     assert not any(text in worker for text in ("identity", "maroon/token", "maroon-server")), "a worker has the cluster's credentials"
+    assert "first.example" not in manifests and "first.example" in render("--set=cluster.partition=0", values=EVERYTHING)
+    plain = render()
+    assert "kind: Ingress" not in plain and "MAROON_PARTITION" not in plain
+    assert render("--set=cluster.partition=null,gateways.ingress=null") == plain, "the values of an earlier chart give other manifests"
     assert "kind: ClusterRole" not in render("--set=zones.enabled=false")
     for setting, error in REFUSED.items():
         done = helm("template", *REQUIRED, f"--set={setting}")

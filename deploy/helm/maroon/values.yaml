@@ -13,10 +13,12 @@ image:
   # Names of Secrets.
   pullSecrets: []
 
-# These three cannot change after the installation.
+# These cannot change after the installation.
 cluster:
   # The name in the identities, and in the etcd prefix /maroon/NAME/. Clusters that share an etcd need different names.
   name: main
+  # The number of this partition, from 0 to 15. Each partition is a release of its own.
+  partition: 0
   # disk or memory.
   durability: disk
   # Whether to serve the built-in demo bank, to which any client can write.
@@ -120,6 +122,15 @@ gateways:
   service:
     type: ClusterIP
     port: 5000
+    annotations: {}
+  ingress:
+    # Host names that lead to the gateways, such as "p{partition}.bank.example.com". A name without {partition} leads to
+    # partition 0, so all partitions can share one list. If empty, the chart creates no Ingress.
+    hosts: []
+    # If empty, the default class.
+    className: ""
+    # A Secret with tls.crt and tls.key, with which the ingress controller serves HTTPS.
+    tlsSecret: ""
     annotations: {}
   # A Secret with tls.crt and tls.key. If set, the gateways accept only HTTPS.
   tlsSecret: ""

@@ -45,12 +45,32 @@ labels:
 {{- join "," $entries -}}
 {{- end }}
 
+{{/* The host names of this partition, separated by spaces. */}}
+{{- define "maroon.hosts" -}}
+{{- $partition := int .Values.cluster.partition -}}
+{{- $all := (.Values.gateways.ingress | default dict).hosts -}}
+{{- $own := list -}}
+{{- range $all -}}
+{{- if or (contains "{partition}" .) (eq $partition 0) -}}
+{{- $own = append $own (replace "{partition}" (toString $partition) .) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $all (not $own) -}}
+{{- fail (printf "gateways.ingress.hosts has no name for partition %d; add one with {partition}" $partition) -}}
+{{- end -}}
+{{- join " " $own -}}
+{{- end }}
+
 {{/* The values with which the cluster was created, as YAML. Fails if the current values contradict them. */}}
 {{- define "maroon.founding" -}}
 {{- $name := print (include "maroon.fullname" .) "-cluster" -}}
 {{- $recorded := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict -}}
 {{- $founders := .Values.nodes.founders | default $recorded.founders | default .Values.nodes.replicas -}}
-{{- $values := dict "founders" (toString $founders) -}}
+{{- /* An earlier chart recorded no partition, and --reuse-values keeps its defaults. */ -}}
+{{- if $recorded -}}
+{{- $recorded = merge $recorded (dict "partition" "0") -}}
+{{- end -}}
+{{- $values := dict "founders" (toString $founders) "partition" "0" -}}
 {{- range $key, $value := .Values.cluster -}}
 {{- $_ := set $values $key (toString $value) -}}
 {{- end -}}

@@ -101,7 +101,7 @@ readinessProbe:
 
 {{/* The component's extra keys become flags, because a program refuses an unknown flag. */}}
 {{- define "maroon.args" -}}
-{{- $managed := splitList " " "address admin admin-advertise admin-token-file advertise applications arbiter auth-file cluster config consensus-nodes data-dir dump-key-file durability etcd-ca-file etcd-certificate-file etcd-endpoints etcd-key-file etcd-password etcd-user fabric http-address http-certificate-file http-key-file http-port hugepages identity-file index key-range listen node-urls nodes outside-file port store-endpoint store-path-style store-region store-url zone" -}}
+{{- $managed := splitList " " "address admin admin-advertise admin-token-file advertise applications arbiter auth-file cluster config consensus-nodes data-dir dump-key-file durability etcd-ca-file etcd-certificate-file etcd-endpoints etcd-key-file etcd-password etcd-user fabric http-address http-certificate-file http-key-file http-port hugepages identity-file index key-range listen node-urls nodes outside-file partition port store-endpoint store-path-style store-region store-url zone" -}}
 {{- with .values.config -}}
 args:
   {{- range $key, $value := . }}

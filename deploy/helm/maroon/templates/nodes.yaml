@@ -57,6 +57,9 @@ spec:
             - name: MAROON_NODES
               value: {{ include "maroon.nodeList" (dict "root" . "count" $founders "format" "/dns4/%s/udp/3000") }}
             - {name: MAROON_CLUSTER, value: {{ quote .Values.cluster.name }}}
+            {{- with .Values.cluster.partition }}
+            - {name: MAROON_PARTITION, value: {{ quote . }}}
+            {{- end }}
             - {name: MAROON_DURABILITY, value: {{ .Values.cluster.durability }}}
             - {name: MAROON_FABRIC, value: udp}
             - {name: MAROON_HUGEPAGES, value: "off"}
