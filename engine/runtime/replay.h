@@ -50,6 +50,10 @@ struct runtime_listeners runtime_listeners(const struct runtime *runtime);
 /* The id of the last transaction or step whose method was entered. */
 uint64_t runtime_replay_running(const struct runtime *runtime);
 
+/* Whether a prune of the application is running in the background. A deployment would cancel it, or
+ * be refused. */
+bool runtime_replay_is_pruning(const struct runtime *runtime, const char *application);
+
 /* Between transactions: gives an external call its response or error message, whoever has claimed it.
  * Does nothing if there is no such call, or if it has a response. */
 void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,

@@ -9,6 +9,7 @@
 #include "ctl/history/history.h"
 #include "proto/wire_import.h"
 #include "runtime/observer.h"
+#include "runtime/replay.h"
 #include "schema/schema.h"
 
 /* An import's request follows the body's header, its idempotency key and its caller. */
@@ -171,8 +172,12 @@ static int visit(void *user, const struct history_epoch *recorded) {
     struct replay *replay = user;
     const struct runtime_epoch *epoch = &recorded->epoch;
     if (!replay->comparison && recorded->is_wanted && replay->recorded.version != 0 &&
-        !replay->is_refused && !only_deploys(epoch) && !start_comparing(replay, epoch))
-        return -1;
+        !replay->is_refused && !only_deploys(epoch)) {
+        if (runtime_replay_is_pruning(replay->baseline, replay->version.schema->name))
+            replay->deployed_epoch = epoch->seq;
+        else if (!start_comparing(replay, epoch))
+            return -1;
+    }
     if (!history_execute(replay->history, replay->baseline, epoch,
                          replay->comparison ? on_recorded_result : NULL, replay->comparison) ||
         !history_verify(replay->baseline, recorded))
@@ -211,8 +216,10 @@ static json_t *report_of(const struct replay *replay) {
     const char *name = replay->version.schema->name;
     if (!replay->comparison) {
         if (replay->recorded.version == 0)
-            fprintf(stderr, "maroonctl: nothing to compare: the application %s is not deployed\n",
-                    name);
+            fprintf(stderr,
+                    "maroonctl: nothing to compare: the application %s is not deployed, according "
+                    "to %s\n",
+                    name, history_span(replay->history)->source);
         else if (!replay->is_refused)
             fprintf(stderr, "maroonctl: nothing to compare: %s had no calls %s\n", name,
                     replay->deployed_epoch ? "after its last deployment"

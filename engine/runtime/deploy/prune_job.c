@@ -11,6 +11,10 @@
  * A deployment cancels the job, until DISCARD has begun to delete values. */
 #include "runtime/internal.h"
 
+#include <string.h>
+
+#include "runtime/replay.h"
+
 #define BATCH_ROWS 250       /* in an epoch with transactions */
 #define BATCH_ROWS_IDLE 1000 /* in any other */
 #define AT_ONCE_ROWS 2000    /* a prune of no more rows needs no job */
@@ -22,6 +26,14 @@ const struct prune_job *runtime_prune_job(const struct runtime *runtime, uint32_
     return application < RUNTIME_CODES_MAX && (head->pruning >> application & 1)
                ? &head->prunes[application]
                : NULL;
+}
+
+bool runtime_replay_is_pruning(const struct runtime *runtime, const char *application) {
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+        if (runtime_prune_job(runtime, i) != NULL &&
+            strcmp(runtime_catalogue(runtime)->applications[i].name, application) == 0)
+            return true;
+    return false;
 }
 
 static struct prune_job *job_change(struct runtime *runtime, uint32_t application) {

@@ -108,6 +108,18 @@ enum mrn_code depot_mark(struct mrn_task *task, const struct depot_number *reque
     return MRN_CODE_OK;
 }
 
+/* It yields after an amount of work, and records the time at which each step runs. */
+enum mrn_code depot_churn(struct mrn_task *task, const struct depot_number *request,
+                          struct depot_number *response) {
+    for (uint64_t i = 1; i <= request->value; i++) {
+        for (volatile int spin = 0; spin < 200; spin++)
+            ;
+        depot_stamp_save(&(struct depot_stamp){i, mrn_time_us(), 0});
+        mrn_sleep(task, 0);
+    }
+    return MRN_CODE_OK;
+}
+
 enum mrn_code depot_park(struct mrn_task *task, const struct depot_order *request,
                          struct depot_number *response) {
     depot_release_on_failure(task, request);
