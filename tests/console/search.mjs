@@ -28,17 +28,24 @@ async function search(text) {
   await page.locator(".skeleton").waitFor({ state: "detached" });
 }
 
-await page.goto(`${settings.url}/console/search`);
+await page.goto(`${settings.url}/console/cluster`);
 
-await step("failing calls are marked", async () => {
-  await see(new RegExp(`${stuck}.*retrying.*Payments/Pay`, "s"), labeled("Failing calls"));
-  await seeCount(items("Failing calls"), 1);
-  await shot("search-failing");
-  await link("Durable calls").click();
-  await see(new RegExp(`${stuck}.*retrying.*Payments/Pay`, "s"), rows("Durable calls"));
-  await seeCount(page.locator(".problem"), 1);
-  await shot("calls-marked");
-});
+await step(
+  "failing calls are marked",
+  async () => {
+    await see(/1 failing/, labeled("Durable calls"));
+    await shot("cluster-failing");
+    await link("1 failing").click();
+    await see(new RegExp(`${stuck}.*retrying.*Payments/Pay`, "s"), labeled("Failing calls"));
+    await seeCount(items("Failing calls"), 1);
+    await shot("search-failing");
+    await link("Durable calls").click();
+    await see(new RegExp(`${stuck}.*retrying.*Payments/Pay`, "s"), rows("Durable calls"));
+    await seeCount(page.locator(".problem"), 1);
+    await shot("calls-marked");
+  },
+  /401.*gateway\/v1\/status/, // the gateway has an auth-file
+);
 
 await step(
   "from a name to the reason in two clicks",

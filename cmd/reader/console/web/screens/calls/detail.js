@@ -235,7 +235,7 @@ export function callDetail({ args: [id], signal }) {
     Boolean(state?.events.some((event) => event.type === "end") && (state.call?.stage ?? "ended") === "ended");
   const view = live({ signal, everyMs: 1000, load, draw, paused: isFinal });
   return [
-    pageHead(title, [h("a", { href: href(["calls"]) }, "Durable calls"), " / ", h("span.mono", id)], actions),
+    pageHead(title, [h("a", { href: href(["calls"]) }, "Calls"), " / ", h("span.mono", id)], actions),
     view.element,
   ];
 }

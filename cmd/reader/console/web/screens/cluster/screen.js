@@ -1,6 +1,7 @@
 // The Cluster screen.
 /** @import { Child, Member, Screen } from "../../types.js" */
 /** @import { Point, Sample } from "./samples.js" */
+import { findCalls } from "../../lib/calls.js";
 import { h } from "../../lib/dom.js";
 import { bytes, clock, compact, duration, integer, plural, visible } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
@@ -35,8 +36,25 @@ function readiness(sample) {
   return `${readyCount(sample, voters)} of ${plural(voters.length, "voter")} ready`;
 }
 
-/** @param {Sample} sample @param {Point | undefined} point @param {boolean} alarmed */
-function tiles(sample, point, alarmed) {
+/** The reader scans all calls in progress for this, so it is asked less often than the nodes. */
+function failingCounter() {
+  let [text, nextMs] = ["", 0];
+  /** @param {Sample} sample @returns {string} The last count, such as "3" or "50+"; empty for none. */
+  return ({ nodes, best }) => {
+    if (!Number(nodes[best]?.status?.durableCalls?.living)) return (text = "");
+    if (Date.now() >= nextMs) {
+      nextMs = Date.now() + 10_000;
+      findCalls({ failing: 1 }).then(
+        ({ running, moreRunning }) => (text = running.length ? `${running.length}${moreRunning ? "+" : ""}` : ""),
+        () => (text = ""),
+      );
+    }
+    return text;
+  };
+}
+
+/** @param {Sample} sample @param {Point | undefined} point @param {boolean} alarmed @param {string} failing */
+function tiles(sample, point, alarmed, failing) {
   const { nodes, best, settings } = sample;
   const status = nodes[best]?.status;
   const [health, tone] =
@@ -57,6 +75,7 @@ function tiles(sample, point, alarmed) {
       "Durable calls",
       calls ? h("a", { href: href(["calls"]) }, integer(calls.living)) : "–",
       calls && [
+        failing && [h("a", { href: href(["search"]) }, badge(`${failing} failing`, "warn")), " "],
         `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`,
         Number(calls.parked) > 0 && `, ${integer(calls.parked ?? 0)} parked`,
       ],
@@ -214,6 +233,7 @@ function epochTable({ epochs }) {
 /** @type {Screen} */
 export function clusterScreen({ signal }) {
   const subtitle = h("span", "\u00a0");
+  const countFailing = failingCounter();
   const view = live({
     signal,
     everyMs: 1500,
@@ -235,7 +255,7 @@ export function clusterScreen({ signal }) {
       return [
         urgent.length > 0 &&
           h("section.stack.tight", { "aria-label": "Alarms", "data-key": "alarms" }, urgent.map(alarmNotice)),
-        tiles(sample, points.at(-1), urgent.length > 0),
+        tiles(sample, points.at(-1), urgent.length > 0, countFailing(sample)),
         card("Flows", topology(sample, rate), "at their measured rates"),
         charts(points),
         memberTable(sample),

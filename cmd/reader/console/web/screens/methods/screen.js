@@ -53,7 +53,7 @@ function tiles(costs, busy) {
     tile(
       "Longest execution",
       highest((cost) => cost.longestUs),
-      (cost) => `${longest(cost)}, while other calls wait`,
+      (cost) => `${longest(cost)}; other calls wait meanwhile`,
     ),
     tile(
       "Most errors",
