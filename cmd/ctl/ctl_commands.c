@@ -263,7 +263,7 @@ const struct ctl_command ctl_commands[] = {
                   "replay 1073742573 --store-url s3://backups/main"},
      .flags = {{"--with=DIR", "Deploy this project in the replay just before the call starts. "
                               "External calls get the recorded responses; new ones keep waiting."},
-               {"--since", "Start at a time, such as `2h` or `2026-01-31 14:05` (UTC)."},
+               {"--since", "Search from this time on, such as `2h` or `2026-01-31 14:05` (UTC)."},
                {"--epoch", "Start at epoch N."},
                {"--reader", "Ask this reader when the call started."},
                {"--all",

@@ -388,7 +388,7 @@ static int replay_stops(const struct ctl_options *options, const json_t *replaye
     const enum compare_status status = replayed ? compare_show(options, replayed) : COMPARE_SAME;
     if (status == COMPARE_SAME || !options->yes)
         return 0;
-    fprintf(stderr, "maroonctl: nothing was changed%s\n",
+    fprintf(stderr, "maroonctl: the version was not activated%s\n",
             status == COMPARE_DIFFERENT
                 ? ": calls differ; accept intended differences with --ignore"
                 : "");

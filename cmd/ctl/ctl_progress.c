@@ -1,6 +1,7 @@
 #include "ctl/ctl_progress.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -10,6 +11,7 @@
 #include "ctl/ctl_terminal.h"
 
 #define REDRAW_MS 100
+#define LOG_MS 10000
 #define BAR_COLUMNS 20
 #define DEFAULT_COLUMNS 80
 #define PART_BYTES 96
@@ -79,6 +81,23 @@ void ctl_progress(const char *label, uint64_t done, uint64_t total, const char *
     if (columns < sizeof line)
         line[columns] = '\0';
     ctl_terminal_status(line);
+}
+
+void ctl_progress_logged(const char *label, uint64_t done, uint64_t total, const char *unit) {
+    char count[PART_BYTES];
+    if (display.enabled) {
+        ctl_progress(label, done, total, unit);
+        return;
+    }
+    const uint64_t now_ms = clock_now_ms();
+    if (display.label && now_ms - display.drawn_ms < LOG_MS)
+        return;
+    if (display.label) {
+        format_count(done, total, unit, count);
+        fprintf(stderr, "%s%s\n", label, count);
+    }
+    display.label = label;
+    display.drawn_ms = now_ms;
 }
 
 void ctl_progress_end(void) {

@@ -16,6 +16,9 @@ void ctl_progress_enable(bool enable);
  * operation, and must stay valid until that ends. Call it freely: redraws are rate-limited. */
 void ctl_progress(const char *label, uint64_t done, uint64_t total, const char *unit);
 
+/* The same for an operation that CI may wait minutes for: without a terminal, prints a line every 10 s. */
+void ctl_progress_logged(const char *label, uint64_t done, uint64_t total, const char *unit);
+
 /* Erases the line. */
 void ctl_progress_end(void);
 

@@ -15,6 +15,7 @@
 #include "hugepages/preflight/groups.h"
 #include "runtime/snapshot/restore_file.h"
 
+#define CLOCK_SKEW_S 60
 #define PROGRAM_BYTES (UINT64_C(128) << 20) /* compilers, buffers and a range of the log */
 
 bool history_fail(const char *format, ...) {
@@ -34,7 +35,8 @@ static bool read_time(const char *text, uint64_t *ret_s) {
     static const char *const FORMATS[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F"};
     const uint64_t now_s = (uint64_t)time(NULL);
     uint64_t ago_s;
-    if (ctl_task_read_span(text, &ago_s)) {
+    /* Without its unit, "1" would let a version pass on one second of traffic. */
+    if (text[strspn(text, "0123456789")] != '\0' && ctl_task_read_span(text, &ago_s)) {
         *ret_s = ago_s < now_s ? now_s - ago_s : 1;
         return true;
     }
@@ -60,6 +62,8 @@ bool history_read_start(const struct ctl_options *options, const char *since,
         return history_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
                             "or a UTC time such as \"2026-01-31 14:05\"",
                             since);
+    if (since_s > (uint64_t)time(NULL) + CLOCK_SKEW_S)
+        return history_fail("\"%.100s\" is in the future; times are in UTC", since);
     request->time_us = since_s * 1000000;
     request->epoch = options->epoch != UINT64_MAX ? options->epoch : 0;
     return true;
@@ -245,8 +249,8 @@ int history_deliver(struct history *history, const struct wire_record *record,
         !history_precedes(&history->request, record->seq, epoch.epoch.logical_time_us))
         history->first_wanted = record->seq;
     epoch.is_wanted = record->seq >= history->first_wanted;
-    ctl_progress(history->label, record->seq - history->after_epoch,
-                 history->span.last_epoch - history->after_epoch, "epochs");
+    ctl_progress_logged(history->label, record->seq - history->after_epoch,
+                        history->span.last_epoch - history->after_epoch, "epochs");
     return history->visit(history->user, &epoch);
 }
 

@@ -254,8 +254,8 @@ bool history_store_open(struct history *history, const struct ctl_options *optio
 
 static void show_download(void *context, const struct dump_progress *progress) {
     (void)context;
-    ctl_progress("Downloading", progress->pages_done * SNAPSHOT_PAGE_BYTES,
-                 progress->pages * SNAPSHOT_PAGE_BYTES, "bytes");
+    ctl_progress_logged("Downloading", progress->pages_done * SNAPSHOT_PAGE_BYTES,
+                        progress->pages * SNAPSHOT_PAGE_BYTES, "bytes");
 }
 
 bool history_store_download(struct history *history) {

@@ -104,9 +104,13 @@ static void print_heading(struct replay_trace *trace) {
     else
         buffer_printf(&trace->line, "step %-5" PRIu64 " ", trace->step_number);
     write_time(trace);
-    if (trace->step_us != 0 && trace->time_us > trace->step_us)
-        buffer_printf(&trace->line, ", after %s",
-                      ctl_task_span(trace->time_us - trace->step_us, span));
+    const uint64_t waited_us = trace->step_us != 0 && trace->time_us > trace->step_us
+                                   ? trace->time_us - trace->step_us
+                                   : 0;
+    if (waited_us >= 1000000)
+        buffer_printf(&trace->line, ", after %s", ctl_task_span(waited_us, span));
+    else if (waited_us > 0)
+        buffer_printf(&trace->line, ", after %.1f ms", (double)waited_us / 1000);
     trace->step_us = trace->time_us;
     end_line(trace);
 }

@@ -28,6 +28,7 @@ HARMLESS = {
     "another key for the resolved payment": {PAY: f"if (charge.count == {HELD}) payments_refund_on_failure(task, &charge); {PAY}"},
     "background call": {MARK: f"depot_nothing_begin(request); {MARK}"},
     "slower code": {MARK: f"for (volatile int i = 0; i < 20000; i++); {MARK}"},
+    "slower loop that yields": {"spin < 200": "spin < 1500"},
     "draws": {QUOTE: f"uint64_t x = mrn_random(); mrn_secure_random(&x, sizeof x); {QUOTE}"},
     "write that changes nothing": {QUOTE: f"depot_item_save(&item); {QUOTE}"},
     "wider key": {'"sku"};\n  string sku = 1 [(maroon.max_bytes) = 15]': '"sku"};\n  string sku = 1 [(maroon.max_bytes) = 40]'},
@@ -118,6 +119,7 @@ class Replay(SharedCluster):
         cluster.deploy(cluster.build_application(c.ROOT / "examples/counter"))
         site.call("counter.v1.Counter", "Add", {"name": "a", "value": 1})
         cls.call("Burst", {"value": BURST})
+        cls.call("Churn", {"value": 3000})  # so many rows that a prune runs in the background
         site.ctl("dump", "now")
         faults.crash([cluster.nodes[cluster.leader()]], cls.shop)
         site.wait_ready()
@@ -214,8 +216,9 @@ class Replay(SharedCluster):
     def test_nothing_to_compare(self):
         self.assertEqual(self.undeployed.returncode, 2)
         self.assertIn("depot is not deployed", self.undeployed.stderr)
-        self.assertIn("no calls", self.ctl(2, "replay", self.original, "--since", "2100-01-01").stderr)
-        self.assertIn("is not a time", self.ctl(2, "replay", self.original, "--since", "soon").stderr)
+        for since, cause in (("2100-01-01", "in the future"), ("soon", "is not a time"), ("1", "is not a time")):
+            self.assertIn(cause, self.ctl(2, "replay", self.original, "--since", since).stderr)
+        self.assertIn("there is no epoch", self.ctl(2, "replay", self.original, "--epoch", 10**9).stderr)
         retyped = self.version({"uint64 token = 5;": "bytes token = 5 [(maroon.max_bytes) = 8];"})
         self.assertIn("would refuse", self.ctl(2, "replay", retyped).stderr)
 
@@ -224,7 +227,7 @@ class Replay(SharedCluster):
         module = self.version(OVERFLOW)
         refused = self.ctl(1, "deploy", module, "--replay", "1h", "--yes")
         self.assertRegex(refused.stdout, r"(?s)^depot \w+ over depot.*1 differ")
-        self.assertIn("nothing was changed", refused.stderr)
+        self.assertIn("the version was not activated", refused.stderr)
         self.assertIn("is served by", self.ctl(0, "deploy", module, "--replay", "1h", "--yes", "--ignore", "Depot/Buy").stdout)
         self.call("Buy", {"sku": "gold", "count": 3})
         report = self.replay(1, self.original, "--since", "1h")
