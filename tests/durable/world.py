@@ -148,8 +148,9 @@ class World:
             return None
         found = decode(data)
         effect = decode(found[9])
-        delayed = found[2] not in self.roots and any(op.kind == programs.Kind.BEGIN for op in self.programs[effect[1]].ops)
-        assert found[24] == self.traces.get(effect[1], 0) or (delayed and not found[24]), f"external call {ask} has the trace {found[24]}"
+        if found[24] != self.traces.get(effect[1], 0):
+            delayed = found[2] not in self.roots and any(op.kind == programs.Kind.BEGIN for op in self.programs[effect[1]].ops)
+            assert delayed and not found[24], f"external call {ask} has the trace {found[24]}"
         return Request(ask, found[2], found[4], found[5], effect[1], effect[2], gateway)
 
     def waiting(self):
