@@ -9,6 +9,7 @@
 
 #define SHOWN 100
 #define HOLD_PREFIX "unusable: " /* proto/tasks.proto */
+#define NAME_BYTES 320
 #define MESSAGE_BYTES 2048
 
 static bool is_set(const json_t *object, const char *name) {
@@ -78,10 +79,19 @@ static void print_state(const json_t *external) {
         printf("no gateway has it yet");
 }
 
+/* "transfer.v1.Partner@2/Receive" */
+static const char *name_of(const json_t *external, char ret_name[NAME_BYTES]) {
+    const bool has_partition = json_object_get(external, "partition") != NULL;
+    snprintf(ret_name, NAME_BYTES, "%s%s%s/%s", ctl_said(external, "service"),
+             has_partition ? "@" : "", has_partition ? ctl_text(external, "partition") : "",
+             ctl_said(external, "method"));
+    return ret_name;
+}
+
 void ctl_task_external_print(const json_t *external, const char *label) {
-    char message[MESSAGE_BYTES];
+    char name[NAME_BYTES], message[MESSAGE_BYTES];
     bool held = is_set(external, "held");
-    printf("%-11s %s/%s, ", label, ctl_said(external, "service"), ctl_said(external, "method"));
+    printf("%-11s %s, ", label, name_of(external, name));
     print_state(external);
     if (!held && ctl_number(external, "unknown"))
         printf("; attempts with an unknown outcome: %s", ctl_text(external, "unknown"));
@@ -125,12 +135,11 @@ static void print_table(const json_t *externals) {
     size_t place;
     ctl_table_row(&table, 5, "ID", "EXTERNAL CALL", "KEY", "HELD FOR", "REASON");
     json_array_foreach(externals, place, external) {
-        char name[320], span[CTL_SPAN_BYTES], message[MESSAGE_BYTES];
+        char name[NAME_BYTES], span[CTL_SPAN_BYTES], message[MESSAGE_BYTES];
         uint64_t held_us = ctl_number(external, "heldUs");
         uint64_t now_us = ctl_number(external, "logicalTimeUs");
-        snprintf(name, sizeof name, "%s/%s", ctl_said(external, "service"),
-                 ctl_said(external, "method"));
-        ctl_table_row(&table, 5, ctl_text(external, "task"), name, ctl_said(external, "key"),
+        ctl_table_row(&table, 5, ctl_text(external, "task"), name_of(external, name),
+                      ctl_said(external, "key"),
                       held_us ? ctl_task_span(now_us > held_us ? now_us - held_us : 0, span) : "-",
                       message_of(external, message));
     }

@@ -250,6 +250,8 @@ static json_t *asked_json(const struct mailbox_status *status, const struct ques
     admin_number(root, "id", ask->id);
     admin_number(root, "task", ask->task);
     set_text(root, "service", ask->service);
+    if (ask->destination)
+        admin_number(root, "partition", ask->destination - 1);
     set_text(root, "method", ask->method);
     set_text(root, "key", ask->key);
     admin_number(root, "gateway", ask->gateway);

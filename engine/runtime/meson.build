@@ -38,7 +38,7 @@ runtime_lib = static_library('runtime',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
   'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
-  'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c',
+  'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c', 'tasks/destinations.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
   'tasks/queues.c', 'tasks/queues_check.c', 'tasks/queues_deploy.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
@@ -52,6 +52,7 @@ tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
 repair_sources = files('tasks/blocked.c', 'tasks/checkpoints.c', 'tasks/children.c', 'tasks/external_calls.c', 'tasks/repair.c')
 offers_sources = files('tasks/offers.c')
 traces_sources = files('tasks/traces.c')
+destinations_sources = files('tasks/destinations.c')
 queues_sources = files('tasks/queues.c')
 cleanup_sources = files('tasks/cleanup.c', 'tasks/compensations.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')

@@ -93,17 +93,17 @@ static uint64_t now_ms(const struct outside_call *call) {
 
 /* Logs the first failure of a service, and its recovery. */
 static void log_service(struct outside_call *call, const struct judge_verdict *v) {
-    struct services_entry *service = services_find(call->of->services, call->ask->service);
+    struct outside_queue *queue = call->queue;
     bool away = v->class == JUDGE_UNKNOWN || v->class == JUDGE_NOT_STARTED;
-    if (!service || away == service->away)
+    if (!queue->limit || away == queue->away)
         return;
-    service->away = away;
+    queue->away = away;
     atomic_fetch_add(&call->of->counts.away, away ? 1 : UINT64_MAX);
     if (away)
         mrn_log_warning("outside_away", "service=%s why=%s do=\"its calls are retried\"",
-                        service->name, mrn_log_quote(v->message));
+                        queue->name, mrn_log_quote(v->message));
     else
-        mrn_log_info("outside_back", "service=%s", service->name);
+        mrn_log_info("outside_back", "service=%s", queue->name);
 }
 
 /* Logs where a failed request went. The path's values and the response may be private, so the line
@@ -112,9 +112,9 @@ static void log_request(const struct outside_call *call, long status, enum judge
     struct services_entry *service = services_find(call->of->services, call->ask->service);
     uint64_t now_ns = loop_now_ns(call->of->loop);
     if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED || !service ||
-        now_ns < service->quiet_until_ns)
+        now_ns < call->queue->quiet_until_ns)
         return;
-    service->quiet_until_ns = now_ns + LOG_GAP_NS;
+    call->queue->quiet_until_ns = now_ns + LOG_GAP_NS;
     const struct http_rule *route = call->messages.route;
     char request[1024], status_text[24] = "none";
     if (call->format.rest)
@@ -126,7 +126,7 @@ static void log_request(const struct outside_call *call, long status, enum judge
     if (status)
         snprintf(status_text, sizeof status_text, "%ld", status);
     mrn_log_warning("outside_request_failed", "service=%s method=%s request=%s status=%s",
-                    service->name, call->ask->method, mrn_log_quote(request), status_text);
+                    call->queue->name, call->ask->method, mrn_log_quote(request), status_text);
 }
 
 /* Masks the attempt's own token, the service's recent tokens, and the secrets of the file in a message.
@@ -459,6 +459,7 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->format = (struct messages_format){
         .proto = service->proto, .rest = rest, .style = {service->form, service->json_names}};
     call->policy = services_policy_of(service, call->ask->method);
+    outside_destination_limit_retries(call, service);
     if (!call->policy.has_wait_for_s && call->messages.semantics >= 2)
         call->policy.wait_for_s = WAIT_FOR_DEFAULT_S;
     if (!call->ask->level) /* the nodes would hand out a returned call at once */

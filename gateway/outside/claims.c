@@ -31,9 +31,10 @@ static void look(void *context);
 
 /* ---- queues ---- */
 
-struct outside_queue *outside_queue_of(struct outside *o, const char *service) {
+struct outside_queue *outside_queue_of(struct outside *o, const char *service,
+                                       uint32_t destination) {
     struct outside_queue *queue = SLIST_FIRST(&o->queues);
-    while (queue && strcmp(queue->name, service) != 0)
+    while (queue && (queue->destination != destination || strcmp(queue->service, service) != 0))
         queue = SLIST_NEXT(queue, link);
     if (queue)
         return queue;
@@ -41,8 +42,10 @@ struct outside_queue *outside_queue_of(struct outside *o, const char *service) {
     if (!queue)
         return NULL;
     queue->of = o;
-    snprintf(queue->name, sizeof queue->name, "%s", service);
-    queue->id = wire_name_id(service, strlen(service));
+    snprintf(queue->service, sizeof queue->service, "%s", service);
+    (void)destination_name(service, destination, queue->name);
+    queue->destination = destination;
+    queue->id = destination_id(service, destination);
     SLIST_INSERT_HEAD(&o->queues, queue, link);
     return queue;
 }
@@ -159,6 +162,7 @@ static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a,
     *ret_count = response->count;
     o->nodes_track_doubt = response->level != 0;
     o->nodes_take_offers = level_has(response->level, FEATURE_OFFERS);
+    o->idempotency_span_s = response->idempotency_span_s;
     outside_offers_compare(o, response);
     log_untaken(o, response->untaken);
     maroon__v1__waiting_response__free_unpacked(response, NULL);
@@ -296,11 +300,9 @@ static void on_scanned(void *context, const struct mrn_gateway_answer *a) {
     o->scanning = false;
     if (!read_waiting(o, a, &count))
         return;
-    for (uint32_t i = 0; count && o->services && i < o->services->count; i++) {
-        struct outside_queue *queue = o->services->entries[i]->queue;
-        if (!is_active(queue) && may_ask(queue))
-            count_waiting(queue);
-    }
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); count && q; q = SLIST_NEXT(q, link))
+        if (!is_active(q) && may_ask(q))
+            count_waiting(q);
     if (o->active_ns > o->scanned_ns)
         outside_claims_look(o);
 }
@@ -318,11 +320,11 @@ static void look(void *context) {
     if (o->draining)
         return;
     request.services = idle;
-    for (uint32_t i = 0; o->services && i < o->services->count; i++) {
-        struct outside_queue *queue = o->services->entries[i]->queue;
+    for (struct outside_queue *queue = SLIST_FIRST(&o->queues); queue;
+         queue = SLIST_NEXT(queue, link)) {
         if (!may_call(queue))
             continue;
-        if (is_active(queue)) {
+        if (is_active(queue) || request.n_services == SERVICES_MAX) {
             any_active = true;
             poll_queue(queue);
         } else {

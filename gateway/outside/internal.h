@@ -1,6 +1,7 @@
 /* Shared by outside.c (the thread and the file), claims.c (which calls to take), offers.c (getting
  * them without a Claim), leases.c (keeping them), attempts.c (one call, from its claim to its last
- * attempt), requests.c (the HTTP request of an attempt) and reports.c (what the nodes are told).
+ * attempt), requests.c (the HTTP request of an attempt), reports.c (what the nodes are told) and
+ * destinations.c (calls to partitions).
  *
  * A gateway may have many thousands of calls. Only the renewal of leases and the shutdown visit them all.
  *
@@ -20,6 +21,7 @@
 #include "gateway/outside/oauth.h"
 #include "gateway/outside/outside.h"
 #include "gateway/outside/services.h"
+#include "proto/destinations.h"
 #include "proto/tasks.pb-c.h"
 
 #define OUTSIDE_BATCH_CALLS 100    /* as many as one Claim can take or renew */
@@ -61,12 +63,12 @@ struct outside_offer { /* lease numbers wrap around */
     uint64_t leased_ns;  /* when the last lease arrived without a Claim */
 };
 
-/* This gateway's view of the calls of one service. It outlives reloads of the file. */
+/* This gateway's view of the calls of one service to one destination. It outlives reloads of the file. */
 struct outside_queue {
     SLIST_ENTRY(outside_queue) link;
     struct outside *of;
-    char name[SERVICES_NAME_BYTES];
-    uint32_t id;    /* wire_name_id */
+    char service[SERVICES_NAME_BYTES], name[DESTINATION_NAME_BYTES];
+    uint32_t destination, id; /* proto/destinations.h */
     uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
     bool needs_level, keyless;
     bool has_unrepeatable_actions; /* it has had a call of one */
@@ -82,6 +84,8 @@ struct outside_queue {
     uint64_t paused_until_ns;
     uint64_t backlog_ns; /* since when more calls have waited than may be claimed; 0: they don't */
     bool backlog_logged;
+    bool away;               /* its last attempt failed, and the log says so */
+    uint64_t quiet_until_ns; /* until then, the log omits failed requests */
 
     struct judge_outage outage;
     struct outside_call *probe; /* NULL unless `outage.probing` */
@@ -157,6 +161,7 @@ struct outside {
 
     bool nodes_track_doubt; /* the cluster's level reports every call that is in doubt */
     bool nodes_take_offers;
+    uint32_t idempotency_span_s;       /* the cluster's, from level 9 on */
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
         _Atomic uint64_t calls, attempts, answered, not_done, unknown, held, late, services, away;
@@ -222,8 +227,9 @@ void outside_call_give_back(struct outside_call *call);
 
 /* ---- claims.c ---- */
 
-/* Returns the service's queue, which is created at first. NULL: no memory. */
-struct outside_queue *outside_queue_of(struct outside *o, const char *service);
+/* Returns the queue, which is created at first. NULL: no memory. */
+struct outside_queue *outside_queue_of(struct outside *o, const char *service,
+                                       uint32_t destination);
 /* Returns how many calls count against the service's limit, and that limit. */
 uint32_t outside_queue_calls(const struct outside_queue *queue);
 uint32_t outside_queue_limit(const struct outside_queue *queue);
@@ -238,6 +244,18 @@ void outside_claims_look(struct outside *o);
 void outside_claims_wake(void *context);
 /* Returns whether calls of this service are safe only from level 8 on. */
 bool outside_needs_level(const struct services_entry *service);
+
+/* ---- destinations.c ---- */
+
+/* Creates the queues of the listed services that go to partitions. False: memory was short. */
+bool outside_destinations_add(struct outside *o, const struct catalog *catalog);
+/* Replaces "{partition}" in the service's url, with which `url` starts. Without a destination, the
+ * number is the cluster's own. */
+void outside_destination_fill(const struct services_entry *service, uint32_t destination,
+                              char *url);
+/* Lowers the call's `retry-for-s`, so that no retry arrives after a partition has forgotten the key. */
+void outside_destination_limit_retries(struct outside_call *call,
+                                       const struct services_entry *service);
 
 /* ---- offers.c ---- */
 

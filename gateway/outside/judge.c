@@ -291,6 +291,12 @@ static bool is_not_started(const struct judge_reply *r) {
            (r->retry_after && !r->transaction && (r->status == 503 || is_rejected(r)));
 }
 
+/* The request has reached the wrong partition, which knows nothing of earlier attempts. No `status` can
+ * make that final. */
+static bool is_misdirected(const struct judge_reply *r) {
+    return r->status == 421 && header_is(r->outcome, "none");
+}
+
 static bool is_turned_away(const struct judge_reply *r) {
     long status = r->status;
     return status == 301 || status == 307 || status == 308 || status == 501 || status == 505 ||
@@ -309,7 +315,9 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
     uint32_t code = error.code;
     long index = r->status - POLICY_STATUS_FIRST;
     uint32_t declared = index >= 0 && index < POLICY_STATUS_COUNT ? policy->statuses[index] : 0;
-    if (declared == 1 + MRN_CODE_OK || (r->status == 304 && r->conditional)) {
+    if (is_misdirected(r))
+        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+    else if (declared == 1 + MRN_CODE_OK || (r->status == 304 && r->conditional)) {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
         *v->message = '\0';
     } else if (declared && declared != POLICY_NOT_STARTED)

@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "gateway/outside/route_calls.h"
 #include "gateway/server/catalog.h"
+#include "proto/wire_settings.h"
 
 #define TICK_MS 1000
 #define STOP_MS 1000
@@ -19,8 +20,7 @@
 #define BACKLOG_LOGGED_S 60
 #define CALLS_LEAST 100       /* are allowed however short descriptors are */
 #define SPARE_DESCRIPTORS 512 /* for name lookups, token requests and secrets */
-
-_Static_assert(CALLS_LEAST >= SERVICES_MAX, "every service gets a call");
+#define QUEUES_MAX (SERVICES_MAX * (1 + WIRE_PARTITIONS_MAX)) /* of the listed services */
 
 static struct outside outside;
 static pthread_t thread;
@@ -30,9 +30,9 @@ static struct {
     pthread_mutex_t mutex;
     uint32_t count;
     struct {
-        char label[SERVICES_NAME_BYTES];
+        char label[DESTINATION_NAME_BYTES];
         uint64_t values[OUTSIDE_GAUGE_COUNT];
-    } services[SERVICES_MAX];
+    } services[QUEUES_MAX];
 } gauges = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 /* ---- limits ---- */
@@ -56,31 +56,32 @@ static uint32_t fit_descriptors(const struct outside *o, uint32_t wanted) {
     return fitting;
 }
 
-static uint32_t capped(const struct services_entry *service, uint32_t cap) {
-    return service->at_once < cap ? service->at_once : cap;
+static uint32_t capped(const struct outside_queue *queue, uint32_t cap) {
+    return queue->limit < cap ? queue->limit : cap;
 }
 
-static uint32_t total_calls(const struct services *services, uint32_t cap) {
+static uint32_t total_calls(const struct outside *o, uint32_t cap) {
     uint32_t total = 0;
-    for (uint32_t i = 0; i < services->count; i++)
-        total += capped(services->entries[i], cap);
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+        total += capped(q, cap);
     return total;
 }
 
 /* If descriptors are short, the highest limits are lowered first. */
 static void set_limits(struct outside *o) {
-    const struct services *services = o->services;
-    uint32_t cap = SERVICES_AT_ONCE_MAX, fitting = fit_descriptors(o, total_calls(services, cap));
-    while (total_calls(services, cap) > fitting)
-        cap--;
     for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
-        const struct services_entry *service = services_find(services, q->name);
-        q->limit = service ? capped(service, cap) : 0;
+        const struct services_entry *service = services_find(o->services, q->service);
+        q->limit = service ? service->at_once : 0;
         q->needs_level = service && outside_needs_level(service);
         q->keyless = service && !*service->key_header;
         if (!service)
             q->waiting = q->backlog_ns = 0;
     }
+    uint32_t cap = SERVICES_AT_ONCE_MAX, fitting = fit_descriptors(o, total_calls(o, cap));
+    while (cap > 1 && total_calls(o, cap) > fitting)
+        cap--;
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+        q->limit = capped(q, cap);
     http_client_keep_connections(o->http, fitting);
 }
 
@@ -98,11 +99,14 @@ static void log_backlog(struct outside_queue *queue) {
     queue->backlog_logged &= lasts;
 }
 
-static void publish_gauges(const struct services *services) {
+static void publish_gauges(const struct outside *o) {
     pthread_mutex_lock(&gauges.mutex);
-    gauges.count = services ? services->count : 0;
-    for (uint32_t i = 0; i < gauges.count; i++) {
-        const struct outside_queue *queue = services->entries[i]->queue;
+    gauges.count = 0;
+    for (const struct outside_queue *queue = SLIST_FIRST(&o->queues);
+         queue && gauges.count < QUEUES_MAX; queue = SLIST_NEXT(queue, link)) {
+        if (!queue->limit)
+            continue;
+        const uint32_t i = gauges.count++;
         uint64_t *values = gauges.services[i].values;
         char *label = memcpy(gauges.services[i].label, queue->name, sizeof queue->name);
         for (char *at = strpbrk(label, "\"\\"); at; at = strpbrk(at, "\"\\"))
@@ -138,7 +142,7 @@ static struct services *open_file(struct outside *o, char ret_text[SERVICES_TEXT
     struct services *services = services_open(o->file, ret_text);
     for (uint32_t i = 0; services && i < services->count; i++) {
         struct services_entry *service = services->entries[i];
-        service->queue = outside_queue_of(o, service->name);
+        service->queue = outside_queue_of(o, service->name, DESTINATION_NONE);
         if (service->oauth.token_url)
             service->tokens = oauth_open(o->loop, o->http, service, &services->secrets);
         if (!service->queue || (service->oauth.token_url && !service->tokens)) {
@@ -157,7 +161,11 @@ static void use(struct outside *o, struct services *services) {
         (void)secrets_add(&services->secrets, before->secrets.texts[i]);
     o->services = services;
     set_limits(o);
-    publish_gauges(services);
+    publish_gauges(o);
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
+        q->away = false;
+        q->quiet_until_ns = 0;
+    }
     atomic_store(&o->counts.away, 0);
     close_tokens(before, services);
     services_close(before);
@@ -192,7 +200,8 @@ static void log_unused(const struct outside *o, unsigned line, const char *servi
         mrn_log_quote(o->file), line, mrn_log_quote(section), method ? "method" : "service");
 }
 
-/* Names the sections that apply to nothing, whenever the file or the applications change. */
+/* Whenever the file or the catalog changes: adds the queues of new partitions, and names the sections
+ * that apply to nothing. */
 static void check_sections(struct outside *o) {
     struct catalog *catalog = catalog_take();
     bool changed = catalog != o->checked;
@@ -200,6 +209,15 @@ static void check_sections(struct outside *o) {
     o->checked = catalog;
     if (!changed || !catalog || !catalog->outside_count)
         return;
+    const struct outside_queue *newest = SLIST_FIRST(&o->queues);
+    const bool complete = outside_destinations_add(o, catalog);
+    if (SLIST_FIRST(&o->queues) != newest)
+        set_limits(o);
+    if (!complete) { /* the next tick tries again */
+        catalog_give(catalog);
+        o->checked = NULL;
+        return;
+    }
     outside_claims_look(o); /* it looks rarely while no application has external services */
     for (uint32_t i = 0; i < o->services->count; i++) {
         const struct services_entry *service = o->services->entries[i];
@@ -216,7 +234,6 @@ static void check_sections(struct outside *o) {
 static void look_at_file(struct outside *o) {
     static char told[SERVICES_TEXT_BYTES];
     char text[SERVICES_TEXT_BYTES];
-    check_sections(o);
     if (!services_changed(o->services))
         return;
     struct services *services = open_file(o, text);
@@ -236,9 +253,10 @@ static void tick(void *context) {
     struct outside *o = context;
     loop_timer_set(o->loop, &o->tick_timer, TICK_MS, tick, o);
     look_at_file(o);
-    for (uint32_t i = 0; i < o->services->count; i++)
-        log_backlog(o->services->entries[i]->queue);
-    publish_gauges(o->services);
+    check_sections(o);
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+        log_backlog(q);
+    publish_gauges(o);
 }
 
 /* ---- start and stop ---- */
@@ -384,12 +402,12 @@ void outside_free(void) {
     nodes_free(o->nodes);
     services_close(o->services);
     catalog_give(o->checked);
-    publish_gauges(NULL);
     while (!SLIST_EMPTY(&o->queues)) {
         struct outside_queue *queue = SLIST_FIRST(&o->queues);
         SLIST_REMOVE_HEAD(&o->queues, link);
         free(queue);
     }
+    publish_gauges(o);
     loop_destroy(o->loop);
     memset(o, 0, sizeof *o);
 }

@@ -62,7 +62,7 @@ static void describe_hold(struct outside_call *call, const char *prefix, const c
     mrn_log_warning("outside_held",
                     "service=%s method=%s call=%" PRIu64
                     " key=%s why=%s do=\"see maroonctl task show %" PRIu64 "\"",
-                    call->ask->service, call->ask->method, call->ask->task, call->ask->key,
+                    call->queue->name, call->ask->method, call->ask->task, call->ask->key,
                     mrn_log_quote(call->report.message), call->ask->task);
 }
 

@@ -125,6 +125,8 @@ int outside_request_make(const struct outside_call *call, const struct services_
                                   : make_connect(call, service, ret_request);
     if (error)
         outside_request_free(ret_request);
+    else
+        outside_destination_fill(service, call->queue->destination, ret_request->url);
     return error;
 }
 

@@ -73,10 +73,8 @@ struct services_entry {
     uint32_t at_once;
     struct policy policy;
     struct services_method *methods;
-    bool away;                   /* the caller's: its last attempt failed, and the log says so */
-    struct outside_queue *queue; /* the caller's */
+    struct outside_queue *queue; /* the caller's; of the calls without a partition key */
     struct oauth *tokens;        /* the caller's; NULL without OAuth2 */
-    uint64_t quiet_until_ns;     /* the caller's: until then, the log omits failed requests */
     bool told_protocol; /* the caller's: the log says that `protocol` does not fit the .proto */
 };
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "proto/destinations.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 
@@ -17,10 +18,14 @@ static uint64_t count_calls(const struct runtime *runtime, uint32_t application)
     return calls;
 }
 
-static bool declares_service(const struct schema *schema, uint64_t service) {
-    for (uint32_t i = 0; schema != NULL && i < schema->outside_count; i++)
-        if (wire_name_id(schema->outside[i].service, strlen(schema->outside[i].service)) == service)
+static bool declares_service(const struct runtime *runtime, const struct schema *schema,
+                             uint64_t service) {
+    const uint32_t partitions = runtime_has(runtime, FEATURE_PARTITIONS) ? runtime->partitions : 0;
+    for (uint32_t i = 0; schema != NULL && i < schema->outside_count; i++) {
+        const char *name = schema->outside[i].service;
+        if (destination_id(name, destination_of(name, service, partitions)) == service)
             return true;
+    }
     return false;
 }
 
@@ -29,7 +34,7 @@ static bool any_version_declares(const struct runtime *runtime, uint32_t applica
                                  uint64_t service) {
     for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
         if (has_code(runtime, application, i) &&
-            declares_service(runtime->deployment->codes[i], service))
+            declares_service(runtime, runtime->deployment->codes[i], service))
             return true;
     return false;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/destinations.h"
 #include "runtime/choice.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
@@ -266,6 +267,8 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
     (void)tasks_untaken_first(runtime, response->untaken);
     tasks_offers_show(request, response);
     response->level = tasks_is_legacy(runtime) ? 0 : runtime_level(runtime);
+    if (runtime_has(runtime, FEATURE_PARTITIONS))
+        response->idempotency_span_s = (uint32_t)runtime->rules.idempotency_span_s;
     return MRN_CODE_OK;
 }
 
@@ -312,6 +315,7 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     response->begun_us = ask.begun_us;
     response->unknown = ask.unknown;
     response->undoes = ask.undoes != 0;
+    response->destination = destination_of(text, ask.service, context->runtime->partitions);
     response->untaken = ask.free_us <= tasks_service_us(context->runtime) &&
                         tasks_untaken(context->runtime, ask.service, response->service);
     response->lease_us = ask.free_us + tasks_head(context->runtime)->leaped_us;

@@ -10,6 +10,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/destinations.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
@@ -76,7 +77,7 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         .task = task->id,
         .number = task->undos++,
         .text = text,
-        .service = wire_name_id(method->service, strlen(method->service)),
+        .service = tasks_destination_id(module_current->runtime, deferred),
         .method = wire_name_id(method->name, strlen(method->name)),
         .outside_place = deferred->outside ? tasks_take_key(module_current->runtime, task, text,
                                                             deferred->outside_place)
@@ -208,9 +209,11 @@ static void wait_for_answers(void *user) {
 static void ask(void *user) {
     struct compensating *u = user;
     const struct maroon_on_failure *undo = &u->undo;
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    runtime_outside_name(u->runtime, undo->text, undo->names_bytes, name);
     uint64_t id = tasks_queue(u->runtime);
     id = RUNTIME_CHOOSE(u->runtime, id, .kind = RUNTIME_CHOICE_EXTERNAL,
-                        wire_method_key(undo->service, undo->method));
+                        wire_method_key(wire_name_id(name, strcspn(name, "/")), undo->method));
     struct maroon_outside row = {.id = id,
                                  .task = u->task.id,
                                  .service = undo->service,

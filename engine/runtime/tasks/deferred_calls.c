@@ -9,6 +9,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/destinations.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
@@ -96,6 +97,7 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
         size_t service_bytes = strlen(method->service) + 1;
         memcpy(deferred->bytes, method->service, service_bytes);
         memcpy(deferred->bytes + service_bytes, method->name, before_bytes - service_bytes);
+        tasks_destination_check(deferred);
     }
     if (outside && step->origin != 0)
         tasks_rekey_after_race(module_current->runtime, step);

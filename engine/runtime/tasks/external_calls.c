@@ -13,6 +13,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/destinations.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
@@ -50,7 +51,7 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
     struct maroon_outside ask = {
         .id = text, /* unique */
         .task = task->id,
-        .service = wire_name_id(deferred->method->service, strlen(deferred->method->service)),
+        .service = tasks_destination_id(runtime, deferred),
         .free_us = tasks_service_us(runtime),
         .begun_us = region(runtime)->logical_time_us,
         .text = text,
@@ -190,7 +191,7 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
                           char text[160]) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
-    char names[512] = "";
+    char names[512] = "", service[DESTINATION_NAME_BYTES];
     bool all = runtime_has(runtime, FEATURE_SETTLED_CHILDREN) &&
                (task->stage == MAROON_STAGE_ENDED || tasks_is_compensating(task));
     while (maroon_outside_next(&scan, &ask)) {
@@ -198,7 +199,9 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
         if (ask.answered || !awaited || ask.names_bytes > sizeof names)
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
-        snprintf(text, 160, "%.100s/%.50s", names, names + strlen(names) + 1);
+        (void)destination_name(names, destination_of(names, ask.service, runtime->partitions),
+                               service);
+        snprintf(text, 160, "%.100s/%.50s", service, names + strlen(names) + 1);
         if (!tasks_is_legacy_call() && tasks_is_held(runtime, &ask))
             snprintf(text + strlen(text), 160 - strlen(text), " (held)");
         else if (tasks_untaken(runtime, ask.service, names))

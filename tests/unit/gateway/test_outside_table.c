@@ -100,6 +100,21 @@ static void test_rest_classes(void **state) {
     check_rows(rows, COUNT(rows), &defaults);
 }
 
+/* Like any attempt that has not started, it is retried, and leaves an earlier doubt as it is. */
+static void test_wrong_partition(void **state) {
+    (void)state;
+    static const struct row rows[] = {
+        {{CODED(421, "unimplemented"), .outcome = "none", .transaction = "7"},
+         JUDGE_NOT_STARTED,
+         MRN_CODE_UNAVAILABLE},
+        {{REST(421, JSON, "{}"), .outcome = "none"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE}};
+    struct policy declares = defaults;
+    declares.statuses[421 - POLICY_STATUS_FIRST] = 1 + MRN_CODE_NOT_FOUND;
+    check_rows(rows, COUNT(rows), &defaults);
+    check_rows(rows, COUNT(rows), &declares);
+    assert_int_equal(verdict_of((struct judge_reply){.status = 421}).class, JUDGE_TURNED_AWAY);
+}
+
 static void test_rest_messages(void **state) {
     (void)state;
     static const struct {
@@ -536,6 +551,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rest_classes),
         cmocka_unit_test(test_rest_messages),
+        cmocka_unit_test(test_wrong_partition),
         cmocka_unit_test(test_action_classes),
         cmocka_unit_test(test_only_a_worker_ends_an_action),
         cmocka_unit_test(test_incomplete_responses),
