@@ -40,6 +40,7 @@ soak handover_disk handover --count 20 --most-ms 10 --durability disk
 soak failover failover --rounds "$((rounds / 2 + 1))" --quiet-seconds 60 --p50-ms 30 --max-ms 150
 soak etcd_away etcd_away --seconds 60 --return-seconds 2 --gap-ms 500 --least-share 0.5
 soak etcd_slow etcd_slow --delays 20,50,200 --rounds 5
+soak misrouting misrouting --transfers 50000 --kills 50
 soak import_failover bulk_import --failover
 soak row_counts row_counts --sweep 2000000
 try expiry_million "$BUILD/tests/unit/runtime/test_runtime_expiry" 1000000

@@ -1,12 +1,38 @@
-/* transfer.v1.Transfer: money goes from one cluster's bank to another's. Either it arrives, or it is back
- * where it was. */
+/* transfer.v1.Transfer: a bank whose accounts are spread over partitions. Money that is sent either
+ * arrives or is refunded. */
 #include "transfer.h"
+
+static enum mrn_code add_money(const char *name, uint64_t amount,
+                               struct transfer_account *account) {
+    if (!transfer_account_get(name, account))
+        return mrn_fail(MRN_CODE_NOT_FOUND, "no such account");
+    if (__builtin_add_overflow(account->balance, amount, &account->balance))
+        return mrn_fail(MRN_CODE_OUT_OF_RANGE, "the balance would overflow");
+    transfer_account_save(account);
+    return MRN_CODE_OK;
+}
+
+static enum mrn_code take_money(const char *name, uint64_t amount,
+                                struct transfer_account *account) {
+    if (!transfer_account_get(name, account))
+        return mrn_fail(MRN_CODE_NOT_FOUND, "no such account");
+    if (account->balance < amount)
+        return mrn_fail(MRN_CODE_FAILED_PRECONDITION, "the balance does not cover the amount");
+    account->balance -= amount;
+    transfer_account_save(account);
+    return MRN_CODE_OK;
+}
 
 enum mrn_code transfer_open(const struct transfer_account *request,
                             struct transfer_account *response) {
     mrn_copy(response->name, request->name);
     transfer_account_insert(response);
     return MRN_CODE_OK;
+}
+
+enum mrn_code transfer_deposit(const struct transfer_payment *request,
+                               struct transfer_account *response) {
+    return add_money(request->account, request->amount, response);
 }
 
 enum mrn_code transfer_balance(const struct transfer_account *request,
@@ -16,34 +42,48 @@ enum mrn_code transfer_balance(const struct transfer_account *request,
                : mrn_fail(MRN_CODE_NOT_FOUND, "no such account");
 }
 
-/* The partner calls this too. Its gateways retry under one idempotency key, so a deposit counts once. */
-enum mrn_code transfer_deposit(const struct transfer_payment *request,
-                               struct transfer_account *response) {
-    if (!transfer_account_get(request->account, response))
-        return mrn_fail(MRN_CODE_NOT_FOUND, "no such account");
-    if (__builtin_add_overflow(response->balance, request->amount, &response->balance))
-        return mrn_fail(MRN_CODE_OUT_OF_RANGE, "the balance would overflow");
-    transfer_account_save(response);
+enum mrn_code transfer_send(struct mrn_task *task, const struct transfer_send_request *request,
+                            struct transfer_account *response) {
+    enum mrn_code code = take_money(request->from, request->amount, response);
+    if (code != MRN_CODE_OK)
+        return code;
+
+    struct transfer_debit debit = {.amount = request->amount};
+    mrn_secure_random(&debit.id, sizeof debit.id); /* a restored cluster may repeat mrn_id() */
+    mrn_copy(debit.payer, request->from);
+    mrn_copy(debit.payee, request->to);
+    transfer_debit_insert(&debit);
+    transfer_refund_on_failure(task, &debit);
+
+    struct transfer_credit credit = {.id = debit.id, .amount = debit.amount};
+    struct transfer_empty received;
+    mrn_copy(credit.payer, debit.payer);
+    mrn_copy(credit.payee, debit.payee);
+    /* An error means that the money has certainly not arrived, so the refund is safe. While the
+     * outcome is unknown, this call keeps waiting. Don't cancel it: that refunds in any case. */
+    code = partner_receive(task, &credit, &received);
+    if (code != MRN_CODE_OK)
+        return code == MRN_CODE_NOT_FOUND ? mrn_fail(code, "no such account") : code;
+
+    transfer_debit_get(credit.payer, credit.id, &debit); /* read the rows again after the wait */
+    transfer_account_get(request->from, response);
+    debit.delivered = true;
+    transfer_debit_save(&debit);
     return MRN_CODE_OK;
 }
 
-enum mrn_code transfer_send(struct mrn_task *task, const struct transfer_send_request *request,
-                            struct transfer_account *response) {
-    struct transfer_payment payment = {.amount = request->amount}, back = payment;
-    struct transfer_account there;
-    if (!transfer_account_get(request->from, response))
-        return mrn_fail(MRN_CODE_NOT_FOUND, "no such account");
-    if (response->balance < request->amount)
-        return mrn_fail(MRN_CODE_FAILED_PRECONDITION, "the balance does not cover the amount");
-    response->balance -= request->amount;
-    transfer_account_save(response);
+/* The payer's gateways retry under one idempotency key, so this runs once for each transfer. */
+enum mrn_code transfer_receive(const struct transfer_credit *request,
+                               struct transfer_empty *response) {
+    struct transfer_credit credit = *request;
+    struct transfer_account account;
+    transfer_credit_insert(&credit);
+    return add_money(credit.payee, credit.amount, &account);
+}
 
-    mrn_copy(back.account, request->from);
-    transfer_deposit_on_failure(task, &back);
-    mrn_copy(payment.account, request->to);
-    /* An error means that the partner has certainly not taken the money, so giving it back is safe.
-     * While the outcome is unknown, this call keeps waiting. */
-    enum mrn_code code = partner_deposit(task, &payment, &there);
-    transfer_account_get(request->from, response); /* read it again after the wait */
-    return code == MRN_CODE_NOT_FOUND ? mrn_fail(code, "no such account") : code;
+enum mrn_code transfer_refund(const struct transfer_debit *request,
+                              struct transfer_empty *response) {
+    struct transfer_account account;
+    transfer_debit_delete(request->payer, request->id);
+    return add_money(request->payer, request->amount, &account);
 }

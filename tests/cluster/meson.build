@@ -165,6 +165,8 @@ foreach name, scenario : {
   'large_reads_released': ['gateway/large_reads.py', 900, ['--released']],
   'bank': ['applications/bank.py', 120, []],
   'transfer': ['workflows/transfer.py', 240, []],
+  'transfer_limits': ['workflows/transfer.py', 900, ['--limits']],
+  'misrouting': ['workflows/misrouting.py', 900, []],
   'first_call': ['workflows/first_call.py', 120, []],
   'first_cluster': ['tutorials/first_cluster.py', 240, []],
   'versions': ['workflows/versions.py', 240, []],

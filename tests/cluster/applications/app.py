@@ -110,11 +110,12 @@ def asks(cluster, ctl, port):
     assert http.call(address, bank, "Balance", {"name": "bob"}).json()["balance"] == "30"
     dev.signal(signal.SIGINT)
     assert dev.popen.wait(60) == 0
-    subprocess.run([ctl, "app", "build", apps.drop_semantics(work / "transfer")], check=True, stdout=subprocess.DEVNULL)
-    words = ["--applications", "transfer.so", "--port", str(port), "--admin", "off"]
-    native = subprocess.run([ctl.parent / "maroon-node", *words], cwd=work / "transfer", stderr=subprocess.PIPE, text=True, timeout=60,
+    subprocess.run([ctl, "app", "example", "shop"], cwd=work, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([ctl, "app", "build", apps.drop_semantics(work / "shop")], check=True, stdout=subprocess.DEVNULL)
+    words = ["--applications", "shop.so", "--port", str(port), "--admin", "off"]
+    native = subprocess.run([ctl.parent / "maroon-node", *words], cwd=work / "shop", stderr=subprocess.PIPE, text=True, timeout=60,
                             check=False)
-    assert native.returncode and "a node takes its transfer.wasm, not its shared object" in native.stderr, native
+    assert native.returncode and "a node takes its shop.wasm, not its shared object" in native.stderr, native
 
 
 def without_schema(cluster, root):

@@ -8,20 +8,26 @@ from . import http
 from .process import Process, wait_until
 
 
+def is_free(port):
+    """Whether P, P + 10000 and P + 20000 are free for UDP, and P to P + 5 for TCP."""
+    try:
+        for step in (0, 10000, 20000):
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+                udp.bind(("127.0.0.1", port + step))
+        for step in range(6):
+            with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as tcp:
+                tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                tcp.bind(("127.0.0.1", port + step))
+    except OSError:
+        return False
+    return True
+
+
 def free_port():
-    """A port P with P, P + 10000 and P + 20000 free for UDP, and P to P + 5 for TCP."""
+    """Returns a port for which is_free holds."""
     for port in range(2000 + os.getpid() % 600 * 16, 12700):  # where the machine's network is used, others look at the same time
-        try:
-            for step in (0, 10000, 20000):
-                with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
-                    udp.bind(("127.0.0.1", port + step))
-            for step in range(6):
-                with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as tcp:
-                    tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                    tcp.bind(("127.0.0.1", port + step))
+        if is_free(port):
             return port
-        except OSError:
-            continue
     raise AssertionError("no free port")
 
 

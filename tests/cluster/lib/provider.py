@@ -38,11 +38,11 @@ class Provider(mock.Server):
         super().__init__(host=host)
 
     def work(self, method, message):
-        if method == "Deposit":
-            if message["account"].startswith("closed"):
+        if method == "Receive":
+            if message["payee"].startswith("closed"):
                 return 404, {"code": "not_found", "message": "no such account"}
-            self.credited[message["account"]] += int(message["amount"])
-            return 200, {"name": message["account"]}
+            self.credited[message["payee"]] += int(message["amount"])
+            return 200, {}
         order, cents = message["order"], int(message["cents"])
         if method == "Pay" and cents > 1000:
             return 400, {"code": "failed_precondition", "message": "card declined"}

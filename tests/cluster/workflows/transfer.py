@@ -1,78 +1,140 @@
-"""examples/transfer: two clusters, each the other's partner, send each other money while their nodes are killed. What was sent arrived
-once, or is back."""
-import threading
+"""examples/transfer: a cluster grows to three partitions while its gateway runs, and one of them hangs. With --limits: retries that end
+before keys expire, a full key store, and a gateway of ec82abc2."""
+import sys
+import time
+from concurrent import futures
 
 from lib import cluster as c
-from lib import http, local, scenario
-from lib.process import wait_until
-from lib.solo import Solo
+from lib import apps, http, local, released, scenario
+from lib.banks import OPENED, Banks, account
+from lib.process import Process, wait_until
 
-BANK = "transfer.v1.Transfer"
-TRANSFERS = 30
-OPENED = 1000  # of each account
+WAITING_CALLS, AT_ONCE = 100, 16
 
 
-class Bank:
-    """One node and one gateway."""
-
-    def __init__(self, cluster, name, module):
-        self.services = cluster.workdir / f"{name}.services"
-        self.services.write_text("# the partner is not there yet\n")
-        self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", self.services), folder=name)
-        self.address = self.solo.address
-        self.solo.deploy(module)
-        c.wait_listed(self.address, "transfer")
-
-    def join(self, partner):
-        self.services.write_text(f"[transfer.v1.Partner]\nurl = http://{partner.address}\nservice = {BANK}\npause-ms = 50\n")
-        wait_until(lambda: http.metrics(self.address)["maroon_outside_services"] == 1, 60, "the file is read again")
-        for name in ("ann", "bob"):
-            self.call("Open", {"name": name})
-            self.call("Deposit", {"account": name, "amount": OPENED})
-
-    def call(self, method, message, **options):
-        answer = http.call(self.address, BANK, method, message, timeout=120, **options)
-        assert answer.status == 200, (method, message, answer)
-        return answer.json()
-
-    def balance(self, name):
-        return int(self.call("Balance", {"name": name})["balance"])
-
-    def send(self, number):
-        """Of three transfers one is to nobody."""
-        to = ("ann", "bob", "nobody")[number % 3]
-        answer = http.call(self.address, BANK, "Send", {"from": "ann", "to": to, "amount": 1 + number}, timeout=120,
-                           headers={"Idempotency-Key": f"send {number}"})
-        wanted = (404, "no such account") if to == "nobody" else (200, None)
-        assert (answer.status, answer.json().get("message")) == wanted, (number, answer)
+def in_flight(bank, partition):
+    return http.metrics(bank.address)[f'maroon_outside_service_calls{{service="transfer.v1.Partner@{partition}"}}']
 
 
-def send_all(bank, done):
-    for number in range(TRANSFERS):
-        bank.send(number)
-    done.append(bank)
+def grow(banks):
+    first = banks.add()
+    first.send("ann", "bob", 5).expect(200)
+    refusal = first.send("ann", "p1.bob", 7).expect(400).json()
+    assert refusal["code"] == "invalid_argument" and "the setting partitions is 1" in refusal["message"], refusal
+    assert banks.balances() == {"ann": OPENED - 5, "bob": OPENED + 5} and banks.audit() == 1
+
+    banks.add()
+    banks.add()
+    banks.announce()
+    for source, bank in enumerate(banks):
+        for target in range(3):
+            bank.send(account(source, "ann"), account(target, "bob"), 1 + target).expect(200)
+            assert bank.send(account(source, "ann"), account(target, "eve"), 9).expect(404).json()["message"] == "no such account"
+    assert [bank.balance(account(number, "bob")) - OPENED for number, bank in enumerate(banks)] == [8, 6, 9]
+    assert banks.audit() == 10
+
+
+def hang(banks):
+    first, before = banks[0], banks.audit()
+    banks[2].gateway.pause()
+    with futures.ThreadPoolExecutor(WAITING_CALLS) as pool:
+        try:
+            waiting = [pool.submit(first.send, "ann", "p2.ann", 1) for _ in range(WAITING_CALLS)]
+            wait_until(lambda: first.ctl("task", "list").stdout.count("transfer.v1.Partner@2/Receive") == WAITING_CALLS, 120, "all calls wait")
+            wait_until(lambda: in_flight(first, 2) == AT_ONCE, 120, "the hung partition has all the calls that it may")
+            began = time.monotonic()
+            first.send("ann", "p1.ann", 1).expect(200)
+            banks[1].send("p1.ann", "ann", 1).expect(200)
+            print(f"two transfers beside {WAITING_CALLS} calls to a hung partition took {time.monotonic() - began:.3f} s")
+            assert not any(call.done() for call in waiting)
+        finally:
+            banks[2].gateway.resume()
+    assert [call.result().status for call in waiting] == [200] * WAITING_CALLS
+    assert banks.audit() == before + WAITING_CALLS + 2
 
 
 def transfer(cluster):
-    module = cluster.build_application(c.ROOT / "examples/transfer")
-    banks = [Bank(cluster, name, module) for name in ("north", "south")]
-    for bank, partner in zip(banks, reversed(banks)):
-        bank.join(partner)
-    done = []
-    senders = [threading.Thread(target=send_all, args=(bank, done)) for bank in banks]
-    for sender in senders:
-        sender.start()
-    for bank in banks:
-        before = bank.balance("ann")
-        wait_until(lambda: len(done) == 2 or bank.balance("ann") != before, 60, "money moves")
-        bank.solo.restart()
-    for sender in senders:
-        sender.join()
-    assert len(done) == 2, "each transfer had the outcome that it should"
-    sent = {name: sum(1 + number for number in range(TRANSFERS) if number % 3 == place) for place, name in enumerate(("ann", "bob"))}
-    for bank in banks:
-        assert bank.balance("ann") == OPENED - sent["bob"] and bank.balance("bob") == OPENED + sent["bob"], (bank.balance("ann"), sent)
+    banks = Banks(cluster)
+    banks.configure(banks.url, "timeout-ms = 600000\n")  # no timeout makes room for the other calls
+    grow(banks)
+    hang(banks)
+
+
+# ---- --limits ----
+
+def hold(banks, pool):
+    """A call in doubt is held long before the default retry-for-s. Its request arrives afterwards."""
+    first, second = banks
+    before = second.balance("p1.bob")
+    second.gateway.pause()
+    try:
+        call = pool.submit(first.send, "ann", "p1.bob", 3)
+        held = wait_until(lambda: first.ctl("task", "held").stdout.splitlines()[1:], 120, "the call is held")[0]
+    finally:
+        second.gateway.resume()
+    task, name = held.split()[:2]
+    assert name == "transfer.v1.Partner@1/Receive" and "retry-for-s" in held, held
+    first.ctl("task", "retry", task, "--yes")  # the receiver's span is longer in this test
+    call.result().expect(200)
+    assert second.balance("p1.bob") == before + 3
+
+
+def retries_end(banks, pool):
+    first = banks[0]
+    first.ctl("set", "idempotency-span-s", 4)
+    hold(banks, pool)
+    first.ctl("set", "idempotency-span-s", 86400)
+    schema = banks.module.with_suffix(".proto")
+    schema.write_text(schema.read_text().replace("rpc Receive(Credit) returns (Empty);",
+                                                 "rpc Receive(Credit) returns (Empty) { option (maroon.idempotency_span_s) = 4; }", 1))
+    first.deploy(apps.build(schema.parent))
+    hold(banks, pool)
+
+
+def keys_fill(banks, pool):
+    first, second = banks
+    second.ctl("set", "idempotency-keys", 16)
+    deposit = {"account": "p1.ann", "amount": 0}
+    assert 429 in (second.request("Deposit", deposit, **{"Idempotency-Key": str(n)}).status for n in range(17))
+    attempts = http.metrics(first.address)["maroon_outside_attempts_total"]
+    call = pool.submit(first.send, "ann", "p1.bob", 4)
+    wait_until(lambda: http.metrics(first.address)["maroon_outside_attempts_total"] > attempts + 6, 120, "the call outlasts its attempts")
+    assert not call.done()
+    second.ctl("set", "idempotency-keys", 1000)
+    call.result().expect(200)
+
+
+def old_gateway(banks, pool):
+    """It would send every call to the one URL that it has, and retry for too long."""
+    first, port = banks[0], local.free_port()
+    (first.workdir / "old.conf").write_text(banks.outside_file.read_text().replace("{partition}", "0"))
+    banks.outside_file.write_text("")
+    wait_until(lambda: http.metrics(first.address)["maroon_outside_services"] == 0, 60, "the new gateway makes no calls")
+    old = Process("old", [OLD[1], "--key-range", 2, "--http-port", port, *first.connect_flags, "--outside-file", "old.conf"], first.workdir)
+    banks.cluster.others.append(old.start())
+    wait_until(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, 120, "the old gateway is ready", alive=[old])
+    call = pool.submit(first.send, "ann", "p1.bob", 5)
+    wait_until(lambda: "which no gateway may call" in first.ctl("task", "list").stdout, 120, "the call is left alone", alive=[old])
+    assert http.metrics(f"127.0.0.1:{port}")["maroon_outside_attempts_total"] == 0
+    banks.configure(banks.url)
+    call.result().expect(200)
+
+
+def limits(cluster):
+    banks = Banks(cluster)
+    banks.configure(banks.url, "timeout-ms = 500\npause-ms = 50\npause-max-ms = 200\n")
+    banks.add()
+    banks.add()
+    banks.announce()
+    pool = futures.ThreadPoolExecutor(1)
+    for check in (keys_fill, retries_end, old_gateway):
+        check(banks, pool)
+    assert banks.audit() == 4
 
 
 if __name__ == "__main__":
-    scenario.application(transfer, root=False)
+    if "--limits" in sys.argv:
+        OLD = released.programs("ec82abc2")
+        scenario.application(limits, root=False, secure=False)
+    else:
+        scenario.application(transfer, root=False)
