@@ -19,7 +19,8 @@
 static struct version versions[2];
 static struct wasm_machine *machines[2];
 static struct feed *feed, *dump;
-static uint8_t trace; /* every byte of the next transaction's trace context; 0: it has none */
+static uint64_t identity; /* of the next cluster that is created; 0: the default */
+static uint8_t trace;     /* every byte of the next transaction's trace context; 0: it has none */
 
 static void open_version(int number, const char *path, const char *cache) {
     static uint8_t files[2][1 << 19];
@@ -61,6 +62,8 @@ static void create(uint32_t level) {
     struct runtime_config config = small_config();
     config.application_count = 0;
     config.ranges_max = 64;
+    if (identity != 0)
+        config.genesis_hash = wire_hash_blake2b(&identity, sizeof identity);
     config.idempotency_span_us = 5000000; /* results are forgotten while related calls run */
     config.machine = (struct runtime_machine){.find = find,
                                               .call = wasm_call,
@@ -70,7 +73,8 @@ static void create(uint32_t level) {
     replace(&feed, orders_feed_of(&config));
     orders_raise_level(feed, level != 0 ? level : wire_level_newest);
     orders_upload(feed, &versions[0]);
-    orders_upload(feed, &versions[1]);
+    if (memcmp(&versions[0].code, &versions[1].code, sizeof versions[0].code) != 0)
+        orders_upload(feed, &versions[1]);
     deploy(&versions[0], NULL);
 }
 
@@ -169,6 +173,11 @@ static void obey(const char *command, uint64_t number, char *words) {
     } else if (strcmp(command, "raise") == 0) {
         feed->controls[feed->control_count++] =
             (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, number};
+    } else if (strcmp(command, "set") == 0) {
+        feed->controls[feed->control_count++] =
+            (struct wire_control){WIRE_CONTROL_SETTING, WIRE_RANGE_NONE, number};
+    } else if (strcmp(command, "key") == 0) { /* of the next transaction; 0: none */
+        memcpy(feed->key, &number, sizeof number);
     } else if (strcmp(command, "crash") == 0) {
         replace(&feed, copy_of(feed));
     } else if (strcmp(command, "dump") == 0) {
@@ -179,6 +188,10 @@ static void obey(const char *command, uint64_t number, char *words) {
         print_result(count_system_rows(), 0, "", 0);
     } else if (strcmp(command, "trace") == 0) {
         trace = (uint8_t)number;
+    } else if (strcmp(command, "genesis") == 0) {
+        identity = number;
+    } else if (strcmp(command, "remove") == 0) {
+        print_result(0, orders_remove(feed, strsep(&words, "\n")).code, "", 0);
     } else if (strcmp(command, "pauses") == 0) {
         feed->pauses = (uint32_t)number;
     } else if (strcmp(command, "open") == 0) {

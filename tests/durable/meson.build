@@ -2,7 +2,7 @@ plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['play
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
 durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
 # With the planted bugs of offers, queues, cleanups, repair and traces. `make sim-mutants` builds it.
-executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, cleanup_sources, repair_sources,
+executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, destinations_sources, cleanup_sources, repair_sources,
   traces_sources, task_schema[0], c_args: '-DMAROON_MUTANTS',
   include_directories: runtime_inc, dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib, build_by_default: false)
 foreach version : ['1', '2']
@@ -11,6 +11,7 @@ foreach version : ['1', '2']
     command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 endforeach
 subdir('semantics_2')
+subdir('relay')
 test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '100'], suite: 'sim',
   timeout: 300, env: cluster_environment, depends: durable_model)
 transfers = []

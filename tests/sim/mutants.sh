@@ -57,6 +57,7 @@ test_of() {
     watch_*) echo watches ;;
     pending_*) echo reads ;;
     offer_* | cleanup_* | trace_*) echo model ;;
+    destination_*) echo destinations ;;
     queue_*) echo queues ;;
     workflow_*) echo repairs ;;
     *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;
@@ -81,7 +82,7 @@ run() {
         ;;
     watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
-    model | queues | repairs)
+    destinations | model | queues | repairs)
         ran=$((before + $2))
         echo "$ran" >"$counts/$1"
         failed=
