@@ -6,8 +6,8 @@
 #include "controlplane/control.h"
 
 void control_log_takeover(const struct mailbox_takeover *takeover);
-/* Logs that this node or a peer has diverged. */
 void control_log_handover(enum handover_reason reason);
+/* Logs that this node or a peer has diverged. */
 void control_log_difference(const struct mailbox_up *message);
 void control_log_ranges_full(const struct mailbox_up *message);
 /* The counts at the last report, initially zero. control_log_full logs the resources that have

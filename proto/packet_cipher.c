@@ -87,10 +87,6 @@ void packet_cipher_init(struct packet_cipher *ret_cipher, enum packet_suite suit
         memcpy(ret_cipher->state, key, PACKET_KEY_BYTES);
 }
 
-void packet_cipher_wipe(struct packet_cipher *cipher) {
-    sodium_memzero(cipher, sizeof *cipher);
-}
-
 /* intel-ipsec-mb may read 16 bytes of the nonce. */
 struct nonce {
     uint8_t bytes[16];

@@ -36,7 +36,6 @@ const char *packet_cipher_aes_library(void);
 
 void packet_cipher_init(struct packet_cipher *ret_cipher, enum packet_suite suite,
                         const uint8_t key[PACKET_KEY_BYTES]);
-void packet_cipher_wipe(struct packet_cipher *cipher);
 
 void packet_cipher_encrypt(const struct packet_cipher *cipher, uint64_t packet_number,
                            const uint8_t associated[PACKET_ASSOCIATED_BYTES], uint8_t *bytes,

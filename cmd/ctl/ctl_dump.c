@@ -347,7 +347,7 @@ static int prune(struct dump_command *c) {
     uint64_t seq;
     int error = named_by_etcd(c, named, &seq);
     if (!error)
-        error = dump_prune(&c->store, &c->key, (uint32_t)c->options->keep, c->options->grace_s,
+        error = dump_prune(&c->store, &c->key, 0, (uint32_t)c->options->keep, c->options->grace_s,
                            named, &pruned, c->text);
     if (error)
         return ctl_dump_failed(c, "dump prune", error);

@@ -71,9 +71,7 @@ static bool open_config(struct config *config, const struct admin_setup *setup, 
                       "%s has no configuration; declare a message with the option (maroon.config)",
                       name);
     config->plans.declared = config->types = descriptors_of_schema(config->schema, &config->plans);
-    for (uint32_t i = 0; config->types && i < config->types->message_count; i++)
-        if (!strcmp(config->types->messages[i].name, table->message->name))
-            config->type = &config->types->messages[i];
+    config->type = descriptors_message(config->types, table->message->name);
     return (config->type && plan_of(config->type)) || refuse_memory(config);
 }
 

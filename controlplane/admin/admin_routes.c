@@ -104,11 +104,7 @@ static enum MHD_Result reply_stretch(struct admin_request *request) {
 }
 
 static enum MHD_Result await_stretch(struct admin_request *request) {
-    if (request->answered)
-        return reply_stretch(request);
-    request->suspended = true;
-    admin_request_suspend(request);
-    return MHD_YES;
+    return request->answered ? reply_stretch(request) : admin_reply_later(request);
 }
 
 static enum MHD_Result get_salvage(struct admin *admin, struct admin_request *request) {

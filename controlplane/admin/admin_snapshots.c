@@ -113,9 +113,5 @@ enum MHD_Result admin_snapshots_get(struct admin *admin, struct admin_request *r
                                    "newer_than is not a number");
     snapshot_want(admin->setup.snapshot, newer_than,
                   admin_request_argument(request, "poll") ? POLL_MS : 0, on_snapshot, request);
-    if (request->answered)
-        return reply(request);
-    request->suspended = true;
-    admin_request_suspend(request);
-    return MHD_YES; /* called again when resumed */
+    return request->answered ? reply(request) : admin_reply_later(request);
 }

@@ -229,14 +229,9 @@ static int remove_unused(struct dump_store *store, const struct found *found,
     return error == MRN_ERR_UNSUPPORTED ? 0 : error; /* a store without such a list has none */
 }
 
-int dump_prune(struct dump_store *store, const struct dump_key *key, uint32_t keep,
-               uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned, char *text) {
-    return dump_prune_own(store, key, 0, keep, grace_s, named, ret_pruned, text);
-}
-
-int dump_prune_own(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
-                   uint32_t keep, uint64_t grace_s, const char *named,
-                   struct dump_pruned *ret_pruned, char *text) {
+int dump_prune(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
+               uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
+               char *text) {
     struct dump_listed *list = NULL;
     struct found found = {0};
     struct names used = {0};

@@ -35,14 +35,10 @@ struct dump_pruned {
  * is `named` (by etcd; "": none); removes the other
  * manifests, then objects that no kept dump uses and that were put more than grace_s before the
  * newest one, then what broken uploads left. What a dump being written puts is younger than
- * grace_s. Nothing is removed when a kept manifest cannot be read. */
-int dump_prune(struct dump_store *store, const struct dump_key *key, uint32_t keep,
-               uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned, char *text);
-
-/* The same, but removes nothing unless every manifest can be read and belongs to `cluster_id`.
- * Returns MRN_ERR_MISMATCH for another cluster's. */
-int dump_prune_own(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
-                   uint32_t keep, uint64_t grace_s, const char *named,
-                   struct dump_pruned *ret_pruned, char *text);
+ * grace_s. Nothing is removed when a kept manifest cannot be read. With a `cluster_id` other than
+ * 0, every manifest must be readable and belong to it; another cluster's gives MRN_ERR_MISMATCH. */
+int dump_prune(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
+               uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
+               char *text);
 
 #endif

@@ -40,8 +40,8 @@ static int prune_store(struct dump_store *store, const struct dump_key *key, uin
         return error;
     error = verify(store, key, job->newest, job->text);
     return error ? error
-                 : dump_prune_own(store, key, cluster_id, job->keep, GRACE_S, job->newest,
-                                  &job->pruned, job->text);
+                 : dump_prune(store, key, cluster_id, job->keep, GRACE_S, job->newest, &job->pruned,
+                              job->text);
 }
 
 static int prune(const struct control_config *config, uint64_t cluster_id,

@@ -215,7 +215,7 @@ struct peer {
     bool again;    /* it asked for the proposals above `sent`, acknowledged or not */
     /* candidate's view */
     uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq, pong_members_id;
-    bool pong_hears_leader, pong_amnesiac, pong_damaged;
+    bool pong_hears_leader, pong_amnesiac;
     uint8_t pong_flags;
     uint64_t result_seq;  /* to be compared when it is executed here; 0: none */
     uint64_t result_ns;   /* when it was heard */

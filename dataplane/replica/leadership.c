@@ -505,7 +505,6 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
     p->ping_ns = pong->sent_ns;
     p->pong_hears_leader = frame->flags & WIRE_PONG_HEARS_LEADER;
     p->pong_amnesiac = frame->flags & WIRE_PONG_AMNESIAC;
-    p->pong_damaged = frame->flags & WIRE_PONG_DAMAGED;
     p->pong_flags = frame->flags;
     p->pong_term = pong->term;
     p->pong_last_term = pong->last_term;

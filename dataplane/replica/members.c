@@ -122,7 +122,3 @@ struct wire_members replica_members_of_frame(const struct replica *r,
 bool replica_alone(const struct replica *r) {
     return !r->peer_mask;
 }
-
-uint8_t replica_peers(const struct replica *r) {
-    return r->peer_mask;
-}

@@ -13,7 +13,7 @@ static uint64_t asked_ns(const struct replica *r, uint32_t node) {
     if (node == r->config.index)
         return r->amnesiac || r->loading || replica_damaged(r) ? 0 : r->now_ns;
     if (!is_peer(r, node) || !p->pong_ns || p->pong_amnesiac ||
-        (p->pong_damaged && !MUTANT(repair_confirms_reads)))
+        (p->pong_flags & WIRE_PONG_DAMAGED && !MUTANT(repair_confirms_reads)))
         return 0;
     return MUTANT(read_dated_by_arrival) ? p->pong_ns : p->ping_ns;
 }

@@ -508,8 +508,7 @@ void replica_facts(const struct replica *replica, struct replica_facts *ret_fact
 bool replica_leads(const struct replica *replica);
 /* The leader needs a REPLICA_EVENT_ORDER with a new WIRE_ORDER_SECRET: once in each term, and hourly. */
 bool replica_wants_secret(const struct replica *replica);
-bool replica_alone(const struct replica *replica);    /* it has no peer */
-uint8_t replica_peers(const struct replica *replica); /* bit per node */
+bool replica_alone(const struct replica *replica); /* it has no peer */
 void replica_progress(const struct replica *replica, uint64_t *ret_commit_seq,
                       uint64_t *ret_exec_seq, uint64_t *ret_acknowledged_seq,
                       struct wire_hash *ret_result_hash);

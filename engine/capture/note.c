@@ -72,7 +72,7 @@ static void add_value(struct copying *c, const void *text, size_t length_bytes) 
 static void add_integer(struct copying *c, const struct schema_field *element, uint64_t bits) {
     char text[24];
     if (element->coding == SCHEMA_ZIGZAG)
-        bits = bits >> 1 ^ (0 - (bits & 1));
+        bits = pb_unzigzag(bits);
     if (element->kind == SCHEMA_INT32)
         bits = (uint64_t)(int64_t)(int32_t)bits;
     if (element->kind == SCHEMA_INT32 || element->kind == SCHEMA_INT64)

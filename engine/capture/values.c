@@ -304,8 +304,7 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
 static bool write_item(struct buffer *out, const struct field *field, const struct pb_reader *item,
                        bool quoted, uint32_t depth) {
     static const char *const BOOLS[][2] = {{"false", "true"}, {"\"false\"", "\"true\""}};
-    uint64_t number =
-        field->zigzag ? item->value.bits >> 1 ^ (0 - (item->value.bits & 1)) : item->value.bits;
+    uint64_t number = field->zigzag ? pb_unzigzag(item->value.bits) : item->value.bits;
     const struct bytes bytes = pb_bytes(item->value);
     float single;
     double wide;

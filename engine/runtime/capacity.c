@@ -20,14 +20,12 @@ static void add_calls(const struct runtime *runtime, struct runtime_capacity *ca
 void runtime_capacity(const struct runtime *runtime, struct runtime_capacity *ret_capacity) {
     struct runtime_capacity capacity = {
         .service_time_us = tasks_key_time_us(runtime),
-        .state_limit_bytes = runtime->rules.state_bytes,
         .state_used_bytes = runtime_growth_used_bytes(runtime),
         .indexes_bytes = runtime_indexes_bytes(runtime),
         .modules_bytes = runtime_catalogue_bytes(runtime),
         .keys = runtime_key_store_count(runtime),
         .keys_bytes = runtime_key_store_bytes(runtime),
         .keys_added = runtime->keys_added.count,
-        .keys_added_bytes = runtime->keys_added.bytes,
         .keys_added_byte_seconds = runtime->keys_added.byte_seconds,
     };
     capacity.rows_bytes =

@@ -9,8 +9,7 @@
 struct runtime;
 
 struct runtime_capacity {
-    uint64_t service_time_us; /* the clock by which keys expire */
-    uint64_t state_limit_bytes;
+    uint64_t service_time_us;  /* the clock by which keys expire */
     uint64_t state_used_bytes; /* the sum of the next six; it can exceed the limit */
     uint64_t rows_bytes, indexes_bytes, modules_bytes;
     uint64_t calls_bytes;    /* durable calls, with their external calls and compensations */
@@ -20,7 +19,7 @@ struct runtime_capacity {
     uint64_t keys, keys_bytes;
     /* Since the process started, modulo 2^64; zero below level 9. The last one adds up each key's
      * bytes times its span, so its rate per second is the size at which the store levels off. */
-    uint64_t keys_added, keys_added_bytes, keys_added_byte_seconds;
+    uint64_t keys_added, keys_added_byte_seconds;
 };
 
 /* O(tables). */

@@ -190,7 +190,7 @@ struct runtime {
     uint32_t partition, partitions;  /* the settings; 0 and 1 below FEATURE_PARTITIONS */
     struct key_indexes *key_indexes; /* runtime/state/key_store.h */
     struct {
-        uint64_t count, bytes, byte_seconds;
+        uint64_t count, byte_seconds;
     } keys_added; /* by this process (runtime/capacity.h) */
     struct ring_places key_places, key_bytes_places;
     struct table *tables; /* by number: those of the config's applications, then of deployed ones */
@@ -390,5 +390,15 @@ uint64_t runtime_context_transaction_most(const struct runtime *runtime);
 void runtime_context_close(struct runtime *runtime);
 void runtime_context_begin(struct mrn_context *context, const struct method_entry *method,
                            uint64_t id, uint64_t logical_time_us, uint64_t seed);
+
+/* Undoes the transaction's writes if it has failed, and otherwise keeps them. */
+static inline void runtime_transaction_end(struct runtime *runtime, enum mrn_code code) {
+    if (code != MRN_CODE_OK && (uint32_t)code != WIRE_CODE_BEGUN) {
+        runtime_state_undo(&runtime->state);
+        runtime_index_undo(&runtime->rows);
+    }
+    runtime_index_keep(&runtime->rows);
+    runtime_state_transaction_end(&runtime->state);
+}
 
 #endif

@@ -175,49 +175,6 @@ enum runtime_outcome runtime_result_find(const struct runtime *runtime, uint64_t
     return RUNTIME_EXECUTED;
 }
 
-struct entries {
-    runtime_entry_callback callback;
-    void *user;
-};
-
-static void entries_of(const struct entries *to, const struct table *table,
-                       const struct mrn_application *application, uint32_t number) {
-    for (uint32_t i = 0; i < runtime_table_count(table); i++) {
-        const uint8_t *entry = runtime_table_at(table, i);
-        to->callback(to->user, application, &application->tables[number], entry,
-                     entry + table->value_at);
-    }
-}
-
-static void rows_of(const struct entries *to, const struct row_table *table,
-                    const struct mrn_application *application, uint32_t number) {
-    uint64_t count = runtime_generations_count(&table->rows), row[ROW_WORDS];
-    for (uint64_t i = 0; i < count; i++) {
-        runtime_generations_at(&table->rows, i, row);
-        to->callback(to->user, application, &application->tables[number], row,
-                     (const uint8_t *)row + table->schema->key_bytes);
-    }
-}
-
-void runtime_entries(const struct runtime *runtime, runtime_entry_callback callback, void *user) {
-    const struct entries to = {callback, user};
-    const struct table *table = runtime->tables;
-    for (uint32_t a = 0; a < runtime->config.application_count; a++) {
-        const struct mrn_application *application = runtime->config.applications[a];
-        for (uint32_t t = 0; t < application->table_count; t++)
-            entries_of(&to, table++, application, t);
-    }
-    for (uint32_t a = 0; runtime->deployment != NULL && a < RUNTIME_CODES_MAX; a++) {
-        const struct mrn_application *application = runtime->deployment->applications[a].described;
-        for (uint32_t t = 0; application != NULL && t + 1 < application->table_count; t++)
-            rows_of(&to, runtime_deployed_rows(&runtime->deployment->applications[a], t),
-                    application, t);
-        if (application != NULL)
-            entries_of(&to, runtime->deployment->applications[a].rows.changes, application,
-                       application->table_count - 1);
-    }
-}
-
 /* Checks what a walk relies on before it walks: also called on regions that came from outside. */
 const char *runtime_check_by(const struct runtime *runtime, const struct runtime_crew *crew) {
     const struct region_header *header = region(runtime);

@@ -337,13 +337,7 @@ uint64_t runtime_ranges_over(const struct runtime *runtime);
  * Generation 0: none. */
 struct wire_members runtime_members(const struct runtime *runtime);
 
-/* Calls back for every entry of the applications' tables, table by table. */
-typedef void (*runtime_entry_callback)(void *user, const struct mrn_application *application,
-                                       const struct mrn_table_spec *table, const void *key,
-                                       const void *value);
-void runtime_entries(const struct runtime *runtime, runtime_entry_callback callback, void *user);
-
-/* As schema_convert, for such an entry with slots (schema/slots.h): reads their values into `memory`.
+/* As schema_convert, for a stored row with slots (schema/slots.h): reads their values into `memory`.
  * False: a value does not fit, or the memory is exhausted. */
 struct schema_conversion;
 struct schema_memory;

@@ -11,7 +11,6 @@
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
-#include "runtime/tasks/wake.h"
 #include "runtime/upcalls.h"
 
 /* Positions of indexes in tables.proto. */
@@ -80,7 +79,7 @@ static const void *scan_next(struct stored_call_scan *scan) {
 }
 
 uint64_t stored_row_hash(const struct stored_table *table, const void *key) {
-    return tasks_row_hash_in(table->runtime, table->rows, key);
+    return tasks_row_hash(table->runtime, table->rows, key);
 }
 
 /* ---- durable calls ---- */

@@ -76,9 +76,7 @@ static void type_open(struct table_type *type, const struct schema *schema,
     type->descriptors = descriptors_of_schema(schema, &type->plans);
     type->plans.declared = type->descriptors;
     type->plans.raw_known = true;
-    for (uint32_t i = 0; type->descriptors != NULL && i < type->descriptors->message_count; i++)
-        if (strcmp(type->descriptors->messages[i].name, table->message->name) == 0)
-            type->message = &type->descriptors->messages[i];
+    type->message = descriptors_message(type->descriptors, table->message->name);
 }
 
 static void type_close(struct table_type *type) {

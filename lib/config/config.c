@@ -52,7 +52,6 @@ static const char *bare(struct config_reader *reader, const struct config_key *k
     return text;
 }
 
-/* Sets one key; a stronger source read earlier keeps its value, but the weaker is checked too. */
 /* Whether it has ${NAME}, ${env:NAME} or ${file:PATH}. */
 static bool has_variable(const char *value) {
     static const char name[] =
@@ -63,6 +62,7 @@ static bool has_variable(const char *value) {
     return false;
 }
 
+/* Sets one key; a stronger source read earlier keeps its value, but the weaker is checked too. */
 int config_reader_set(struct config_reader *reader, int index, const char *name,
                       const char *value) {
     const struct config_key *key = &config_keys[index];

@@ -441,6 +441,14 @@ struct descriptors *descriptors_of_schema(const struct schema *schema, void *own
     return descriptors;
 }
 
+const ProtobufCMessageDescriptor *descriptors_message(const struct descriptors *descriptors,
+                                                      const char *name) {
+    for (uint32_t i = 0; descriptors != NULL && i < descriptors->message_count; i++)
+        if (strcmp(descriptors->messages[i].name, name) == 0)
+            return &descriptors->messages[i];
+    return NULL;
+}
+
 const ProtobufCMethodDescriptor *descriptors_method(const struct descriptors *descriptors,
                                                     const char *service, const char *name,
                                                     const struct http_rules **ret_routes) {

@@ -53,6 +53,9 @@ struct schema;
 struct descriptors *descriptors_of_schema(const struct schema *schema, void *owner);
 void descriptors_close(struct descriptors *descriptors);
 
+/* Returns NULL if no message has this full name. `descriptors` may be NULL. */
+const ProtobufCMessageDescriptor *descriptors_message(const struct descriptors *descriptors,
+                                                      const char *name);
 /* Returns NULL if there is no such method. `descriptors` and `ret_routes` may be NULL. */
 const ProtobufCMethodDescriptor *descriptors_method(const struct descriptors *descriptors,
                                                     const char *service, const char *name,

@@ -47,6 +47,10 @@ static inline size_t pb_length(struct bytes bytes) {
     return (size_t)(bytes.end - bytes.at);
 }
 
+static inline uint64_t pb_unzigzag(uint64_t bits) {
+    return bits >> 1 ^ (0 - (bits & 1));
+}
+
 /* As varint_take, but also fast for the ten bytes of a negative number. */
 __attribute__((always_inline)) static inline bool pb_read_varint(struct bytes *in, uint64_t *ret) {
     const uint8_t *next = NULL;
@@ -131,6 +135,26 @@ static inline struct pb_value pb_last(struct bytes message, uint32_t number) {
     for (struct pb_reader reader = {.rest = message}; pb_next(&reader);)
         if (reader.number == number)
             found = reader.value;
+    return found;
+}
+
+/* As pb_last, for a request that schema_decode reads too: that accepts tags and lengths which are
+ * padded beyond five bytes, where pb_next stops. */
+static inline struct pb_value pb_last_as_decoded(struct bytes in, uint32_t number,
+                                                 unsigned wire_type) {
+    struct pb_value found = {0}, value;
+    for (uint64_t tag; pb_read_varint(&in, &tag);) {
+        const bool is_delimited = (tag & 7) == PB_DELIMITED;
+        if (!pb_read_value(&in, is_delimited ? PB_VARINT : tag & 7, &value) ||
+            (is_delimited && value.bits > pb_length(in)))
+            break;
+        if (is_delimited) {
+            value.data = in.at;
+            in.at += value.bits;
+        }
+        if (tag == ((uint64_t)number << 3 | wire_type))
+            found = value;
+    }
     return found;
 }
 

@@ -1,23 +1,12 @@
 #include "schema/queue.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "schema/build.h"
+#include "schema/bytes.h"
 #include "schema/pb_reader.h"
 
 #define RATE_MAX 1000000
 
 enum { FIELD_KEY = 1, FIELD_CONCURRENCY, FIELD_RATE, FIELD_BACKLOG, FIELD_TOTAL, FIELD_END };
-
-__attribute__((format(printf, 2, 3))) static bool refuse(char ret_error[SCHEMA_ERROR_BYTES],
-                                                         const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(ret_error, SCHEMA_ERROR_BYTES, format, arguments);
-    va_end(arguments);
-    return false;
-}
 
 static bool read_key(struct bytes name, const struct schema_message *request,
                      struct schema_queue *queue, char ret_error[SCHEMA_ERROR_BYTES]) {
@@ -30,15 +19,15 @@ static bool read_key(struct bytes name, const struct schema_message *request,
             queue->key = &request->fields[i];
     const struct schema_field *field = queue->key;
     if (field == NULL)
-        return refuse(ret_error, "the key \"%.*s\" is not a field of %s", (int)length, name.at,
-                      request->name);
+        return bytes_say(ret_error, "the key \"%.*s\" is not a field of %s", (int)length, name.at,
+                         request->name);
     if (field->max_count > 0 || field->element != NULL || field->choice != 0 ||
         field->kind == SCHEMA_MESSAGE || field->kind == SCHEMA_FLOAT ||
         field->kind == SCHEMA_DOUBLE)
-        return refuse(ret_error,
-                      "the key \"%s\" must be a single string, bytes, integer, enum or bool, "
-                      "outside any oneof",
-                      field->name);
+        return bytes_say(ret_error,
+                         "the key \"%s\" must be a single string, bytes, integer, enum or bool, "
+                         "outside any oneof",
+                         field->name);
     return true;
 }
 
@@ -57,10 +46,11 @@ static bool read_rate(struct bytes text, struct schema_queue *queue,
         count = count * 10 + (*at - '0');
     if (count == 0 || count > RATE_MAX || length >= sizeof queue->rate || text.end - at != 2 ||
         at[0] != '/' || unit_us(at[1]) == 0)
-        return refuse(ret_error,
-                      "the rate \"%.*s\" must be a number from 1 to %d and a unit, as in \"10/s\", "
-                      "\"30/m\" or \"100/h\"",
-                      length < 40 ? (int)length : 40, text.at, RATE_MAX);
+        return bytes_say(
+            ret_error,
+            "the rate \"%.*s\" must be a number from 1 to %d and a unit, as in \"10/s\", "
+            "\"30/m\" or \"100/h\"",
+            length < 40 ? (int)length : 40, text.at, RATE_MAX);
     queue->interval_us = (unit_us(at[1]) + count - 1) / count;
     memcpy(queue->rate, text.at, length);
     return true;
@@ -78,16 +68,18 @@ bool schema_queue_read(const void *options, const struct schema_method *method,
     if (queue.backlog == 0)
         queue.backlog = queue.total_backlog;
     if (!method->durable)
-        return refuse(ret_error, "only durable methods have queues; add `option (maroon.durable) "
-                                 "= true`");
+        return bytes_say(ret_error,
+                         "only durable methods have queues; add `option (maroon.durable) "
+                         "= true`");
     if (!read_key(pb_bytes(values[FIELD_KEY]), method->request, &queue, ret_error) ||
         !read_rate(pb_bytes(values[FIELD_RATE]), &queue, ret_error))
         return false;
     if (queue.concurrency == 0 && queue.interval_us == 0)
-        return refuse(ret_error, "it limits nothing; set `concurrency`, `rate` or both");
+        return bytes_say(ret_error, "it limits nothing; set `concurrency`, `rate` or both");
     if (queue.backlog > queue.total_backlog)
-        return refuse(ret_error, "backlog is %u, but total_backlog is only %u; raise total_backlog",
-                      queue.backlog, queue.total_backlog);
+        return bytes_say(ret_error,
+                         "backlog is %u, but total_backlog is only %u; raise total_backlog",
+                         queue.backlog, queue.total_backlog);
     *ret_queue = queue;
     return true;
 }

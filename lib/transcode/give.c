@@ -13,10 +13,6 @@ static void give_signed(struct give *g, int64_t value, bool quoted) {
                        quoted);
 }
 
-static int64_t unzigzag(uint64_t bits) {
-    return (int64_t)(bits >> 1 ^ (0 - (bits & 1)));
-}
-
 static void give_enum(struct give *g, const ProtobufCEnumDescriptor *type, int value) {
     const ProtobufCEnumValue *v = protobuf_c_enum_descriptor_get_value(type, value);
     if (v)
@@ -39,10 +35,12 @@ __attribute__((always_inline)) static inline void give_value(struct give *g,
         return;
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SFIXED32: give_signed(g, (int32_t)low, false); return;
-    case PROTOBUF_C_TYPE_SINT32: give_signed(g, unzigzag(low), false); return;
+    case PROTOBUF_C_TYPE_SINT32: give_signed(g, (int64_t)pb_unzigzag(low), false); return;
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SFIXED64: give_signed(g, (int64_t)value.bits, !g->bare_integers); return;
-    case PROTOBUF_C_TYPE_SINT64: give_signed(g, unzigzag(value.bits), !g->bare_integers); return;
+    case PROTOBUF_C_TYPE_SINT64:
+        give_signed(g, (int64_t)pb_unzigzag(value.bits), !g->bare_integers);
+        return;
     case PROTOBUF_C_TYPE_BOOL: buffer_add_text(&g->out, low ? "true" : "false"); return;
     case PROTOBUF_C_TYPE_ENUM:
         if (field->is_null)

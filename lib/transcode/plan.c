@@ -275,11 +275,8 @@ const struct plan_type *plan_find(const struct plan *plan, const char *name) {
         if (!strcmp(plan->types[t].shape.name, name))
             return &plan->types[t];
     const struct plan_owner *owner = plan->root->reserved1;
-    const struct descriptors *declared = owner ? owner->declared : NULL;
-    for (uint32_t i = 0; declared && i < declared->message_count; i++)
-        if (!strcmp(declared->messages[i].name, name)) {
-            const struct plan *other = plan_of(&declared->messages[i]);
-            return other ? other->types : NULL;
-        }
-    return NULL;
+    const ProtobufCMessageDescriptor *declared =
+        descriptors_message(owner ? owner->declared : NULL, name);
+    const struct plan *other = declared ? plan_of(declared) : NULL;
+    return other ? other->types : NULL;
 }

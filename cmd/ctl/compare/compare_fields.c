@@ -53,7 +53,7 @@ static const struct schema_field *element_of(const struct schema_field *field) {
 static void show_number(const struct schema_field *field, uint64_t bits,
                         char ret_text[COMPARE_VALUE_BYTES]) {
     if (field->coding == SCHEMA_ZIGZAG)
-        bits = bits >> 1 ^ (0 - (bits & 1));
+        bits = pb_unzigzag(bits);
     const union pb_scalar wide = {.u64 = bits}, narrow = {.u32 = (uint32_t)bits};
     const char *name = field->kind == SCHEMA_BOOL ? (bits ? "true" : "false")
                        : field->kind == SCHEMA_ENUM

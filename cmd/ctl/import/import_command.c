@@ -125,9 +125,7 @@ static bool open_table(struct job *job, const struct buffer *set) {
         job->table.row_max_bytes = import_row_max_bytes(&job->about);
         snprintf(job->name, sizeof job->name, "%s.%s", job->schema->name,
                  schema_table_name(job->schema, job->table.schema));
-        for (uint32_t i = 0; i < job->descriptors->message_count; i++)
-            if (!strcmp(job->descriptors->messages[i].name, job->table.schema->message->name))
-                job->table.type = &job->descriptors->messages[i];
+        job->table.type = descriptors_message(job->descriptors, job->table.schema->message->name);
     }
     if (!job->table.type)
         fputs("maroonctl: the application's schema cannot be read; upgrade maroonctl\n", stderr);

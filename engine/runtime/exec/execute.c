@@ -219,16 +219,6 @@ static inline void transaction_begin(struct execution *execution, const struct m
                           execution->seed);
 }
 
-/* What a call that failed has written is undone. */
-static inline void transaction_end(struct runtime *runtime, enum mrn_code code) {
-    if (code != MRN_CODE_OK && (uint32_t)code != WIRE_CODE_BEGUN) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
-}
-
 /* For a method that no application has. */
 __attribute__((noinline, cold)) static enum mrn_code
 execute_unlisted(struct execution *execution, uint64_t id, const struct request *request) {
@@ -241,7 +231,7 @@ execute_unlisted(struct execution *execution, uint64_t id, const struct request 
         return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");
     transaction_begin(execution, method, id);
     enum mrn_code code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
-    transaction_end(runtime, code);
+    runtime_transaction_end(runtime, code);
     return code;
 }
 
@@ -286,7 +276,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (code == MRN_CODE_OK && tasks && method->schema->durable)
         code = tasks_step_finish(&runtime->context);
     bool stores = request->keyed && runtime_idempotency_admit(runtime, &code);
-    transaction_end(runtime, code);
+    runtime_transaction_end(runtime, code);
     if (stores)
         runtime_idempotency_store(runtime, &request->extension, code);
     return code;
@@ -438,7 +428,7 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
             runtime_results_low_water(runtime, interval->range_offset, header.low_water);
         transaction_begin(execution, method, id);
         enum mrn_code code = runtime_handle(&runtime->context, request, length_bytes);
-        transaction_end(runtime, code);
+        runtime_transaction_end(runtime, code);
         if (runtime->state.failed)
             break;
         report_count(stats, code);

@@ -239,9 +239,8 @@ int snapshot_cursor_load(struct snapshot_cursor *cursor, const struct snapshot_p
     return 0;
 }
 
-/* Loads the next batch of pages that are stored from `first_file` on. Returns 1, or 0 if it is the
- * last. */
-static int load_next(struct snapshot_cursor *cursor, uint32_t first_file) {
+/* Leaves the batch in `unread`, for the stream. */
+int snapshot_cursor_verify(struct snapshot_cursor *cursor, uint32_t first_file) {
     struct snapshot_page pages[SNAPSHOT_BATCH_PAGES] = {0};
     uint32_t count = 0;
     int more = 1;
@@ -255,10 +254,6 @@ static int load_next(struct snapshot_cursor *cursor, uint32_t first_file) {
     return error ? error : more;
 }
 
-int snapshot_cursor_verify(struct snapshot_cursor *cursor, uint32_t first_file) {
-    return load_next(cursor, first_file);
-}
-
 static int stream_fill(struct snapshot_cursor *cursor) {
     const uint64_t end_mark = SNAPSHOT_PAGE_END;
     int more = 0;
@@ -269,7 +264,7 @@ static int stream_fill(struct snapshot_cursor *cursor) {
         cursor->stream = STREAM_PAGES;
         break;
     case STREAM_PAGES:
-        more = load_next(cursor, 0);
+        more = snapshot_cursor_verify(cursor, 0);
         cursor->stream = more ? STREAM_PAGES : STREAM_TAIL;
         break;
     case STREAM_TAIL:

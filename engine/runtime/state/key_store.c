@@ -286,7 +286,6 @@ void runtime_key_store_add(struct runtime *runtime, const struct stored_key *key
     head->count++;
     head->used_bytes += cost_bytes(key);
     runtime->keys_added.count++;
-    runtime->keys_added.bytes += cost_bytes(key);
     runtime->keys_added.byte_seconds += cost_bytes(key) * (span_us_of(runtime, number) / 1000000);
 }
 

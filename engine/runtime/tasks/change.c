@@ -273,12 +273,7 @@ bool tasks_order_transaction(struct runtime *runtime, const struct method_entry 
     runtime_context_begin(context, method, 0, epoch->logical_time_us, 0);
     enum mrn_code code = runtime_handle(context, (const uint8_t *)epoch->order + offset_bytes,
                                         epoch->order_bytes - offset_bytes);
-    if (code != MRN_CODE_OK) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
+    runtime_transaction_end(runtime, code);
     if (code == MRN_CODE_OK)
         tasks_observe_kept(runtime);
     else

@@ -46,8 +46,7 @@ bool tasks_step_inline(struct task_step *step) {
     tasks_take_back(runtime, &step->task);
     if (!runtime->admits)
         tasks_check_room(runtime);
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
+    runtime_transaction_end(runtime, MRN_CODE_OK);
     report_step(runtime, step->made);
     runtime_state_transaction_begin(&runtime->state);
     tasks_lend(runtime, &step->task);

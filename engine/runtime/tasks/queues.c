@@ -8,6 +8,8 @@
 #include "runtime/exec/observe.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
+#include "schema/bytes.h"
+#include "schema/join.h"
 #include "schema/pb_reader.h"
 
 #define CARRY_US 100000 /* of the rate that a late start has left unused */
@@ -92,13 +94,9 @@ static void count_call(struct runtime *runtime, const struct maroon_queue_call *
 /* ---- the key of a request ---- */
 
 static struct pb_value find_value(const struct schema_field *field, struct bytes request) {
-    const unsigned wire_type = field->coding == SCHEMA_DELIMITED ? PB_DELIMITED
-                               : field->coding != SCHEMA_FIXED   ? PB_VARINT
-                               : field->value_bytes == 8         ? PB_FIXED64
-                                                                 : PB_FIXED32;
     struct pb_value value = {0};
     for (struct pb_reader reader = {.rest = request}; pb_next(&reader);)
-        if (reader.number == field->number && reader.wire_type == wire_type)
+        if (reader.number == field->number && reader.wire_type == wire_of(field))
             value = reader.value;
     return value;
 }
@@ -110,7 +108,7 @@ static void print_number(const struct schema_field *field, uint64_t bits, char *
     if (is_narrow)
         bits = (uint32_t)bits;
     if (field->coding == SCHEMA_ZIGZAG)
-        bits = bits >> 1 ^ (0 - (bits & 1));
+        bits = pb_unzigzag(bits);
     if (field->kind == SCHEMA_BOOL)
         snprintf(ret_text, room_bytes, "%s", bits != 0 ? "true" : "false");
     else if (field->kind == SCHEMA_UINT32 || field->kind == SCHEMA_UINT64)
@@ -143,14 +141,6 @@ static void read_key(const struct schema_field *field, struct bytes request,
                  (uint32_t)key->id);
 }
 
-/* The request may be that of another version, in which the field is absent or not a key. */
-static const struct schema_field *key_field(const struct schema_message *request, uint32_t number) {
-    for (uint32_t i = 0; i < request->field_count; i++)
-        if (request->fields[i].number == number)
-            return &request->fields[i];
-    return NULL;
-}
-
 /* ---- new calls ---- */
 
 static bool find_queue(const struct runtime *runtime, const struct schema_method *method,
@@ -169,7 +159,8 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
     if (!ret_ticket->has_queue)
         return;
     struct maroon_queue_key fresh = {.method = queue->method, .due_us = QUEUE_NEVER};
-    read_key(key_field(method->request, queue->key_number), bytes_of(request, request_bytes),
+    /* The request may be that of another version, in which the field is absent or not a key. */
+    read_key(join_find(method->request, queue->key_number), bytes_of(request, request_bytes),
              &fresh);
     fresh.id = later_of(fresh.id ^ queue->method, 1);
     while (tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, fresh.id, key) &&

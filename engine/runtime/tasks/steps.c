@@ -692,12 +692,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         code = module_system(context, succeed, &ending);
     }
     bool waits = (uint32_t)code == WIRE_CODE_BEGUN;
-    if (!waits && code != MRN_CODE_OK) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
+    runtime_transaction_end(runtime, code);
     if (!waits && code != MRN_CODE_OK && !tasks_park(runtime, step, code) &&
         !tasks_block(runtime, step, schema, code))
         failed(execution, code);
@@ -712,12 +707,7 @@ bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user
     runtime_state_transaction_begin(&runtime->state);
     runtime->context.arena_used_bytes = 0;
     enum mrn_code code = module_system(&runtime->context, function, user);
-    if (code != MRN_CODE_OK) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
+    runtime_transaction_end(runtime, code);
     if (code == MRN_CODE_OK)
         tasks_observe_kept(runtime);
     return code == MRN_CODE_OK;

@@ -279,8 +279,10 @@ static inline bool tasks_waits_for_any(uint32_t flags) {
 }
 /* Whether a watched row has already changed, and so completes a wait with these flags. */
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
-/* Returns the hash of a stored row's table and key. */
-uint64_t tasks_row_hash(const struct row_table *table, const void *stored);
+/* Returns the hash of a stored row's table and key, by which waiting calls and the readers' stored
+ * indexes find it. It must not change. Anywhere. */
+uint64_t tasks_row_hash(const struct runtime *runtime, const struct row_table *table,
+                        const void *stored);
 /* Returns the place of the first watched row that changed before this position in the queue, or
  * `otherwise`. Anywhere. */
 uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,

@@ -44,11 +44,12 @@ uint32_t mrn_task_watch(uint32_t table, const void *row) {
     (void)module_read_stored(t, row, stored);
     watch->table = t;
     watch->seen = module_change_of(t->code, row);
-    watch->row = (struct maroon_watch){.row = tasks_row_hash(t, stored),
-                                       .task = step->task.id,
-                                       .place = step->task.places++,
-                                       .table = table,
-                                       .key_bytes = t->code->key_bytes};
+    watch->row =
+        (struct maroon_watch){.row = tasks_row_hash(module_current->context->runtime, t, stored),
+                              .task = step->task.id,
+                              .place = step->task.places++,
+                              .table = table,
+                              .key_bytes = t->code->key_bytes};
     memcpy(watch->key, row, t->code->key_bytes);
     if (t->code->key_bytes <= sizeof watch->row.key)
         memcpy(watch->row.key, row, t->code->key_bytes);

@@ -4,7 +4,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
-#include "runtime/tasks/wake.h"
+#include "runtime/tasks/tasks.h"
 
 __extension__ typedef unsigned __int128 wide;
 
@@ -35,19 +35,15 @@ static uint64_t field_hash(const struct schema_field *field, const uint8_t *at, 
     return mix(hash, length_bytes);
 }
 
-uint64_t tasks_row_hash_in(const struct runtime *runtime, const struct row_table *table,
-                           const void *stored) {
+uint64_t tasks_row_hash(const struct runtime *runtime, const struct row_table *table,
+                        const void *stored) {
     const struct schema_table *schema = table->schema;
-    uint64_t hash = table->rows.list[0].rows->state != NULL ? table->lasting : 0;
+    uint64_t hash;
     memcpy(&hash, runtime->config.origin_hash.bytes, sizeof hash);
     hash = mix(hash, table->lasting);
     for (uint32_t i = 0; i < schema->key_count; i++)
         hash = field_hash(schema->key[i], (const uint8_t *)stored + schema->key[i]->offset, hash);
     return hash;
-}
-
-uint64_t tasks_row_hash(const struct row_table *table, const void *stored) {
-    return tasks_row_hash_in(module_current->context->runtime, table, stored);
 }
 
 static bool is_watched(struct runtime *runtime, uint64_t row) {
@@ -60,7 +56,7 @@ static bool is_watched(struct runtime *runtime, uint64_t row) {
 void tasks_wake(struct runtime *runtime, const struct row_table *table, const void *stored) {
     if (module_current->application == tasks_application(runtime))
         return;
-    uint64_t row = tasks_row_hash(table, stored);
+    uint64_t row = tasks_row_hash(runtime, table, stored);
     if (!is_watched(runtime, row) || MUTANT(wake_up_lost))
         return;
     const struct row_application *before = module_enter(tasks_application(runtime));

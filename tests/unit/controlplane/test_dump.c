@@ -357,15 +357,15 @@ static void test_prune(void **state) {
              "mkdir -p %s/objects/chunks/ab && echo x > %s/objects/chunks/ab/ab%062d", here.dir,
              here.dir, 7);
     assert_int_equal(system(command), 0);
-    assert_int_equal(dump_prune(&store, &no_key, 2, 3600, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 3600, "", &pruned, text), 0);
     assert_int_equal(pruned.manifests, 3);
     assert_int_equal(pruned.objects, 0); /* all young */
     assert_true(pruned.young > 0);
     snprintf(command, sizeof command, "find %s -exec touch -d '3 days ago' {} +", here.dir);
     assert_int_equal(system(command), 0); /* as after a jump of the clock */
-    assert_int_equal(dump_prune(&store, &no_key, 2, 3600, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 3600, "", &pruned, text), 0);
     assert_int_equal(pruned.objects, 0);
-    assert_int_equal(dump_prune(&store, &no_key, 2, 0, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 0, "", &pruned, text), 0);
     assert_true(pruned.objects > 0);
     struct dump_listed *list;
     uint32_t count;
@@ -376,7 +376,7 @@ static void test_prune(void **state) {
         assert_int_equal(dump_read(&store, &no_key, list[i].path, "", NULL, NULL, NULL, text), 0);
     expect_back(&store, &no_key, list[1].path);
     free(list);
-    assert_int_equal(dump_prune(&store, &no_key, 2, 0, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 0, "", &pruned, text), 0);
     assert_int_equal(pruned.objects + pruned.manifests, 0); /* nothing orphaned is left */
     dump_store_close(&store);
 }
@@ -426,7 +426,7 @@ static void test_a_writer_killed_at_any_point(void **state) {
     }
     assert_true(moved >= 3 && killed >= 1);
     struct dump_pruned pruned;
-    assert_int_equal(dump_prune(&store, &no_key, 1, 0, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
     assert_int_equal(dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text), 0);
     dump_store_close(&store);
 }
@@ -692,7 +692,7 @@ static void test_what_the_newest_dump_lost_is_sent_anew(void **state) {
             write_snapshot(++seq, 1);
             assert_int_equal(write_dump(&writer, &report), 0);
             uint64_t previous = seq;
-            assert_int_equal(dump_prune(&store, &no_key, 1, 0, "", &pruned, text), 0);
+            assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
             snprintf(command, sizeof command, harms[i], here.dir);
             assert_int_equal(system(command), 0);
             if (fresh)
@@ -773,7 +773,7 @@ static void test_prune_of_two_dumps_of_one_epoch(void **state) {
         open_store(&store, here.url);
         assert_int_equal(dump_latest(&store, path, &seq, text), 0);
         assert_int_equal(strcmp(path, report.path) == 0, !other);
-        assert_int_equal(dump_prune(&store, &no_key, 1, 0, "", &pruned, text), 0);
+        assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
         assert_int_equal(pruned.manifests, 1);
         assert_int_equal(dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text), 0);
         dump_store_close(&store);
@@ -815,7 +815,7 @@ static void test_a_dump_under_way_can_be_seen(void **state) {
     assert_string_equal(mark, "");
     dump_mark_put(&store, 1, 5, 7);
     assert_int_equal(dump_store_wait(&store), 0);
-    assert_int_equal(dump_prune(&store, &no_key, 1, 0, "", &pruned, text), 0);
+    assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
     dump_mark_get(&store, mark, &node);
     assert_string_equal(mark, "");
     dump_state_free(&writer.state);
