@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 from repairs import name_id
-from runtime import Runtime, decode, fields, items
+from runtime import Runtime, decode, encode, fields, items
 
 JOBS, TASKS = "queued.v1.Jobs", "maroon.v1.Tasks"
 SECOND = 1_000_000
@@ -25,6 +25,8 @@ LIMITS = {1: {OUTER: Limits(1, 0, 4, 7), INNER: Limits(2, SECOND // 5, 5), PACED
           2: {OUTER: Limits(3, 0, 3), INNER: Limits(1, 0, 8), PACED: Limits(0, 3 * SECOND)}}
 ROUTES = [[OUTER], [OUTER], [INNER], [PACED], [PACED], [OUTER, INNER], [OUTER, PLAIN, INNER, PACED], [PLAIN, OUTER], [PLAIN, INNER]] * 2
 ROUTES += [[OUTER, OUTER], [OUTER, INNER, OUTER], [INNER, PLAIN, OUTER], [OUTER, PLAIN, OUTER]]  # these could deadlock
+# An unknown field whose tag or length takes six bytes. The decoder accepts it, so it must not hide the key.
+PADDED = b"", bytes.fromhex("f8808080800000"), bytes.fromhex("7a81808080800000")
 
 
 @dataclasses.dataclass
@@ -165,7 +167,8 @@ class World:
                                     len(queued) >= limits.total + self.free_slots(key))
         request = {1: job, 2: tenant, 3: route, 4: self.random.choice((0, 1, 400, 3000)), 5: delay_ms,
                    6: int(self.random.random() < 0.15), 7: int(self.random.random() < 0.1), 8: int(self.random.random() < 0.3)}
-        sent = self.runtime.submit(JOBS, "Spawn" if spawns else METHODS[route[0]], request)
+        padded = PADDED[job // 10 % len(PADDED)] + encode(request)
+        sent = self.runtime.command("submit", 0, JOBS, "Spawn" if spawns else METHODS[route[0]], padded.hex())[-1][0]
 
         def accept(results):
             code, data = next(result[1:] for result in results if result[0] == sent)

@@ -94,11 +94,7 @@ static void count_call(struct runtime *runtime, const struct maroon_queue_call *
 /* ---- the key of a request ---- */
 
 static struct pb_value find_value(const struct schema_field *field, struct bytes request) {
-    struct pb_value value = {0};
-    for (struct pb_reader reader = {.rest = request}; pb_next(&reader);)
-        if (reader.number == field->number && reader.wire_type == wire_of(field))
-            value = reader.value;
-    return value;
+    return pb_last_as_decoded(request, field->number, wire_of(field));
 }
 
 /* A number has several encodings, and only one text. */
