@@ -82,6 +82,8 @@ void ctl_http_close(void);
  * as no answer on the paths of the admin API, and is reported once on stderr. So are a failed
  * TLS handshake and a refused identity. */
 long ctl_http(const char *address, const char *method, const char *path, char **ret_body);
+/* Returns the body of a successful GET, which the caller frees, or NULL. */
+json_t *ctl_http_json(const char *address, const char *path);
 
 long ctl_http_wait(const char *address, const char *method, const char *path, uint32_t timeout_ms,
                    char **ret_body);

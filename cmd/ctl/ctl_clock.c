@@ -99,11 +99,8 @@ int ctl_clock_rewind(const struct ctl_options *options) {
 }
 
 void ctl_clock_confirm_waiting(const struct ctl_options *options) {
-    char *body = NULL;
-    bool responds = ctl_http(options->nodes[0], "GET", "/v1/status", &body) == 200 && body;
-    json_t *status = responds ? json_loads(body, 0, NULL) : NULL;
+    json_t *status = ctl_http_json(options->nodes[0], "/v1/status");
     if (json_is_true(json_object_get(json_object_get(status, "clock"), "jumpWaits")))
         (void)submit(options, "confirm");
     json_decref(status);
-    free(body);
 }

@@ -207,12 +207,9 @@ bool ctl_discovery_is_one_cluster(const struct ctl_options *options) {
     const char *first = NULL;
     uint64_t first_id = 0;
     for (int i = 0; options->node_count > 1 && i < options->node_count; i++) {
-        char *body = NULL;
-        const long code = ctl_http(options->nodes[i], "GET", "/v1/status", &body);
-        json_t *status = code == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        json_t *status = ctl_http_json(options->nodes[i], "/v1/status");
         const uint64_t id = ctl_number(status, "clusterId");
         json_decref(status);
-        free(body);
         if (!first_id) {
             first = options->nodes[i];
             first_id = id;

@@ -25,6 +25,13 @@ long ctl_http(const char *address, const char *method, const char *path, char **
     return ctl_http_wait(address, method, path, TIMEOUT_MS, ret_body);
 }
 
+json_t *ctl_http_json(const char *address, const char *path) {
+    char *body = NULL;
+    json_t *json = ctl_http(address, "GET", path, &body) == 200 ? json_loads(body, 0, NULL) : NULL;
+    free(body);
+    return json;
+}
+
 static struct server {
     char address[208];
     bool is_node, reported;

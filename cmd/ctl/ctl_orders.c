@@ -16,11 +16,7 @@
 void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed) {
     *ret_listed = (struct ctl_listed){.count = options->node_count, .leader = -1};
     for (int i = 0; i < options->node_count; i++) {
-        char *body = NULL;
-        json_t *node = NULL;
-        if (ctl_http(options->nodes[i], "GET", "/v1/applications", &body) == 200 && body)
-            node = json_loads(body, 0, NULL);
-        free(body);
+        json_t *node = ctl_http_json(options->nodes[i], "/v1/applications");
         ret_listed->nodes[i] = node;
         ret_listed->answered += node != NULL;
         if (json_is_true(json_object_get(node, "leads")))

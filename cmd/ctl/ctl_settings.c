@@ -165,12 +165,9 @@ static const json_t *find_setting(const json_t *answer, const char *name) {
 uint64_t ctl_setting(const struct ctl_options *options, const char *name) {
     uint64_t value = 0;
     for (int i = 0; i < options->node_count && value == 0; i++) {
-        char *body = NULL;
-        long status = ctl_http(options->nodes[i], "GET", "/v1/settings", &body);
-        json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        json_t *answer = ctl_http_json(options->nodes[i], "/v1/settings");
         value = ctl_number(find_setting(answer, name), "value");
         json_decref(answer);
-        free(body);
     }
     return value;
 }

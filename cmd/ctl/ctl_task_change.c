@@ -50,38 +50,25 @@ static bool order_id(const struct ctl_options *options, const char *change, uint
     return order(options, change, query, 0, ret_changed);
 }
 
-struct batch {
-    const struct ctl_options *options;
-    const char *change;
-    uint64_t count;
-};
-
 /* In portions, so that other calls continue meanwhile. */
-static bool change_on_nodes(struct batch *batch, const char *query) {
+bool ctl_task_send(const struct ctl_options *options, const char *change, const char *query,
+                   uint64_t *count) {
     struct changed changed = {0};
     do {
-        if (!order(batch->options, batch->change, query, changed.after, &changed))
+        if (!order(options, change, query, changed.after, &changed))
             return false;
-        batch->count += changed.count;
-        ctl_progress(PROGRESS_LABEL, batch->count, 0, "changed");
+        *count += changed.count;
+        ctl_progress(PROGRESS_LABEL, *count, 0, "changed");
     } while (changed.after);
     return true;
 }
 
-bool ctl_task_send(const struct ctl_options *options, const char *change, const char *query,
-                   uint64_t *count) {
-    struct batch batch = {options, change, *count};
-    bool done = change_on_nodes(&batch, query);
-    *count = batch.count;
-    return done;
-}
-
 /* `task resume --reconciled` does this first, so that the resumed calls hold nothing. */
 static bool reconcile(const struct ctl_options *options, const char *query) {
-    struct batch batch = {options, "reconcile", 0};
-    if (!change_on_nodes(&batch, query))
+    uint64_t count = 0;
+    if (!ctl_task_send(options, "reconcile", query, &count))
         return false;
-    printf("reconciled: %" PRIu64 " call%s\n", batch.count, batch.count == 1 ? "" : "s");
+    printf("reconciled: %" PRIu64 " call%s\n", count, count == 1 ? "" : "s");
     return true;
 }
 
@@ -344,6 +331,12 @@ static int change_ids(const struct ctl_options *options, const char *change) {
 
 /* ---- by filter ---- */
 
+struct batch {
+    const struct ctl_options *options;
+    const char *change;
+    uint64_t count;
+};
+
 static bool change_listed(void *user, const json_t *page, const json_t *task) {
     struct batch *batch = user;
     struct changed changed;
@@ -409,7 +402,8 @@ static int change_many(const struct ctl_options *options, const char *change, co
     ctl_progress(PROGRESS_LABEL, 0, 0, "changed");
     struct ctl_task_walk walk = {
         .query = query, .method = method, .loud = true, .visit = change_listed, .user = &batch};
-    if (by_id ? ctl_task_walk(options, &walk) != CTL_WALKED_ALL : !change_on_nodes(&batch, query)) {
+    if (by_id ? ctl_task_walk(options, &walk) != CTL_WALKED_ALL
+              : !ctl_task_send(options, change, query, &batch.count)) {
         fprintf(stderr, "maroonctl: %" PRIu64 " calls were changed before the failure\n",
                 batch.count);
         return 1;

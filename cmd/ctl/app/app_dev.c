@@ -279,11 +279,9 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
 
 /* What the gateway has of the code with this hash; "": of any. The caller frees. */
 static json_t *services(const struct dev *dev, const char *code) {
-    char address[32], *body = NULL;
+    char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%s", dev->http_port);
-    json_t *answer =
-        ctl_http(address, "GET", "/v1/services", &body) == 200 ? json_loads(body, 0, NULL) : NULL;
-    free(body);
+    json_t *answer = ctl_http_json(address, "/v1/services");
     size_t i;
     json_t *service, *found = json_array();
     json_array_foreach(json_object_get(answer, "services"), i, service) {

@@ -128,15 +128,6 @@ static bool start_comparing(struct replay *replay, const struct runtime_epoch *e
     return true;
 }
 
-static struct runtime_code active_version(const struct replay *replay) {
-    struct runtime_code code;
-    for (uint32_t slot = 0; slot < runtime_code_slots(replay->baseline); slot++)
-        if (runtime_code_at(replay->baseline, slot, &code) && code.status == RUNTIME_CODE_ACTIVE &&
-            strcmp(code.application, replay->version.schema->name) == 0)
-            return code;
-    return (struct runtime_code){0};
-}
-
 /* After the baseline has executed an epoch: whether it deployed, removed or pruned the application. */
 static bool has_deployed(struct replay *replay, const struct runtime_epoch *epoch) {
     struct wire_order_prune prune;
@@ -144,7 +135,7 @@ static bool has_deployed(struct replay *replay, const struct runtime_epoch *epoc
     if (!epoch->order)
         return false;
     const struct runtime_code before = replay->recorded;
-    replay->recorded = active_version(replay);
+    replay->recorded = history_active_version(replay->baseline, replay->version.schema->name);
     if (wire_order_kind(epoch->order) != WIRE_ORDER_PRUNE)
         return memcmp(&before.hash, &replay->recorded.hash, sizeof before.hash) != 0;
     memcpy(&prune, epoch->order, sizeof prune);
@@ -242,7 +233,7 @@ json_t *compare_history(const struct ctl_options *options, const char *path, con
         history_version_build(path, &replay.version) &&
         (replay.history = history_open(options, &request)) &&
         (replay.baseline = history_runtime(replay.history))) {
-        replay.recorded = active_version(&replay);
+        replay.recorded = history_active_version(replay.baseline, replay.version.schema->name);
         if (history_each(replay.history, history_span(replay.history)->base_epoch, "Replaying",
                          visit, &replay))
             report = report_of(&replay);

@@ -5,6 +5,7 @@
 #include "common/text.h"
 #include "ctl/compare/compare_private.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_deploy.h"
 
 #define PRINTED_CONSEQUENCES_MAX 10
 #define SYSTEM_METHOD "(system)" /* an expiry, an import or a change of the configuration */
@@ -200,10 +201,6 @@ static int widest(const json_t *groups, size_t count, const char *member) {
     return (int)width;
 }
 
-static const char *string_of(const json_t *object, const char *member) {
-    return json_string_value(json_object_get(object, member));
-}
-
 static void print_groups(const char *heading, const json_t *groups, size_t most) {
     const size_t count = json_array_size(groups) < most ? json_array_size(groups) : most;
     char number[32];
@@ -212,9 +209,9 @@ static void print_groups(const char *heading, const json_t *groups, size_t most)
     for (size_t i = 0; i < count; i++) {
         const json_t *group = json_array_get(groups, i), *first = json_object_get(group, "first");
         printf("%9s  %-*s  %-*s  first %s: %s -> %s\n", grouped(ctl_number(group, "calls"), number),
-               widest(groups, count, "method"), string_of(group, "method"),
-               widest(groups, count, "what"), string_of(group, "what"), string_of(first, "call"),
-               string_of(first, "before"), string_of(first, "after"));
+               widest(groups, count, "method"), ctl_said(group, "method"),
+               widest(groups, count, "what"), ctl_said(group, "what"), ctl_said(first, "call"),
+               ctl_said(first, "before"), ctl_said(first, "after"));
     }
     if (count < json_array_size(groups))
         printf("%9s  and %zu more; --json lists all\n", "", json_array_size(groups) - count);

@@ -13,6 +13,7 @@
 #define MAROON_CTL_HISTORY_HISTORY_H
 
 #include "ctl/ctl.h"
+#include "runtime/deployed.h"
 #include "runtime/runtime.h"
 
 struct history;
@@ -88,6 +89,9 @@ struct history_version {
 /* Builds the project in a directory, in any language, or reads a module. */
 bool history_version_build(const char *path, struct history_version *ret_version);
 void history_version_free(struct history_version *version); /* accepts zeros */
+
+/* Returns zeros if the application is not deployed. */
+struct runtime_code history_active_version(const struct runtime *runtime, const char *application);
 
 /* Between epochs: uploads the version to this runtime and activates it, as a deployment would. Fails if
  * its application is not deployed, or if a cluster would refuse it. The active version is accepted. */

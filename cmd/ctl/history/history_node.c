@@ -24,9 +24,7 @@
 static bool read_status(const char *address, struct history_node *ret_node) {
     uint64_t executing = 0;
     for (int i = 0; i < STATUS_TRIES; i++) {
-        char *body = NULL;
-        const long status = ctl_http(address, "GET", "/v1/status", &body);
-        json_t *said = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        json_t *said = ctl_http_json(address, "/v1/status");
         const char *hash = ctl_said(said, "resultHash");
         *ret_node =
             (struct history_node){.address = address,
@@ -40,7 +38,6 @@ static bool read_status(const char *address, struct history_node *ret_node) {
                  ctl_said(json_object_get(said, "dumps"), "store"));
         executing = i == 0 ? ctl_number(said, "executingSeq") : executing;
         json_decref(said);
-        free(body);
         if (!good)
             return false;
         if (ret_node->last_epoch >= executing)

@@ -58,16 +58,13 @@ static bool order(struct history *history, struct runtime *runtime, const void *
                         reason_text(outcome.code, outcome.text, &reason));
 }
 
-static bool find_active(const struct runtime *runtime, const char *name,
-                        struct wire_hash *ret_hash) {
+struct runtime_code history_active_version(const struct runtime *runtime, const char *application) {
     struct runtime_code code;
     for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++)
         if (runtime_code_at(runtime, slot, &code) && code.status == RUNTIME_CODE_ACTIVE &&
-            !strcmp(code.application, name)) {
-            *ret_hash = code.hash;
-            return true;
-        }
-    return false;
+            !strcmp(code.application, application))
+            return code;
+    return (struct runtime_code){0};
 }
 
 bool history_activate(struct history *history, struct runtime *runtime,
@@ -75,15 +72,14 @@ bool history_activate(struct history *history, struct runtime *runtime,
     const struct wire_order_offer offer = {
         {WIRE_ORDER_OFFER, ctl_nonce()}, version->hash, (uint32_t)version->file_bytes};
     const struct wire_order_piece piece = {{WIRE_ORDER_PIECE, ctl_nonce()}, version->hash, 0};
-    struct wire_order_activate activate = {
-        {WIRE_ORDER_ACTIVATE, ctl_nonce()}, version->hash, {{0}}};
-    struct wire_hash active;
-    if (!find_active(runtime, version->schema->name, &active))
+    const struct runtime_code active = history_active_version(runtime, version->schema->name);
+    const struct wire_order_activate activate = {
+        {WIRE_ORDER_ACTIVATE, ctl_nonce()}, version->hash, active.hash};
+    if (active.version == 0)
         return history_fail("the application %s was not deployed at that time",
                             version->schema->name);
-    if (!memcmp(&active, &version->hash, sizeof active))
+    if (!memcmp(&active.hash, &version->hash, sizeof active.hash))
         return true;
-    activate.replaces = active;
     struct buffer whole = {0};
     buffer_add(&whole, &piece, sizeof piece);
     buffer_add(&whole, version->file, version->file_bytes);
