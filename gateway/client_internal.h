@@ -39,7 +39,7 @@ struct call {
     bool reads, never_ordered; /* mrn_gateway_read */
     bool system;               /* gateway_submit_system */
     bool traced;               /* a struct wire_trace follows `bytes` */
-    bool awaits;               /* gateway_await */
+    bool awaits;               /* gateway_await_as */
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
     uint64_t since_us, timeout_us, repeat_us;
@@ -216,7 +216,7 @@ void gateway_calls_tasks_open(struct mrn_gateway *g);
 /* The transaction of an outstanding call was answered with "begun". */
 void gateway_calls_begun(struct mrn_gateway *g, struct call *call,
                          const struct gateway_core_done *done);
-/* One of gateway_await. */
+/* One of gateway_await_as. */
 void gateway_calls_await(struct mrn_gateway *g, struct call *call);
 void gateway_calls_tasks_expire(struct mrn_gateway *g);
 /* Does the answer to a query say less than the durable call of this id would? Then it is asked for, and

@@ -27,12 +27,8 @@ void gateway_schedule_fairly(struct mrn_gateway *gateway);
 /* The estimated execution time of the calls in flight. Only from a guest. */
 uint64_t gateway_work_us(const struct mrn_gateway *gateway);
 
-/* Waits for the end of a durable call that mrn_gateway_query reported as running. The response
- * is that of a query, or TIMEOUT. Errors as for mrn_gateway_query. */
-int gateway_await(struct mrn_gateway *gateway, uint64_t id, uint64_t timeout_us,
-                  mrn_gateway_callback callback, void *user);
-
-/* The same on behalf of a caller, as mrn_gateway_query_as. */
+/* Waits for the end of a durable call that mrn_gateway_query_as reported as running. The response
+ * is that of a query, or TIMEOUT. The caller and errors are as for mrn_gateway_query_as. */
 int gateway_await_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
                      uint64_t id, uint64_t timeout_us, mrn_gateway_callback callback, void *user);
 

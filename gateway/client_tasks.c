@@ -214,11 +214,6 @@ void gateway_calls_looked(struct mrn_gateway *g, struct call *call,
 
 /* ---- from the gateway's own server ---- */
 
-int gateway_await(struct mrn_gateway *g, uint64_t id, uint64_t timeout_us,
-                  mrn_gateway_callback callback, void *user) {
-    return gateway_await_as(g, NULL, id, timeout_us, callback, user);
-}
-
 int gateway_await_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller, uint64_t id,
                      uint64_t timeout_us, mrn_gateway_callback callback, void *user) {
     struct call *call = calloc(1, sizeof *call);

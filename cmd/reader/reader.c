@@ -162,11 +162,6 @@ static bool wait_until(struct reader *reader, uint64_t epoch, const struct times
     return reached;
 }
 
-bool reader_wait_for_epoch(struct reader *reader, uint64_t epoch, uint32_t timeout_ms) {
-    struct timespec deadline = clock_deadline(UINT64_C(1000) * timeout_ms);
-    return wait_until(reader, epoch, &deadline);
-}
-
 bool reader_wait_until_current(struct reader *reader, uint32_t timeout_ms) {
     struct timespec deadline = clock_deadline(UINT64_C(1000) * timeout_ms);
     struct nodes_view view;

@@ -12,7 +12,6 @@
 #include <stdint.h>
 
 #define READER_ERROR_BYTES 512
-#define READER_CURSOR_BYTES 38 /* 16 hex digits, a hyphen, an epoch and a NUL */
 
 struct config;
 struct reader;
@@ -45,9 +44,6 @@ void reader_unlock(struct reader *reader);
 /* As reader_lock, but it takes no lock and returns only whether the reader serves data. */
 bool reader_position(struct reader *reader, struct reader_position *ret_position,
                      char ret_error[READER_ERROR_BYTES]);
-
-/* Returns whether the reader had executed `epoch` within the timeout. */
-bool reader_wait_for_epoch(struct reader *reader, uint64_t epoch, uint32_t timeout_ms);
 
 /* Asks the nodes for the cluster's committed epoch, and waits until it has been executed here. Returns
  * false if that took longer than the timeout, or no node responded: the state may then be stale. */

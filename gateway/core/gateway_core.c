@@ -185,15 +185,6 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
                   ret_id);
 }
 
-int gateway_core_submit_as(struct gateway_core *c, uint64_t now_us,
-                           const struct mrn_gateway_caller *caller, uint32_t service,
-                           uint32_t method, const void *payload, uint32_t length_bytes,
-                           const uint8_t *key, const uint8_t *request_hash, void *user,
-                           uint64_t *ret_id) {
-    return gateway_core_submit_traced(c, now_us, caller, NULL, service, method, payload,
-                                      length_bytes, key, request_hash, user, ret_id);
-}
-
 int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
                                const struct wire_trace *trace, uint32_t service, uint32_t method,

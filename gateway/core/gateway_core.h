@@ -124,15 +124,8 @@ int gateway_core_submit(struct gateway_core *core, uint64_t now_us, uint32_t ser
                         const uint8_t *key, const uint8_t *request_hash, void *user,
                         uint64_t *ret_id);
 
-/* The same on behalf of a caller (NULL: anonymous). For any other, a node must have said
- * WIRE_VECTOR_CALLERS. */
-int gateway_core_submit_as(struct gateway_core *core, uint64_t now_us,
-                           const struct mrn_gateway_caller *caller, uint32_t service,
-                           uint32_t method, const void *payload, uint32_t length_bytes,
-                           const uint8_t *key, const uint8_t *request_hash, void *user,
-                           uint64_t *ret_id);
-
-/* The same with a trace context, which may be NULL. For any other, a node must have said WIRE_VECTOR_TRACES.
+/* The same with a caller and a trace context. Each may be NULL; otherwise a node must have said
+ * WIRE_VECTOR_CALLERS or WIRE_VECTOR_TRACES.
  * The context is left out if it could keep the transaction from being executed. */
 int gateway_core_submit_traced(struct gateway_core *core, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,

@@ -225,14 +225,10 @@ void route_calls_submit(struct route_call *call) {
         fail(call, ROUTE_UNAVAILABLE, "the gateway is stopping, or has outside-file = off");
 }
 
-static void set_open(struct outside *o) {
+void route_calls_open(struct outside *o) {
     pthread_mutex_lock(&queue.mutex);
     queue.open = o;
     pthread_mutex_unlock(&queue.mutex);
-}
-
-void route_calls_open(struct outside *o) {
-    set_open(o);
 }
 
 void route_calls_send(void) {
@@ -247,7 +243,7 @@ void route_calls_send(void) {
 }
 
 void route_calls_close(void) {
-    set_open(NULL);
+    route_calls_open(NULL);
     route_calls_send();
 }
 

@@ -21,6 +21,7 @@
 #include "gateway/server/members.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
+#include "gateway/server/tracing.h"
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include "security/summary.h"
@@ -42,11 +43,13 @@ void server_call_started(struct request *r, const char *service, const char *met
 }
 
 void server_call_ended(struct request *r) {
-    if (!r->stats)
-        return;
     uint32_t code = !server_has_response(r) ? MRN_CODE_CANCELED
                     : r->response.failed    ? r->response.code
                                             : MRN_CODE_OK;
+    if (r->span)
+        tracing_end_request(r, code);
+    if (!r->stats)
+        return;
     call_stats_increment(&r->stats->by_code[code < MRN_CODE_COUNT ? code : MRN_CODE_UNKNOWN]);
     call_stats_time(r->server->calls, r->stats, clock_read_ns(CLOCK_MONOTONIC) - r->started_ns, 1);
     r->stats = NULL;

@@ -10,7 +10,6 @@
 #include "gateway/client_system.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/loop.h"
-#include "gateway/server/tracing.h"
 #include "gateway/watch/watch.h"
 
 struct mrn_gateway_limits server_limits(const struct server *server) {
@@ -36,8 +35,6 @@ struct request *server_request_new(struct server *server, const struct transport
 
 void server_request_free(struct request *r) {
     server_call_ended(r);
-    if (r->span)
-        tracing_end_request(r);
     if (r->watch)
         watch_free(r->watch);
     server_free_action(r);
@@ -92,8 +89,6 @@ bool server_advance(struct request *r) {
     if (r->get && auth_uses_cookies())
         server_header(r, "Vary", "Cookie");
     server_call_ended(r);
-    if (r->span)
-        tracing_end_request(r);
     server_add_origin(r);
     rest_add_vary(r);
     server_encode_response(r);

@@ -64,10 +64,7 @@ void tracing_begin_request(struct request *r, const struct target *target) {
         r->span->version = service->version;
 }
 
-void tracing_end_request(struct request *r) {
-    const uint32_t code = !server_has_response(r) ? MRN_CODE_CANCELED
-                          : r->response.failed    ? r->response.code
-                                                  : MRN_CODE_OK;
+void tracing_end_request(struct request *r, uint32_t code) {
     r->span->has_call = r->answer.id != MRN_GATEWAY_ID_NONE;
     r->span->call = r->answer.id;
     r->span->epoch = r->answer.epoch_seq;

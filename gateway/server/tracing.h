@@ -14,7 +14,7 @@ bool tracing_configure(const struct config *config, char ret_error[CONFIG_ERROR_
 
 /* Decides whether the call is traced, unless that has been done. */
 void tracing_begin_request(struct request *r, const struct target *target);
-/* Exports r->span, which must exist. A request without a response counts as canceled. */
-void tracing_end_request(struct request *r);
+/* Exports r->span, which must exist. */
+void tracing_end_request(struct request *r, uint32_t code);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "schema/build.h"
 #include "sdk/generator/plugin.h"
+#include "transcode/pb.h"
 
 #define ZONES "/usr/share/zoneinfo"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-"
@@ -66,10 +67,8 @@ static size_t find_periods(struct schema_zone_period ret_periods[SCHEMA_ZONE_PER
 static void embed_periods(ProtobufCMessage *options) {
     struct schema_zone_period periods[SCHEMA_ZONE_PERIODS_MAX];
     const size_t length_bytes = find_periods(periods) * sizeof *periods;
-    uint8_t *data = plugin_must(malloc(2 + length_bytes)), *at = data;
-    if (length_bytes >= 0x80) /* a varint of one or two bytes */
-        *at++ = (uint8_t)(length_bytes | 0x80);
-    *at++ = (uint8_t)(length_bytes >= 0x80 ? length_bytes >> 7 : length_bytes);
+    uint8_t *data = plugin_must(malloc(PB_VARINT_MAX_BYTES + length_bytes));
+    uint8_t *at = data + pb_write_varint(data, length_bytes);
     memcpy(at, periods, length_bytes);
     options->unknown_fields =
         plugin_must(realloc(options->unknown_fields,

@@ -23,8 +23,8 @@ static void submit(struct world *w, uint32_t length_bytes) {
     uint64_t id;
     world_grant(w, RANGE, 0);
     world_vector(w, 0, 1, RANGE, 0, 0, 100);
-    assert_int_equal(gateway_core_submit_as(w->core, w->now_us, &ann, 1, 2, payload, length_bytes,
-                                            NULL, NULL, NULL, &id),
+    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, &ann, NULL, 1, 2, payload,
+                                                length_bytes, NULL, NULL, NULL, &id),
                      0);
     world_tick(w, 1);
 }
