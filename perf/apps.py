@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 
 import bench
-from lib.apps import drop_semantics
+from lib.apps import drop_semantics, makefile
 from lib.paths import cache
 
 ORDERS_STATE_BYTES = 1 << 29  # orders that nobody wants stay in the book
@@ -30,7 +30,7 @@ def copy(source: str, directory: pathlib.Path) -> pathlib.Path:
     if source in CONFIGURED:
         drop_semantics(place)
     if (place / f"{place.name}.c").exists():
-        (place / "Makefile").write_text((bench.ROOT / "examples/counter/Makefile").read_text().replace("counter", place.name))
+        (place / "Makefile").write_text(makefile(place.name))
     if (place / "src/index.ts").exists():
         for name in ("package.json", "tsconfig.json"):
             shutil.copy(bench.ROOT / "examples/typescript/counter" / name, place)

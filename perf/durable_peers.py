@@ -16,7 +16,8 @@ import apps
 import bench
 import peer_systems
 from site_setup import UDP, Failed, Result, Site
-from lib import clients, http
+from lib import http
+from lib.paths import cache
 from lib.process import wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent / "durable"
@@ -32,7 +33,7 @@ QUIET = {"DO_NOT_TRACK": "1", "RESTATE_DISABLE_TELEMETRY": "true", "RESTATE_LOG_
 
 def packages() -> pathlib.Path:
     """Restate's server and the two SDKs, from npm. All builds share one installation."""
-    place: pathlib.Path = clients.cache() / "durable-peers"
+    place: pathlib.Path = cache() / "durable-peers"
     if subprocess.run(["sh", bench.ROOT / "tests/store/install.sh", place, HERE]).returncode != 0:
         raise peer_systems.NotInstalled("npm cannot install Restate and DBOS")
     for script in HERE.glob("*.mjs"):

@@ -1,6 +1,5 @@
 """An application's configuration on a secured node: commands, roles, watches, deployments, readers, a full state and a restore."""
 import json
-import shutil
 
 from lib import feed, http, local, maroonctl, scenario, sse
 from lib.process import wait_until
@@ -153,17 +152,7 @@ def restore(shop):
     solo, before = shop.solo, shop.values()
     solo.ctl("dump", "now")
     shop.config("set", "fee=50")
-    solo.node.kill()
-    solo.gateway.kill()
-    shutil.rmtree(solo.workdir / "data")
-    maroonctl.run("restore", "--store-url", shop.store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
-    identities = shop.cluster._identities_for("second")
-    shop.cluster.use_admin_identity(solo.admin)
-    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
-    solo.gateway.command += ["--identity-file", str(identities.gateway)]
-    solo.node.start()
-    solo.gateway.start()
-    solo.wait_ready()
+    solo.restore(shop.store)
     assert shop.fee() == 40 and shop.values() == before
     shop.config("set", "fee=51")
     solo.restart()

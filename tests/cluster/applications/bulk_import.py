@@ -9,7 +9,6 @@ import hashlib
 import io
 import json
 import re
-import shutil
 import subprocess
 import sys
 
@@ -254,17 +253,7 @@ def open_external_call(solo):
 
 def restore_after_removal(solo, store):
     solo.ctl("dump", "now")
-    solo.node.kill()
-    solo.gateway.kill()
-    shutil.rmtree(solo.workdir / "data")
-    maroonctl.run("restore", "--store-url", store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
-    identities = solo.cluster._identities_for("second")
-    solo.cluster.use_admin_identity(solo.admin)
-    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
-    solo.gateway.command += ["--identity-file", str(identities.gateway)]
-    solo.node.start()
-    solo.gateway.start()
-    solo.wait_ready()
+    solo.restore(store)
     assert "stock 1 " in solo.deploy(solo.workdir / "stock/stock.wasm")
     load(solo, "id\ntea\n", "1 inserted")
 

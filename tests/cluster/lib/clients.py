@@ -5,13 +5,10 @@ import shutil
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+from .paths import ROOT, cache
+
 SCRIPTS = ROOT / "tests/cluster/clients"
 SKIPPED = 77
-
-
-def cache():
-    return pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
 
 
 def install(name, source):

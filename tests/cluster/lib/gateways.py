@@ -15,8 +15,7 @@ def balance(address, account):
 
 def raw(address, text, body=b""):
     """The whole answer to bytes that no HTTP library would send. The last of them end the connection."""
-    host, port = address.split(":")
-    with socket.create_connection((host, int(port)), timeout=60) as connection:
+    with connect(address) as connection:
         connection.sendall(text.replace("\n", "\r\n").encode() + b"\r\n" + body)
         answer = b""
         while piece := connection.recv(65536):

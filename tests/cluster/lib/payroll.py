@@ -28,7 +28,7 @@ class Payroll:
 
         def final() -> http.Answer | None:
             answer = http.call(next(gateways), "payroll.v1.Payroll", method, message, headers={"idempotency-key": key, **headers})
-            return answer if answer.status not in (404, 501, 503, 504) else None
+            return answer if http.has_result(answer) else None
         return wait_until(final, 180, f"{key} has a result")
 
     def add(self, counter: int, value: int) -> int:

@@ -1,4 +1,6 @@
 """One node on disk and one gateway on the loopback, for scenarios that deploy generated applications."""
+import shutil
+
 from . import cluster as c
 from . import apps, http, maroonctl
 from .local import free_port
@@ -40,6 +42,20 @@ class Solo:
         self.node.kill()
         self.node.start()
         c.wait_executed(self.node, self.admin, [self.admin], 300)
+        self.wait_ready()
+
+    def restore(self, store):
+        """Replaces a secured cluster with the cluster `second`, restored from the newest dump."""
+        self.node.kill()
+        self.gateway.kill()
+        shutil.rmtree(self.workdir / "data")
+        maroonctl.run("restore", "--store-url", store, "--cluster", "second", "--applications", "echo", self.workdir / "data")
+        identities = self.cluster._identities_for("second")
+        self.cluster.use_admin_identity(self.admin)
+        self.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
+        self.gateway.command += ["--identity-file", str(identities.gateway)]
+        self.node.start()
+        self.gateway.start()
         self.wait_ready()
 
     def add_gateway(self, name, *flags):

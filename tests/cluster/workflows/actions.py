@@ -12,7 +12,7 @@ import sys
 import time
 
 from lib import cluster as c
-from lib import errand, http, local, maroonctl, payout, released, scenario, typescript
+from lib import errand, http, local, payout, released, scenario, typescript
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -172,17 +172,7 @@ def is_restored(site):
     solo.ctl("dump", "now")
     site.start_worker()
     site.expect(names, [("ok", 1, 1)] * 3)
-    solo.node.kill()
-    solo.gateway.kill()
-    shutil.rmtree(solo.workdir / "data")
-    maroonctl.run("restore", "--store-url", site.store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
-    identities = site.cluster._identities_for("second")
-    site.cluster.use_admin_identity(solo.admin)
-    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
-    solo.gateway.command += ["--identity-file", str(identities.gateway)]
-    solo.node.start()
-    solo.gateway.start()
-    solo.wait_ready()
+    solo.restore(site.store)
     solo.ctl("task", "resume", "--all", "--yes")
     site.expect(names, [("held", 1, 1), ("ok", 2, 1), ("ok", 2, 1)])
 

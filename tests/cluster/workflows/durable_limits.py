@@ -6,6 +6,7 @@ import itertools
 from lib import http
 from lib.cases import SharedCluster
 from lib.desk import DESK, Desk
+from lib.payloads import as_proto, varint
 from lib.process import wait_until
 
 PART_BYTES = 60 * 1024  # a gateway reads a longer response in parts
@@ -22,12 +23,8 @@ def data(count):
     return bytes((i + (i >> 8)) & 255 for i in range(count))
 
 
-def varint(value):
-    return bytes([value & 127 | 128]) + varint(value >> 7) if value > 127 else bytes([value])
-
-
 def encoded(count):
-    return b"\x0a" + varint(count) + data(count) if count else b""
+    return as_proto(data(count))
 
 
 def is_limit(message, limit):
