@@ -291,8 +291,10 @@ static bool take_value(struct reading *r, const char *key, const char *value) {
         return take_name(r, value);
     if (!strcmp(key, "idempotency-header"))
         return take_key_header(r, value);
-    if (!strcmp(key, "at-once"))
+    if (!strcmp(key, "at-once")) {
+        r->service->sets_at_once = true;
         return ini_number(&r->ini, key, value, 1, SERVICES_AT_ONCE_MAX, &r->service->at_once);
+    }
     if (!strcmp(key, "ca-file"))
         return ini_path(&r->ini, value, r->service->ca_file);
     if (!strcmp(key, "certificate-file"))
@@ -455,7 +457,9 @@ static bool take_fallback_section(void *user, char *title) {
 }
 
 static bool take_fallback_key(void *user, const char *key, const char *written) {
-    return !((struct reading *)user)->service || take_key(user, key, written);
+    const struct services_entry *service = ((struct reading *)user)->service;
+    return !service || (service->sets_at_once && !strcmp(key, "at-once")) ||
+           take_key(user, key, written);
 }
 
 /* Later errors still name the first file. */

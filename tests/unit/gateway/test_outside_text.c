@@ -59,6 +59,19 @@ static struct services *open_text(const char *bytes) {
     return services_open(path, text);
 }
 
+static void test_the_fallback_yields_to_the_file(void **state) {
+    (void)state;
+    write_file(secret_path, "[a.B]\nurl = http://w\nat-once = 256\n"
+                            "[c.D]\nurl = http://w\nat-once = 256\n");
+    assert_int_equal(setenv(SERVICES_FALLBACK_VARIABLE, secret_path, 1), 0);
+    struct services *services = open_text("[a.B]\nat-once = 2\n[c.D]\n");
+    assert_int_equal(unsetenv(SERVICES_FALLBACK_VARIABLE), 0);
+    assert_non_null(services);
+    assert_int_equal(services_find(services, "a.B")->at_once, 2);
+    assert_int_equal(services_find(services, "c.D")->at_once, 256);
+    services_close(services);
+}
+
 static void test_several_files(void **state) {
     (void)state;
     char second[INI_PATH_BYTES], both[2 * INI_PATH_BYTES];
@@ -347,6 +360,7 @@ int main(void) {
         cmocka_unit_test(test_secrets_are_hidden),
         cmocka_unit_test(test_a_file),
         cmocka_unit_test(test_several_files),
+        cmocka_unit_test(test_the_fallback_yields_to_the_file),
         cmocka_unit_test(test_files_as_editors_save_them),
         cmocka_unit_test(test_comments),
         cmocka_unit_test(test_semicolons),
