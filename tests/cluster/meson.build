@@ -25,6 +25,8 @@ executable('cluster-ctl-mutant', revocation_mutant_sources, '../../controlplane/
   dependencies: [version_dep, restore_dep, sql_dep, transcode_dep, capture_dep, csv_dep], link_args: export_api, build_by_default: false)
 cluster_programs += executable('cluster-caller-client', 'helpers/caller_client.c', include_directories: root_inc, link_with: maroon_lib,
   implicit_include_directories: false)
+cluster_programs += executable('cluster-partition-client', 'helpers/partition_client.c', include_directories: root_inc, link_with: maroon_lib,
+  implicit_include_directories: false)
 cluster_programs += executable('cluster-delay-line', 'helpers/delay_line.c', include_directories: root_inc, implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'helpers/wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-hung-disk', 'helpers/hung_disk.c', name_prefix: '', implicit_include_directories: false)
@@ -114,6 +116,9 @@ foreach name, scenario : {
   'replay_call_dumps': ['applications/replay_call.py', 400, ['--dumps']],
   'replay_call_dev': ['applications/replay_call.py', 600, ['--dev']],
   'replay_call_rust': ['applications/replay_call.py', 600, ['--rust']],
+  'partition_keys': ['applications/partition_keys.py', 400, []],
+  'partition_keys_etcd': ['applications/partition_keys.py', 400, ['--etcd']],
+  'partition_keys_released': ['applications/partition_keys.py', 900, ['--released']],
   'secure_random': ['applications/secure_random.py', 400, []],
   'app_replay': ['applications/app_replay.py', 600, []],
   'app_replay_examples': ['applications/app_replay_examples.py', 600, []],

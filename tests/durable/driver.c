@@ -69,7 +69,8 @@ static void create(uint32_t level) {
                                               .call = wasm_call,
                                               .save = wasm_save,
                                               .resume = wasm_resume,
-                                              .spent = wasm_spent};
+                                              .spent = wasm_spent,
+                                              .span_calls = &wasm_span_calls};
     replace(&feed, orders_feed_of(&config));
     orders_raise_level(feed, level != 0 ? level : wire_level_newest);
     orders_upload(feed, &versions[0]);

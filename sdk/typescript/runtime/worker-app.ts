@@ -25,6 +25,7 @@ const REFUSALS = [
   "RATE_LIMITED",
   "REQUEST_TOO_LARGE",
   "SHARE_EXCEEDED",
+  "WRONG_PARTITION",
 ];
 
 interface ConnectError {

@@ -201,6 +201,13 @@ def survives_floods(site):
         assert {request.result().status for request in waiting} == {200}
 
 
+def checks_the_partition(site):
+    answer = site.send("POST", "/probe/throw", {"tenant": "p1.a"}).expect(421)
+    assert answer.headers["maroon-outcome"] == "none" and "tenant names partition 1" in answer.json()["error"], answer
+    site.send("POST", "/probe/who", {"tenant": "p0.a"}).expect(200)
+    assert "tenant names partition 1" in site.probe("foreign").expect(501).json()["error"]
+
+
 def reports_doubt(site):
     site.send("GET", "/peek/gate", token=site.api_key).expect(504)
     site.worker.pause()
@@ -270,7 +277,7 @@ def production(cluster):
     epoch = reader.wait_current()
     cursor = f"{reader.request('/v1/tables').json()['cluster']}-{epoch}"
     for step in (without_a_worker, signs_in, checks_callers, takes_other_credentials, responds_as_methods_do, is_listed, survives_floods,
-                 reports_doubt, follows_a_deployment, other_gateways):
+                 checks_the_partition, reports_doubt, follows_a_deployment, other_gateways):
         print(step.__name__, flush=True)
         step(site)
     keeps_no_secret(site, reader, cursor)

@@ -36,6 +36,7 @@ message Script {
   string step = 1;
   string text = 2 [(maroon.max_bytes) = 20];
   string language = 3 [(maroon.header) = "Accept-Language"];
+  string tenant = 4 [(maroon.partition_key) = true];
 }
 
 message Secret {

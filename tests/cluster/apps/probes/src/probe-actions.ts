@@ -22,6 +22,8 @@ export async function probe(script: Script, { app, caller, key }: RouteContext) 
       return app.targets.target({ step: "id" });
     case "forbidden":
       return app.targets.forbidden({});
+    case "foreign":
+      return app.targets.target({ tenant: "p1.a" });
     case "forever":
       return app.targets.slow(script);
     default:
