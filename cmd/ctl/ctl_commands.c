@@ -49,7 +49,7 @@
                  "if the current quorum is larger than a majority."},                              \
         {"--force",                                                                                \
          "Accept voters that are badly spread over zones, a quorum of all voters in memory mode, " \
-         "and gateways that do not follow the membership."},                                       \
+         "too little memory, and gateways that do not follow the membership."},                    \
         MEMBER_FLAGS
 #define RESUMABLE                                                                                \
     " The command returns when the change is committed. If it is interrupted, run it again: it " \
@@ -392,7 +392,7 @@ const struct ctl_command ctl_commands[] = {
      TASK_CHANGE()},
     {.name = "task resume",
      .summary = "Resume paused calls",
-     .description = "Resumes calls that an operator paused or that a deployment blocked." SELECTION,
+     .description = "Resumes calls that an operator, a bug or a deployment paused." SELECTION,
      .examples = {"task resume 4711", "task resume --all --yes", "task resume 4711 --reconciled"},
      TASK_CHANGE({"--reconciled",
                   "After a restore, also send the external calls of the calls that these calls "
