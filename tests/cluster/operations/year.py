@@ -1,22 +1,27 @@
 """A year of a TypeScript shop on three nodes with disks, in logical time (helpers/fast_clock.c). The defaults set no capacity keys.
 
-Each day has keyed orders with payments, retries after 23 hours, deployments that long workflows pin, and a dump. Each month has a
-restart, a crash, a greedy caller and an outage of the partner. Two days have a high rate of keyed calls, and one fills the state."""
+Each day has keyed orders, retries after 23 hours, deployments that long workflows pin, a change of the configuration, a bug that
+is repaired, a trace, a search and a dump. An order has a partition key, and uses queues, a checkpoint, a cancellation, a payment and an
+action. Each month has restarts, a crash, a greedy caller, a full queue and an outage of the partner. Two days have a high rate of keyed
+calls, and one fills the state. The last day is replayed."""
 import argparse
 import collections
 import datetime
 import hashlib
+import json
 import os
 import pathlib
+import re
 import shutil
 import struct
 import subprocess
 import time
 from concurrent import futures
 
-from lib import apps, http, maroonctl, mock, rolling, scenario, typescript
+from lib import apps, http, maroonctl, mock, otlp, payout, rolling, scenario, typescript
 from lib import cluster as c
 from lib.process import wait_until
+from lib.reader import READER, Reader
 
 NODE = c.BUILD / "tests/cluster/cluster-node-fast-clock"
 SERVICE = "year.v1.Year"
@@ -24,6 +29,12 @@ HOUR_S = 3600
 PATIENCE_S = 1800
 CALLERS = ("shop", "greedy")
 BUSY_DAYS = (2, 3)
+RESERVE_CALLS = 11  # its queue's slot and backlog
+CHANGES_BYTES = 4 << 20  # the reader's history is full before month 6
+
+
+def authorization(caller):
+    return {"authorization": f"Bearer {caller * 8}"}
 
 
 class Partner(mock.Server):
@@ -47,6 +58,8 @@ class Year:
     def __init__(self, cluster, options):
         self.cluster, self.options, self.pool = cluster, options, futures.ThreadPoolExecutor(16)
         self.orders = self.visits = self.versions = 0
+        self.fee = 0
+        self.traced = None  # the id of the last traced order, and an epoch between the last deployment and that order
         self.trial_days = []  # on which each trial started
         self.peaks = collections.defaultdict(collections.Counter)  # month: resource: the highest value
         self.clock, self.store = cluster.workdir / "clock", f"dir:{cluster.workdir / 'store'}"
@@ -68,18 +81,24 @@ class Year:
     def start(self):
         cluster, auth, outside = self.cluster, self.cluster.workdir / "auth.conf", self.cluster.workdir / "outside.conf"
         cluster.start_network()
-        self.partner = Partner(cluster.network.hosts["client"])
-        outside.write_text(f"[year.v1.Payments]\nurl = {self.partner.url}\n")
-        auth.write_text("".join(f"[key {name}]\nsha256 = {hashlib.sha256(name.encode() * 8).hexdigest()}\n" for name in CALLERS))
+        host = cluster.network.hosts["client"]
+        self.partner, self.collector, worker = Partner(host), otlp.Collector(host), f"{host}:7000"
+        payout.start_worker(cluster, cluster.workdir / "year", worker, self.partner)
+        outside.write_text(f"[year.v1.Payments]\nurl = {self.partner.url}\n"
+                           f"[year.v1.Actions]\nurl = http://{worker}\nheader = Authorization: Bearer {payout.SECRET}\n")
+        tracing = {"otlp-endpoint": self.collector.url}
+        auth.write_text("".join(f"[key {name}]\nsha256 = {hashlib.sha256(name.encode() * 8).hexdigest()}\nroles = monitor\n"
+                                for name in CALLERS))
         cluster.node_programs = dict.fromkeys(range(3), NODE)
         budget = {"memory-budget": self.options.memory_budget} if self.options.memory_budget else {}
         cluster.start_rest(etcd=1, gateways=2, node_keys={**c.CALM, "store-url": self.store, **budget},
-                           gateway_keys={"auth-file": auth, "outside-file": outside})
+                           gateway_keys={"auth-file": auth, "outside-file": outside, **tracing})
+        self.reader = Reader(cluster, keys={"changes-bytes": CHANGES_BYTES, **tracing})
 
     # ---- tools ----
 
     def call(self, method, message, key=None, caller="shop", **headers):
-        headers |= {"authorization": f"Bearer {caller * 8}", **({"idempotency-key": key} if key else {})}
+        headers |= authorization(caller) | ({"idempotency-key": key} if key else {})
         return http.call_until(http.has_result, self.cluster.gateway_addresses[hash(key) % 2], SERVICE, method, message, headers,
                                PATIENCE_S, self.cluster.gateways)
 
@@ -102,11 +121,15 @@ class Year:
         return int(setting["inUse"]) / int(setting["value"])
 
     def measure(self, month):
-        for process in self.cluster.nodes + self.cluster.gateways:
+        cluster = self.cluster
+        addresses = [*map(cluster.admin, range(3)), *cluster.gateway_addresses, self.reader.address]
+        for process, address in zip([*cluster.nodes, *cluster.gateways, self.reader.process], addresses, strict=True):
             status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+            headers = authorization("shop") if process in cluster.gateways else {}
+            metrics = http.request(address, "/metrics", headers=headers).expect(200).body
             values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]),
-                      "descriptors": len(os.listdir(f"/proc/{process.pid}/fd"))}
-            if process in self.cluster.nodes:
+                      "descriptors": len(os.listdir(f"/proc/{process.pid}/fd")), "lines of metrics": metrics.count(b"\n")}
+            if process not in cluster.gateways:
                 used = subprocess.run(["du", "-sk", self.cluster.workdir / f"{process.name}.data"], capture_output=True, check=False)
                 values["KiB of disk"] = int(used.stdout.split()[0])
             self.peaks[month] |= collections.Counter({f"{process.name[0]}: {name}": value for name, value in values.items()})
@@ -129,6 +152,32 @@ class Year:
         maroonctl.deploy(path, admin=self.cluster.admin_addresses())
         self.call("Trial", {"count": 3 * self.options.month_days}, f"trial-{self.versions}", prefer="respond-async").expect(202)
         self.trial_days.append(day)
+
+    def deploy_and_repair(self, day):
+        """A bug pauses a call, which outlasts the day's deployments."""
+        self.cluster.ctl("app", "config", "set", "year", "broken=true")
+        self.call("Audit", {}, f"audit-{day}", prefer="respond-async").expect(202)
+        wait_until(lambda: "Audit" in self.cluster.ctl("task", "list", "--stage", "paused"), PATIENCE_S, "the bug pauses the call")
+        for _ in range(self.options.deployments):
+            self.deploy(day)
+        self.fee = day + 1
+        self.cluster.ctl("app", "config", "set", "year", "broken=false", f"fee={self.fee}")
+        self.cluster.ctl("task", "repair", "--stage", "paused", "--yes")
+        assert self.call("Audit", {}, f"audit-{day}").expect(200).json()["count"] == day + 1
+
+    def follow_an_order(self):
+        """Returns its trace id. The reader must find the order by its row, and another partition's order is refused."""
+        epoch, (trace, headers) = self.reader.wait_current(PATIENCE_S), otlp.start_trace()
+        number, = self.new_orders(1)
+        order = self.buy(number, **headers).expect(200).json()
+        assert (order["receipt"], order["fee"]) == (f"signed receipt for item {number}", self.fee), order
+        self.reader.wait_current(PATIENCE_S)
+        found = self.reader.request(f"/v1/calls?table=year.Order&key={order['id']}").expect(200).json()
+        assert {call["id"] for call in found["calls"]} == {order["id"]}, found
+        http.call(self.cluster.gateway_addresses[0], SERVICE, "Buy", {"customer": "p1.ada"},
+                  headers={**authorization("shop"), "idempotency-key": f"misrouted-{number}"}).expect(421)
+        self.traced = order["id"], epoch
+        return trace
 
     def visit_often(self, count):
         self.visits += count
@@ -158,6 +207,13 @@ class Year:
             pass
         wait_until(lambda: self.usage("state-bytes") < 0.6, PATIENCE_S, "the room is free again")
 
+    def fill_and_empty_a_queue(self):
+        for _ in range(RESERVE_CALLS):
+            self.call("Reserve", {}, prefer="respond-async").expect(202)
+        wait_until(lambda: any("Reserve" in alarm for alarm in self.alarms()), PATIENCE_S, "an alarm names the queue")
+        self.call("Reserve", {}).expect(429)
+        self.cluster.ctl("task", "cancel", f"{SERVICE}/Reserve", "--yes")
+
     def outlast_an_outage(self):
         numbers, self.partner.down, self.partner.refusals = self.new_orders(self.options.orders // 10), True, 0
         for number in numbers:
@@ -175,19 +231,25 @@ class Year:
         rolling.restart(self.cluster.gateways[month % 2])
         rolling.wait_gateway_ready(self.cluster, month % 2)
         self.cluster.restart(leader)
+        self.reader.restart()
         self.outlast_an_outage()
+        self.fill_and_empty_a_queue()
         self.be_greedy()
 
     def live(self, day):
         month, date = divmod(day, self.options.month_days)
-        for _ in range(self.options.deployments):
+        if day == 0:
             self.deploy(day)
+            self.call("Bill", {}, "bill", prefer="respond-async").expect(202)
+        self.deploy_and_repair(day)
         if date == 0:
             self.disturb(month)
         if day == 1:
             self.fill_and_empty_a_table()
         morning_s, numbers = self.now_s(), self.new_orders(self.options.orders)
         responses = [answer.expect(200).body for answer in self.pool.map(self.buy, numbers)]
+        assert len({json.loads(body)["token"] for body in responses}) == len(responses)
+        trace = self.follow_an_order()
         if day in BUSY_DAYS:
             for hour in range(23):
                 self.advance_to(morning_s + hour * HOUR_S)
@@ -195,21 +257,34 @@ class Year:
         self.advance_to(morning_s + 23 * HOUR_S)
         assert [answer.body for answer in self.pool.map(self.buy, numbers)] == responses
         self.cluster.ctl("dump", "now")
+        wait_until(lambda: {"Buy", "Pay", "Sign"} <= {span.name.split("/")[-1] for span in self.collector.of(trace)}, PATIENCE_S,
+                   "the collector has the order's trace")
         self.measure(month + 1)
         self.advance_to(morning_s + 24 * HOUR_S)
+
+    def replay(self):
+        call, epoch = self.traced
+        assert "year.Order" in self.cluster.ctl("replay", call, "--reader", self.reader.address, "--store-url", self.store)
+        report = self.cluster.ctl("app", "replay", self.cluster.workdir / "year/year.wasm", "--epoch", epoch, "--store-url", self.store)
+        assert re.search(r"[1-9][\d,]* calls replayed", report), report
 
     def check(self):
         options, totals = self.options, self.totals()
         assert (totals["paid"], totals["visits"]) == (self.orders, self.visits), totals
+        assert totals["shipped"] == totals["released"] == self.orders, totals
+        assert totals["bills"] >= options.days - 1 and totals["closings"] >= options.days - 1, totals
+        assert self.cluster.metric(0, f'maroon_call_execution_seconds_count{{method="{SERVICE}/Buy"}}') > 0
         assert len(self.partner.keys) == self.orders and all(len(keys) == 1 for keys in self.partner.keys.values())
         ended = sum(day + 3 * options.month_days <= options.days for day in self.trial_days)
         assert totals["trials"] >= ended
-        wait_until(lambda: self.cluster.metric(0, "maroon_durable_calls") + totals["trials"] == self.versions, 60, "no trial has failed")
+        wait_until(lambda: self.cluster.metric(0, "maroon_durable_calls") + totals["trials"] == self.versions + 1, 60,
+                   "only Bill and the unfinished trials remain")
         self.cluster.wait_equal(PATIENCE_S)
         epoch = self.cluster.ctl("dump", "now").split()[-1]
         restored = maroonctl.run("sql", "--store-url", self.store, "--epoch", epoch, "--format", "csv",
                                  "select paid, visits from year_totals").stdout
         assert restored.split() == ["paid,visits", f"{self.orders},{self.visits}"], restored
+        self.replay()
         print(f"{options.days} days, {self.orders} orders, {self.versions} versions; peaks of the last month:",
               dict(self.peaks[max(self.peaks)]), flush=True)
         if 12 in self.peaks:
@@ -234,7 +309,7 @@ def main():
             year.live(day)
             print(f"day {day + 1} ends after {time.monotonic() - began_s:.0f} s", flush=True)
         year.check()
-    scenario.application(run, programs=(NODE,))
+    scenario.application(run, programs=(NODE, READER))
 
 
 if __name__ == "__main__":
