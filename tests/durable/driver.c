@@ -1,4 +1,4 @@
-/* The real runtime without consensus, driven by runtime.py. usage: driver CACHE MODULE MODULE
+/* The real runtime without consensus, driven by runtime.py or released.py. usage: driver CACHE MODULE MODULE
  *
  * Each input line is "COMMAND NUMBER [SERVICE METHOD [HEX]]". Its output is any number of lines
  * "ID CODE HEX", and then the time at which the runtime next needs an epoch. The state check runs
@@ -10,20 +10,48 @@
 #include "runtime/exec/read.h"
 #include "runtime/leases.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/wasm_machine.h"
 #include "tests/unit/runtime/orders.h"
-#include "wasm/wasm.h"
 
 #define MESSAGE_BYTES 16384
+#define MODULE_BYTES (1 << 19)
 #define LEASE_CODE 255
+#define HASHES_CODE 256
 
 static struct version versions[2];
 static struct wasm_machine *machines[2];
 static struct feed *feed, *dump;
 static uint64_t identity; /* of the next cluster that is created; 0: the default */
 static uint8_t trace;     /* every byte of the next transaction's trace context; 0: it has none */
+static uint16_t flags;    /* added to the next transaction's header */
+
+/* A machine forgets a call's fuel when the next call starts. */
+static void *uncounted;
+static uint64_t fuel;
+
+static void count_fuel(void *next) {
+    fuel += uncounted != NULL ? wasm_spent(uncounted) : 0;
+    uncounted = next;
+}
+
+static uint32_t counted_call(void *machine, uint32_t method, const void *request, void *response) {
+    count_fuel(machine);
+    return wasm_call(machine, method, request, response);
+}
+
+static void counted_begin(void *machine, uint32_t method) {
+    count_fuel(machine);
+    wasm_span_calls.begin(machine, method);
+}
+
+static uint32_t counted_resume(void *machine, uint32_t method, const void *saved,
+                               uint32_t saved_bytes, uint32_t woken, void *response) {
+    count_fuel(machine);
+    return wasm_resume(machine, method, saved, saved_bytes, woken, response);
+}
 
 static void open_version(int number, const char *path, const char *cache) {
-    static uint8_t files[2][1 << 19];
+    static uint8_t files[2][MODULE_BYTES];
     char error[WASM_ERROR_BYTES] = "";
     FILE *in = fopen(path, "rb");
     assert_non_null(in);
@@ -59,18 +87,19 @@ static void deploy(const struct version *version, const struct version *replaces
 }
 
 static void create(uint32_t level) {
+    static struct schema_span_calls span_calls;
+    span_calls = wasm_span_calls;
+    span_calls.begin = counted_begin;
     struct runtime_config config = small_config();
     config.application_count = 0;
     config.ranges_max = 64;
     if (identity != 0)
         config.genesis_hash = wire_hash_blake2b(&identity, sizeof identity);
     config.idempotency_span_us = 5000000; /* results are forgotten while related calls run */
-    config.machine = (struct runtime_machine){.find = find,
-                                              .call = wasm_call,
-                                              .save = wasm_save,
-                                              .resume = wasm_resume,
-                                              .spent = wasm_spent,
-                                              .span_calls = &wasm_span_calls};
+    config.machine = runtime_wasm_machine(find, NULL, NULL);
+    config.machine.call = counted_call;
+    config.machine.resume = counted_resume;
+    config.machine.span_calls = &span_calls;
     replace(&feed, orders_feed_of(&config));
     orders_raise_level(feed, level != 0 ? level : wire_level_newest);
     orders_upload(feed, &versions[0]);
@@ -106,24 +135,27 @@ static void print_results(void) {
 static uint64_t feed_traced(const char *service, const char *method, const uint8_t *bytes,
                             size_t length_bytes) {
     static uint8_t payload[sizeof(struct wire_trace) + MESSAGE_BYTES];
-    const uint32_t first = feed->body_count;
     memset(payload, trace, sizeof(struct wire_trace));
     memcpy(payload + sizeof(struct wire_trace), bytes, length_bytes);
-    const uint64_t id =
-        feed_call(feed, service, method, payload, sizeof(struct wire_trace) + length_bytes);
-    ((struct wire_body_header *)(uintptr_t)feed->bodies[first].bytes)->flags |= WIRE_BODY_TRACE;
+    flags |= WIRE_BODY_TRACE;
     trace = 0;
-    return id;
+    return feed_call(feed, service, method, payload, sizeof(struct wire_trace) + length_bytes);
+}
+
+static size_t from_hex(const char *hex, uint8_t ret_bytes[MESSAGE_BYTES]) {
+    size_t length_bytes;
+    assert_int_equal(
+        sodium_hex2bin(ret_bytes, MESSAGE_BYTES, hex, strlen(hex), "\n", &length_bytes, NULL), 0);
+    return length_bytes;
 }
 
 /* Reads at once, or adds a transaction to the next epoch. */
 static void call(bool reads, char *words) {
     static uint8_t bytes[MESSAGE_BYTES];
     struct runtime_result result = {0};
-    size_t length_bytes;
     const char *service = strsep(&words, " "), *method = strsep(&words, " ");
-    assert_int_equal(
-        sodium_hex2bin(bytes, sizeof bytes, words, strlen(words), "\n", &length_bytes, NULL), 0);
+    const size_t length_bytes = from_hex(words, bytes);
+    const uint32_t first = feed->body_count;
     feed->system = !reads && strcmp(service, "maroon.v1.Tasks") == 0;
     if (reads)
         assert_int_equal(runtime_read(feed->runtime, wire_name_id(service, strlen(service)),
@@ -134,6 +166,9 @@ static void call(bool reads, char *words) {
         result.id = feed_traced(service, method, bytes, length_bytes);
     else
         result.id = feed_call(feed, service, method, bytes, length_bytes);
+    if (!reads)
+        ((struct wire_body_header *)(uintptr_t)feed->bodies[first].bytes)->flags |= flags;
+    flags = 0;
     print_result(result.id, result.code, result.bytes, result.length_bytes);
 }
 
@@ -157,6 +192,39 @@ static uint64_t count_system_rows(void) {
          tasks_has_queues(feed->runtime) && table <= TASKS_TABLE_QUEUE_CALL; table++)
         count += runtime_generations_count(&tasks_table(feed->runtime, table)->rows);
     return count;
+}
+
+/* Prints the fuel that was used since the last time, and the start of the result hash and of the state hash. */
+static void print_hashes(void) {
+    uint8_t bytes[32];
+    const struct wire_hash results = runtime_result_hash(feed->runtime);
+    const struct wire_hash state = runtime_state_hash(feed->runtime);
+    memcpy(mempcpy(bytes, results.bytes, 16), state.bytes, 16);
+    count_fuel(NULL);
+    print_result(fuel, HASHES_CODE, bytes, sizeof bytes);
+    fuel = 0;
+}
+
+/* Runs an epoch with an admin command, and prints its outcome if it has one. */
+static void run_order(uint64_t time_us, const char *hex) {
+    static uint8_t bytes[MESSAGE_BYTES];
+    const uint32_t length_bytes = (uint32_t)from_hex(hex, bytes);
+    feed->time_us = time_us - 1;
+    if (wire_order_kind(bytes) == WIRE_ORDER_SECRET)
+        assert_int_equal(orders_try(feed, bytes, length_bytes), 0);
+    else
+        print_result(0, orders_run(feed, bytes, length_bytes).code, "", 0);
+}
+
+/* Uploads the first module with a custom section that changes its hash, and prints that. */
+static void upload_variant(uint8_t number) {
+    static uint8_t file[MODULE_BYTES + 4];
+    const uint8_t section[] = {0, 2, 0, number};
+    memcpy(mempcpy(file, versions[0].file, versions[0].file_bytes), section, sizeof section);
+    struct version variant = {.file = file, .file_bytes = versions[0].file_bytes + sizeof section};
+    variant.code = wire_hash_blake2b(file, variant.file_bytes);
+    orders_upload(feed, &variant);
+    print_result(0, 0, &variant.code, sizeof variant.code);
 }
 
 static void obey(const char *command, uint64_t number, char *words) {
@@ -193,6 +261,14 @@ static void obey(const char *command, uint64_t number, char *words) {
         identity = number;
     } else if (strcmp(command, "remove") == 0) {
         print_result(0, orders_remove(feed, strsep(&words, "\n")).code, "", 0);
+    } else if (strcmp(command, "flags") == 0) {
+        flags = (uint16_t)number;
+    } else if (strcmp(command, "order") == 0) {
+        run_order(number, words);
+    } else if (strcmp(command, "upload") == 0) {
+        upload_variant((uint8_t)number);
+    } else if (strcmp(command, "hashes") == 0) {
+        print_hashes();
     } else if (strcmp(command, "pauses") == 0) {
         feed->pauses = (uint32_t)number;
     } else if (strcmp(command, "open") == 0) {

@@ -145,7 +145,7 @@ endforeach
 test('runtime_released_level_4', test_runtime_released, args: [files('../../released/level-4/epochs.txt'), '4'], suite: 'unit', timeout: 120)
 test('runtime_released_level_4_pauses', test_runtime_released, args: [files('../../released/level-4/epochs.txt'), '4'], env: ['FEED_PAUSES=3'],
   suite: 'unit', timeout: 120)
-foreach level : ['5', '6', '8']
+foreach level : ['5', '6', '8', '9']
   test('runtime_released_level_' + level, test_runtime_released, args: [files('../../released/level-' + level / 'epochs.txt'), level], suite: 'unit',
     timeout: 120)
 endforeach
@@ -153,21 +153,28 @@ test_runtime_released_orders = executable('test_runtime_released_orders', 'test_
   link_with: deployed_test_lib)
 test_runtime_released_tasks = executable('test_runtime_released_tasks', 'test_released_tasks.c', dependencies: runtime_test_dep,
   link_with: [steps_test_lib, deployed_test_lib])
-foreach level : ['5', '8']
+foreach level : ['5', '8', '9']
   test('runtime_released_orders_' + level, test_runtime_released_orders, args: [level, files('../../released/level-' + level / 'orders.txt')],
     suite: 'unit')
   test('runtime_released_tasks_' + level, test_runtime_released_tasks,
     args: [level, files('../../released/level-5/script.set', '../../released/level-' + level / 'tasks.txt')], suite: 'unit')
 endforeach
-test('runtime_released_values_8', executable('test_runtime_released_values', 'test_released_values.c', 'documents.c', dependencies: runtime_test_dep,
-  link_with: deployed_test_lib), args: files('../../released/level-8/documents_old.set', '../../released/level-8/documents_new.set',
-    '../../released/level-8/values.txt'), suite: 'unit', timeout: 120)
+test_runtime_released_values = executable('test_runtime_released_values', 'test_released_values.c', 'documents.c', dependencies: runtime_test_dep,
+  link_with: deployed_test_lib)
+test_runtime_released_expiry = executable('test_runtime_released_expiry', 'test_released_expiry.c', dependencies: runtime_test_dep,
+  link_with: [keys_test_lib, deployed_test_lib] + keys_versions)
 keys_recorded = []
-foreach name : ['keys_full.set', 'keys_narrow.set', 'keys_plain.set', 'keys_other.set', 'expiry.txt']
+foreach name : ['keys_full.set', 'keys_narrow.set', 'keys_plain.set', 'keys_other.set']
   keys_recorded += files('../../released/level-8' / name)
 endforeach
-test('runtime_released_expiry_8', executable('test_runtime_released_expiry', 'test_released_expiry.c', dependencies: runtime_test_dep,
-  link_with: [keys_test_lib, deployed_test_lib] + keys_versions), args: keys_recorded, suite: 'unit', timeout: 120)
+foreach level : ['8', '9']
+  test('runtime_released_values_' + level, test_runtime_released_values, suite: 'unit', timeout: 120, args: [level,
+    files('../../released/level-8/documents_old.set', '../../released/level-8/documents_new.set', '../../released/level-' + level / 'values.txt')])
+  test('runtime_released_expiry_' + level, test_runtime_released_expiry, suite: 'unit', timeout: 120,
+    args: [level, keys_recorded, files('../../released/level-' + level / 'expiry.txt')])
+endforeach
+released_recorders = [test_runtime_released, test_runtime_released_orders, test_runtime_released_tasks, test_runtime_released_values,
+  test_runtime_released_expiry]
 # By hand: build/tests/unit/runtime/bench_runtime. As a test only that it runs.
 bench_runtime = executable('bench_runtime', 'bench_runtime.c', dependencies: runtime_dep)
 test('runtime_bench', bench_runtime, args: ['1000', '20000', '4'], suite: 'unit')

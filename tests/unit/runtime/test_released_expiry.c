@@ -1,16 +1,19 @@
 /* Level 8 expires rows, a limited number in each epoch, and indexes long keys. After each random step,
  * the result hash and the state hash must be as recorded.
  *
- *   test_runtime_released_expiry SET SET SET SET FILE    compares with tests/released/level-8/expiry.txt
- *   test_runtime_released_expiry SET SET SET SET         prints what this build makes
+ *   test_runtime_released_expiry LEVEL SET SET SET SET FILE    compares with tests/released/level-LEVEL/expiry.txt
+ *   test_runtime_released_expiry LEVEL SET SET SET SET         prints what this build makes
  *
- * The sets are the versions of keys.proto as it was when the file was recorded. */
+ * The sets are the versions of keys.proto as it was when the file was recorded. The state steps from
+ * level 8 to LEVEL after a quarter of the steps. */
 #include "keys.h"
 #include "recorded.h"
 
 #define SECOND_US UINT64_C(1000000)
 
 enum { STEPS = 200, LEASES = 12, BURST_ROWS = 1500, BURSTS = 3 };
+
+static uint32_t level;
 
 static void put_time(struct stream *s, uint32_t table, void *row, const char *name) {
     const struct schema_field *field = keys_field(keys_table(table), name);
@@ -76,6 +79,8 @@ static void test_expiry(void **state) {
     uint32_t succeeded = 0, full_epochs = 0;
     keys_open(KEYS_FULL, UINT64_C(16) << 20);
     for (uint32_t number = 1; number <= STEPS; number++) {
+        if (number == STEPS / 4)
+            orders_raise_level(keys_feed, level);
         uint32_t code = step(&s);
         succeeded += code == MRN_CODE_OK;
         full_epochs += runtime_due_us(keys_feed->runtime) <= keys_feed->time_us;
@@ -87,11 +92,12 @@ static void test_expiry(void **state) {
 }
 
 int main(int argc, char **argv) {
-    const int file_at = 1 + KEYS_VERSIONS;
+    const int file_at = 2 + KEYS_VERSIONS;
     FILE *released = argc > file_at ? fopen(argv[file_at], "re") : NULL;
     if (argc < file_at || (argc > file_at && released == NULL))
         return 2;
-    keys_sets = argv + 1;
+    level = (uint32_t)strtoul(argv[1], NULL, 10);
+    keys_sets = argv + 2;
     const struct CMUnitTest tests[] = {cmocka_unit_test_prestate(test_expiry, released)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     if (released != NULL)

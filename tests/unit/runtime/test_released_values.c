@@ -1,15 +1,18 @@
 /* Level 8 stores unbounded values, imports rows and prunes old fields. After each random step, the result
  * hash and the state hash must be as recorded.
  *
- *   test_runtime_released_values OLD_SET NEW_SET FILE    compares with tests/released/level-8/values.txt
- *   test_runtime_released_values OLD_SET NEW_SET         prints what this build makes
+ *   test_runtime_released_values LEVEL OLD_SET NEW_SET FILE    compares with tests/released/level-LEVEL/values.txt
+ *   test_runtime_released_values LEVEL OLD_SET NEW_SET         prints what this build makes
  *
- * The sets are two versions of documents.proto as it was when the file was recorded. */
+ * The sets are two versions of documents.proto as it was when the file was recorded. The state
+ * steps from level 8 to LEVEL after a quarter of the steps. */
 #include "documents.h"
 #include "proto/wire_import.h"
 #include "recorded.h"
 
 enum { STEPS = 200, ROWS = 12 };
+
+static uint32_t level;
 
 static struct value value(struct stream *s) {
     uint64_t length_bytes = below(s, below(s, 4) == 0 ? 6000 : 60);
@@ -94,6 +97,8 @@ static void test_values(void **state) {
     uint32_t succeeded = 0;
     documents_open(DOCUMENTS_NEW, UINT64_C(16) << 20);
     for (uint32_t number = 1; number <= STEPS; number++) {
+        if (number == STEPS / 4)
+            orders_raise_level(documents_feed, level);
         uint32_t code = step(&s);
         succeeded += code == MRN_CODE_OK;
         recorded_compare(*state, documents_feed->runtime, number, code);
@@ -103,12 +108,13 @@ static void test_values(void **state) {
 }
 
 int main(int argc, char **argv) {
-    FILE *released = argc > 3 ? fopen(argv[3], "re") : NULL;
-    if (argc < 3 || (argc > 3 && released == NULL))
+    FILE *released = argc > 4 ? fopen(argv[4], "re") : NULL;
+    if (argc < 4 || (argc > 4 && released == NULL))
         return 2;
+    level = (uint32_t)strtoul(argv[1], NULL, 10);
     char *sets[DOCUMENTS_VERSIONS];
     for (uint32_t i = 0; i < DOCUMENTS_VERSIONS; i++)
-        sets[i] = argv[i == DOCUMENTS_OLD ? 1 : 2];
+        sets[i] = argv[i == DOCUMENTS_OLD ? 2 : 3];
     documents_sets = sets;
     const struct CMUnitTest tests[] = {cmocka_unit_test_prestate(test_values, released)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
