@@ -10,6 +10,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_events.h"
 #include "ctl/ctl_task.h"
+#include "ctl/ctl_tls.h"
 #include "ctl/history/history.h"
 
 #define PAGE_TIMEOUT_MS 30000
@@ -83,7 +84,9 @@ static json_t *fetch_page(const char *reader, uint64_t id, const char *cursor) {
     char path[160], why[320], *body = NULL;
     snprintf(path, sizeof path, "/v1/calls/%" PRIu64 "/history%s%s", id, *cursor ? "?after=" : "",
              cursor);
+    ctl_tls_expect_reader(true);
     long status = ctl_http_wait(reader, "GET", path, PAGE_TIMEOUT_MS, &body);
+    ctl_tls_expect_reader(false);
     json_t *page = body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
     free(body);
     if (status == 200 && json_is_array(json_object_get(page, "events")))
