@@ -124,7 +124,7 @@ class World:
         chance = self.random.random
         first, second = (Entry(next(self.serial), self.random.choice(targets), chance() < 0.1, chance() < 0.6) for _ in range(2))
         home, fails = self.random.choice(self.partitions[:2]), chance() < 0.3
-        call = home.runtime.submit(RELAY, "Run", {1: message_of(first), 2: message_of(second), 3: fails})
+        call = home.runtime.submit(RELAY, "Run", {1: message_of(first), 2: message_of(second), 3: fails, 4: home.number})
         self.runs.append((home, call, first, second, fails))
         return self.runs[-1]
 
@@ -160,6 +160,8 @@ class World:
         for partition in self.partitions:
             partition.set(PARTITIONS, COUNT)
         self.partitions[2].set(KEYS, 16)
+        for number in range(12):
+            self.partitions[2].receive("Credit", {2: 2}, bytes([number]), lambda *_: None)
         self.runs.clear()
         self.play(20, [0, 1, 2, 2, 2, 2, 9])
         self.hung = HUNG
