@@ -1,5 +1,5 @@
 """Three real runtimes call each other through simulated gateways, over a network that loses, delays and misroutes requests. One partition
-joins late, with a key store that is too small, and later hangs. Each credit and each compensation must take effect once, in its partition."""
+joins late, with a key store that is too small, and later hangs. Each credit and each compensation must take effect exactly once."""
 import argparse
 import collections
 import hashlib

@@ -4,7 +4,6 @@ import sys
 import time
 from concurrent import futures
 
-from lib import cluster as c
 from lib import apps, http, local, released, scenario
 from lib.banks import OPENED, Banks, account
 from lib.process import Process, wait_until
@@ -40,7 +39,8 @@ def hang(banks):
     with futures.ThreadPoolExecutor(WAITING_CALLS) as pool:
         try:
             waiting = [pool.submit(first.send, "ann", "p2.ann", 1) for _ in range(WAITING_CALLS)]
-            wait_until(lambda: first.ctl("task", "list").stdout.count("transfer.v1.Partner@2/Receive") == WAITING_CALLS, 120, "all calls wait")
+            wait_until(lambda: first.ctl("task", "list").stdout.count("transfer.v1.Partner@2/Receive") == WAITING_CALLS, 120,
+                       "all calls wait")
             wait_until(lambda: in_flight(first, 2) == AT_ONCE, 120, "the hung partition has all the calls that it may")
             began = time.monotonic()
             first.send("ann", "p1.ann", 1).expect(200)
