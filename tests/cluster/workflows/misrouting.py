@@ -99,6 +99,7 @@ def misrouting(cluster):
             due = (kill + 1) * OPTIONS.transfers // (OPTIONS.kills + 1)
             wait_until(lambda: len(clients.results) >= due, PATIENCE_S, f"{due} transfers have ended", 0.01, victims)
             victim = victims[kill % len(victims)]
+            print(f"kill {kill + 1}: {victim.name}, after {due} transfers and {time.monotonic() - began:.0f} s", flush=True)
             victim.kill()
             victim.start()
         wait_until(lambda: len(clients.results) == OPTIONS.transfers, PATIENCE_S, "all transfers have ended", alive=victims)
