@@ -94,7 +94,7 @@ class Provider(mock.Server):
         if step not in REJECTIONS + ("in progress", "void"):
             status, result = self.finish(name, key, request.path.rsplit("/", 1)[1], message)
         if step.startswith("cut"):
-            head = b"HTTP/1.1 %d OK\r\nContent-Type: application/json\r\nContent-Length: 40\r\n\r\n" % status
+            head = b"HTTP/1.1 %d OK\r\nContent-Type: application/json\r\nContent-Length: 40\r\n\r\n" % (status or 200)
             request.wfile.write({"cut headers": head[:27], "cut body": head + b"{"}.get(step, b""))
         elif status == 200 and step in SUCCESSES + ("html",):
             request.reply(*{"204": (204, None), "html": (200, "<p>Thank you")}.get(step) or (int(step), result))
