@@ -72,7 +72,8 @@ class World:
                 f"partition {self.partition} does not refuse a key of partition {named}: {code} {data} for {request[:80]}"
             self.seen["refused"] += 1
             return False
-        assert code == BEGUN or (code == OK and partition_of(decode(data)[1] or b"") == named), f"the result is {code} {data} for {request[:80]}"
+        assert code == BEGUN or (code == OK and partition_of(decode(data)[1] or b"") == named), \
+            f"the result is {code} {data} for {request[:80]}"
         self.seen["served"] += 1
         return True
 

@@ -43,7 +43,8 @@ def refuses_to_start(node, partition):
 def build(cluster):
     folder = cluster.copy_application(SOURCE)
     schema, text = folder / "tenants.proto", (SOURCE / "tenants.proto").read_text()
-    schema.write_text(text.replace("uint32 partition", "uint64 partition").replace("= 8000", "= 8000]; string other = 3 [(maroon.partition_key) = true")
+    schema.write_text(text.replace("uint32 partition", "uint64 partition")
+                      .replace("= 8000", "= 8000]; string other = 3 [(maroon.partition_key) = true")
                       .replace("message Unchecked {", "message Unchecked { repeated Tenant tenants = 2;"))
     errors = maroonctl.output("app", "build", folder, status=1)
     for words in ("Place.partition: a partition key must be", "Entry.other: a message can have only one", "Relay runs in any partition"):
@@ -94,7 +95,8 @@ def protocols(solo):
             assert (stream.status, stream.headers["maroon-outcome"], stream.error()[1]) == (421, "none", "WRONG_PARTITION")
 
     for account, result in ("p1.a", "0 12 1"), ("p2.a", "0 0 0"):
-        done = subprocess.run([c.absolute(CLIENT), f"node-urls={solo.connect_flags[1]}", account], capture_output=True, text=True, check=True)
+        done = subprocess.run([c.absolute(CLIENT), f"node-urls={solo.connect_flags[1]}", account],
+                              capture_output=True, text=True, check=True)
         assert done.stdout.splitlines() == [result, result, "0 12 0"], done
     assert solo.call(LEDGER, "Total", {}).json()["count"] == 6, "only the calls with own keys have had an effect"
 
