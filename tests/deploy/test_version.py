@@ -13,3 +13,4 @@ for program in programs:
     found = re.fullmatch(rf"{pathlib.Path(program).name} {release} \(commit (\w+)(-dirty)?, levels 3 to {newest}\)\n", shown)
     assert found and (head.startswith(found.group(1)) or not (ROOT / ".git").exists()), shown
 assert (ROOT / "debian/changelog").read_text().startswith(f"maroon ({release})")
+assert f'\nversion: {release}\nappVersion: "{release}"\n' in (ROOT / "deploy/helm/maroon/Chart.yaml").read_text()

@@ -293,6 +293,7 @@ def partitions(runtime):
             code = site.call("Do", Kind.WRITE, key, account=account, key=key)
             assert account == b"p01.ada" or code == (OK if account == b"p1.ada" else UNIMPLEMENTED), (account, code)
             site.send("Run", Kind.PAY, key, account=account)
+        assert [site.call("Do", Kind.NOTHING, account=account, key=99) for account in (b"p1.ada", b"p2.ada")] == [OK, UNIMPLEMENTED]
         for destination in range(4):
             site.send("Run", Kind.FORWARD, destination, account=b"p1.ada")
         site.wait(2)
