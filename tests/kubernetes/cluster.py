@@ -23,6 +23,7 @@ API_SERVICE_ADDRESS = "10.96.0.1"
 ZONES = {"host-0": "zone-a", "host-1": "zone-b", "host-2": "zone-c"}
 VOLUMES_PER_HOST = 8
 IMAGE = "localhost/maroon:test"
+WORKER_IMAGE = "localhost/worker:test"
 PAUSE_IMAGE = "localhost/pause:test"
 TIMEOUT_S = 600
 
@@ -70,11 +71,11 @@ def write(name, content):
     return path
 
 
-def make_certificate(name, *addresses):
+def make_certificate(name, *alternative_names):
     """Returns the paths of a new self-signed certificate and its key."""
     certificate, key = WORK / f"{name}.crt", WORK / f"{name}.key"
     run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/O={name}", "-keyout", key, "-out", certificate,
-        "-addext", "subjectAltName=" + ",".join(f"IP:{address}" for address in addresses))
+        "-addext", "subjectAltName=" + ",".join(alternative_names))
     return certificate, key
 
 
@@ -104,7 +105,7 @@ def start_network():
 
 
 def start_control_plane():
-    certificate, key = make_certificate("kubernetes", ADDRESS, API_SERVICE_ADDRESS)
+    certificate, key = make_certificate("kubernetes", f"IP:{ADDRESS}", f"IP:{API_SERVICE_ADDRESS}")
     token = secrets.token_hex(16)
     kubeconfig = write("kubeconfig", {
         "apiVersion": "v1", "kind": "Config", "current-context": "test",

@@ -1,90 +1,27 @@
-"""Installs the Helm chart, and then evicts, upgrades and scales its pods under checked load. run.sh starts it."""
+"""Runs partitions.py. Then it installs a cluster of three nodes, and evicts, upgrades and scales its pods under checked load.
+run.sh starts it. With the argument `cluster` or `partitions`, it runs only that half."""
 import contextlib
-import hashlib
 import json
-import secrets
-import time
+import sys
 
 import cluster
-from cluster import ADDRESS, LOGS, TIMEOUT_S, WORK, ZONES, get, kubectl, run, wait_until
+import partitions
+from cluster import ADDRESS, LOGS, WORK, ZONES, get, kubectl, run, wait_until
 from load import Load
+from releases import (API_KEY, CHART, COMMON, NAMESPACE, SMALL, create_identities, create_secret, helm, pods, prepare_namespace, report,
+                      wait_for_pods)
 
-CHART = "deploy/helm/maroon"
-NAMESPACE = "shop"
-CERTS = WORK / "certs"
-ETCD = f"https://{ADDRESS}:2379"
+CERTS = WORK / "certs-main"
 READER_HOST = f"maroon-reader.{NAMESPACE}.svc"
-API_KEY = secrets.token_hex(24)
-SMALL = {"requests": {"cpu": "10m", "memory": "64Mi"}}
-# All pods share this machine's cores with Kubernetes.
-NODE_CONFIG = {"heartbeat-interval-us": 20000, "election-timeout-max-us": 2000000, "publish-tick-us": 1000000}
 VALUES = {
-    "image": dict(zip(("repository", "tag"), cluster.IMAGE.split(":")), pullPolicy="Never"),
-    "etcd": {"endpoints": [ETCD], "caSecret": "etcd-ca", "clientCertificateSecret": "etcd-client", "credentialsSecret": "etcd-user"},
-    "nodes": {"resources": SMALL, "config": NODE_CONFIG},
+    **COMMON,
     "gateways": {"resources": SMALL, "tlsSecret": "gateway-tls", "authSecret": "gateway-auth"},
     "reader": {"resources": SMALL, "enabled": True},
-    "scaler": {"timeoutSeconds": TIMEOUT_S},
 }
-STARTED = time.monotonic()
-
-
-def report(text):
-    print(f"{time.monotonic() - STARTED:4.0f} s  {text}", flush=True)
-
-
-def create_secret(name, *flags):
-    kubectl("create", "secret", "generic", name, *flags)
-
-
-def start_etcd():
-    """Starts maroon's etcd, which requires TLS, a client certificate and a user."""
-    certificate, key = cluster.make_certificate("etcd", ADDRESS)
-    cluster.start_etcd("maroon-etcd", ETCD, 2380, "--cert-file", certificate, "--key-file", key, "--client-cert-auth",
-                       "--trusted-ca-file", certificate, "--bcrypt-cost=4")
-    etcdctl = ["etcdctl", "--endpoints", ETCD, "--cacert", certificate, "--cert", certificate, "--key", key]
-    wait_until("etcd is ready", lambda: run(*etcdctl, "endpoint", "health", check=False).returncode == 0)
-    password = secrets.token_hex(16)
-    for command in ["role add maroon", "role grant-permission maroon --prefix=true readwrite /maroon/main/", f"user add maroon:{password}",
-                    "user grant-role maroon maroon", f"user add root:{secrets.token_hex(16)}", "user grant-role root root", "auth enable"]:
-        run(*etcdctl, *command.split())
-    create_secret("etcd-ca", f"--from-file=ca.crt={certificate}")
-    create_secret("etcd-client", f"--from-file=tls.crt={certificate}", f"--from-file=tls.key={key}")
-    create_secret("etcd-user", "--from-literal=username=maroon", f"--from-literal=password={password}")
-
-
-def prepare_namespace():
-    kubectl("create", "namespace", NAMESPACE)
-    kubectl("label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
-    kubectl("config", "set-context", "--current", "--namespace", NAMESPACE)
-    start_etcd()
-    run("maroonctl", "cert", "init", CERTS, "--cluster", "main")
-    run("maroonctl", "cert", "issue", CERTS, "scaler", "--role", "read,operate")
-    run("maroonctl", "cert", "issue", CERTS, "reader", "--role", "data", "--host", f"{READER_HOST},localhost")
-    for name in ("node", "gateway", "scaler", "reader"):
-        create_secret(f"maroon-{name}-identity", f"--from-file=identity.pem={CERTS}/{name}.pem")
-    certificate, key = cluster.make_certificate("gateway", ADDRESS)
-    create_secret("gateway-tls", f"--from-file=tls.crt={certificate}", f"--from-file=tls.key={key}")
-    create_secret("gateway-auth", f"--from-literal=auth.conf=[key load]\nsha256 = {hashlib.sha256(API_KEY.encode()).hexdigest()}\n")
-
-
-def helm(*words, **options):
-    return run("helm", *words, "--wait", f"--timeout={TIMEOUT_S}s", **options)
 
 
 def upgrade(*settings, **options):
     return helm("upgrade", "maroon", CHART, "--reuse-values", *(f"--set={setting}" for setting in settings), **options)
-
-
-def pods(component):
-    return {pod["metadata"]["name"]: pod for pod in get("pods", "-l", f"app.kubernetes.io/component={component}")["items"]}
-
-
-def wait_for_pods(component, count):
-    def settled():
-        found = pods(component)
-        return len(found) == count and all(map(cluster.is_ready, found.values())) and found
-    return wait_until(f"exactly {count} {component} pods exist and are ready", settled)
 
 
 def processes(*components):
@@ -118,6 +55,9 @@ def check_voters(count):
 
 
 def install():
+    create_identities("main", "maroon")
+    certificate, key = cluster.make_certificate("gateway", f"IP:{ADDRESS}")
+    create_secret("gateway-tls", f"--from-file=tls.crt={certificate}", f"--from-file=tls.key={key}")
     helm("install", "maroon", CHART, "--values", cluster.write("values.json", VALUES))
     check_voters(3)
     for name, pod in wait_for_pods("gateway", 2).items():
@@ -215,10 +155,7 @@ def step(name, load, gateways_restart=False):
     report(f"{name}: {sum(load.counts) - calls} calls, {len(load.retries) - retries} retried, slowest {load.slowest_s:.2f} s")
 
 
-def main():
-    cluster.start()
-    prepare_namespace()
-    report("Kubernetes is ready")
+def operate_cluster():
     install()
     report("installed")
     load = Load(get("service", "maroon-gateway")["spec"]["clusterIP"], 5000, WORK / "gateway.crt", API_KEY)
@@ -237,7 +174,18 @@ def main():
     load.stop()
     query_reader(load)
     refuse_other_founding_values()
-    report(f"passed: the reader has all {sum(load.counts)} calls")
+    report(f"the reader has all {sum(load.counts)} calls")
+
+
+def main():
+    halves = {"partitions": partitions.main, "cluster": operate_cluster}
+    chosen = [halves[name] for name in sys.argv[1:] or halves]
+    cluster.start()
+    prepare_namespace()
+    report("Kubernetes is ready")
+    for half in chosen:
+        half()
+    report("passed")
 
 
 if __name__ == "__main__":
