@@ -1,5 +1,6 @@
-"""examples/transfer in three partitions behind HAProxy, which fails over to a wrong partition and also misroutes at random. Nodes,
-gateways and the proxy are killed in turn. Each transfer takes effect exactly once, or not at all if its client got an error."""
+"""examples/transfer in three partitions behind HAProxy, which fails over to a wrong partition and at random misroutes requests and
+loses responses. Nodes, gateways and the proxy are killed in turn. Each transfer takes effect exactly once, or not at all if its client
+got an error."""
 import argparse
 import collections
 import json
@@ -16,7 +17,8 @@ from lib.banks import BANK, OPENED, Banks, account
 from lib.process import Process, wait_until
 
 HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
-PARTITIONS, CLIENTS, MISROUTED_PERCENT = 3, 128, 3
+PARTITIONS, CLIENTS = 3, 128
+MISROUTED_PERCENT, LOST_PERCENT = 10, 5  # kills alone rarely misroute the retry of a request that has taken effect
 NAMES = [f"a{n}" for n in range(10)]
 PATIENCE_S = 600
 
@@ -32,7 +34,8 @@ def start_proxy(banks, port):
     lines = ["global", "log stdout format raw daemon", "nbthread 1", "maxconn 1000",
              "defaults", "mode http", "timeout connect 5s", f"timeout client {PATIENCE_S}s", f"timeout server {PATIENCE_S}s",
              "retries 1", "option redispatch", "default-server check inter 100ms fall 1 rise 1",
-             "frontend bank", f"bind 127.0.0.1:{port}", "log global", "capture request header User-Agent len 10", 'log-format "%hr %ST"']
+             "frontend bank", f"bind 127.0.0.1:{port}", "log global", "capture request header User-Agent len 10", 'log-format "%hr %ST"',
+             f"http-response deny deny_status 502 if {{ rand(100) lt {LOST_PERCENT} }}"]
     for number in range(PARTITIONS):
         lines += [f"use_backend p{(number + 1) % PARTITIONS} if {{ path_beg /p{number}/ }} {{ rand(100) lt {MISROUTED_PERCENT} }}",
                   f"use_backend p{number} if {{ path_beg /p{number}/ }}"]
