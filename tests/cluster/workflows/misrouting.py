@@ -59,11 +59,13 @@ class Clients:
                               "to": account(chance.randrange(PARTITIONS), chance.choice(NAMES) if number % 20 else "nobody")})
             for number in range(OPTIONS.transfers) for source in [chance.randrange(PARTITIONS)])
         self.results = []
+        self.ready = threading.Barrier(CLIENTS)  # busy clients would delay the start of the others, and so the first kills
         for _ in range(CLIENTS):
             threading.Thread(target=self.run, daemon=True).start()
 
     def run(self):
         connection = client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
+        self.ready.wait()
         while not self.stopping:
             try:
                 number, source, message = self.plans.popleft()
