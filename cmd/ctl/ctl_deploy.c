@@ -88,6 +88,8 @@ static int uploaded(const struct ctl_options *options, const struct ctl_listed *
         return 0;
     const json_t *node = listed->nodes[listed->leader];
     const uint32_t level = (uint32_t)ctl_number(node, "level");
+    if (level < ctl_number(node, "targetLevel")) /* a new cluster is ready before its last step */
+        return 0;
     /* Checked here too, because a node of an earlier release cannot give this advice. */
     if (!level_has(level, FEATURE_WATCH_STREAMS) &&
         app_wasm_refuse_streams(file->bytes, file->count))

@@ -103,6 +103,8 @@ unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
     (void)json_object_set_new(root, "node", json_integer(setup->config->node_index));
     (void)json_object_set_new(root, "leads", json_boolean(facts.role == MAILBOX_ROLE_LEADER));
     (void)json_object_set_new(root, "level", json_integer(facts.level));
+    (void)json_object_set_new(root, "targetLevel",
+                              json_integer(arbiter_genesis(setup->arbiter)->protocol_version));
     admin_number(root, "execSeq", mailbox_executing_seq(mailbox_status(setup->mailbox)));
     admin_number(root, "waitsForMachineCodeMs", waits_ms(setup));
     const struct codes_page *page = codes_lock(mailbox_codes(setup->mailbox));
@@ -192,8 +194,9 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
     struct mailbox_facts facts;
     const char *why = admin_orders_refused(setup, &status);
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-    if (!why && awaits_partition(setup)) {
-        why = "the new cluster is still applying its initial settings: retry";
+    if (!why && (facts.level < arbiter_genesis(setup->arbiter)->protocol_version ||
+                 awaits_partition(setup))) {
+        why = "the cluster is still raising its level or applying its initial settings: retry";
         status = MHD_HTTP_SERVICE_UNAVAILABLE;
     }
     if (!why && wasm_needs_upgrade(file, file_bytes, facts.level)) {

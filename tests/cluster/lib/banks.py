@@ -4,7 +4,6 @@ import os
 
 from . import cluster as c
 from . import http, local
-from .process import wait_until
 from .solo import Solo
 
 BANK = "transfer.v1.Transfer"
@@ -51,7 +50,6 @@ class Banks(list):
         number = len(self)
         bank = Bank(self.cluster, self.port + 100 * number, *(("--partition", number) if number else ()), *node_flags,
                     gateway_flags=("--outside-file", self.outside_file), folder=f"p{number}")
-        wait_until(lambda: http.request(bank.admin, "/v1/status").json()["level"] == c.LEVEL, 120, "the new cluster has reached its level")
         bank.deploy(self.module)
         c.wait_listed(bank.address, "transfer")
         for name in self.names:
