@@ -2,7 +2,8 @@
 #include "depot.h"
 
 static void stamp(uint64_t value) {
-    depot_stamp_insert(&(struct depot_stamp){mrn_id(), mrn_time_us(), value});
+    depot_stamp_insert(
+        &(struct depot_stamp){.id = mrn_id(), .time_us = mrn_time_us(), .value = value});
 }
 
 enum mrn_code depot_stock(const struct depot_item *request, struct depot_item *response) {
@@ -56,7 +57,7 @@ enum mrn_code depot_checkout(struct mrn_task *task, const struct depot_order *re
     if (code != MRN_CODE_OK)
         return mrn_fail(code, "card refused");
     mrn_copy(order->receipt, receipt.reference);
-    depot_finish_continue_with(task, order);
+    return depot_finish_continue_with(task, order);
 }
 
 enum mrn_code depot_finish(struct mrn_task *task, const struct depot_order *request,
@@ -114,7 +115,7 @@ enum mrn_code depot_churn(struct mrn_task *task, const struct depot_number *requ
     for (uint64_t i = 1; i <= request->value; i++) {
         for (volatile int spin = 0; spin < 200; spin++)
             ;
-        depot_stamp_save(&(struct depot_stamp){i, mrn_time_us(), 0});
+        depot_stamp_save(&(struct depot_stamp){.id = i, .time_us = mrn_time_us()});
         mrn_sleep(task, 0);
     }
     return MRN_CODE_OK;
