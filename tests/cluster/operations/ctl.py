@@ -170,7 +170,7 @@ def check_settings(cluster, run):
     for key, ours in (("state-bytes", 66060288), ("results-kept", 17)):
         assert f"node 2 was started with {key} = {ours}; the cluster's value applies" in shown, shown
     values = [{each["name"]: each["value"] for each in node["settings"]} for node in json.loads(run("settings", "--json"))]
-    assert len(values) == 3 and values[0] == values[1] == values[2] and len(values[0]) == 10, values
+    assert len(values) == 3 and values[0] == values[1] == values[2] and len(values[0]) == 12, values
     assert "gateways rely on it: it can only be raised" in run("set", "max-transaction-bytes", "2048", status=1)
     assert "ranges-max = 1500 is not a power of two" in run("set", "ranges-max", "1500", status=1)
     assert run("set", "ranges-max", "2048") == "ranges-max is 2048 now\n"
