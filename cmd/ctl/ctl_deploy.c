@@ -401,6 +401,7 @@ static int replay_stops(const struct ctl_options *options, const json_t *replaye
 struct rollout {
     char name[WIRE_APPLICATION_NAME_BYTES], code[65];
     char replaces[CTL_PARTITIONS_MAX][65]; /* equals `code` where nothing is left to do */
+    uint32_t idle_count;                   /* of partitions in which --replay found no calls */
 };
 
 /* Prepares the version in one partition, and shows its plan. Returns the exit status if that stops the
@@ -544,9 +545,15 @@ static bool look_up(const struct ctl_options *options, struct rollout *rollout) 
 static int upload_and_review(const struct ctl_options *options, const char *path,
                              const struct file *file, struct rollout *rollout, uint32_t partition) {
     const bool replays = options->replay && !(options->partitions && look_up(options, rollout));
-    json_t *replayed = replays ? compare_history(options, path, options->replay) : NULL;
-    if (replays && !replayed)
+    bool is_idle = false;
+    json_t *replayed = replays ? compare_history(options, path, options->replay, &is_idle) : NULL;
+    /* A new partition has no calls, so only the last one stops a deployment that nothing has tested. */
+    if (is_idle && ++rollout->idle_count < ctl_partitions_count(options)) {
+        json_decref(replayed);
+        replayed = NULL;
+    } else if (replays && !replayed) {
         return COMPARE_NOTHING;
+    }
     int status = 1;
     if (upload(options, file)) {
         (void)look_up(options, rollout);

@@ -219,8 +219,8 @@ static void compare_partition_keys(struct changes *c, const char *name,
                     "- partition key %.60s", a->name);
     else if (n != NULL && (a == NULL || a->number != n->number))
         changes_add(c, SCHEMA_BREAKS_CLIENTS, name,
-                    "values that name another partition are refused", "%s partition key %.60s",
-                    a == NULL ? "+" : "now", n->name);
+                    "values that name another partition are refused, even if rows have them",
+                    "%s partition key %.60s", a == NULL ? "+" : "now", n->name);
 }
 
 static void compare_methods(struct changes *c, const struct schema_method *a,

@@ -225,18 +225,23 @@ static json_t *report_of(const struct replay *replay) {
     return report;
 }
 
-json_t *compare_history(const struct ctl_options *options, const char *path, const char *since) {
+json_t *compare_history(const struct ctl_options *options, const char *path, const char *since,
+                        bool *ret_is_idle) {
     struct history_request request = {.runtime_count = 2};
     struct replay replay = {.options = options};
     json_t *report = NULL;
+    *ret_is_idle = false;
     if (history_read_start(options, since, &request) &&
         history_version_build(path, &replay.version) &&
         (replay.history = history_open(options, &request)) &&
         (replay.baseline = history_runtime(replay.history))) {
         replay.recorded = history_active_version(replay.baseline, replay.version.schema->name);
         if (history_each(replay.history, history_span(replay.history)->base_epoch, "Replaying",
-                         visit, &replay))
+                         visit, &replay)) {
             report = report_of(&replay);
+            *ret_is_idle = report ? !ctl_number(report, "calls") && !ctl_number(report, "differing")
+                                  : !replay.is_refused;
+        }
     }
     stop_comparing(&replay);
     runtime_close(replay.baseline);
@@ -280,8 +285,9 @@ enum compare_status compare_show(const struct ctl_options *options, const json_t
 }
 
 int ctl_app_replay(const struct ctl_options *options) {
-    json_t *report =
-        compare_history(options, options->word_count > 2 ? options->words[2] : ".", options->since);
+    bool is_idle;
+    json_t *report = compare_history(options, options->word_count > 2 ? options->words[2] : ".",
+                                     options->since, &is_idle);
     const enum compare_status status = report ? compare_show(options, report) : COMPARE_NOTHING;
     json_decref(report);
     return (int)status;

@@ -9,8 +9,9 @@
 enum compare_status { COMPARE_SAME, COMPARE_DIFFERENT, COMPARE_NOTHING }; /* exit statuses */
 
 /* Replays the history from `since` on against the project or module at `path`. Returns the report, which the
- * caller owns, or NULL. */
-json_t *compare_history(const struct ctl_options *options, const char *path, const char *since);
+ * caller owns, or NULL. `*ret_is_idle` is true if the history is whole, but has no call of the application. */
+json_t *compare_history(const struct ctl_options *options, const char *path, const char *since,
+                        bool *ret_is_idle);
 
 /* Prints the report, as JSON with --json. */
 enum compare_status compare_show(const struct ctl_options *options, const json_t *report);

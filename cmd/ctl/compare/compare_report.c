@@ -225,7 +225,8 @@ static void print_list(const char *heading, const json_t *names) {
 
 void compare_print(const json_t *report) {
     char calls[32], differing[32];
-    printf("%s calls replayed, %s differ\n", grouped(ctl_number(report, "calls"), calls),
+    printf("%s call%s replayed, %s differ\n", grouped(ctl_number(report, "calls"), calls),
+           ctl_number(report, "calls") == 1 ? "" : "s",
            grouped(ctl_number(report, "differing"), differing));
     print_groups("causes:", json_object_get(report, "causes"), SIZE_MAX);
     print_groups("consequences, which depend on something that already differed:",

@@ -100,6 +100,20 @@ def partial_failure(cluster, both):
     assert first.active()[0] == second.active()[0] == old
 
 
+def replays(cluster, both):
+    """An idle partition is no obstacle, unless all are idle."""
+    folder = project(cluster, "doubling")
+    source = folder / "counter.c"
+    source.write_text(source.read_text().replace("request->value", "2 * request->value"))
+    deploy = ("app", "deploy", apps.build(folder), "--replay", "1h", "--yes")
+    old = both[0].active()
+    assert "nothing to compare" in run(both, *deploy, status=2)
+    both[1].add("cy")
+    assert "1 call replayed, 1 differ" in run(both, *deploy, status=1)
+    assert both[0].active() == old
+    assert "active in 2 of 2 partitions" in run(both, *deploy, "--ignore", "Counter/Add")
+
+
 def other_commands(both):
     run(both, "app", "config", "set", "counter", "fee=30")
     for partition in both:
@@ -117,6 +131,7 @@ def deploy_partitions(cluster):
     wrong_lists(cluster, both, module)
     refused_plan(cluster, both, module)
     partial_failure(cluster, both)
+    replays(cluster, both)
     other_commands(both)
 
 
