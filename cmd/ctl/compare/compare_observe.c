@@ -140,8 +140,7 @@ uint32_t compare_copy_row(struct observed_side *to, struct effect row, const uin
         size_t length_bytes = 0;
         const uint8_t *bytes =
             stored_encode(&row.table->stored[from], found, &to->comparison->encoded, &length_bytes);
-        (void)ctl_must(bytes ? to : NULL);
-        buffer_add(&to->bytes, bytes, length_bytes);
+        buffer_add(&to->bytes, ctl_must((void *)bytes), length_bytes);
     }
     row.length_bytes = (uint32_t)(to->bytes.length_bytes - row.at_bytes);
     buffer_add(&to->effects, &row, sizeof row);
