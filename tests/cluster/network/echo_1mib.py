@@ -3,7 +3,8 @@ import base64
 
 from lib import cluster as c
 from lib import http, scenario
-from lib.echo import message, payload
+from lib.echo import payload
+from lib.payloads import as_proto
 from lib.process import wait_until
 
 LIMIT = 1 << 20
@@ -16,10 +17,10 @@ def echo_1mib(cluster):
     cluster.network.reorder(5)
 
     data = payload(LIMIT - 4)  # with field number and length exactly 1 MiB
-    assert len(message(data)) == LIMIT
+    assert len(as_proto(data)) == LIMIT
     path = f"/{c.ECHO}/Echo"
-    answer = http.request(address, path, "POST", message(data), {"content-type": "application/proto"}, timeout=60)
-    assert answer.status == 200 and answer.body == message(data), (answer.status, len(answer.body))
+    answer = http.request(address, path, "POST", as_proto(data), {"content-type": "application/proto"}, timeout=60)
+    assert answer.status == 200 and answer.body == as_proto(data), (answer.status, len(answer.body))
     again = http.request(address, f"/v1/tx/{answer.headers['maroon-tx-id']}", timeout=60).json()
     assert again["state"] == "executed", again["state"]
 
@@ -34,7 +35,7 @@ def echo_1mib(cluster):
     assert answer.status == 200 and base64.b64decode(answer.json()["payload"]) == small, answer
 
     for size in (LIMIT - 3, 2 * LIMIT):
-        answer = http.request(address, path, "POST", message(payload(size)), {"content-type": "application/proto"}, timeout=60)
+        answer = http.request(address, path, "POST", as_proto(payload(size)), {"content-type": "application/proto"}, timeout=60)
         assert answer.status == 413 and answer.json()["code"] == "resource_exhausted", answer
     cluster.network.lose(0)
     cluster.network.reorder(0)

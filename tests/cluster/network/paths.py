@@ -5,7 +5,8 @@ import time
 
 from lib import cluster as c
 from lib import http, scenario
-from lib.echo import message, payload
+from lib.echo import payload
+from lib.payloads import as_proto
 from lib.process import wait_until
 
 MTUS = {"n0": 1280, "n1": 1420, "g1": 1280}  # the others: 1500
@@ -15,7 +16,7 @@ SIZES = (1150, 1200, 1300, 1400, 5000, 300000)
 
 
 def echo(address, size):
-    request = message(payload(size))
+    request = as_proto(payload(size))
     answer = http.request(address, f"/{c.ECHO}/Echo", "POST", request, {"content-type": "application/proto"}, timeout=60)
     assert answer.status == 200 and answer.body == request, (size, answer.status, answer.body[:200])
 
@@ -83,7 +84,7 @@ def too_narrow(cluster):
     answers, small, beside = [], [], 0
 
     def large():
-        answers.append(http.request(address, f"/{c.ECHO}/Echo", "POST", message(payload(5000)),
+        answers.append(http.request(address, f"/{c.ECHO}/Echo", "POST", as_proto(payload(5000)),
                                     {"content-type": "application/proto"}, timeout=60))
     first = threading.Thread(target=large)
     first.start()

@@ -16,7 +16,7 @@ import time
 
 from lib import cluster as c
 from lib import http, scenario
-from lib.echo import message
+from lib.payloads import as_proto
 from lib.process import wait_until
 from lib.store import Store
 
@@ -27,7 +27,7 @@ LOG_EPOCHS = 512  # that memory holds
 def fill(cluster, mib, first=0):
     """Echoes of random bytes under idempotency keys: what is remembered under them is state. Returns the last epoch of them."""
     def echo(number):
-        answer = http.request(cluster.gateway_addresses[0], f"/{c.ECHO}/Echo", "POST", message(os.urandom(ECHO_BYTES)),
+        answer = http.request(cluster.gateway_addresses[0], f"/{c.ECHO}/Echo", "POST", as_proto(os.urandom(ECHO_BYTES)),
                               {"content-type": "application/proto", "idempotency-key": f"fill {number}"}, timeout=60)
         assert answer.status == 200, answer
         return int(answer.headers["maroon-epoch"])
