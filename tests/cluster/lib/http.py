@@ -79,14 +79,19 @@ def call(address, service, method, message, timeout=60, headers=None):
                    {"content-type": "application/json", **(headers or {})}, timeout)
 
 
+def is_overloaded(answer):
+    """True if the gateway held the call back until its timeout, because earlier calls still wait for the nodes."""
+    return answer.status == 429 and b'"OVERLOADED"' in answer.body
+
+
 def was_sent(answer):
-    """False while the gateway has not learned the service or found a node. Any such request can be retried."""
-    return "maroon-tx-id" in answer.headers or answer.status not in (404, 503)
+    """False while the gateway has not learned the service, found a node, or got room to send. Any such request can be retried."""
+    return "maroon-tx-id" in answer.headers or (answer.status not in (404, 503) and not is_overloaded(answer))
 
 
 def has_result(answer):
     """Also false if the outcome is unknown, so the request must be idempotent or have a key."""
-    return answer.status not in (404, 501, 503, 504)
+    return answer.status not in (404, 501, 503, 504) and not is_overloaded(answer)
 
 
 def call_until(done, address, service, method, message, headers=None, seconds=300, alive=()):
