@@ -269,7 +269,7 @@ static bool answer_route(struct request *r) {
 static bool answer_call(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     char *json = NULL;
-    if (r->respond_async) {
+    if (r->respond_async && a->outcome == WIRE_TX_PENDING) {
         answer_async(r);
         return false;
     }

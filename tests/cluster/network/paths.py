@@ -83,9 +83,9 @@ def too_narrow(cluster):
     address = cluster.gateway_addresses[0]
     answers, small, beside = [], [], 0
 
-    def large():
+    def large(**headers):
         answers.append(http.request(address, f"/{c.ECHO}/Echo", "POST", as_proto(payload(5000)),
-                                    {"content-type": "application/proto"}, timeout=60))
+                                    {"content-type": "application/proto", **headers}, timeout=60))
     first = threading.Thread(target=large)
     first.start()
     wait_until(lambda: cluster.network.swallowed()[0] > 0, 60, "it is under way", interval=0.001)
@@ -101,7 +101,7 @@ def too_narrow(cluster):
     assert [answer.status for answer in small] == [200], small
     assert beside, "requests through another gateway are answered before it is given up"
     sealed = http.metrics(address)["maroon_ranges_sealed_total"]
-    large()
+    large(prefer="respond-async")  # 202 would promise a call that is never sent
     for answer in answers:
         assert answer.json()["code"] == "aborted" and "not executed" in answer.json()["message"], answer
     assert cluster.bank("Deposit", {"account": "2", "amount": "1"}, timeout=60).status == 200
