@@ -110,7 +110,8 @@ def describe_build() -> str:
     options = bench.build_options()
     extras = {"link-time optimization": options["b_lto"], "sanitizers": options["b_sanitize"] not in ("none", []),
               "timing marks": options["perf_marks"]}
-    return ", ".join([f"{options['buildtype']} (`-O{options['optimization']}`)",
+    version = json.loads((bench.BUILD / "meson-info/intro-projectinfo.json").read_text())["version"]
+    return ", ".join([f"version {version}", f"{options['buildtype']} (`-O{options['optimization']}`)",
                       f"{'with' if options['b_pgo'] == 'use' else 'without'} the packages' profile-guided optimization",
                       *(f"with {name}" for name, used in extras.items() if used)])
 
@@ -134,8 +135,8 @@ def pending(setup: Setup, runs: bench.Rows) -> list[str]:
 
 def setup_block(setup: Setup, runs: bench.Rows) -> str:
     seconds, repeat, shrink = setup["seconds"], setup["repeat"], setup["shrink"]
-    commits = dict.fromkeys(f"`{result['commit']}`" for results in runs.results.values() for result in results)
-    facts = {"Machine": setup["machine"], "Build": f"commit {' and '.join(commits)}, {setup['build']}",
+    commit_count = len({result["commit"] for results in runs.results.values() for result in results})
+    facts = {"Machine": setup["machine"], "Build": setup["build"] + f", at {commit_count} different commits" * (commit_count > 1),
              "Rounds": f"medians of {repeat} × {seconds} s. TPC-C, workflows, stages and idle nodes have one round of "
                        f"{repeat * seconds} s, and workflows on one connection {repeat * seconds / 2:g} s",
              "TPC-C size": f"{tpcc_peers.FULL.warehouses} warehouses"

@@ -418,7 +418,7 @@ class Page(unittest.TestCase):
         self.assertEqual(self.measure(rows="stages"), whole)
         with mock.patch.object(machine, "commit", return_value="0ddba11"):
             text = self.measure(rows="counter")[0]
-        for part in ("Redis 2,222/s", "DBOS 1,111/s", "commit `c0ffee0` and `0ddba11`"):
+        for part in ("Redis 2,222/s", "DBOS 1,111/s", "at 2 different commits"):
             self.assertIn(part, text)
         self.assertRaisesRegex(SystemExit, "has memory,disk,counter", self.measure, rows="countre")
 
