@@ -20,6 +20,7 @@ class Bank:
         self.cluster = cluster
         self.total = 0
         self.loads = 0
+        self.deposit_seq = 0  # the epoch of the last deposit()
 
     def data(self, index):
         return self.cluster.workdir / f"n{index}.data"
@@ -35,8 +36,11 @@ class Bank:
 
     def deposit(self, amount):
         key = secrets.token_hex(8)
-        wait_until(lambda: self.cluster.bank("Deposit", {"account": 1, "amount": amount}, timeout=5,
-                                             headers={"Idempotency-Key": key}).status == 200, 120, "a deposit")
+
+        def attempt():
+            answer = self.cluster.bank("Deposit", {"account": 1, "amount": amount}, timeout=5, headers={"Idempotency-Key": key})
+            return answer.status == 200 and int(answer.headers["maroon-epoch"])
+        self.deposit_seq = wait_until(attempt, 120, "a deposit")
         self.total += amount
 
     def kill(self, *indexes):
@@ -71,10 +75,13 @@ def verify(bank, index, status):
     return maroonctl.run("verify", bank.data(index) / "journal", status=status)
 
 
-def block_with(bank, index, amount):
-    """The block with the body of this deposit."""
+def damage_deposit(bank, index, amount):
+    """Damages each block with the body of this deposit. A retry leaves a second one."""
     body = bytes([8, 1, 16, amount & 127 | 128, amount >> 7])  # in protobuf
-    return next(block for block in reversed(damage.record_blocks(bank.data(index))) if body in damage.read(*block))
+    blocks = [block for block in damage.record_blocks(bank.data(index)) if body in damage.read(*block)]
+    assert blocks, f"n{index} lacks the deposit of {amount}"
+    for path, offset in blocks:
+        damage.flip(path, offset + 40)
 
 
 def one_hole_each(bank):
@@ -103,7 +110,9 @@ def scrub(bank):
     path, offset = damage.record_blocks(bank.data(2))[-40]
     damage.flip(path, offset + 100)
     bank.wait_repair(2)
-    bank.kill(*NODES)
+    bank.kill(0)
+    bank.deposit(1)  # the repair is counted before it is stable, and this commit needs node 2's disk
+    bank.kill(1, 2)
     verify(bank, 2, 0)
     for index in (0, 1):
         for path in damage.segments(bank.data(index)):
@@ -128,8 +137,7 @@ def last_write_waits_for_its_holder(bank):
     bank.deposit(1111)
     term = bank.cluster.status(0)["term"]
     bank.kill(0, 1)
-    path, offset = block_with(bank, 1, 1111)
-    damage.flip(path, offset + 40)
+    damage_deposit(bank, 1, 1111)
     bank.start(1, 2)
     bank.wait_alarm([1], "this node is under repair")
     wait_until(lambda: bank.cluster.status(2)["term"] > term, 120, "an election begins")
@@ -145,8 +153,7 @@ def roll_back(bank, indexes, deposit):
     bank.start(*indexes)
     bank.check()
     deposit()
-    seq = max(bank.cluster.status(index)["commitSeq"] for index in (0, 1))
-    wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= seq, 120, "the deposit is published")
+    wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= bank.deposit_seq, 120, "the deposit is published")
     bank.kill(*NODES)
     for index in indexes:
         shutil.rmtree(bank.data(index))
@@ -192,7 +199,8 @@ def rollback_recovers_from_a_dump(bank):
         bank.cluster.wait_equal(120)
     roll_back(bank, NODES, deposit_around_dump)
     bank.start(*NODES)
-    wait_until(lambda: min(bank.cluster.status(index)["execSeq"] for index in NODES) >= dumped[0], 120, "the nodes load the dump")
+    # Only a node that has won an election loads the dump, and two nodes may win them all.
+    wait_until(lambda: sum(bank.cluster.status(index)["execSeq"] >= dumped[0] for index in NODES) >= 2, 120, "a quorum loads the dump")
     bank.wait_alarm(NODES, "a published epoch is missing")
     bank.cluster.ctl("accept-loss", "--yes")
     bank.total -= 7
@@ -207,8 +215,7 @@ def every_copy_lost(bank):
     bank.check()
     bank.kill(*NODES)
     for index in NODES:
-        path, offset = block_with(bank, index, 3333)
-        damage.flip(path, offset + 40)
+        damage_deposit(bank, index, 3333)
     bank.start(*NODES)
     for index in NODES:
         bank.wait_alarm([index], r"under repair: it lacks epoch \d+")
