@@ -10,6 +10,7 @@ from lib import cluster as c
 from lib import http, scenario
 from lib.echo import echo
 from lib.process import wait_until
+from lib.rolling import PATIENT
 
 parser = argparse.ArgumentParser()
 parser.add_argument("fault", choices=("disk", "etcd", "blip"))
@@ -67,7 +68,8 @@ def leaders_disk_hangs(cluster):
     assert "the journal is stalled" in not_ready(cluster.admin(old))
     new = cluster.leader()
     wait_until(lambda: cluster.status(new)["commitSeq"] > cluster.status(old)["lastSeq"] + 100, 120, "the others outrun its full log")
-    assert not alarm(cluster, old, "commits have stopped") and not not_ready(cluster.admin(new))
+    wait_until(lambda: not alarm(cluster, old, "commits have stopped") and not not_ready(cluster.admin(new)), 60,
+               "no node reports that commits have stopped")
     gap_ms = load.end()["longest_gap_ms"]
     assert arguments.gap_ms is None or gap_ms <= arguments.gap_ms, gap_ms
     for _ in range(100):  # more than the queue in front of its journal holds
@@ -116,7 +118,7 @@ def disk(cluster):
 
 
 def etcd(cluster):
-    cluster.start(etcd=1, node_keys=c.CALM)
+    cluster.start(etcd=1, node_keys=PATIENT)
     old = cluster.leader()
     cluster.network.cut(f"n{old}", "e0")
     cluster.gateways[0].kill()

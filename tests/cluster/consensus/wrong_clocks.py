@@ -123,6 +123,7 @@ def rewind(a):
     a.call("Put", NEW_ROW, HOUR)
     a.expect({DAILY: 1, NEW_ROW: 1, LATE_SLEEP: 0, HOUR_WAIT: 0, LATE_WAIT: 0})
     a.keys_hold(KEYED, LATE_KEYED)
+    a.cluster.wait_equal()  # the lines come from the first node, which may lag
     notes = [int(line.split()[-1]) for line in a.cluster.ctl("app", "logs").splitlines() if "Almanac/Put" in line]
     assert notes.index(LATE_KEYED) < notes.index(NEW_ROW), notes
 

@@ -123,7 +123,7 @@ def check_stop_within_an_epoch(node):
     node.call("slow.v1.Slow", "Add", {}).expect(200)
 
     def add(number):
-        answer = http.call_until(lambda answer: answer.status not in (503, 504), node.address, "slow.v1.Slow", "Add", {"id": SLOW_ROWS},
+        answer = http.call_until(http.has_result, node.address, "slow.v1.Slow", "Add", {"id": SLOW_ROWS},
                                  {"idempotency-key": f"slow-{number}"}, 120)
         return int(answer.expect(200).json()["id"])
     with concurrent.futures.ThreadPoolExecutor(SLOW_CALLS) as pool:

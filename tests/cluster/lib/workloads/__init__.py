@@ -118,7 +118,7 @@ class Site:
             attempts += 1
             answer = http.call(self.cluster.gateway_addresses[0], service, method, message, 120, headers)
             # A gateway responds with 400, 404 or 501 until it has learned of a deployment.
-            if answer.status in (400, 404, 501, 503, 504) and answer.headers.get("maroon-outcome") != "refused":
+            if (answer.status == 400 or not http.has_result(answer)) and answer.headers.get("maroon-outcome") != "refused":
                 if attempts == REPORTED_ATTEMPT:
                     print(f"still retrying {service}/{method}: {answer}", flush=True)
                 raise ValueError(answer)
