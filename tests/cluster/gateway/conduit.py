@@ -112,13 +112,14 @@ def check_long_lists(site, token):
 
 
 def check_secrets(cluster, secrets):
+    """Returns the number of files that have ada's email."""
     journals = 0
     for path in cluster.workdir.rglob("*"):
         if path.is_file() and path.suffix != ".jsonl" and (cluster.workdir / "conduit") not in path.parents:
             data = path.read_bytes()
             journals += b"ada@example.com" in data
             assert not any(secret.encode() in data for secret in secrets), path
-    assert journals >= 3, "each node's journal has the email"
+    return journals
 
 
 def conduit(cluster):
@@ -127,7 +128,7 @@ def conduit(cluster):
         run_collection(site)
     ada, bob = site.register("ada"), site.register("bob")
     check_responses(site, ada, bob)
-    check_secrets(cluster, [PASSWORD, ada["token"], bob["token"]])
+    wait_until(lambda: check_secrets(cluster, [PASSWORD, ada["token"], bob["token"]]) >= 3, 120, "each node's journal has the email", 1)
     check_long_lists(site, ada["token"])
 
 

@@ -12,6 +12,7 @@ from lib.process import Process, wait_until
 from lib.websocket import WebSocket
 
 JSON = {"content-type": "application/json"}
+PATIENT = {"connect-timeout-ms": "60000"}  # overrides the second gateway's short timeout
 
 
 def second_gateway(cluster, address):
@@ -63,8 +64,8 @@ def check_refusals(address):
 def state_of(address, number, wanted, seconds=60):  # number: perhaps with ?owner=
     def asked():
         answer = http.request(address, f"/v1/tx/{number}")
-        assert answer.status == 200, answer
-        return answer.json() if answer.json()["state"] == wanted else None
+        answer.expect(200, 503)  # 503: the node was too slow
+        return answer.json() if answer.json().get("state") == wanted else None
     return wait_until(asked, seconds, f"{number} is {wanted}")
 
 
@@ -90,14 +91,14 @@ def check_async(one, two):
 
 def check_keys(one, two):
     def deposit(address, amount, key):
-        return http.call(address, c.BANK, "Deposit", {"account": "60", "amount": amount}, headers={"idempotency-key": key})
+        return http.call(address, c.BANK, "Deposit", {"account": "60", "amount": amount}, headers={"idempotency-key": key, **PATIENT})
 
     first = deposit(one, "5", "order 1")
     assert first.json() == {"balance": "5"}
     assert deposit(one, "5", "order 1").json() == {"balance": "5"}, "a repeat gets the first result"
     assert deposit(two, "5", "order 1").json() == {"balance": "5"}, "also through another gateway"
     proto = http.request(two, "/bank.v1.Bank/Deposit", "POST", b"\x08\x3c\x10\x05",
-                         {"content-type": "application/proto", "idempotency-key": "order 1"})
+                         {"content-type": "application/proto", "idempotency-key": "order 1", **PATIENT}, 60)
     assert proto.status == 200 and proto.body == b"\x08\x05", "also as protobuf"
     other = deposit(two, "6", "order 1")
     assert other.status == 400 and other.json()["code"] == "failed_precondition", "another request under the same key"
@@ -235,7 +236,8 @@ def check_full_window(cluster, address):
     for answer in answers:
         if answer.status == 504:
             state_of(address, answer.headers["maroon-tx-id"], "executed")
-    assert http.call(address, c.BANK, "Balance", {"account": "90"}).json() == {"balance": "16"}, "each once, the others never"
+    balance = http.call(address, c.BANK, "Balance", {"account": "90"}, headers=PATIENT)
+    assert balance.json() == {"balance": "16"}, "each once, the others never"
     wait_until(lambda: http.metrics(address)["maroon_window_full_total"] > 0, 60, "it is counted")
     wait_until(lambda: http.request(address, "/v1/status").json()["window"] > 0, 60, "the window is open again")
 

@@ -13,6 +13,7 @@ from lib import clients, http, local
 from lib.cases import SharedCluster
 from lib.identities import write_private
 from lib.process import wait_until
+from lib.reads import is_read
 from lib.solo import Solo
 
 PAGE = "https://app.example"
@@ -222,8 +223,9 @@ class Routes(SharedCluster):
 
     def test_headers(self):
         at = self.plain
-        got, head = send(at, 200, "GET", "/books/7"), send(at, 200, "HEAD", "/books/7")
-        assert not head.body and head.headers["etag"] == got.headers["etag"] and "maroon-tx-id" not in got.headers, (head, got.headers)
+        got = wait_until(lambda: is_read(answer := send(at, 200, "GET", "/books/7")) and answer, 60, "a GET is served as a read")
+        head = send(at, 200, "HEAD", "/books/7")
+        assert not head.body and head.headers["etag"] == got.headers["etag"], (head, got.headers)
         send(at, 304, "GET", "/books/7", headers={"if-none-match": got.headers["etag"]})
         for _ in range(2):
             assert send(at, 200, "POST", "/books/7:lend", headers={**JSON, "idempotency-key": "once"}).json()["loans"] == 1

@@ -193,7 +193,8 @@ def survives_floods(site):
         waiting = [pool.submit(site.probe, "gate") for _ in range(64)]  # the default limit
         try:
             site.wait_at_gate(64)
-            assert site.probe("who").expect(503).headers["retry-after"] and site.metric("route_actions") == 64
+            assert site.probe("who").expect(503).headers["retry-after"]
+            wait_until(lambda: site.metric("route_actions") == 64, 60, "the refused request no longer counts")
             serves_others(site)
             site.sign_in("/login", {**ADA, "password": OTHER_PASSWORD})
         finally:
@@ -209,7 +210,9 @@ def checks_the_partition(site):
 
 
 def reports_doubt(site):
-    site.send("GET", "/peek/gate", token=site.api_key).expect(504)
+    answer = wait_until(lambda: (found := site.send("GET", "/peek/gate", token=site.api_key)).status != 503 and found, 60,
+                        "the worker accepts the request within its timeout")
+    answer.expect(504)
     site.worker.pause()
     site.send("GET", "/peek/who", token=site.api_key).expect(503)
     site.worker.resume()

@@ -112,6 +112,10 @@ WRITES = {**{f"REST {verb}": (verb, "/club", JSON, None) for verb in ("POST", "P
 READS = {"REST GET": ("GET", "/club", {}, None), "Connect GET": ("GET", f"{SERVICE}/Who?encoding=json&message=%7B%7D", {}, None)}
 
 
+def http1(address, path, verb, body, headers):
+    return http.request(address, path, verb, body, headers, 120)
+
+
 def http2(address, path, verb, body, headers):
     words = [word for name, value in headers.items() for word in ("-H", f"{name}: {value}")]
     words += [] if body is None else ["--data-binary", "@-"]
@@ -155,7 +159,7 @@ class WebPages(SharedCluster):
         claims = {"iss": "urn:club", "aud": "club", "sub": "ann", "roles": ["monitor", "operator"], "exp": time.time() + 3600, **claims}
         return cls.sign("token", key=key, header={"alg": "ES256", "kid": "key"}, payload=json.dumps(claims))
 
-    def send(self, verb, path, headers=None, body=None, address=None, send=http.request):
+    def send(self, verb, path, headers=None, body=None, address=None, send=http1):
         """As through a proxy that ends TLS, from a browser in which ann has signed in."""
         usual = {"Host": HOST, "X-Forwarded-Proto": "https", "Cookie": f"theme=dark; {SESSION}={self.session}; z=1"}
         return send(address or self.solo.address, path, verb, body, {**usual, **(headers or {})})
@@ -166,7 +170,7 @@ class WebPages(SharedCluster):
     def test_matrix(self):
         count = self.count()
         for address, send, (kind, (verb, path, headers, body)), (name, origin) in itertools.product(
-                (self.solo.address, self.open), (http.request, http2), {**WRITES, **READS}.items(), {**TRUSTED, **UNTRUSTED}.items()):
+                (self.solo.address, self.open), (http1, http2), {**WRITES, **READS}.items(), {**TRUSTED, **UNTRUSTED}.items()):
             if kind == "gRPC" and send is not http2:
                 continue
             expected = "signed in" if name in TRUSTED else "anonymous" if address == self.open else "refused"
@@ -302,7 +306,6 @@ class WebPages(SharedCluster):
         ipv4, ipv6 = f"127.0.0.1:{port}", f"::1:{port}"
         unlimited = {"Authorization": f"Bearer {self.session}"}
         wait_until(lambda: http.request(ipv6, "/club", headers=unlimited).status == 200, 120, "the gateway serves [::1]", alive=[gateway])
-        self.assertIn(f"http=[::]:{port} ", gateway.log_path.read_text())
         self.assertEqual(outcome(http2(f"[::1]:{port}", "/club", "POST", None, {
             "Origin": f"http://[::1]:{port}", "Cookie": f"{SESSION}={self.session}"})), "signed in")
 
@@ -313,7 +316,7 @@ class WebPages(SharedCluster):
         self.assertEqual([get(ipv6, f"2001:db8:0:{network}::1") for network in range(2, 6)], [200] * 4)
         self.assertEqual(get(ipv4, "192.0.2.1"), 403)  # 127.0.0.1 is not a trusted proxy here
         wait_until(lambda: [http.request(ipv4, "/club").status for _ in range(2)][1] == 429, 60, "the IPv4 client is limited")
-        for text in ("rate_limited address=2001:db8:0:1::", "rate_limited address=127.0.0.1 "):
+        for text in (f"http=[::]:{port} ", "rate_limited address=2001:db8:0:1::", "rate_limited address=127.0.0.1 "):
             wait_until(lambda: text in gateway.log_path.read_text(), 60, f"the log has {text}")
 
     def test_a_host_without_ipv6(self):

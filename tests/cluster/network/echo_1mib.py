@@ -21,8 +21,8 @@ def echo_1mib(cluster):
     path = f"/{c.ECHO}/Echo"
     answer = http.request(address, path, "POST", as_proto(data), {"content-type": "application/proto"}, timeout=60)
     assert answer.status == 200 and answer.body == as_proto(data), (answer.status, len(answer.body))
-    again = http.request(address, f"/v1/tx/{answer.headers['maroon-tx-id']}", timeout=60).json()
-    assert again["state"] == "executed", again["state"]
+    lookup = f"/v1/tx/{answer.headers['maroon-tx-id']}"  # a lagging follower may be the only node whose response arrives in time
+    wait_until(lambda: http.request(address, lookup, timeout=60).json()["state"] == "executed", 60, "the result is fetched again")
 
     leader = cluster.leader()
     for name in ("committed", "executed"):
