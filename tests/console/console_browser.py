@@ -111,6 +111,7 @@ class Stage:
             self.call("Buy", {"customer": self.customers[number % 7], "sku": list(ITEMS)[number % 6], "count": 1 + number % 4})
         self.call("Buy", {"customer": self.customers[0], "sku": "saffron", "count": 1})
         self.call("Register", {"email": MARKUP})
+        self.reader.wait_current()  # it may still be compiling the module, and a query waits only 2 s
         return {"customers": self.customers, "markup": MARKUP, "waiting": [self.checkout(WAITS) for _ in range(6)],
                 "paid": self.checkout(PAID), "refused": self.checkout(REFUSED)}
 

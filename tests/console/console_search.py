@@ -40,6 +40,9 @@ class Stage:
         events = wait_until(lambda: self.reader.request(f"/v1/calls/{number}/history").json()["events"], 120, "the call has started")
         return next(event["row"]["id"] for event in events if event.get("table") == "shop.Order")
 
+    def _problems(self):
+        return [call["state"]["problem"] for call in self.reader.request("/v1/calls?failing=1").json()["running"]]
+
     def fill(self):
         shop = self.cluster.copy_application(c.ROOT / "examples/shop")
         edit(shop / "shop.c", {"10 * MRN_SECOND": "request->count == 1 ? 3600 * MRN_SECOND : 1000"})
@@ -53,7 +56,7 @@ class Stage:
         stuck, waiting = (self._call("Checkout", {"customer": ada, "sku": "tea", "count": count},
                                      **{"prefer": "respond-async", "idempotency-key": key})["id"]
                           for count, key in ((2, "checkout-7"), (1, "checkout-8")))
-        wait_until(lambda: self.reader.request("/v1/calls?failing=1").json()["running"], 120, "the payment fails")
+        wait_until(lambda: self._problems() == ["retrying"], 120, "the payment fails")  # it may be "unclaimed" first
         return {"customer": ada, "markup": MARKUP, "stuck": stuck, "order": self._order_of(stuck), "open": waiting,
                 "openOrder": self._order_of(waiting)}
 

@@ -70,7 +70,7 @@ export const grant = async ({ authorization }: Basic) => ({ id: authorization })
 
 def check_without_browser(address):
     def post(path, headers, message=None):
-        return http.request(address, path, "POST", message and json.dumps(message), {"Content-Type": "application/json", **headers})
+        return http.request(address, path, "POST", message and json.dumps(message), {"Content-Type": "application/json", **headers}, 120)
     cookie = post("/login", {}, {"name": "bob", "password": PASSWORDS["bob"]}).expect(200).headers["set-cookie"].split(";")[0]
     token = cookie.split("=")[1]
     for headers in ({"Cookie": cookie}, {"Cookie": cookie, "Authorization": f"Token {token}"}, {"Cookie": "a=1", "cookie": cookie,

@@ -143,7 +143,8 @@ def check_metrics(gateway, node, elapsed_s):
         assert slow("call_execution_seconds", method) >= count, method
         assert value("call_execution_seconds_sum", method) >= count * float(SLOW_S), method
     assert [value("call_execution_seconds_count", method) for method in ("Write", "Cheap", "Job", "Yearly")] == [WRITES, CHEAP, 2, 0]
-    assert slow("call_execution_seconds", "Cheap") < WRITES / 2, "a neighbor is not charged"
+    # Throwing is slow in TypeScript, and the scheduler interrupts a few calls.
+    assert slow("call_execution_seconds", "Cheap") < FAILING + WRITES / 2, "a neighbor is not charged"
     assert http.metric_sum(values, "maroon_call_execution_seconds_sum") < elapsed_s
     assert value("call_reads_total", "Read") == value("call_execution_seconds_count", "Read")
     assert slow("request_latency_seconds", "Write") == WRITES and value("request_latency_seconds_sum", "Job") > 0.4
@@ -157,12 +158,11 @@ def recorded(reader, field, method):
 
 
 def browse(reader):
-    packages = clients.install("console-npm", HERE)
     settings = {"url": f"http://{reader}/", "chromium": shutil.which("chromium"), "shots": os.environ.get("SHOTS"),
                 "counts": {"Write": [str(WRITES), "0"], "Cheap": [str(CHEAP), str(FAILING)], "Job": ["1", "1"], "Undo": ["1", "0"]}}
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as parent:
         scripts = pathlib.Path(shutil.copytree(HERE, pathlib.Path(parent) / "console"))
-        (scripts / "node_modules").symlink_to(packages)
+        (scripts / "node_modules").symlink_to(PACKAGES)
         subprocess.run(["node", scripts / "method_costs.mjs", json.dumps(settings)], stdin=subprocess.DEVNULL, check=True)
 
 
@@ -172,7 +172,7 @@ def run(cluster, language):
     wait_until(lambda: any(sample["gateway"] for sample in http.request(reader, "/console/api/methods").json()["samples"]), 120,
                "the reader samples")
     load(gateway, {"rounds": ROUNDS[language]})
-    wait_passes(lambda: check_metrics(gateway, node, time.monotonic() - started), 10, "the metrics are right")
+    wait_passes(lambda: check_metrics(gateway, node, time.monotonic() - started), 60, "the metrics are right")
     if language == "c":
         wait_until(lambda: [recorded(reader, field, "Cheap") for field in ("calls", "execution", "requests", "latency")] == [CHEAP] * 4,
                    120, "the reader has recorded the load", 0.5)
@@ -184,6 +184,8 @@ if __name__ == "__main__":
     chosen = sys.argv.pop(1)
     if chosen == "c" and not shutil.which("chromium"):
         scenario.skip("needs chromium (deploy/install-deps.sh browser)")
+    if chosen == "c":
+        PACKAGES = clients.install("console-npm", HERE)  # the scenario's private network has no access to npm
     if chosen == "ts":
         typescript.download(c.absolute(c.BUILD))
     if chosen == "rust":

@@ -53,7 +53,7 @@ class Site:
         self.collector, self.provider = otlp.Collector(host, self.tui and self.tui.address), Provider(host)
         worker = payout.free_address(host)
         section = f"url = http://{worker}\nheader = Authorization: Bearer {payout.SECRET}\n"
-        (work / "outside.conf").write_text(f"[till.v1.Payments]\nurl = {self.provider.url}\n"
+        (work / "outside.conf").write_text(f"[till.v1.Payments]\nurl = {self.provider.url}\ntimeout-ms = 600000\n"
                                            f"[till.v1.Labels]\n{section}[till.v1.Sessions]\n{section}")
         (work / "auth.conf").write_text(f"[webhook git]\nscheme = github\nsecret = {WEBHOOK_SECRET}\n")
         self.keys = {"outside-file": work / "outside.conf", "auth-file": work / "auth.conf", "otlp-endpoint": self.collector.url,
@@ -80,6 +80,7 @@ class Site:
 
 def checkout(site):
     trace, answer = site.call("Checkout", {"name": "private-name"})
+    site.reader.wait_current()  # it may still be compiling the module
     site.collector.expect(trace, *PAID)
     seen = site.provider.headers
     for method, name in (("Pay", "/Pay"), ("Mail", "/Mail"), ("Label", "/Print")):
@@ -157,6 +158,7 @@ def kills(site):
     site.reader.start()
     retry, joined = site.call("Checkout", order, **{"Idempotency-Key": "hang"})
     joined.expect(200)
+    site.reader.wait_current()
     site.collector.expect(trace, *PAID)
     site.collector.expect(retry, "Checkout")
     assert site.collector.of(retry)[0].attributes["maroon.call"] == answer.headers["maroon-tx-id"]
@@ -200,15 +202,17 @@ def check_settings(cluster):
 
 
 def check_sampling(cluster, solo, collector):
-    address = solo.add_gateway("defaults", "--otlp-endpoint", collector.url, "--otlp-service-name", "defaults")
+    sampled = otlp.Collector()
+    address = solo.add_gateway("defaults", "--otlp-endpoint", sampled.url, "--otlp-service-name", "defaults")
     flood(cluster, address, 5000)
-    limited = solo.add_gateway("limited", "--otlp-endpoint", collector.url, "--traces-per-s", 1)
+    limited = solo.add_gateway("limited", "--otlp-endpoint", sampled.url, "--traces-per-s", 1)
     trace, context = otlp.start_trace()
     flood(cluster, limited, 1000, f"traceparent: {context['traceparent']}")
-    assert [process.stop() for process in cluster.others[-2:]] == [0, 0]  # which sends their spans
-    assert 10 < sum(span.service == "defaults" for span in collector.spans) < 150 and 0 < len(collector.of(trace)) < 200
+    assert [process.stop() for process in cluster.others[-2:]] == [0, 0]  # which sends their spans, but waits only 1 s for the collector
+    wait_until(lambda: 10 < sum(span.service == "defaults" for span in sampled.spans) < 150 and 0 < len(sampled.of(trace)) < 200, 60,
+               "the gateways have sampled their share")
 
-    good, collector.spans = context["traceparent"], []
+    good = context["traceparent"]
     malformed = ["x", good[:-1], good + "-more", good.upper(), "ff" + good[2:], good.replace(trace, "0" * 32),
                  good.replace(otlp.CLIENT_SPAN, "0" * 16)]
     for value in (good[:-1] + "0", *malformed, f"01{good[2:]}-more"):

@@ -7,7 +7,7 @@ from lib import cluster as c
 from lib import http, mock, scenario
 from lib.identities import write_private
 from lib.local import free_port
-from lib.process import wait_until
+from lib.process import wait_passes, wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
 
@@ -182,13 +182,13 @@ def check_failing(desk):
                 desk.call("Mail", {}): ("unclaimed", "desk.v1.Post/Send: no gateway")}
 
     def marked():
+        """A call is also "unclaimed" while the gateway is slow to claim it."""
         states = {call["id"]: call["state"] for call in desk.find(failing=1)["running"]}
-        if len(states) != len(expected) + 1:
-            raise ValueError(states)
+        assert len(states) == len(expected) + 1, states
+        for number, (problem, reason) in expected.items():
+            assert states[number]["problem"] == problem and reason in states[number]["reason"], states[number]
         return states
-    states = wait_until(marked, 120, "the calls and one child fail")
-    for number, (problem, reason) in expected.items():
-        assert states[number]["problem"] == problem and reason in states[number]["reason"], states[number]
+    states = wait_passes(marked, 120, "the calls and one child fail")
     assert "[maroon:" not in json.dumps(states), states
     assert all(("request" in state) != (state["stage"] == "undoing") for state in states.values()), states
     child, = states.keys() - expected.keys()

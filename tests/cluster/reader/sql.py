@@ -11,6 +11,7 @@ import resource
 import subprocess
 import sys
 import tarfile
+import time
 from concurrent import futures
 
 from lib import cluster as c
@@ -143,7 +144,7 @@ class Lab:
         self.solo = Solo(cluster, local.free_port(), "--store-url", self.store)
         self.deploy(FIRST)
         self.reader = Reader(cluster, self.solo)
-        self.connection = http.connect(self.reader.address, PATIENCE_S)
+        self.connection, self.used_at_s = http.connect(self.reader.address, PATIENCE_S), 0
 
     def deploy(self, note):
         self.solo.deploy(self.solo.write("lab", PROTO % note, SOURCE), "--allow", "stored-values,waiting-calls")
@@ -152,9 +153,13 @@ class Lab:
         return self.solo.call(SERVICE, method, message, headers).expect(status)
 
     def post(self, sql, **members):
-        return self.reader.query(self.post_once, json.dumps({"sql": sql, **members}))
+        """By default, a query would wait only 2 s for a reader that lags or compiles a module."""
+        return self.reader.query(self.post_once, json.dumps({"sql": sql, "waitMs": 60000, **members}))
 
     def post_once(self, body):
+        if time.monotonic() > self.used_at_s + 30:  # the reader closes a connection that is idle for 60 s
+            self.connection.close()
+        self.used_at_s = time.monotonic()
         self.connection.request("POST", "/v1/sql", body)
         response = self.connection.getresponse()
         return http.Answer(response.status, {key.lower(): value for key, value in response.getheaders()}, response.read())
@@ -248,7 +253,7 @@ class Sql(SharedCluster):
         assert [json.loads(line) for line in lab.ctl("--format=jsonl", stdin=everything.encode()).splitlines()] == expected
 
         assert lab.rows("select distinct big from lab_sample order by +big") == [[str(n)] for n in UINT64]
-        assert lab.rows("select distinct at from lab_sample order by +at") == [[time] for time in VALUES["at"]]
+        assert lab.rows("select distinct at from lab_sample order by +at") == [[at] for at in VALUES["at"]]
         assert lab.rows("select distinct span from lab_sample order by +span") == [[span] for span in VALUES["span"]]
         assert lab.rows("select distinct at from lab_sample where at = '2026-03-04 09:30:00'") == [["2026-03-04T09:30:00Z"]]
         assert lab.rows("select distinct p.value ->> 'city' from lab_sample, json_each(places) p order by 1") == [[""], ["Oslo"]]
@@ -504,7 +509,7 @@ class Sql(SharedCluster):
         assert "the store reaches only" in lab.ctl("--epoch", 10**9, *past, status=1)
 
         lab.solo.node.kill()
-        assert lab.post("select count(*) from lab_note").json()["stale"]
+        assert lab.reader.request("/v1/sql", "POST", "select count(*) from lab_note").json()["stale"]
         lab.refused("select 1", "might be stale", 412, allowStale=False, waitMs=1)
         for flags, status, text in ((["--wait-s", 1], 1, b"pass --allow-stale"), (["--allow-stale"], 0, b"may be stale")):
             command = lab.command("--reader", lab.reader.address, *flags, "select 1")
