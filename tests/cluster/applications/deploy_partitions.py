@@ -6,6 +6,7 @@ import shutil
 from lib import cluster as c
 from lib import apps, local, maroonctl, scenario
 from lib.identities import Identities
+from lib.process import wait_until
 from lib.solo import Solo
 
 CONFIG = "message Config { option (maroon.config) = true; optional uint32 fee = 1; }\n"
@@ -20,6 +21,8 @@ class Partition:
                          gateway_flags=("--identity-file", identities.gateway), secure=False, folder=name)
         self.file = cluster.workdir / f"{name}.conf"
         self.file.write_text(f"admin = {self.solo.admin}\nidentity-file = {identities.admin}\n")
+        # A new node is ready before it has reached its level, and refuses `set partitions` until then.
+        wait_until(lambda: json.loads(self.ctl("settings", "--json"))[0]["level"] == c.LEVEL, 60, f"{name} is at the newest level")
 
     def ctl(self, *words):
         return maroonctl.run(*words, "--config", self.file).stdout

@@ -59,6 +59,8 @@ def many_versions(cluster):
     calls = {}
     for version in range(1, VERSIONS + 1):
         calls[version] = solo.call(SERVICE, "Wait", {}, {"Prefer": "respond-async"}).expect(202).headers["maroon-tx-id"]
+        wait_until(lambda at=f"/v1/tx/{calls[version]}": http.request(solo.address, at).json()["state"] == "waiting", 60,
+                   "the call starts before the next deployment", interval=0.005)
         (solo.workdir / "next.wasm").write_bytes(module.replace(b"version=\x01", b"version=" + bytes([version + 1])))
         printed = solo.deploy("next.wasm")
     assert f"{VERSIONS} calls wait" in printed and len(versions()) == VERSIONS + 1, printed

@@ -280,6 +280,7 @@ def plans(cluster, released_node):
     first = with_released_node(shop)
     shop.node.kill()
     shop.start(c.absolute(c.NODE))
+    c.wait_executed(shop.node, shop.admin, [shop.admin], 300)
     at_level_7(shop)
     at_newest_level(shop)
     rollback_and_package(shop, first)

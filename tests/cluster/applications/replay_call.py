@@ -58,6 +58,12 @@ class Site:
         self.answer = self.solo.call(STALL, method, request, headers).expect(status)
         return self.answer.headers["maroon-tx-id"]
 
+    def ship(self, sku, waits_for="Item"):
+        """A 202 means only that the request was sent, so the next request could run before the call's first step."""
+        call = self.call("Ship", 202, ASYNC, sku=sku)
+        wait_until(lambda: waits_for in http.request(self.solo.address, f"/v1/tx/{call}").json()["waitsFor"], 60, "the call waits")
+        return call
+
     def wait_ended(self, call):
         http.request(self.solo.address, f"/v1/tx/{call}", headers={"Prefer": "wait=60"}, timeout=90).expect(200)
 
@@ -123,7 +129,7 @@ def durable_calls(site, changed):
 
 
 def paused_calls(site, changed):
-    call = site.call("Ship", 202, ASYNC, sku="ale")
+    call = site.ship("ale")
     site.call("Stock", sku="ale", stock=13)
     wait_until(lambda: "paused" in site.solo.ctl("task", "show", call).stdout, 60, "the bug pauses the call")
     print(text := site.replay(call))
@@ -134,7 +140,7 @@ def paused_calls(site, changed):
 
 
 def queues_and_deployments(site, changed):
-    first, second = (site.call("Ship", 202, ASYNC, sku=sku) for sku in ("rum", "tea"))
+    first, second = site.ship("rum"), site.ship("tea", waits_for="queue")
     expect(site.replay(second), "method *, not run on arrival", 'request {"sku":"tea"', "wait", "open the call has not ended")
     site.solo.deploy(changed)
     site.call("Stock", sku="rum", stock=1)
@@ -145,7 +151,7 @@ def queues_and_deployments(site, changed):
     third = version(site.solo.cluster, "third", "#define CHANGED 1\n")
     (third / "stall.c").write_text((third / "stall.c").read_text().replace("with care", "in haste"))
     expect(site.replay(first, "--with", third), "method *, changed code", "wait Item sku rum", "end ok")
-    canceled = site.call("Ship", 202, ASYNC, sku="gin")
+    canceled = site.ship("gin")
     site.solo.ctl("task", "cancel", canceled, "--yes")
     site.wait_ended(canceled)
     expect(site.replay(canceled), "operator task cancel", "fail canceled", "end canceled")
@@ -210,7 +216,7 @@ def from_dumps(cluster):
     root, flags = start_s3(cluster)
     site = Site(cluster, *flags, "--dump-interval-s", "0", "--snapshot-bytes", "64K", "--segment-bytes", "64K")
     reader = Reader(cluster, site.solo, environment=QUICK)
-    calls, waiting = [], site.call("Ship", 202, ASYNC, sku="rum")
+    calls, waiting = [], site.ship("rum")
     for number in range(5):
         site.call("Stock", sku="tea", stock=100 + number)
         calls.append(site.call("Checkout", sku="tea", count=1))
@@ -260,7 +266,7 @@ def from_dumps(cluster):
 
 
 def truncated_journal(site, old):
-    waiting = site.call("Ship", 202, ASYNC, sku="gin")
+    waiting = site.ship("gin")
 
     def is_truncated():
         for _ in range(100):

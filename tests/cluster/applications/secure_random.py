@@ -120,6 +120,8 @@ def run(cluster):
     cluster.restart(cluster.leader())
     draw(cluster)
     cluster.wait_equal()
+    # A follower can execute an epoch before its own journal has it.
+    wait_until(lambda: secrets.in_journal(cluster.workdir / "n1.data") - before, 60, "the new leader's key is stored")
     keys = secrets.in_journal(cluster.workdir / "n1.data")
     assert before and before < keys, (before, keys)
     reader.wait_current()
