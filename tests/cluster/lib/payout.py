@@ -89,10 +89,15 @@ class Client:
         self.gateway, self.admin, self.provider, self.ids = gateway, admin, provider, {}
 
     def begin(self, name, action, *script, method="Pay", **fields):
+        """Returns once the node has executed the call's first step. The 202 only means that the call was sent."""
         self.provider.scripts[name] = script or ["ok"]
         answer = http.call_until(lambda answer: answer.status == 202 or http.has_result(answer), self.gateway, PAYOUTS, method,
                                  {"name": name, "action": action, **fields}, {"Prefer": "respond-async"})
         self.ids[name] = answer.headers["maroon-tx-id"]
+        wait_until(lambda: self.state(name)["state"] in ("waiting", "undoing", "executed"), 120, f"{name} starts", interval=0.01)
+
+    def state(self, name):
+        return http.request(self.gateway, f"/v1/tx/{self.ids[name]}", timeout=60).json()
 
     def all_held(self):
         return json.loads(maroonctl.output("task", "held", "--json", admin=self.admin))
@@ -104,7 +109,7 @@ class Client:
 
     def result(self, name):
         """Returns "ok", an error code, or None."""
-        state = http.request(self.gateway, f"/v1/tx/{self.ids[name]}").json()
+        state = self.state(name)
         return state.get("state") == "executed" and ("ok" if "result" in state else state["code"]) or None
 
     def outcomes(self, names):

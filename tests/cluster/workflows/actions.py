@@ -62,6 +62,15 @@ class Site(payout.Client):
         self.start_worker(folder, **settings)
         return old
 
+    def reconfigure(self, old, new):
+        """Edits the outside-file, and waits until the gateway has read it."""
+        def readings():
+            return self.solo.gateway.log_path.read_text().count(" outside_services ")
+        before, edited = readings(), shutil.copy(self.outside, self.outside.with_suffix(".new"))
+        edit(edited, old, new)
+        edited.rename(self.outside)
+        wait_until(lambda: readings() > before, 60, "the gateway reads its file")
+
     def begin_each(self, title, *script, kinds=KINDS):
         for kind in kinds:
             self.begin(f"{kind} {title}", kind, *script)
@@ -125,16 +134,24 @@ def compensates(site):
     assert (site.provider.ledger["regretted"], site.provider.ledger["refund regretted"]) == (1, 1)
 
 
+def rush_in_flight(site):
+    """Returns the call's name, or None if its timeout passed before the gateway claimed the payment."""
+    name = f"rushed in flight {len(site.ids)}"
+    site.begin(name, "once", "slow", method="Rush")
+    wait_until(lambda: site.provider.requests[name] or site.result(name), 60, "the payment is in flight, or the call has ended")
+    return name if site.provider.requests[name] else None
+
+
 def times_out(site):
     """withTimeout does not hide a payment in flight."""
-    site.begin("rushed in flight", "once", "slow", method="Rush")
+    rushed = wait_until(lambda: rush_in_flight(site), 120, "a payment starts before its timeout")
     names = site.begin_each("timeout", "commit hang", kinds=("hastyOnce", "hastyKeyed", "hastyRead"))
     assert list(site.outcomes(names).values()) == ["held", "held", "deadline_exceeded"]
     assert [min(len(site.provider.requests[name]), 2) for name in names] == [1, 2, 2]
     assert all(site.provider.ledger[name] == 1 for name in names)
     wait_until(lambda: site.provider.aborted >= set(names), 60, "the signals abort")
     site.provider.release()
-    site.expect(["rushed in flight"], [("ok", 1, 1)])
+    site.expect([rushed], [("ok", 1, 1)])
 
 
 def dies_while_blocked(site):
@@ -142,6 +159,7 @@ def dies_while_blocked(site):
     site.worker.pause()
     names = site.begin_each("blocked", kinds=("once", "hastyOnce"))
     site.wait_turned_away(names[1:], "no worker has started it")
+    site.reconfigure("timeout-ms = 1500", "timeout-ms = 60000")  # a new worker's first attempt is slow
     site.worker.kill()
     site.start_worker()
     site.expect(names, [("ok", 1, 1)] * 2)
