@@ -28,24 +28,42 @@ class SlowProvider(payout.Provider):
         super().respond(request)
 
 
+def submit(gateway, client, name, action, method):
+    answer = http.call_until(lambda answer: answer.status == 202 or http.has_result(answer), gateway, payout.PAYOUTS, method,
+                             {"name": name, "action": action},
+                             {"Prefer": "respond-async", "Idempotency-Key": name, "Connect-Timeout-Ms": "5000"})
+    client.ids[name] = answer.headers["maroon-tx-id"]
+
+
 def pay(cluster, client, number, orders, ended):
     chance = random.Random(f"{arguments.seed} {number}")
     while not ended:
         name, action, method = f"{number}-{chance.getrandbits(48)}", chance.choice(list(SCRIPTS)), chance.choice(["Pay", "Pay", "Regret"])
         client.provider.scripts[name] = chance.choice(SCRIPTS[action])
-        answer = http.call_until(lambda answer: answer.status == 202 or http.has_result(answer), cluster.gateway_addresses[number % 2],
-                                 payout.PAYOUTS, method, {"name": name, "action": action},
-                                 {"Prefer": "respond-async", "Idempotency-Key": name, "Connect-Timeout-Ms": "5000"})
-        client.ids[name], orders[name] = answer.headers["maroon-tx-id"], (action, method)
+        submit(cluster.gateway_addresses[number % 2], client, name, action, method)
+        orders[name] = action, method
         time.sleep(0.1)
 
 
 def check_ledger(client, orders):
+    """Clients do not wait for results, so a slow restart leaves a backlog of thousands of calls."""
+    results, ledger = dict.fromkeys(orders), client.provider.ledger
+
+    def open_calls():
+        return [name for name in orders if results[name] is None]
+
     def settled():
         held_count = len(client.all_held())
-        results = {name: client.result(name) for name in orders}
-        return sum(result is None for result in results.values()) == held_count and results
-    results, ledger = wait_until(settled, 120, "each call ends or is held", interval=0.5), client.provider.ledger
+        for name in open_calls():
+            results[name] = client.result(name)
+            # A kill may lose a call after its 202, or the result that links a retry to its call.
+            if results[name] is None and client.state(name)["state"] in ("unknown", "sealed", "expired"):
+                submit(client.gateway, client, name, *orders[name])
+        if len(open_calls()) != held_count:
+            raise ValueError(f"{len(open_calls())} of {len(orders)} calls are open, and {held_count} held",
+                             [client.state(name) for name in open_calls()[-5:]])
+        return True
+    wait_until(settled, 600, "each call ends or is held", interval=0.5)
     for name, (action, method) in orders.items():
         paid = {"ok": [1], "aborted": [1], "failed_precondition": [0], None: [0, 1] if action == "once" else []}[results[name]]
         assert ledger[name] in paid, (name, action, results[name], client.provider.requests[name])
@@ -80,7 +98,8 @@ def kills(cluster):
             ended.append(True)
         for one in clients:
             one.result()
-    cluster.wait_node_ready(0)
+    for index in range(len(cluster.nodes)):
+        cluster.wait_executed(index, 300)
     check_ledger(client, orders)
     cluster.wait_equal()
 
