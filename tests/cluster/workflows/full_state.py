@@ -110,7 +110,7 @@ class FullState(SharedCluster):
             stock(number, prefer="respond-async").expect(202)
         self.call("Open").expect(200)
         wait_until(lambda: waiting() < 100 or self.call("Add").json()["count"] > 17000, PATIENCE_S, "the headroom fills")
-        assert "room (parked)" in self.solo.ctl("task", "list").stdout
+        wait_until(lambda: "room (parked)" in self.solo.ctl("task", "list").stdout, PATIENCE_S, "a call is parked")
         self.solo.restart()
         wait_until(lambda: self.call("Remove", 200).expect(200) and waiting() == 0, PATIENCE_S, "all calls finish", interval=0)
         with futures.ThreadPoolExecutor(4) as pool:

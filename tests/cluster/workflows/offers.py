@@ -79,6 +79,9 @@ class Test:
     def commits(self):
         return int(max(self.cluster.metric(index, "maroon_commit_seq") for index in range(3)))
 
+    def term(self):
+        return max(self.cluster.status(index)["term"] for index in range(3))
+
     def within_a_lease(self, action):
         began = time.monotonic()
         action()
@@ -87,9 +90,10 @@ class Test:
 
 def five_commits(test):
     """On a busy machine an offer can lapse before the timer fires, which costs a Claim."""
-    counts = []
+    counts, terms = [], []
 
     def measured():
+        terms.append(test.term())
         before = test.commits()
         test.run()
         test.cluster.wait_equal()
@@ -100,7 +104,7 @@ def five_commits(test):
     assert counts[-1] == 5, counts
     idle = test.commits()
     time.sleep(10 * OFFER_S)
-    assert test.commits() == idle, "offers make an idle cluster commit"
+    assert test.commits() == idle or test.term() > terms[-1], "offers make an idle cluster commit"  # a new leader commits too
 
 
 def lost_lease(test):

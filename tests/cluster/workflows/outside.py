@@ -83,8 +83,10 @@ def leader_killed(cluster):
     naps = [threading.Thread(target=nap, args=(str(number),)) for number in range(30)]
     for thread in naps:
         thread.start()
-    wait_until(lambda: sum(client.metrics(address)["maroon_durable_calls_awaited"] for address in cluster.gateway_addresses) == len(naps),
-               60, "all sleep")
+
+    def awaited():
+        return sum(client.metrics(address)["maroon_durable_calls_awaited"] for address in cluster.gateway_addresses)
+    wait_until(lambda: awaited() + len(answers) >= len(naps), 60, "all sleep, or have ended during a stall")
     leader = cluster.leader()
     cluster.nodes[leader].kill()
     for thread in naps:
@@ -92,7 +94,7 @@ def leader_killed(cluster):
     wrong = {name: answer for name, answer in answers.items() if answer.status != 200 or answer.json()["steps"] != 1}
     assert len(answers) == len(naps) and not wrong, wrong
     cluster.nodes[leader].start()
-    cluster.wait_node_ready(leader)
+    cluster.wait_executed(leader)
 
 
 def begun_by_a_call(cluster):

@@ -74,7 +74,13 @@ def hold(banks, pool):
         second.gateway.resume()
     task, name = held.split()[:2]
     assert name == "transfer.v1.Partner@1/Receive" and "retry-for-s" in held, held
-    first.ctl("task", "retry", task, "--yes")  # the receiver's span is longer in this test
+
+    def retried():
+        """A retry makes one attempt, which may time out too."""
+        if task in first.ctl("task", "held").stdout:
+            first.ctl("task", "retry", task, "--yes")  # the receiver's span is longer in this test
+        return call.done()
+    wait_until(retried, 120, "the call ends")
     call.result().expect(200)
     assert second.balance("p1.bob") == before + 3
 
