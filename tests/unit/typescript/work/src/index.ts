@@ -1,7 +1,7 @@
 // A test finds the line that it expects by the comment at its end.
 import { type Item, type Items, items, type Job, type Result, sleep } from "../gen";
 
-const prose = "lorem ipsum dolor sit amet ".repeat(190);
+const prose = "lorem ipsum dolor sit amet ".repeat(1300);
 const json = JSON.stringify(Array.from({ length: 1000 }, (_, id) => ({ id, name: `customer ${id}`, price: id * 1.25, tags: ["a", "b"] })));
 
 function loop(turns: number): number {
@@ -28,6 +28,16 @@ function change(count: number): number {
   return count;
 }
 
+function sum(rows: Iterable<Item>): number {
+  let cents = 0;
+  for (const row of rows) cents += row.cents;
+  return cents;
+}
+
+function recurse(depth: number): number {
+  return depth > 0 ? recurse(depth - 1) + 1 : 0;
+}
+
 function cycles(count: number): number {
   for (let i = 0; i < count; i++) {
     const node: { self?: object } = {};
@@ -49,9 +59,12 @@ const jobs: Record<string, (size: number) => number> = {
   change,
   cycles,
   hoard,
-  split: () => prose.split(/\s+/).length,
-  btoa: () => btoa(prose).length,
-  parse: () => JSON.parse(json).length,
+  recurse,
+  sumScan: (limit) => sum(items.byKey({}, { limit })),
+  sumArray: (limit) => sum(items.byKey({}, { limit }).toArray()),
+  split: (size) => prose.slice(0, size).split(/\s+/).length,
+  btoa: (size) => btoa(prose.slice(0, size)).length,
+  parse: (copies) => JSON.parse(`[${Array(copies).fill(json).join()}]`).length,
   inBuiltIn(size) {
     const text = "a".repeat(size);
     return Number(/(a*)*b/.test(text)); // line: built-in

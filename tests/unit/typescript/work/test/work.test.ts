@@ -14,17 +14,20 @@ test("the documented amounts of work fit in one call", async (t) => {
   const { work } = await start(t);
   assert.deepEqual(await work.run({ name: "loop", size: 95_000 }), { value: 500 });
   assert.deepEqual(await work.run({ name: "sort", size: 4500 }), { value: 10_006 });
-  for (let i = 0; i < 2; i++) await work.run({ name: "fill", size: 5000 });
+  assert.deepEqual(await work.run({ name: "recurse", size: 1800 }), { value: 1800 });
+  for (let i = 0; i < 8; i++) await work.run({ name: "fill", size: 5000 });
   await work.run({ name: "change", size: 9000 });
-  const { items } = await work.list({ size: 10_000 });
-  assert.deepEqual([items.length, items[8999]?.cents, items[9999]], [10_000, 1, { id: 9999, name: "item 9999", cents: 9999 }]);
+  await work.run({ name: "sumScan", size: 15_000 });
+  await work.run({ name: "sumArray", size: 25_000 });
+  const { items } = await work.list({ size: 40_000 });
+  assert.deepEqual([items.length, items[8999]?.cents, items[9999]], [40_000, 1, { id: 9999, name: "item 9999", cents: 9999 }]);
 });
 
-test("built-in functions take inputs of everyday size", async (t) => {
-  const { work, sandbox } = await start(t);
-  const lengths = { split: 951, btoa: 6840, parse: 1000 };
-  for (const [name, value] of Object.entries(lengths)) assert.deepEqual(await work.run({ name }), { value });
-  assert.equal(await sandbox.log(), "");
+test("built-in functions take inputs of the documented sizes", async (t) => {
+  const { work } = await start(t);
+  assert.deepEqual(await work.run({ name: "parse", size: 5 }), { value: 5 }); // 320 KB
+  assert.deepEqual(await work.run({ name: "split", size: 35_100 }), { value: 6501 });
+  assert.deepEqual(await work.run({ name: "btoa", size: 25_200 }), { value: 33_600 });
 });
 
 test("the error names the innermost line of the application", async (t) => {
