@@ -6,6 +6,8 @@
 
 #include <maroon/error.h>
 
+#define SHOW_REPEAT_US 50000
+
 /* ---- what the core of reads wants ---- */
 
 static void send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
@@ -27,6 +29,12 @@ static uint8_t *room(void *context, struct gateway_read *read, uint32_t length_b
     return call->answer_memory;
 }
 
+/* A client's lookup lacks `waitsFor` without this read, so it outlasts a brief stall of the nodes. */
+static bool is_task_show(const struct gateway_read *read) {
+    return read->service == wire_name_id(TASK_SERVICE, sizeof TASK_SERVICE - 1) &&
+           read->method == wire_name_id(TASK_SHOW, sizeof TASK_SHOW - 1);
+}
+
 static void done(void *context, struct gateway_read *read, const struct gateway_reads_done *d) {
     struct mrn_gateway *g = context;
     if (read->tracked) {
@@ -38,6 +46,10 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
         g->has_tasks = true;
     if (call->task || call->looks) {
         gateway_calls_looked(g, call, d);
+        return;
+    }
+    if (d->ordered && call->never_ordered && is_task_show(read)) {
+        call->repeat_us = g->now_us + SHOW_REPEAT_US;
         return;
     }
     gateway_list_remove(&g->reading, call);

@@ -12,6 +12,7 @@
 
 #define TASK_SERVICE "maroon.v1.Tasks"
 #define TASK_LOOK "Look"
+#define TASK_SHOW "Show"
 #define TASK_PART "Part"
 #define TASK_KEY_MAX_BYTES 11
 #define TASK_PART_REQUEST_MAX_BYTES 17

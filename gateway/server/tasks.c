@@ -16,7 +16,7 @@
 #include "proto/tasks.pb-c.h"
 #include <maroon/error.h>
 
-#define SHOW_TIMEOUT_US 1000000
+#define SHOW_TIMEOUT_US 3000000
 #define TIME_BYTES 40
 
 /* It may have gone on since it was looked at. One that has ended just now stands where it stood. */
