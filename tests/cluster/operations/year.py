@@ -117,6 +117,7 @@ class Year:
         return [alarm for index in range(3) for alarm in self.cluster.status(index)["alarms"]]
 
     def usage(self, name):
+        self.cluster.wait_executed(0, PATIENCE_S)
         setting = next(each for each in http.request(self.cluster.admin(0), "/v1/settings").json()["settings"] if each["name"] == name)
         return int(setting["inUse"]) / int(setting["value"])
 
