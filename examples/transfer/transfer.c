@@ -53,14 +53,15 @@ enum mrn_code transfer_send(struct mrn_task *task, const struct transfer_send_re
     mrn_copy(debit.payer, request->from);
     mrn_copy(debit.payee, request->to);
     transfer_debit_insert(&debit);
-    transfer_refund_on_failure(task, &debit);
 
     struct transfer_credit credit = {.id = debit.id, .amount = debit.amount};
     struct transfer_empty received;
     mrn_copy(credit.payer, debit.payer);
     mrn_copy(credit.payee, debit.payee);
-    /* An error means that the money has certainly not arrived, so the refund is safe. While the
-     * outcome is unknown, this call keeps waiting. Don't cancel it: that refunds in any case. */
+    /* The credit may arrive although an operator cancels this call. Compensations wait for its
+     * outcome and run newest first, so the refund follows only once Reverse has succeeded. */
+    transfer_refund_on_failure(task, &debit);
+    partner_reverse_on_failure(task, &credit);
     code = partner_receive(task, &credit, &received);
     if (code != MRN_CODE_OK)
         return code == MRN_CODE_NOT_FOUND ? mrn_fail(code, "no such account") : code;
@@ -79,6 +80,17 @@ enum mrn_code transfer_receive(const struct transfer_credit *request,
     struct transfer_account account;
     transfer_credit_insert(&credit);
     return add_money(credit.payee, credit.amount, &account);
+}
+
+/* If the payee has spent the money, this fails, and is retried until the balance covers it. */
+enum mrn_code transfer_reverse(const struct transfer_credit *request,
+                               struct transfer_empty *response) {
+    struct transfer_credit credit;
+    struct transfer_account account;
+    if (!transfer_credit_get(request->payer, request->id, &credit))
+        return MRN_CODE_OK; /* it never arrived */
+    transfer_credit_delete(credit.payer, credit.id);
+    return take_money(credit.payee, credit.amount, &account);
 }
 
 enum mrn_code transfer_refund(const struct transfer_debit *request,

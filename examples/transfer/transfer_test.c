@@ -45,6 +45,7 @@ MRN_TEST(a_refused_transfer_is_refunded) {
     mrn_time_skip(24 * 3600 * MRN_SECOND); /* the payee's partition is down for a day */
     mrn_check_equal(balance_of("ann"), 70);
     mrn_refuse(partner_receive, MRN_CODE_NOT_FOUND, "no such account");
+    mrn_answer(partner_reverse, &(struct transfer_empty){0});
     mrn_check_code(mrn_await(transfer_send, task, &account), MRN_CODE_NOT_FOUND);
     mrn_check_equal(balance_of("ann"), 100);
 }

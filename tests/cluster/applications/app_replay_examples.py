@@ -37,7 +37,7 @@ def respond(request):
     message = request.json() if request.body.startswith(b"{") else {}
     if "Maroon-Action" in request.headers:
         act(request, method)
-    elif message.get("cents") == "1350" or "closed" in (message.get("payee"), method == "Reserve" and message.get("guest")):
+    elif message.get("cents") == "1350" or message.get({"Receive": "payee", "Reserve": "guest"}.get(method)) == "closed":
         request.reply(400, {"code": "failed_precondition", "message": "refused"})
     else:
         request.reply(200, {"Pay": {"reference": "r"}, "Reserve": {"number": 7, "rating": 4.5},

@@ -28,7 +28,7 @@ class Bank(Solo):
         return json.loads(self.ctl("sql", "--format", "json", query).stdout)
 
     def is_idle(self):
-        return not json.loads(self.ctl("task", "list", "--json").stdout)["tasks"]
+        return not json.loads(self.ctl("task", "list", "--json").stdout)
 
 
 class Banks(list):

@@ -43,6 +43,9 @@ class Provider(mock.Server):
                 return 404, {"code": "not_found", "message": "no such account"}
             self.credited[message["payee"]] += int(message["amount"])
             return 200, {}
+        if method == "Reverse":
+            self.credited[message["payee"]] = 0  # each payee gets one transfer
+            return 200, {}
         order, cents = message["order"], int(message["cents"])
         if method == "Pay" and cents > 1000:
             return 400, {"code": "failed_precondition", "message": "card declined"}

@@ -1,5 +1,5 @@
-"""examples/transfer: a cluster grows to three partitions while its gateway runs, and one of them hangs. With --limits: retries that end
-before keys expire, a full key store, and a gateway of ec82abc2."""
+"""examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled.
+With --limits: retries that end before keys expire, a full key store, and a gateway of ec82abc2."""
 import sys
 import time
 from concurrent import futures
@@ -53,11 +53,34 @@ def hang(banks):
     assert banks.audit() == before + WAITING_CALLS + 2
 
 
+def cancel(banks):
+    """The credit arrives although its call is canceled, and the payee spends it before it is reversed."""
+    first, second = banks[:2]
+    second.request("Open", {"name": "p1.cy"}).expect(200)
+    before, records = banks.balances(), banks.audit()
+    second.gateway.pause()
+    try:
+        task = first.send("ann", "p1.cy", 6, Prefer="respond-async").expect(202).json()["id"]
+        wait_until(lambda: in_flight(first, 1), 120, "the credit is sent")
+        first.ctl("task", "pause", task, "--yes")
+    finally:
+        second.gateway.resume()
+    wait_until(lambda: second.balance("p1.cy") == 6, 120, "the credit arrives")
+    second.send("p1.cy", "p1.bob", 6).expect(200)
+    first.ctl("task", "cancel", task, "--yes")
+    wait_until(lambda: "does not cover" in first.ctl("task", "show", task).stdout, 120, "the reversal is refused")
+    assert first.balance("ann") == before["ann"] - 6
+    second.send("p1.bob", "p1.cy", 6).expect(200)
+    wait_until(first.is_idle, 120, "the call ends")
+    assert banks.balances() == before and second.balance("p1.cy") == 0 and banks.audit() == records + 2
+
+
 def transfer(cluster):
     banks = Banks(cluster)
     banks.configure(banks.url, "timeout-ms = 600000\n")  # no timeout makes room for the other calls
     grow(banks)
     hang(banks)
+    cancel(banks)
 
 
 # ---- --limits ----
