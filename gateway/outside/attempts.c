@@ -116,13 +116,14 @@ static void log_request(const struct outside_call *call, long status, enum judge
         return;
     call->queue->quiet_until_ns = now_ns + LOG_GAP_NS;
     const struct http_rule *route = call->messages.route;
-    char request[1024], status_text[24] = "none";
+    char url[512], request[1024], status_text[24] = "none";
+    snprintf(url, sizeof url, "%s", service->shown_url);
+    outside_destination_fill(url, strlen(url), call->queue->destination);
     if (call->format.rest)
-        snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb),
-                 service->shown_url, route->path);
+        snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb), url,
+                 route->path);
     else
-        snprintf(request, sizeof request, "POST %s/%s/%s", service->shown_url, service->there,
-                 call->ask->method);
+        snprintf(request, sizeof request, "POST %s/%s/%s", url, service->there, call->ask->method);
     if (status)
         snprintf(status_text, sizeof status_text, "%ld", status);
     mrn_log_warning("outside_request_failed", "service=%s method=%s request=%s status=%s",

@@ -42,9 +42,8 @@ static uint32_t own_partition(void) {
 }
 
 /* A number is shorter than the placeholder. */
-void outside_destination_fill(const struct services_entry *service, uint32_t destination,
-                              char *url) {
-    const char *end = url + strlen(service->url);
+void outside_destination_fill(char *url, size_t base_bytes, uint32_t destination) {
+    const char *end = url + base_bytes;
     for (char *at; (at = strstr(url, PLACEHOLDER)) && at < end;) {
         const int length = snprintf(at, sizeof PLACEHOLDER - 1, "%u",
                                     destination ? destination - 1 : own_partition());

@@ -249,10 +249,9 @@ bool outside_needs_level(const struct services_entry *service);
 
 /* Creates the queues of the listed services that go to partitions. False: memory was short. */
 bool outside_destinations_add(struct outside *o, const struct catalog *catalog);
-/* Replaces "{partition}" in the service's url, with which `url` starts. Without a destination, the
- * number is the cluster's own. */
-void outside_destination_fill(const struct services_entry *service, uint32_t destination,
-                              char *url);
+/* Replaces "{partition}" in the first `base_bytes` of `url`, which are the service's url. Without a
+ * destination, the number is the cluster's own. */
+void outside_destination_fill(char *url, size_t base_bytes, uint32_t destination);
 /* Lowers the call's `retry-for-s`, so that no retry arrives after a partition has forgotten the key. */
 void outside_destination_limit_retries(struct outside_call *call,
                                        const struct services_entry *service);

@@ -126,7 +126,7 @@ int outside_request_make(const struct outside_call *call, const struct services_
     if (error)
         outside_request_free(ret_request);
     else
-        outside_destination_fill(service, call->queue->destination, ret_request->url);
+        outside_destination_fill(ret_request->url, strlen(service->url), call->queue->destination);
     return error;
 }
 

@@ -152,7 +152,7 @@ static int send_request(struct route_call *call, const struct services_entry *se
     snprintf(key, sizeof key, "Idempotency-Key: %s", call->key);
     if (asprintf(&url, "%s/%s/%s", service->url, service->there, call->method) < 0)
         return MRN_ERR_NO_MEMORY;
-    outside_destination_fill(service, DESTINATION_NONE, url);
+    outside_destination_fill(url, strlen(service->url), DESTINATION_NONE);
     const struct http_tls tls = {service->ca_file, service->certificate_file, service->key_file};
     struct http_options options = {.url = url,
                                    .body = call->body,

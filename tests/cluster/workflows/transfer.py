@@ -97,6 +97,7 @@ def hold(banks, pool):
         second.gateway.resume()
     task, name = held.split()[:2]
     assert name == "transfer.v1.Partner@1/Receive" and "retry-for-s" in held, held
+    assert f"POST http://{second.address}/" in first.gateway.log_path.read_text(), first.gateway.tail()
 
     def retried():
         """A retry makes one attempt, which may time out too."""
