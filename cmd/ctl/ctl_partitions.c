@@ -203,6 +203,23 @@ static int run_in_each(const struct ctl_options *options) {
     return 0;
 }
 
+static bool only_reads(const struct ctl_options *options) {
+    const char *name = options->command->name;
+    return !strcmp(name, "app versions") ||
+           (!strcmp(name, "app config") && !strcmp(options->words[2], "show"));
+}
+
+/* Skips the partitions that were not identified, and continues after a failure. */
+static int read_from_each(const struct ctl_options *options) {
+    int status = 0;
+    for (uint32_t i = 0; i < CTL_PARTITIONS_MAX; i++) {
+        const int own =
+            by_number[i] ? options->command->run(ctl_partitions_announce(options, i)) : 0;
+        status = status ? status : own;
+    }
+    return status;
+}
+
 static int run_in_all(const struct ctl_options *options) {
     const struct supported *supported = NULL;
     for (size_t i = 0; i < sizeof SUPPORTED / sizeof *SUPPORTED; i++)
@@ -216,13 +233,19 @@ static int run_in_all(const struct ctl_options *options) {
     if (!load_all(options))
         return 2;
     bool found = true;
-    for (uint32_t i = 0; found && i < partition_count; i++)
-        found = identify(&listed[i]);
-    if (!found || !are_complete(options)) {
+    for (uint32_t i = 0; i < partition_count; i++)
+        found &= identify(&listed[i]);
+    found = found && are_complete(options);
+    if (found)
+        warn_about_settings(options);
+    if (only_reads(options)) {
+        const int status = read_from_each(options);
+        return found ? status : 1;
+    }
+    if (!found) {
         fputs("maroonctl: no partition was changed\n", stderr);
         return 1;
     }
-    warn_about_settings(options);
     return supported->runs_once ? options->command->run(options) : run_in_each(options);
 }
 

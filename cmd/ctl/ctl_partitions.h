@@ -1,8 +1,8 @@
 /* ctl_partitions: runs a command on its cluster, or with --partitions on all partitions.
  *
  * Partitions are separate clusters, so each has a configuration file with its addresses and
- * credentials. The nodes report its number. A command starts only if every partition responds and is
- * listed once.
+ * credentials. The nodes report its number. A change starts only if every partition responds and is
+ * listed once. Otherwise, a command that only reads shows the partitions that respond, and fails.
  *
  * Threads: one. Errors: reported on stderr. */
 #ifndef MAROON_CTL_PARTITIONS_H
@@ -13,7 +13,7 @@
 #define CTL_PARTITIONS_MAX 16
 
 /* Runs options->command, and returns the exit status. `app deploy` and `app activate` run once, and
- * use the functions below. Other commands run in one partition after the other, until one fails. */
+ * use the functions below. Other commands run in one partition after the other, until a change fails. */
 int ctl_partitions_run(struct ctl_options *options);
 
 /* 1 without --partitions. */

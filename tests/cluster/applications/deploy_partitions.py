@@ -69,6 +69,8 @@ def wrong_lists(cluster, both, module):
     assert "must set `admin`" in maroonctl.output(*deploy, "--partitions", f"{first.file},{empty}", status=2)
     second.solo.node.kill()
     assert "p1.conf: no node responds" in run(both, *deploy, status=1)
+    output = run(both[::-1], "app", "versions", status=1)
+    assert "p1.conf: no node responds" in output and "== partition 0" in output and "changed" not in output, output
     second.solo.node.start()
     second.solo.wait_ready()
     assert "needs confirmation" in run(both, "app", "deploy", module, status=1)
