@@ -8,7 +8,6 @@
 #include "proto/wire_watch.h"
 
 struct perf_client {
-    const struct wire_trace *trace; /* of every transaction; NULL: none */
     struct perf_client_config config;
     struct port port;
     struct gateway_core *core;
@@ -120,13 +119,8 @@ int perf_client_submit(struct perf_client *c, uint64_t now_us, uint32_t service,
                        const void *payload, uint32_t length_bytes, void *user) {
     uint64_t id;
     c->now_us = now_us;
-    return gateway_core_submit_traced(c->core, now_us, NULL, c->trace, service, method, payload,
-                                      length_bytes, NULL, NULL, user, &id);
-}
-
-void perf_client_trace(struct perf_client *c) {
-    static const struct wire_trace trace = {{1}, {1}};
-    c->trace = &trace;
+    return gateway_core_submit(c->core, now_us, service, method, payload, length_bytes, NULL, NULL,
+                               user, &id);
 }
 
 int perf_client_submit_system(struct perf_client *c, uint64_t now_us, uint32_t service,

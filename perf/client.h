@@ -35,8 +35,6 @@ uint32_t perf_client_poll(struct perf_client *client, uint64_t now_us);
 /* As gateway_core_submit. Nothing leaves before the next flush. */
 int perf_client_submit(struct perf_client *client, uint64_t now_us, uint32_t service,
                        uint32_t method, const void *payload, uint32_t length_bytes, void *user);
-/* Gives every later transaction a trace context. */
-void perf_client_trace(struct perf_client *client);
 
 /* As gateway_core_submit_system, which may call an internal method. */
 int perf_client_submit_system(struct perf_client *client, uint64_t now_us, uint32_t service,

@@ -242,7 +242,6 @@ int probe_inproc(void) {
     run.windows = json_array();
     run.changes.every = probe_number("changes-every", 0);
     run.changes.node_count = config.node_count;
-    const bool traced = probe_number("traced", 0) != 0;
     probe_options_end();
     if (load.app == PERF_LOAD_APPS || load.payload_bytes > PERF_LOAD_REQUEST_MAX || !load.flight ||
         load.flight > 8192 || !config.gateway_count ||
@@ -256,8 +255,6 @@ int probe_inproc(void) {
     run.cluster = perf_cluster_open(&config, error);
     if (!run.cluster)
         probe_die("%s", error);
-    for (uint32_t i = 0; traced && i < run.gateway_count; i++)
-        perf_client_trace(perf_cluster_client(run.cluster, i));
     uint64_t until_ns = perf_clock_ns() + READY_NS;
     while (!perf_cluster_ready(run.cluster, perf_clock_ns() / 1000)) {
         if (perf_clock_ns() > until_ns)
