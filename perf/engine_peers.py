@@ -153,8 +153,7 @@ def lines_of(rows: bench.Rows) -> list[Line]:
 
 
 def markdown(lines: list[Line]) -> str:
-    rows = [HEAD, ["---"] * len(HEAD)] + [line.cells() for line in lines]
-    return "\n".join("| " + " | ".join(row) + " |" for row in rows) + "\n"
+    return str(bench.markdown(HEAD, [line.cells() for line in lines]))
 
 
 def show(rows: bench.Rows, whole: bool) -> None:

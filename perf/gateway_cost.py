@@ -165,8 +165,8 @@ class Transfers:
 
 def markdown(rows: bench.Rows) -> str:
     """Each ratio compares two measurements of the same round."""
-    table = [["gateway", "CPU per call", f"ratio to {RELEASE}", "range of the rounds", "target", "calls per second", "cores used"],
-             ["---"] * 7]
+    head = ["gateway", "CPU per call", f"ratio to {RELEASE}", "range of the rounds", "target", "calls per second", "cores used"]
+    table = []
     for setup in SETUPS:
         ratios = [run["cpu_ns_per_call"] / baseline["cpu_ns_per_call"]
                   for run, baseline in zip(rows.results[setup.title], rows.results[BASELINE.title])]
@@ -175,7 +175,7 @@ def markdown(rows: bench.Rows) -> str:
             f"{ratio:.3f}", f"{min(ratios):.2f} to {max(ratios):.2f}", f"{setup.target:g}: {'met' if ratio <= setup.target else 'missed'}"]
         table.append([setup.title, f"{rows.median(setup.title, 'cpu_ns_per_call') / 1000:.2f} us", *comparison,
                       f"{rows.median(setup.title, 'per_s'):,.0f}", f"{rows.median(setup.title, 'cores'):.2f}"])
-    return "".join(f"| {' | '.join(row)} |\n" for row in table)
+    return str(bench.markdown(head, table))
 
 
 def gateway(options: argparse.Namespace) -> None:

@@ -3,6 +3,8 @@ import dataclasses
 import html
 import math
 
+import bench
+
 HEAD = ["workload", "security", "maroon", "compared with", "ratio", "target", "result"]
 WIDTHS = [57, 8, 10, 22, 6, 8, 0]
 
@@ -100,8 +102,7 @@ def notes(rows: list[Row]) -> list[str]:
 
 
 def markdown(rows: list[Row], setup: str) -> str:
-    table = [HEAD, ["---"] * len(HEAD), *(row.cells() for row in rows)]
-    return "".join(f"| {' | '.join(cells)} |\n" for cells in table) + f"\n{' '.join([*notes(rows), setup])}\n"
+    return f"{bench.markdown(HEAD, [row.cells() for row in rows])}\n{' '.join([*notes(rows), setup])}\n"
 
 
 def svg_text(x: float, y: float, text: str, size: int = 12, anchor: str = "start", weight: int = 400) -> str:

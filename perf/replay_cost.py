@@ -8,6 +8,8 @@ from typing import Any
 
 import bench
 from lib import cluster as c
+from lib import http, local, maroonctl
+from lib.solo import Solo
 
 TARGET_S_PER_MILLION = 60
 TARGET_EXTRA_MIB = 256
@@ -29,7 +31,6 @@ def run_replay(admin: str, module: pathlib.Path) -> tuple[dict[str, Any], float,
 
 def with_statement(cluster: Any, name: str, statement: str) -> pathlib.Path:
     """Builds the bank with one more statement at the start of Transfer."""
-    from lib import maroonctl
     folder = cluster.workdir / name
     folder.mkdir()
     maroonctl.run("app", "example", "bank", cwd=folder)
@@ -41,8 +42,6 @@ def with_statement(cluster: Any, name: str, statement: str) -> pathlib.Path:
 
 
 def measure(cluster: Any, count: int) -> list[str]:
-    from lib import http, local
-    from lib.solo import Solo
     solo = Solo(cluster, local.free_port(), "--snapshot-bytes", 4 << 30)
     solo.deploy(with_statement(cluster, "recorded", ""))
     c.wait_listed(solo.address, "bank")

@@ -52,7 +52,8 @@ def run(measure: Measure, library: str, identities: str, quick: bool) -> Any:
 
 
 def markdown(rows: bench.Rows) -> str:
-    table = [["measure", "plaintext", "AES library", "secured", "compared", "range of the rounds", "target"], ["---"] * 7]
+    head = ["measure", "plaintext", "AES library", "secured", "compared", "range of the rounds", "target"]
+    table = []
     for measure in MEASURES:
         figures = {library: [bench.value_at(result, measure.path) for result in rows.results[f"{measure.title}, {library}"]]
                    for library in (PLAINTEXT, *LIBRARIES)}
@@ -67,7 +68,7 @@ def markdown(rows: bench.Rows) -> str:
             table.append([measure.title, shown[PLAINTEXT], library, shown[library], measure.show(median),
                           f"{measure.show(min(rounds))} to {measure.show(max(rounds))}",
                           f"{measure.show(target)}: {'met' if met else 'missed'}"])
-    return "".join(f"| {' | '.join(row)} |\n" for row in table)
+    return str(bench.markdown(head, table))
 
 
 def security(options: argparse.Namespace) -> None:

@@ -9,6 +9,9 @@ from typing import Any
 
 import bench
 from lib import cluster as c
+from lib import local
+from lib.reader import Reader
+from lib.solo import Solo
 
 SUM_TARGET_S = 0.2
 PROTO = """message Account {
@@ -85,9 +88,6 @@ def export(solo: Any, reader: Any, output: str, query: str) -> str:
 
 
 def measure(cluster: Any, rows: int, repeat: int) -> list[str]:
-    from lib import local
-    from lib.reader import Reader
-    from lib.solo import Solo
     solo = Solo(cluster, local.free_port(), "--state-bytes", max(64 << 20, 256 * rows))
     solo.ctl("app", "deploy", solo.write("books", PROTO, SOURCE), "--yes")
     answer = solo.call("books.v1.Books", "Fill", {"id": rows}, {"connect-timeout-ms": "200000"})

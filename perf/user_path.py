@@ -112,15 +112,16 @@ def markdown(rows: bench.Rows, connections: int) -> str:
         return [f"{latency(name, percentile) / 1000:,.0f} us" for percentile in ("p50", "p99")]
 
     trip = f"{LIBRARY}, 1"
-    table = [["operation", "p50, one in flight", "p99, one in flight", "p50 / floor", f"per second, {connections} connections",
-              "per second / HTTP floor"], ["---"] * 6]
+    head = ["operation", "p50, one in flight", "p99, one in flight", "p50 / floor", f"per second, {connections} connections",
+            "per second / HTTP floor"]
+    table = []
     for operation in OPERATIONS:
         alone, floor = f"{operation.method}, 1", operation.trips * latency(trip) + operation.syncs * latency(SYNC)
         table.append([operation.title, *times(alone), f"{latency(alone) / floor:.1f}", f"{rate(operation.method):,.0f}",
                       f"{rate(operation.method) / rate(LIBRARY):.3f}"])
     table.append(["floor: the HTTP library alone", *times(trip), "", f"{rate(LIBRARY):,.0f}", ""])
     table.append(["floor: one disk write and sync", *times(SYNC), "", "", ""])
-    return "".join(f"| {' | '.join(row)} |\n" for row in table)
+    return str(bench.markdown(head, table))
 
 
 def user(options: argparse.Namespace) -> None:
