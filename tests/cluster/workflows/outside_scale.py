@@ -194,8 +194,10 @@ def endless_outage(test, gateway):
 
 def impatient_stops(test):
     """The end of drain-s and a second signal both leave a call in doubt."""
-    for batch, drain_s in ((EXPIRED, 1), (INTERRUPTED, 3600)):
+    for held_count, (batch, drain_s) in enumerate(((EXPIRED, 1), (INTERRUPTED, 3600))):
         gateway = Gateway(test, f"g{batch}", "--drain-s", drain_s)
+        test.wait(lambda: test.held() == held_count and not http.metrics(gateway.address)["maroon_outside_calls"],
+                  "the gateway has reported the call that the previous one left")
         test.dial_and_hold(gateway, batch, 1)
         gateway.process.signal(signal.SIGTERM)
         test.wait(lambda: gateway.logged("outside_draining"), "the gateway drains")
