@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "gateway/client_system.h"
+#include "gateway/core/task_state.h"
 #include "gateway/server/failures.h"
 #include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
@@ -53,8 +54,8 @@ static void show(struct request *r) {
     Maroon__V1__TaskKey key = MAROON__V1__TASK_KEY__INIT;
     uint8_t bytes[16];
     key.id = r->answer.id;
-    const struct mrn_gateway_read read = {.service = "maroon.v1.Tasks",
-                                          .method = "Show",
+    const struct mrn_gateway_read read = {.service = TASK_SERVICE,
+                                          .method = TASK_SHOW,
                                           .bytes = bytes,
                                           .length_bytes = maroon__v1__task_key__pack(&key, bytes),
                                           .timeout_us = SHOW_TIMEOUT_US,

@@ -232,11 +232,8 @@ def hides_the_bug_of_a_paused_call(site):
     child = wait_until(lambda: [task["id"] for task in json.loads(site.solo.ctl("task", "list", "--json").stdout)
                                 if MARKER in task.get("message", "")], 60, "the child is paused")[0]
     assert MARKER.encode() not in site.send(parent, USER, "GET").expect(200).body
-
-    def waits_for(caller):
-        """The field is empty if the node is slow to answer the gateway's read."""
-        return wait_until(lambda: site.send(f"/v1/tx/{child}", caller, "GET").json()["waitsFor"], 60, "the wait is described")
-    assert waits_for(USER) == "an operator" and MARKER in waits_for(OPERATOR)
+    assert site.send(f"/v1/tx/{child}", USER, "GET").json()["waitsFor"] == "an operator"
+    assert MARKER in site.send(f"/v1/tx/{child}", OPERATOR, "GET").json()["waitsFor"]
 
 
 def has_its_own_status_and_body(site):

@@ -174,8 +174,7 @@ class Auth(SharedCluster):
             for token in (owner or t.operator, t.operator):
                 wait_until(lambda: t.get(path, token).json()["state"] == state, 60, f"the transaction is {state}")
                 assert state == "waiting" or t.get(path, token).json()["result"]["id"] == caller_id
-            if state == "waiting":
-                wait_until(lambda: t.get(path, owner or t.operator).json()["waitsFor"], 60, "the wait is described")
+            assert state != "waiting" or t.get(path, owner or t.operator).json()["waitsFor"]
             assert t.get(path, owner or t.operator).headers["cache-control"] == "no-store"
             refused(t.get(path), 401)
             assert "maroon-epoch" not in refused(t.get(path, bob, {"Prefer": "wait=60"}), 403, "own caller").headers

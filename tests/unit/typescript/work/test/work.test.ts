@@ -24,7 +24,9 @@ test("the documented amounts of work fit in one call", async (t) => {
 });
 
 test("built-in functions take inputs of the documented sizes", async (t) => {
-  const { work } = await start(t);
+  const { work, sandbox } = await start(t);
+  for (const [name, size] of Object.entries({ parse: 1, split: 5130, btoa: 5130 })) await work.run({ name, size });
+  assert.equal(await sandbox.log(), ""); // everyday sizes cause no warning
   assert.deepEqual(await work.run({ name: "parse", size: 5 }), { value: 5 }); // 320 KB
   assert.deepEqual(await work.run({ name: "split", size: 35_100 }), { value: 6501 });
   assert.deepEqual(await work.run({ name: "btoa", size: 25_200 }), { value: 33_600 });
