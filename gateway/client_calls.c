@@ -201,7 +201,7 @@ static void set_key(struct call *call, const struct mrn_gateway_request *request
 }
 
 static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                  const struct wire_trace *trace, const struct mrn_gateway_request *request,
+                  const struct wire_trace_context *trace, const struct mrn_gateway_request *request,
                   bool system, mrn_gateway_callback callback, void *user) {
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
         request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
@@ -243,8 +243,9 @@ int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller
 }
 
 int gateway_submit_traced(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                          const struct wire_trace *trace, const struct mrn_gateway_request *request,
-                          mrn_gateway_callback callback, void *user) {
+                          const struct wire_trace_context *trace,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user) {
     return submit(g, caller, trace, request, false, callback, user);
 }
 

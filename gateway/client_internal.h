@@ -38,7 +38,7 @@ struct call {
     bool query, answer_when_sent, answered, has_key;
     bool reads, never_ordered; /* mrn_gateway_read */
     bool system;               /* gateway_submit_system */
-    bool traced;               /* a struct wire_trace follows `bytes` */
+    bool traced;               /* a struct wire_trace_context follows `bytes` */
     bool awaits;               /* gateway_await_as */
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
@@ -88,8 +88,9 @@ struct mrn_gateway {
     mrn_gateway_callback late;         /* mrn_gateway_on_late */
     mrn_gateway_late_callback late_as; /* mrn_gateway_on_late_as */
     void *late_user;
-    bool keeps_marks;  /* gateway_keep_marks */
-    bool takes_traces; /* a node of this cluster has said WIRE_VECTOR_TRACES */
+    bool keeps_marks;       /* gateway_keep_marks */
+    bool takes_traces;      /* a node of this cluster has said WIRE_VECTOR_TRACES */
+    bool takes_trace_state; /* likewise, WIRE_VECTOR_TRACE_STATE */
     _Atomic enum mrn_gateway_callers callers;
     struct net *net;
     struct port port;

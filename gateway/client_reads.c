@@ -128,7 +128,7 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
             gateway_reads_forget(&g->reads);
             gateway_watches_forget(&g->watches);
             atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
-            g->takes_traces = false;
+            g->takes_traces = g->takes_trace_state = false;
         }
         atomic_store(&g->configuration_id, configuration_id);
     }
@@ -153,6 +153,7 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
         gateway_reads_node_has(&g->reads, node, vector.exec_seq);
         gateway_callers_listen(g, frame->flags, vector.is_leader);
         g->takes_traces |= (frame->flags & WIRE_VECTOR_TRACES) != 0;
+        g->takes_trace_state |= (frame->flags & WIRE_VECTOR_TRACE_STATE) != 0;
         if (vector.is_leader)
             g->leader = node;
         if (node == g->leader) {

@@ -98,7 +98,13 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
         return error;
     if (g->pacer.draining)
         return MRN_ERR_FULL;
-    const void *trace = call->traced && g->takes_traces ? call->bytes + call->length_bytes : NULL;
+
+    struct wire_trace_context *trace =
+        call->traced && g->takes_traces ? (void *)(call->bytes + call->length_bytes) : NULL;
+    if (trace && !g->takes_trace_state) { /* level 9 has only the ids of sampled traces */
+        trace->state.text_bytes = 0;
+        trace = trace->state.unsampled ? NULL : trace;
+    }
     return gateway_core_submit_traced(
         g->core, g->now_us, call->caller, trace, call->service, call->method, call->bytes,
         call->length_bytes, call->has_key ? call->key : NULL, call->hash, call, &call->id);

@@ -11,12 +11,13 @@
 int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user);
 
-struct wire_trace;
+struct wire_trace_context;
 
 /* As mrn_gateway_submit_as, with a trace context, which may be NULL. Below level 9 it is ignored. */
 int gateway_submit_traced(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
-                          const struct wire_trace *trace, const struct mrn_gateway_request *request,
-                          mrn_gateway_callback callback, void *user);
+                          const struct wire_trace_context *trace,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user);
 
 /* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
 void gateway_keep_marks(struct mrn_gateway *gateway);

@@ -168,6 +168,8 @@ struct wire_hello {
 /* struct wire_trace precedes the caller and the payload; only in a transaction's first part. Refused below
  * FEATURE_TRACES, and dropped by builds that do not know it. */
 #define WIRE_BODY_TRACE 16
+/* With WIRE_BODY_TRACE: a state (wire_trace.h) follows the ids. Refused below FEATURE_TRACE_STATE. */
+#define WIRE_BODY_TRACE_STATE 32
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -190,7 +192,7 @@ struct wire_body_extension {
     uint8_t request_hash[16]; /* of (service, method, canonical protobuf bytes) */
 };
 
-/* The W3C trace context of a sampled request. */
+/* The ids of a W3C trace context. */
 struct wire_trace {
     uint8_t trace_id[16];
     uint8_t span_id[8];
@@ -210,9 +212,10 @@ struct wire_body { /* then the body's bytes */
 
 /* To a gateway: the step to FEATURE_FOLDED_BODIES is executed. */
 #define WIRE_VECTOR_FOLDS 1
-#define WIRE_VECTOR_CALLERS 2 /* the same for FEATURE_CALLERS */
-#define WIRE_VECTOR_STALLED 4 /* as WIRE_PONG_STALLED */
-#define WIRE_VECTOR_TRACES 8  /* the step to FEATURE_TRACES is executed */
+#define WIRE_VECTOR_CALLERS 2      /* the same for FEATURE_CALLERS */
+#define WIRE_VECTOR_STALLED 4      /* as WIRE_PONG_STALLED */
+#define WIRE_VECTOR_TRACES 8       /* the step to FEATURE_TRACES is executed */
+#define WIRE_VECTOR_TRACE_STATE 16 /* the same for FEATURE_TRACE_STATE */
 /* To a gateway: an import has reserved its range, so it should move to another. */
 #define WIRE_VECTOR_RESERVED 0x80
 struct wire_vector { /* then `count` entries */
@@ -707,21 +710,13 @@ static inline enum wire_drop wire_body_check(const void *body, size_t length_byt
         return WIRE_DROP_FRAME_LENGTH;
     memcpy(&header, body, sizeof header);
     if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED |
-                         WIRE_BODY_CALLER | WIRE_BODY_TRACE) ||
+                         WIRE_BODY_CALLER | WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&
         length_bytes < sizeof header + sizeof(struct wire_body_extension))
         return WIRE_DROP_FRAME_LENGTH;
     return WIRE_DROP_NONE;
-}
-
-/* Returns where the caller of a first part starts, or without one its payload. In a malformed body, that may
- * be beyond the end. */
-static inline uint32_t wire_body_caller_at(uint16_t flags) {
-    return (uint32_t)(sizeof(struct wire_body_header) +
-                      (flags & WIRE_BODY_EXTENDED ? sizeof(struct wire_body_extension) : 0) +
-                      (flags & WIRE_BODY_TRACE ? sizeof(struct wire_trace) : 0));
 }
 
 /* As wire_frame_next, in short for what most frames are: a TX of this range that is allowed. False: the

@@ -21,6 +21,7 @@
 #include "proto/caller.h"
 #include "proto/reasons.h"
 #include "proto/wire_orders.h"
+#include "proto/wire_trace.h"
 #include "transcode/transcode.h"
 
 struct cat {
@@ -220,7 +221,7 @@ static bool take_call(struct cat *cat, uint64_t id, struct call *call) {
     if (head.id != id || head.length_bytes < sizeof call->header)
         return false;
     memcpy(&call->header, bytes, sizeof call->header);
-    size_t skip = wire_body_caller_at(call->header.flags);
+    size_t skip = wire_body_caller_at(bytes, head.length_bytes, call->header.flags);
     if (skip > head.length_bytes)
         return false;
     if (call->header.flags & WIRE_BODY_EXTENDED)

@@ -39,25 +39,26 @@ static void on_span(void *user, const struct runtime_span *from) {
         return;
     tracing.count = from->epoch == tracing.epoch ? tracing.count + 1 : 1;
     tracing.epoch = from->epoch;
-    struct otlp_span span = {.context = *request,
+    struct otlp_span span = {.context = {*request, from->trace->state},
                              .start_us = from->start_us,
                              .end_us = from->end_us,
                              .call = from->call,
                              .epoch = from->epoch,
                              .version = from->version,
                              .code = from->code,
+                             .failed = from->code != 0,
                              .kind = OTLP_INTERNAL,
                              .has_call = true,
                              .continues = from->continues};
     snprintf(span.method, sizeof span.method, "%s", from->method);
     if (from->kind == RUNTIME_SPAN_CALL) {
-        derive_id(request, from->call, 0, 0, span.context.span_id);
+        derive_id(request, from->call, 0, 0, span.context.ids.span_id);
         if (from->trace->parent != 0)
             derive_id(request, from->trace->parent, 0, 0, span.parent_id);
         else
             memcpy(span.parent_id, request->span_id, sizeof span.parent_id);
     } else {
-        derive_id(request, from->call, from->epoch, tracing.count, span.context.span_id);
+        derive_id(request, from->call, from->epoch, tracing.count, span.context.ids.span_id);
         derive_id(request, from->call, 0, 0, span.parent_id);
     }
     switch (from->kind) {

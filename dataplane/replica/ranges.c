@@ -399,6 +399,8 @@ static void progress_tell(struct replica *r, struct range *g) {
         a->frame_flags |= WIRE_VECTOR_CALLERS;
     if (level_has(r->exec_level, FEATURE_TRACES))
         a->frame_flags |= WIRE_VECTOR_TRACES;
+    if (level_has(r->exec_level, FEATURE_TRACE_STATE))
+        a->frame_flags |= WIRE_VECTOR_TRACE_STATE;
     if (r->health.stalled)
         a->frame_flags |= WIRE_VECTOR_STALLED;
 }

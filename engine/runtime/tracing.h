@@ -6,15 +6,16 @@
 #ifndef MAROON_RUNTIME_TRACING_H
 #define MAROON_RUNTIME_TRACING_H
 
-#include "proto/wire.h"
+#include "proto/wire_trace.h"
 
 struct runtime;
 
 /* The trace context of a transaction or a durable call. It is stored, so the layout belongs to the level. */
 struct runtime_trace {
     struct wire_trace request;
-    uint64_t parent; /* the call that started this one; 0: the request did */
-    uint64_t hops;   /* checkpoints and started calls since the request */
+    uint64_t parent;               /* the call that started this one; 0: the request did */
+    uint64_t hops;                 /* checkpoints and started calls since the request */
+    struct wire_trace_state state; /* only its used part is valid, and stored */
 };
 
 enum runtime_span_kind { RUNTIME_SPAN_CALL, RUNTIME_SPAN_STEP, RUNTIME_SPAN_COMPENSATION };

@@ -85,7 +85,8 @@ void gateway_core_allow(struct gateway_core *c, uint32_t transaction_max_bytes,
 
 static void part_fill(struct part *p, struct wire_body_header header, const uint8_t *key,
                       const uint8_t *hash, const struct mrn_gateway_caller *caller,
-                      const struct wire_trace *trace, const uint8_t *payload, uint32_t bytes) {
+                      const struct wire_trace_context *trace, const uint8_t *payload,
+                      uint32_t bytes) {
     header.flags |= key ? WIRE_BODY_EXTENDED : 0;
     memcpy(p->bytes, &header, sizeof header);
     uint32_t at = sizeof header;
@@ -95,8 +96,8 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         at += sizeof(struct wire_body_extension);
     }
     if (header.flags & WIRE_BODY_TRACE) {
-        memcpy(p->bytes + at, trace, sizeof *trace);
-        at += sizeof *trace;
+        memcpy(p->bytes + at, trace, wire_trace_context_bytes(trace));
+        at += wire_trace_context_bytes(trace);
     }
     if (header.flags & WIRE_BODY_CALLER)
         at += caller_write_prefix(caller, p->bytes + at);
@@ -115,6 +116,10 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
 }
 
 #define PART_ROOM_BYTES (WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header))
+_Static_assert(sizeof(struct wire_body_extension) + sizeof(struct wire_trace_context) +
+                       sizeof(uint16_t) + MRN_CALLER_MAX_BYTES <=
+                   PART_ROOM_BYTES,
+               "all that precedes the payload fits the first part");
 
 /* `first_bytes`: the room for the payload in the first part. */
 static uint32_t count_parts(uint32_t length_bytes, uint32_t first_bytes) {
@@ -124,14 +129,15 @@ static uint32_t count_parts(uint32_t length_bytes, uint32_t first_bytes) {
 }
 
 /* An epoch may have no room for more parts than the largest request has, and a narrow path loses long packets. */
-static bool trace_fits(const struct gateway_core *c, uint32_t length_bytes, uint32_t first_bytes) {
+static bool trace_fits(const struct gateway_core *c, const struct wire_trace_context *trace,
+                       uint32_t length_bytes, uint32_t first_bytes) {
     return c->lost_bytes == UINT32_MAX &&
-           count_parts(length_bytes + (uint32_t)sizeof(struct wire_trace), first_bytes) <=
+           count_parts(length_bytes + wire_trace_context_bytes(trace), first_bytes) <=
                count_parts(c->config.transaction_max_bytes, first_bytes);
 }
 
 static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_header header,
-                  const struct mrn_gateway_caller *caller, const struct wire_trace *trace,
+                  const struct mrn_gateway_caller *caller, const struct wire_trace_context *trace,
                   const void *payload, uint32_t length_bytes, const uint8_t *key,
                   const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     if (length_bytes > c->config.transaction_max_bytes)
@@ -141,9 +147,10 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
     uint32_t first = PART_ROOM_BYTES - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
     if (header.flags & WIRE_BODY_CALLER)
         first -= caller_prefix_bytes(caller);
-    if (trace && trace_fits(c, length_bytes, first)) {
+    if (trace && trace_fits(c, trace, length_bytes, first)) {
         header.flags |= WIRE_BODY_TRACE;
-        first -= (uint32_t)sizeof *trace;
+        header.flags |= wire_trace_state_bytes(&trace->state) ? WIRE_BODY_TRACE_STATE : 0;
+        first -= wire_trace_context_bytes(trace);
     }
     uint32_t parts = count_parts(length_bytes, first);
     if (parts > c->config.parts_max)
@@ -187,9 +194,10 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
 
 int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
-                               const struct wire_trace *trace, uint32_t service, uint32_t method,
-                               const void *payload, uint32_t length_bytes, const uint8_t *key,
-                               const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+                               const struct wire_trace_context *trace, uint32_t service,
+                               uint32_t method, const void *payload, uint32_t length_bytes,
+                               const uint8_t *key, const uint8_t *request_hash, void *user,
+                               uint64_t *ret_id) {
     const struct wire_body_header header = {.service = service,
                                             .method = method,
                                             .flags =

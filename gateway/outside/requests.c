@@ -10,7 +10,7 @@
 #include <maroon/code.h>
 #include <maroon/error.h>
 
-#define OWN_HEADERS_MAX 7
+#define OWN_HEADERS_MAX 8
 
 _Static_assert(SERVICES_HEADERS_MAX + OWN_HEADERS_MAX <= HTTP_HEADERS_MAX, "all headers fit");
 
@@ -137,26 +137,45 @@ void outside_request_free(struct outside_request *request) {
     request->url = request->body = request->field_headers = NULL;
 }
 
-/* A gateway that exports no spans passes on the request's span. Returns NULL if the call is not traced. */
-static const char *begin_span(struct outside_call *call, char ret_header[OTLP_HEADER_BYTES]) {
+/* A gateway that exports no spans passes on the request's span. Returns false if the call has no context. */
+static bool begin_span(struct outside_call *call, const struct outside_request *request,
+                       struct otlp_headers *ret_headers) {
     const Maroon__V1__Ask *ask = call->ask;
-    struct wire_trace request;
-    if (ask->trace.len != sizeof request)
-        return NULL;
-    memcpy(&request, ask->trace.data, sizeof request);
-    call->span = otlp_span_begin(&request, OTLP_CLIENT, ask->service, ask->method);
+    if (!ask->trace.len || ask->trace.len > sizeof(struct wire_trace_context))
+        return false;
+    struct wire_trace_context parent = {0};
+    memcpy(&parent, ask->trace.data, ask->trace.len);
+    if (wire_trace_context_bytes(&parent) != ask->trace.len)
+        return false;
+
+    call->span = parent.state.unsampled
+                     ? NULL
+                     : otlp_span_begin(&parent, OTLP_CLIENT, ask->service, ask->method);
     if (call->span) {
         call->span->call = ask->task;
         call->span->has_call = true;
         call->span->version = ask->task_version;
         call->span->attempt = ask->attempts + call->attempts + 1;
+        call->span->rpc = call->format.rest ? OTLP_NO_RPC : OTLP_CONNECT;
+        snprintf(call->span->verb, sizeof call->span->verb, "%s",
+                 request->verb ? request->verb : "POST");
+        otlp_span_set_server(call->span, request->url);
     }
-    return otlp_write_traceparent(call->span ? &call->span->context : &request, ret_header);
+    otlp_write_headers(call->span ? &call->span->context : &parent, ret_headers);
+    return true;
+}
+
+static bool has_own_header(const struct services_entry *service,
+                           const struct outside_request *request, const char *name) {
+    return services_has_header(service, name) ||
+           (request->field_headers && has_field_header(request, name));
 }
 
 void outside_request_end_span(struct outside_call *call, uint32_t code, long status) {
-    if (call->span)
-        otlp_span_end(call->span, code, (uint32_t)status);
+    if (!call->span)
+        return;
+    call->span->failed = code != MRN_CODE_OK;
+    otlp_span_end(call->span, code, (uint32_t)status);
     call->span = NULL;
 }
 
@@ -200,10 +219,12 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         snprintf(bearer, sizeof bearer, "Authorization: Bearer %s", call->token);
         options.headers[count++] = bearer;
     }
-    char traceparent[OTLP_HEADER_BYTES];
-    if (begin_span(call, traceparent) && !services_has_header(service, "traceparent") &&
-        !(request->field_headers && has_field_header(request, "traceparent")))
-        options.headers[count++] = traceparent;
+    struct otlp_headers trace;
+    if (begin_span(call, request, &trace) && !has_own_header(service, request, "traceparent")) {
+        options.headers[count++] = trace.parent;
+        if (*trace.state && !has_own_header(service, request, "tracestate"))
+            options.headers[count++] = trace.state;
+    }
     for (size_t i = 0; service->headers[i]; i++)
         options.headers[count++] = service->headers[i];
     int error = http_client_call(call->of->http, &options, &call->http);

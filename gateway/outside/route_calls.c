@@ -178,9 +178,13 @@ static int send_request(struct route_call *call, const struct services_entry *se
                           (const uint8_t *)call->caller->bytes, call->caller->length_bytes, BASE64);
         options.headers[count++] = caller;
     }
-    char traceparent[OTLP_HEADER_BYTES];
-    if (call->trace)
-        options.headers[count++] = otlp_write_traceparent(call->trace, traceparent);
+    struct otlp_headers trace;
+    if (call->trace) {
+        otlp_write_headers(call->trace, &trace);
+        options.headers[count++] = trace.parent;
+        if (*trace.state)
+            options.headers[count++] = trace.state;
+    }
     for (size_t i = 0; service->headers[i]; i++)
         options.headers[count++] = service->headers[i];
     int error = http_client_call(call->of->http, &options, &call->http);

@@ -23,7 +23,7 @@
 #define ROUTE_CALLS_KEY_BYTES 33
 
 struct outside;
-struct wire_trace;
+struct wire_trace_context;
 
 enum route_outcome {
     ROUTE_DONE,        /* `body` is the response, unchecked */
@@ -41,7 +41,7 @@ struct route_call {
     uint32_t version;                        /* (maroon.version) of the application */
     uint32_t total_max;                      /* of all route calls in flight */
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
-    const struct wire_trace *trace;          /* of the request's span; NULL: untraced */
+    const struct wire_trace_context *trace;  /* of the request's span; NULL: untraced */
     char key[ROUTE_CALLS_KEY_BYTES];
     void (*done)(void *context);
     void *context;

@@ -47,7 +47,7 @@ void server_call_ended(struct request *r) {
                     : r->response.failed    ? r->response.code
                                             : MRN_CODE_OK;
     if (r->span)
-        tracing_end_request(r, code);
+        r->span->code = code;
     if (!r->stats)
         return;
     call_stats_increment(&r->stats->by_code[code < MRN_CODE_COUNT ? code : MRN_CODE_UNKNOWN]);

@@ -10,6 +10,7 @@
 #include "gateway/client_system.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/loop.h"
+#include "gateway/server/tracing.h"
 #include "gateway/watch/watch.h"
 
 struct mrn_gateway_limits server_limits(const struct server *server) {
@@ -35,6 +36,8 @@ struct request *server_request_new(struct server *server, const struct transport
 
 void server_request_free(struct request *r) {
     server_call_ended(r);
+    if (r->span)
+        tracing_end_request(r);
     if (r->watch)
         watch_free(r->watch);
     server_free_action(r);
@@ -92,6 +95,8 @@ bool server_advance(struct request *r) {
     server_add_origin(r);
     rest_add_vary(r);
     server_encode_response(r);
+    if (r->span)
+        tracing_end_request(r);
     rest_release(r);
     if (r->response.no_memory)
         response_clear(&r->response);

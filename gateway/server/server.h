@@ -293,7 +293,7 @@ void server_answer_task(struct request *r);
 
 /* Starts to time a call of this method, and sets r->method_key. */
 void server_call_started(struct request *r, const char *service, const char *method);
-/* Counts that call with its latency, and ends its span, once. Without a response, it counts as canceled. */
+/* Counts that call with its latency, once, and sets the code of its span. Without a response, it counts as canceled. */
 void server_call_ended(struct request *r);
 
 void server_status(struct request *r);

@@ -1,7 +1,7 @@
 /* tracing: samples requests, and makes their spans (common/http/otlp.h).
  *
  * Threads: the loop's, after main has called tracing_configure.
- * Ownership: a traced request has its span in r->span.
+ * Ownership: a request with a trace context has a span in r->span, even if it is not sampled.
  * Errors: without memory, a request is not traced. */
 #ifndef MAROON_SERVER_TRACING_H
 #define MAROON_SERVER_TRACING_H
@@ -14,7 +14,7 @@ bool tracing_configure(const struct config *config, char ret_error[CONFIG_ERROR_
 
 /* Decides whether the call is traced, unless that has been done. */
 void tracing_begin_request(struct request *r, const struct target *target);
-/* Exports r->span, which must exist. */
-void tracing_end_request(struct request *r, uint32_t code);
+/* Exports r->span, which must exist. Call it after server_call_ended, once the status is final. */
+void tracing_end_request(struct request *r);
 
 #endif

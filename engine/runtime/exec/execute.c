@@ -68,7 +68,17 @@ static __attribute__((noinline)) const char *request_caller(struct runtime *runt
 static inline void trace_begin(struct mrn_context *context, const uint8_t *bytes) {
     memcpy(&context->trace.request, bytes, sizeof context->trace.request);
     context->trace.parent = context->trace.hops = 0;
+    memset(&context->trace.state, 0, WIRE_TRACE_STATE_HEAD_BYTES);
     context->traced = true;
+}
+
+/* Returns the length of the state at this offset, or 0 if it is malformed. */
+static uint32_t trace_take_state(struct mrn_context *context, const struct runtime_body *body,
+                                 uint32_t at) {
+    const uint8_t *state = (const uint8_t *)body->bytes + at;
+    const uint32_t state_bytes = wire_trace_state_measure(state, body->length_bytes - at);
+    memcpy(&context->trace.state, state, state_bytes);
+    return state_bytes;
 }
 
 /* Reads header, extension, trace context and caller; *ret_at is where the payload begins. */
@@ -94,6 +104,14 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
         trace_begin(&runtime->context, (const uint8_t *)body->bytes + at);
         known_flags |= WIRE_BODY_TRACE;
         at += (uint32_t)sizeof(struct wire_trace);
+        if ((request->header.flags & WIRE_BODY_TRACE_STATE) &&
+            runtime_has(runtime, FEATURE_TRACE_STATE)) {
+            const uint32_t state_bytes = trace_take_state(&runtime->context, body, at);
+            if (state_bytes == 0)
+                return "a body has an invalid trace state";
+            known_flags |= WIRE_BODY_TRACE_STATE;
+            at += state_bytes;
+        }
     }
     if (request->header.flags & ~known_flags) {
         uint32_t end = at;

@@ -238,7 +238,7 @@ static void apply_rules(struct group *group, const struct row_application *appli
 /* May be beyond the end of a malformed body. */
 static uint32_t payload_offset(const struct runtime_body *body, uint16_t flags) {
     const char *caller;
-    uint32_t at = wire_body_caller_at(flags), caller_bytes;
+    uint32_t at = wire_body_caller_at(body->bytes, body->length_bytes, flags), caller_bytes;
     if ((flags & WIRE_BODY_CALLER) && at < body->length_bytes)
         at += caller_read_prefix((const uint8_t *)body->bytes + at, body->length_bytes - at,
                                  &caller, &caller_bytes);

@@ -32,7 +32,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
     sums->checkpoints += tasks_has_checkpoint(task);
-    sums->traces += tasks_is_traced(task);
+    sums->traces += pieces_room(tasks_trace_bytes(runtime, task)) / pieces_room(1);
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(task);
@@ -138,7 +138,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
-        sums->ask_traces += (ask.method & TASKS_ASK_TRACED) != 0;
+        sums->ask_traces += pieces_room(tasks_trace_external_bytes(runtime, &ask)) / pieces_room(1);
         sums->claimed_bytes += tasks_claimed_room(&ask);
         if (ask.undoes == 0 && !add_pin(runtime, sums, ask.text, ask.method))
             return "tasks: an external call is pinned to no version";

@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tasks/keys.h"
 
-static_assert(sizeof(struct runtime_trace) == 40, "it is stored, and has no padding");
+#define STATE_AT ((uint32_t)offsetof(struct runtime_trace, state))
+static_assert(STATE_AT == 40, "it is stored, and has no padding");
 
 void runtime_on_span(struct runtime *runtime, runtime_span_callback callback, void *user) {
     runtime->on_span = callback;
@@ -16,7 +18,33 @@ void runtime_on_span(struct runtime *runtime, runtime_span_callback callback, vo
 /* ---- storing ---- */
 
 static void store(uint64_t id, const struct runtime_trace *trace) {
-    pieces_write(id, PIECE_TRACE, 0, trace, sizeof *trace);
+    pieces_write(id, PIECE_TRACE, 0, trace, STATE_AT + wire_trace_state_bytes(&trace->state));
+}
+
+/* Reads a struct that ends with a state. A piece has zeros after its end, which is the state that is left out.
+ * Returns the stored length. */
+static uint32_t read_stored(const struct runtime *runtime, uint64_t id, enum piece_kind kind,
+                            uint32_t state_at, void *ret_struct) {
+    struct wire_trace_state *state = (void *)((uint8_t *)ret_struct + state_at);
+    const uint32_t text_at = state_at + WIRE_TRACE_STATE_HEAD_BYTES;
+    pieces_read(runtime, id, kind, 0, ret_struct, text_at);
+    assert(state->text_bytes <= sizeof state->text);
+    pieces_read(runtime, id, kind, text_at, state->text, state->text_bytes);
+    return state_at + wire_trace_state_bytes(state);
+}
+
+uint32_t tasks_trace_bytes(const struct runtime *runtime, const struct maroon_task *task) {
+    struct runtime_trace trace;
+    return tasks_is_traced(task) ? read_stored(runtime, task->id, PIECE_TRACE, STATE_AT, &trace)
+                                 : 0;
+}
+
+uint32_t tasks_trace_external_bytes(const struct runtime *runtime,
+                                    const struct maroon_outside *ask) {
+    struct wire_trace_context context;
+    return ask->method & TASKS_ASK_TRACED
+               ? read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context)
+               : 0;
 }
 
 /* Returns false if the call has no trace, or has left it. */
@@ -24,7 +52,7 @@ static bool load(const struct runtime *runtime, const struct maroon_task *task,
                  struct runtime_trace *ret_trace) {
     if (!tasks_is_traced(task))
         return false;
-    pieces_read(runtime, task->id, PIECE_TRACE, 0, ret_trace, sizeof *ret_trace);
+    (void)read_stored(runtime, task->id, PIECE_TRACE, STATE_AT, ret_trace);
     return task->steps < TRACE_STEPS_MAX && ret_trace->hops <= TRACE_HOPS_MAX;
 }
 
@@ -43,25 +71,27 @@ void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task) {
 }
 
 void tasks_trace_external(const struct runtime *runtime, struct maroon_outside *ask) {
-    const struct wire_trace *request = &runtime->context.trace.request;
-    pieces_write(ask->id, PIECE_ASK_TRACE, 0, request, sizeof *request);
+    const struct wire_trace_context context = {runtime->context.trace.request,
+                                               runtime->context.trace.state};
+    pieces_write(ask->id, PIECE_ASK_TRACE, 0, &context, wire_trace_context_bytes(&context));
     ask->method |= TASKS_ASK_TRACED;
 }
 
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task) {
     struct runtime_trace trace;
-    pieces_read(runtime, task->id, PIECE_TRACE, 0, &trace, sizeof trace);
+    (void)read_stored(runtime, task->id, PIECE_TRACE, STATE_AT, &trace);
     trace.hops++;
     store(task->id, &trace);
 }
 
 void tasks_trace_delete(const struct maroon_task *task) {
     if (tasks_is_traced(task))
-        pieces_cut(task->id, PIECE_TRACE, sizeof(struct runtime_trace), 0);
+        pieces_cut(task->id, PIECE_TRACE, tasks_trace_bytes(module_current->runtime, task), 0);
 }
 
 void tasks_trace_delete_external(const struct maroon_outside *ask) {
-    pieces_cut(ask->id, PIECE_ASK_TRACE, sizeof(struct wire_trace), 0);
+    pieces_cut(ask->id, PIECE_ASK_TRACE, tasks_trace_external_bytes(module_current->runtime, ask),
+               0);
 }
 
 /* A compensation cannot outlive its call, so it needs no copy. */
@@ -69,22 +99,28 @@ void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside
                       struct maroon_ask *response) {
     struct maroon_task task;
     struct runtime_trace trace;
-    if (response->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
-        return;
+    struct wire_trace_context context;
     if (ask->method & TASKS_ASK_TRACED)
-        pieces_read(runtime, ask->id, PIECE_ASK_TRACE, 0, &trace.request, sizeof trace.request);
-    else if (!ask->undoes || !tasks_read(runtime, ask->task, &task) ||
-             !load(runtime, &task, &trace))
+        (void)read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context);
+    else if (ask->undoes && tasks_read(runtime, ask->task, &task) && load(runtime, &task, &trace))
+        context = (struct wire_trace_context){trace.request, trace.state};
+    else
         return;
-    static_assert(sizeof response->trace == sizeof trace.request, "Ask.trace is a wire_trace");
-    memcpy(response->trace, &trace.request, sizeof trace.request);
-    response->trace_bytes = sizeof trace.request;
+
+    const uint32_t other_bytes = response->request_bytes + TASKS_BESIDE_PART_BYTES;
+    if (other_bytes + wire_trace_state_bytes(&context.state) > runtime->config.max_result_bytes)
+        return;
+    static_assert(sizeof response->trace == sizeof context, "Ask.trace holds a whole context");
+    response->trace_bytes = wire_trace_context_bytes(&context);
+    memcpy(response->trace, &context, response->trace_bytes);
 }
 
 /* ---- spans ---- */
 
 static void report(const struct runtime *runtime, const struct maroon_task *task,
                    struct runtime_span span) {
+    if (span.trace->state.unsampled)
+        return;
     span.call = task->id;
     span.version = task->code != 0 ? runtime_code_record(runtime, task->code - 1)->version : 0;
     span.code = span.code < MRN_CODE_COUNT ? span.code : MRN_CODE_OK; /* TASKS_MOVED */

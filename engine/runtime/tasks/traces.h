@@ -36,6 +36,11 @@ void tasks_trace_delete_external(const struct maroon_outside *ask);
 
 /* ---- anywhere ---- */
 
+/* Return the length of the stored context, or 0 without one. */
+uint32_t tasks_trace_bytes(const struct runtime *runtime, const struct maroon_task *task);
+uint32_t tasks_trace_external_bytes(const struct runtime *runtime,
+                                    const struct maroon_outside *ask);
+
 /* Sets Ask.trace if the external call is traced. */
 void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *ask,
                       struct maroon_ask *response);

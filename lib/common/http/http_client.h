@@ -17,7 +17,7 @@
 
 #include "common/loop.h"
 
-#define HTTP_HEADERS_MAX 17
+#define HTTP_HEADERS_MAX 18
 #define HTTP_REDIRECTS_MAX 5
 
 struct http_client;

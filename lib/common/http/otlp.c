@@ -71,7 +71,7 @@ static bool read_hex(const char *text, size_t count, uint8_t *ret_bytes) {
 }
 
 /* Later versions may append fields. */
-bool otlp_read_traceparent(const char *value, struct wire_trace *ret_context, bool *ret_sampled) {
+bool otlp_read_traceparent(const char *value, struct wire_trace_context *ret_context) {
     struct wire_trace context;
     uint8_t version, flags;
     if (!read_hex(value, 1, &version) || version == 0xff || value[2] != '-' ||
@@ -81,33 +81,59 @@ bool otlp_read_traceparent(const char *value, struct wire_trace *ret_context, bo
         is_zero(context.trace_id, sizeof context.trace_id) ||
         is_zero(context.span_id, sizeof context.span_id))
         return false;
-    *ret_context = context;
-    *ret_sampled = flags & 1;
+    *ret_context = (struct wire_trace_context){context, {.unsampled = !(flags & 1)}};
     return true;
 }
 
-const char *otlp_write_traceparent(const struct wire_trace *context,
-                                   char ret_header[OTLP_HEADER_BYTES]) {
+static bool is_state_member(const char *text, size_t length_bytes) {
+    const size_t key_bytes = strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789_-*/@");
+    for (size_t i = key_bytes + 1; i < length_bytes; i++)
+        if (text[i] < ' ' || text[i] > '~' || text[i] == '=')
+            return false;
+    return key_bytes > 0 && key_bytes + 1 < length_bytes && text[key_bytes] == '=';
+}
+
+void otlp_add_tracestate(struct wire_trace_state *state, const char *value) {
+    for (; *(value += strspn(value, ", \t")); value += strcspn(value, ",")) {
+        size_t length_bytes = strcspn(value, ",");
+        while (value[length_bytes - 1] == ' ' || value[length_bytes - 1] == '\t')
+            length_bytes--;
+        const size_t at = state->text_bytes ? (size_t)state->text_bytes + 1 : 0;
+        if (at + length_bytes > sizeof state->text || !is_state_member(value, length_bytes))
+            continue;
+
+        if (at)
+            state->text[at - 1] = ',';
+        memcpy(state->text + at, value, length_bytes);
+        state->text_bytes = (uint16_t)(at + length_bytes);
+    }
+}
+
+void otlp_write_headers(const struct wire_trace_context *context,
+                        struct otlp_headers *ret_headers) {
+    const struct wire_trace_state *state = &context->state;
     char trace[33], span[17];
-    snprintf(ret_header, OTLP_HEADER_BYTES, "traceparent: 00-%s-%s-01",
-             write_hex(context->trace_id, sizeof context->trace_id, trace),
-             write_hex(context->span_id, sizeof context->span_id, span));
-    return ret_header;
+    snprintf(ret_headers->parent, sizeof ret_headers->parent, "traceparent: 00-%s-%s-0%d",
+             write_hex(context->ids.trace_id, sizeof context->ids.trace_id, trace),
+             write_hex(context->ids.span_id, sizeof context->ids.span_id, span), !state->unsampled);
+    snprintf(ret_headers->state, sizeof ret_headers->state, "%s%.*s",
+             state->text_bytes ? "tracestate: " : "", (int)state->text_bytes, state->text);
 }
 
 /* ---- spans ---- */
 
-struct otlp_span *otlp_span_begin(const struct wire_trace *parent, enum otlp_kind kind,
+struct otlp_span *otlp_span_begin(const struct wire_trace_context *parent, enum otlp_kind kind,
                                   const char *service, const char *method) {
     struct otlp_span *span = exporter.running ? calloc(1, sizeof *span) : NULL;
-    if (!span || getrandom(&span->context, sizeof span->context, GRND_NONBLOCK) < 0) {
+    if (!span || getrandom(&span->context.ids, sizeof span->context.ids, GRND_NONBLOCK) < 0) {
         exporter.dropped_count += exporter.running;
         free(span);
         return NULL;
     }
     if (parent) {
-        memcpy(span->context.trace_id, parent->trace_id, sizeof parent->trace_id);
-        memcpy(span->parent_id, parent->span_id, sizeof parent->span_id);
+        memcpy(span->context.ids.trace_id, parent->ids.trace_id, sizeof parent->ids.trace_id);
+        memcpy(span->parent_id, parent->ids.span_id, sizeof parent->ids.span_id);
+        span->context.state = parent->state;
     }
     span->kind = kind;
     span->start_us = clock_read_us(CLOCK_REALTIME);
@@ -115,11 +141,26 @@ struct otlp_span *otlp_span_begin(const struct wire_trace *parent, enum otlp_kin
     return span;
 }
 
+void otlp_span_set_server(struct otlp_span *span, const char *url) {
+    char *host = NULL, *port = NULL;
+    CURLU *parts = curl_url();
+    if (parts && !curl_url_set(parts, CURLUPART_URL, url, 0) &&
+        !curl_url_get(parts, CURLUPART_HOST, &host, 0) &&
+        !curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT)) {
+        snprintf(span->host, sizeof span->host, "%s", host);
+        span->port = (uint16_t)strtoul(port, NULL, 10);
+    }
+    curl_free(host);
+    curl_free(port);
+    curl_url_cleanup(parts);
+}
+
 void otlp_span_end(struct otlp_span *span, uint32_t code, uint32_t http_status) {
     span->end_us = clock_read_us(CLOCK_REALTIME);
     span->code = code;
     span->http_status = http_status;
-    otlp_export(span);
+    if (!span->context.state.unsampled)
+        otlp_export(span);
     free(span);
 }
 
@@ -143,6 +184,47 @@ static void add_number(struct buffer *out, const char *key, uint64_t value) {
                       value);
 }
 
+static void add_escaped(struct buffer *out, const char *text, size_t length_bytes) {
+    char *to = buffer_reserve(out, TEXT_ESCAPED_MAX(length_bytes));
+    if (to)
+        out->length_bytes += text_escape(to, text, length_bytes);
+}
+
+static void add_text(struct buffer *out, const char *key, const char *value) {
+    if (!*value)
+        return;
+    buffer_printf(out, ",{\"key\":\"%s\",\"value\":{\"stringValue\":\"", key);
+    add_escaped(out, value, strlen(value));
+    buffer_add_text(out, "\"}}");
+}
+
+/* The attributes of OpenTelemetry's semantic conventions. */
+static void add_conventions(struct buffer *out, const struct otlp_span *span) {
+    add_text(out, "error.type", span->failed ? mrn_code_text(span->code) : "");
+    add_text(out, "http.request.method", span->verb);
+    add_text(out, "http.route", span->route);
+    add_number(out, "http.response.status_code", span->http_status);
+    add_text(out, "url.scheme", span->scheme);
+    add_text(out, "network.protocol.version", span->http_version);
+    add_text(out, "server.address", span->host);
+    add_number(out, "server.port", span->port);
+    if (span->rpc == OTLP_NO_RPC)
+        return;
+
+    char service[sizeof span->method];
+    const size_t slash = strcspn(span->method, "/");
+    snprintf(service, sizeof service, "%.*s", (int)slash, span->method);
+    add_text(out, "rpc.system", span->rpc == OTLP_GRPC ? "grpc" : "connect_rpc");
+    add_text(out, "rpc.service", service);
+    add_text(out, "rpc.method", span->method + slash + 1);
+    if (span->rpc == OTLP_GRPC) /* also if it is 0 */
+        buffer_printf(
+            out, ",{\"key\":\"rpc.grpc.status_code\",\"value\":{\"intValue\":\"%" PRIu32 "\"}}",
+            span->code);
+    else if (span->code)
+        add_text(out, "rpc.connect_rpc.error_code", mrn_code_text(span->code));
+}
+
 static void add_span(struct buffer *out, const struct otlp_span *span) {
     char trace[33], id[17], parent[17] = "", method[TEXT_ESCAPED_MAX(sizeof span->method)];
     const uint64_t start_us =
@@ -157,10 +239,10 @@ static void add_span(struct buffer *out, const struct otlp_span *span) {
                   "\",\"status\":{\"code\":%d},"
                   "\"attributes\":[{\"key\":\"maroon.method\",\"value\":{\"stringValue\":\"%s\"}},"
                   "{\"key\":\"maroon.code\",\"value\":{\"stringValue\":\"%s\"}}",
-                  write_hex(span->context.trace_id, sizeof span->context.trace_id, trace),
-                  write_hex(span->context.span_id, sizeof span->context.span_id, id), parent,
-                  span->prefix, method, (int)span->kind, start_us * 1000, span->end_us * 1000,
-                  span->code ? 2 : 0, method, mrn_code_text(span->code));
+                  write_hex(span->context.ids.trace_id, sizeof span->context.ids.trace_id, trace),
+                  write_hex(span->context.ids.span_id, sizeof span->context.ids.span_id, id),
+                  parent, span->prefix, method, (int)span->kind, start_us * 1000,
+                  span->end_us * 1000, span->failed ? 2 : 0, method, mrn_code_text(span->code));
     if (span->has_call) /* as text, because viewers round large numbers */
         buffer_printf(out, ",{\"key\":\"maroon.call\",\"value\":{\"stringValue\":\"%" PRIu64 "\"}}",
                       span->call);
@@ -169,8 +251,10 @@ static void add_span(struct buffer *out, const struct otlp_span *span) {
     add_number(out, "maroon.epoch", span->epoch);
     add_number(out, "maroon.version", span->version);
     add_number(out, "maroon.attempt", span->attempt);
-    add_number(out, "http.response.status_code", span->http_status);
-    buffer_add_text(out, "]}");
+    add_conventions(out, span);
+    buffer_add_text(out, "],\"traceState\":\"");
+    add_escaped(out, span->context.state.text, span->context.state.text_bytes);
+    buffer_add_text(out, "\"}");
 }
 
 static void add_request(struct buffer *out, const struct otlp_span *spans, uint32_t count) {

@@ -74,7 +74,7 @@ static void test_the_caller_takes_room_in_the_first_part(void **state) {
 /* Returns the flags of the first part, of a traced transaction that must have this many parts. */
 static uint16_t submit_traced(struct world *w, uint32_t length_bytes, uint32_t part_count) {
     static const uint8_t payload[2 * WIRE_BODY_SENT_BYTES];
-    static const struct wire_trace trace = {{1}, {2}};
+    static const struct wire_trace_context trace = {.ids = {{1}, {2}}};
     const uint32_t before = w->sent_count, sent_before = world_count(w, WIRE_TX);
     uint16_t flags = 0;
     uint64_t id;
