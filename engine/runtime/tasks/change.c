@@ -8,6 +8,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/repair.h"
 #include "runtime/tasks/restored.h"
@@ -32,7 +33,12 @@ bool tasks_is_compensating(const struct maroon_task *task) {
 }
 
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken) {
-    task->woken = woken;
+    /* A queue or a response can wake a canceled call again before its turn. */
+    const bool holds_cause = task->woken == TASKS_CANCELED_BY_CODE &&
+                             task->result == MRN_CODE_CANCELED &&
+                             runtime_has(runtime, FEATURE_CANCEL_CAUSE);
+    if (!holds_cause)
+        task->woken = woken;
     tasks_turn(task, turn_make(TURN_WOKEN, tasks_queue(runtime)));
 }
 
