@@ -56,7 +56,23 @@ def render(*flags, values=None):
     return done.stdout
 
 
+def check_ingress():
+    def with_ingress(*settings):
+        return render(*(f"--set=gateways.{setting}" for setting in ("ingress.hosts={a.example}", *settings)))
+    trust, plain = 'MAROON_HTTP_TRUSTED_PROXIES, value: "10.0.0.0/8', with_ingress()
+    assert trust in plain and trust not in render() and "appProtocol" not in plain and "backend-protocol" not in plain
+    for setting in ("config.http-trusted-proxies=10.1.0.0/16", "extraEnv[0].name=MAROON_HTTP_TRUSTED_PROXIES", "service.type=NodePort"):
+        assert trust not in with_ingress(setting), setting
+    grpc, tls, own = "ingress.grpc=true", "tlsSecret=tls", r"ingress.annotations.nginx\.ingress\.kubernetes\.io/backend-protocol=OWN"
+    for settings, standard, nginx in (([grpc], "kubernetes.io/h2c", "GRPC"), ([tls], "https", "HTTPS"), ([grpc, tls], "https", "GRPCS"),
+                                      ([tls, own], "https", "OWN")):
+        manifests = with_ingress(*settings)
+        for text in (f"appProtocol: {standard}}}", f"serversscheme: {standard.split('/')[-1]}\n", f"backend-protocol: {nginx}\n"):
+            assert manifests.count(text) == 1, (settings, text)
+
+
 def main():
+    check_ingress()
     for values in ({}, EVERYTHING, {"security": {"enabled": False}, "zones": {"enabled": False}}):
         done = helm("lint", "--strict", "--kube-version=1.30.0", *REQUIRED, values=values)
         assert done.returncode == 0, done.stdout + done.stderr

@@ -20,7 +20,6 @@ VALUES = {
     **COMMON,
     "nodes": {**COMMON["nodes"], "replicas": 1},
     "gateways": {"replicas": 1, "resources": SMALL, "authSecret": "gateway-auth", "outsideSecret": "outside",
-                 "config": {"http-trusted-proxies": cluster.POD_NETWORK},
                  "ingress": {"hosts": [f"p{{partition}}.{DOMAIN}", DOMAIN], "tlsSecret": "ingress-tls"}},
     "workers": [{"name": "vault", "services": ["vault.v1.Printer", "vault.v1.Statements"], "image": cluster.WORKER_IMAGE,
                  "secret": "worker", "envSecret": "worker-env", "replicas": 1, "resources": SMALL}],

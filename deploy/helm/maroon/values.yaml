@@ -123,6 +123,8 @@ gateways:
     type: ClusterIP
     port: 5000
     annotations: {}
+  # With an Ingress and a ClusterIP Service, the gateways trust X-Forwarded-For and X-Forwarded-Proto from all private networks.
+  # Set `http-trusted-proxies` in `config` to the controller's network to narrow that, or if the controller has public addresses.
   ingress:
     # Host names that lead to the gateways, such as "p{partition}.bank.example.com". A name without {partition} leads to
     # partition 0, so all partitions can share one list. If empty, the chart creates no Ingress.
@@ -131,6 +133,8 @@ gateways:
     className: ""
     # A Secret with tls.crt and tls.key, with which the ingress controller serves HTTPS.
     tlsSecret: ""
+    # Makes the controller use HTTP/2 to the gateways, as gRPC requires. The WebSocket /v1/monitor may then not pass the Ingress.
+    grpc: false
     annotations: {}
   # A Secret with tls.crt and tls.key. If set, the gateways accept only HTTPS.
   tlsSecret: ""

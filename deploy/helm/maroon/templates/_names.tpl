@@ -81,3 +81,19 @@ labels:
 {{- end -}}
 {{- toYaml $values -}}
 {{- end }}
+
+{{/* The protocol in which the ingress controller must reach the gateways: https, h2c, or "" for its default. */}}
+{{- define "maroon.backendScheme" -}}
+{{- if include "maroon.hosts" . -}}
+{{- if .Values.gateways.tlsSecret }}https{{ else if .Values.gateways.ingress.grpc }}h2c{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Not empty if there is an Ingress, and the values do not say where its controller runs. */}}
+{{- define "maroon.lacksTrustedProxies" -}}
+{{- $given := hasKey (.Values.gateways.config | default dict) "http-trusted-proxies" -}}
+{{- range .Values.gateways.extraEnv -}}
+{{- $given = or $given (eq .name "MAROON_HTTP_TRUSTED_PROXIES") -}}
+{{- end -}}
+{{- if and (include "maroon.hosts" .) (not $given) }}true{{ end -}}
+{{- end }}

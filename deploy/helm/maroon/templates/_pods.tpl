@@ -285,12 +285,17 @@ volumeClaimTemplates:
           storage: {{ .values.storage.size }}
 {{- end }}
 
+{{/* May also take scheme, from maroon.backendScheme. */}}
 {{- define "maroon.service" -}}
+{{- $annotations := .values.service.annotations | default dict | deepCopy -}}
+{{- with .scheme -}}
+{{- $annotations = merge $annotations (dict "traefik.ingress.kubernetes.io/service.serversscheme" .) -}}
+{{- end -}}
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "maroon.metadata" . | nindent 2 }}
-  {{- with .values.service.annotations }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -300,7 +305,7 @@ spec:
     {{- include "maroon.selector" . | nindent 4 }}
   ports:
     # The name has no protocol prefix, so that proxies do not assume one: the port may carry HTTP/1.1, HTTP/2 or TLS.
-    - {name: api, port: {{ .values.service.port }}, targetPort: api}
+    - {name: api, port: {{ .values.service.port }}, targetPort: api{{ with .scheme }}, appProtocol: {{ eq . "h2c" | ternary "kubernetes.io/h2c" . }}{{ end }}}
 {{- end }}
 
 {{/* Also takes unhealthy, the policy for pods that are not ready. */}}
