@@ -4,22 +4,25 @@ import { once } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
 import { useAgent } from "request-filtering-agent";
+import { Webhook } from "standardwebhooks";
 import type { PostRequest } from "../gen/actions";
 
 const TIMEOUT_MS = 15_000;
 const KEY = process.env.WEBHOOK_KEY ?? "";
 if (!KEY) throw new Error("set WEBHOOK_KEY, for example in .env");
 
-const hmac = (key: string, text: string) => createHmac("sha256", key).update(text).digest("hex");
-
 /** The secret with which a customer verifies its events. It is derived, so that no node stores it. */
-export const secretOf = (customer: string) => hmac(KEY, customer);
+export const secretOf = (customer: string) => `whsec_${createHmac("sha256", KEY).update(customer).digest("base64")}`;
 
 export async function post({ id, endpoint, body }: PostRequest) {
   const { customer, url } = endpoint!;
-  const time = Math.floor(Date.now() / 1000);
-  const signature = hmac(secretOf(customer), `${id}.${time}.${body}`);
-  const headers = { "Content-Type": "application/json", "Webhook-Id": `${id}`, "Webhook-Signature": `t=${time},v1=${signature}` };
+  const now = new Date();
+  const headers = {
+    "Content-Type": "application/json",
+    "Webhook-Id": `${id}`,
+    "Webhook-Timestamp": Math.floor(now.getTime() / 1000),
+    "Webhook-Signature": new Webhook(secretOf(customer)).sign(`${id}`, now, body),
+  };
   try {
     // Customers choose the URL, so the agent refuses addresses in our own network. Redirects are not followed.
     const agent = useAgent(url, { allowPrivateIPAddress: process.env.WEBHOOK_ALLOW_PRIVATE === "1" });

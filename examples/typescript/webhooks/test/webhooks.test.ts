@@ -5,17 +5,17 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
+import { Webhook } from "standardwebhooks";
 import { Code, start, State } from "../gen/testing";
 
 const HOUR_MS = 3600_000;
-const hmac = (key: string, data: string) => createHmac("sha256", key).update(data).digest("hex");
+const verifierOf = (customer: string) => new Webhook(`whsec_${createHmac("sha256", "key").update(customer).digest("base64")}`);
 
 /** A customer's server, which is unavailable for its first requests. */
 async function receiver(t: TestContext, failures: number) {
-  const events: { id: string; signature: string; body: string }[] = [];
+  const events: { headers: Record<string, string>; body: string }[] = [];
   const server = createServer(async (request, response) => {
-    const { "webhook-id": id, "webhook-signature": signature } = request.headers;
-    events.push({ id: String(id), signature: String(signature), body: await text(request) });
+    events.push({ headers: request.headers as Record<string, string>, body: await text(request) });
     response.writeHead(events.length > failures ? 204 : 503).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -28,14 +28,15 @@ test("signs an event, and retries until the endpoint accepts it", async (t) => {
   const { events, url } = await receiver(t, 2);
   const { webhooks, sandbox } = await start(t, { actions: true });
   await webhooks.setEndpoint({ customer: "ada", url });
-  const { id } = await webhooks.publish({ customer: "ada", body: '{"paid":true}' });
+  const { id } = await webhooks.publish({ customer: "ada", body: '{"paid":"5 €"}' });
   await sandbox.skip(HOUR_MS);
 
   assert.equal((await webhooks.getDelivery({ id })).state, State.Delivered);
   assert.ok(events.length > 2);
-  for (const event of events) {
-    const [, time, signature] = /^t=(\d+),v1=(.*)$/.exec(event.signature)!;
-    assert.deepEqual([event.id, signature], [`${id}`, hmac(hmac("key", "ada"), `${id}.${time}.{"paid":true}`)]);
+  for (const { headers, body } of events) {
+    assert.equal(headers["webhook-id"], `${id}`);
+    assert.deepEqual(verifierOf("ada").verify(body, headers), { paid: "5 €" });
+    assert.throws(() => verifierOf("eve").verify(body, headers));
   }
 });
 
