@@ -10,6 +10,7 @@ static void open_with(const char *name, uint64_t amount) {
     struct transfer_payment payment = {.amount = amount};
     mrn_copy(account.name, name);
     mrn_copy(payment.account, name);
+    mrn_as("user:sam", "staff");
     mrn_call_ok(transfer_open, &account, &account);
     mrn_call_ok(transfer_deposit, &payment, &account);
 }
@@ -31,7 +32,11 @@ MRN_TEST(money_arrives) {
     mrn_check_equal(balance_of("ann"), 70);
 
     mrn_request(partner_receive, 0, &credit);
+    mrn_check_code(mrn_call(transfer_receive, &credit, &received), MRN_CODE_PERMISSION_DENIED);
+    mrn_check_code(mrn_call(transfer_reverse, &credit, &received), MRN_CODE_PERMISSION_DENIED);
+    mrn_as("key:partitions", "partition");
     mrn_call_ok(transfer_receive, &credit, &received);
+    mrn_as("user:sam", "staff");
     mrn_answer(partner_receive, &received);
     mrn_check_code(mrn_await(transfer_send, task, &account), MRN_CODE_OK);
     mrn_check_equal(account.balance, 70);

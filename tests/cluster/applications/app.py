@@ -91,12 +91,13 @@ def asks(cluster, ctl, port):
     cluster.others.append(dev)
     wait_until(lambda: "is served after" in dev.tail(1000), 120, "it is served", alive=[dev])
     bank, address = "transfer.v1.Transfer", f"127.0.0.1:{port}"
+    staff = {"Authorization": "Bearer dev:sam:staff"}
     for name in ("ann", "bob"):
-        assert http.call(address, bank, "Open", {"name": name}).status == 200
-    assert http.call(address, bank, "Deposit", {"account": "ann", "amount": 100}).status == 200
+        assert http.call(address, bank, "Open", {"name": name}, headers=staff).status == 200
+    assert http.call(address, bank, "Deposit", {"account": "ann", "amount": 100}, headers=staff).status == 200
     send = {"from": "ann", "to": "bob", "amount": 30}
     answers = []
-    waits = threading.Thread(target=lambda: answers.append(http.call(address, bank, "Send", send, timeout=120)))
+    waits = threading.Thread(target=lambda: answers.append(http.call(address, bank, "Send", send, timeout=120, headers=staff)))
     waits.start()
     wait_until(lambda: "add [transfer.v1.Partner] with its url" in dev.tail(1000), 60, "the author is told for what it waits", alive=[dev])
     services.write_text("[transfer.v1.Partner]\nuri = wrong\n")
@@ -104,10 +105,11 @@ def asks(cluster, ctl, port):
     (work / "transfer/key").write_text("in the project")
     (work / "token").write_text("in the working directory")
     services.write_text(f"[transfer.v1.Partner]\nurl = http://{address}\nservice = {bank}\n"
+                        "header = Authorization: Bearer dev:bank:partition\n"
                         "header = X-Key: ${file:key}\nheader = X-Token: ${file:token}\n")
     waits.join()
     assert answers[0].status == 200, answers
-    assert http.call(address, bank, "Balance", {"name": "bob"}).json()["balance"] == "30"
+    assert http.call(address, bank, "Balance", {"name": "bob"}, headers=staff).json()["balance"] == "30"
     dev.signal(signal.SIGINT)
     assert dev.popen.wait(60) == 0
     subprocess.run([ctl, "app", "example", "shop"], cwd=work, check=True, stdout=subprocess.DEVNULL)

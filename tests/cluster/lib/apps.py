@@ -1,6 +1,7 @@
 """Builds test applications in C. Scenarios share modules and machine code through the cache."""
 import fcntl
 import hashlib
+import re
 import shutil
 import time
 
@@ -24,6 +25,13 @@ def _key(folder):
         for path in sorted(path for path in top.rglob("*") if path.is_file()):
             digest.update(f"{path.relative_to(top)}\0".encode() + hashlib.sha256(path.read_bytes()).digest())
     return digest.hexdigest()
+
+
+def drop_access_rules(folder):
+    """For a scenario whose gateways authenticate nobody. Returns the folder."""
+    for schema in folder.glob("*.proto"):
+        schema.write_text(re.sub(r'option \(maroon\.allow\) = "[^"]*";', "", schema.read_text()))
+    return folder
 
 
 def build(folder):

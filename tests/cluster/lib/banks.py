@@ -3,7 +3,7 @@ import json
 import os
 
 from . import cluster as c
-from . import http, local
+from . import apps, http, local
 from .solo import Solo
 
 BANK = "transfer.v1.Transfer"
@@ -37,7 +37,7 @@ class Banks(list):
     def __init__(self, cluster, names=("ann", "bob")):
         super().__init__()
         self.cluster, self.names = cluster, names
-        self.module = cluster.build_application(c.ROOT / "examples/transfer")
+        self.module = apps.build(apps.drop_access_rules(cluster.copy_application(c.ROOT / "examples/transfer")))
         candidates = [1000 * thousand + (os.getpid() + step) % 9 * 10 for step in range(9) for thousand in range(2, 12)]
         self.port = next(port for port in candidates if all(local.is_free(port + 100 * n) for n in range(4)))
         self.url = f"http://127.0.0.1:{self.port // 1000}{{partition}}{self.port % 100:02}"

@@ -115,8 +115,8 @@ def retries_end(banks, pool):
     hold(banks, pool)
     first.ctl("set", "idempotency-span-s", 86400)
     schema = banks.module.with_suffix(".proto")
-    schema.write_text(schema.read_text().replace("rpc Receive(Credit) returns (Empty);",
-                                                 "rpc Receive(Credit) returns (Empty) { option (maroon.idempotency_span_s) = 4; }", 1))
+    receive = "rpc Receive(Credit) returns (Empty) {"
+    schema.write_text(schema.read_text().replace(receive, receive + " option (maroon.idempotency_span_s) = 4;"))
     first.deploy(apps.build(schema.parent))
     hold(banks, pool)
 

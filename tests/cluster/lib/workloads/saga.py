@@ -3,6 +3,7 @@ mid-payment, and resolves held calls from the provider's records. In the end, th
 import json
 import re
 
+from .. import apps
 from .. import cluster as c
 from .. import http
 from ..process import wait_until
@@ -30,7 +31,7 @@ class Saga(Workload):
         self.fault_number, self.resolved, self.cancelled = 0, set(), set()
         self.sends, self.checkouts, self.results = {}, {}, {}  # by the id of the durable call
         for name in ("shop", "transfer"):
-            self.cluster.deploy(self.cluster.build_application(c.ROOT / "examples" / name))
+            self.cluster.deploy(apps.build(apps.drop_access_rules(self.cluster.copy_application(c.ROOT / "examples" / name))))
         self.call(BANK, "Open", {"name": "ann"})
         self.call(BANK, "Deposit", {"account": "ann", "amount": FUNDS})
         self.call(SHOP, "Stock", {"sku": "tea", "stock": STOCK, "cents": CENTS})
