@@ -3,6 +3,7 @@ import { type Code, Failure as BaseFailure, type FailureOptions as BaseOptions }
 
 export { Code } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
+export { type CookieOptions, formatCookie } from "./cookie";
 export type { Caller } from "./identity";
 
 /** The second parameter of an action. */
@@ -11,8 +12,9 @@ export interface Context {
   readonly key: string;
   /** Aborts when the gateway stops waiting for this attempt. */
   readonly signal: AbortSignal;
-  /** The W3C header of a traced call. `fetch` sends it by itself; give it to any other client. */
+  /** The W3C headers of the call's trace. `fetch` sends them by itself; give them to any other client. */
   readonly traceparent?: string;
+  readonly tracestate?: string;
 }
 
 export interface FailureOptions extends BaseOptions {

@@ -55,7 +55,7 @@ export function connectApp(project: Project): (context: Context) => object {
   const { url, apiKey } = gatewaySettings();
   const transport = url?.startsWith("https:") ? https : http;
   const agent = new transport.Agent({ keepAlive: true, timeout: IDLE_MAX_MS });
-  return ({ signal, traceparent }) =>
+  return ({ signal, traceparent, tracestate }) =>
     createApp(project, async (target, request, { key }) => {
       if (url === undefined) throw new Error("`app` needs MAROON_WORKER_GATEWAY_URL, the address of the gateways");
       const body = encodeMessage(project.layout, target.request, request);
@@ -66,6 +66,7 @@ export function connectApp(project: Project): (context: Context) => object {
         ...(apiKey && { Authorization: `Bearer ${apiKey}` }),
         ...(key !== undefined && { "Idempotency-Key": key }),
         ...(traceparent && { traceparent }),
+        ...(tracestate && { tracestate }),
       };
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
         const call = transport.request(`${url}/${target.path}`, { method: "POST", headers, agent, signal, timeout: SILENCE_MAX_MS }, resolve);

@@ -18,7 +18,7 @@ import { decodeMessage } from "./protobuf";
 import type { RouteContextOf } from "./route-actions";
 import { connectApp, nameOfCode } from "./worker-app";
 import { followCertificate, followSecrets, listenAddress, log, maskSecrets } from "./worker-settings";
-import { inTrace, traceFetches } from "./worker-tracing";
+import { inTrace, traceFetches, traceOf } from "./worker-tracing";
 
 /** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
 const CONNECTION_MAX_MS = 1000;
@@ -143,8 +143,7 @@ class Worker {
   }
 
   private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context | RouteContextOf<object> {
-    const traced = headers.traceparent === undefined ? {} : { traceparent: String(headers.traceparent) };
-    const context = { key: String(headers["idempotency-key"]), signal, ...traced };
+    const context = { key: String(headers["idempotency-key"]), signal, ...traceOf(headers) };
     if (action.method.allow === undefined) return context;
     const caller = new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
     return { ...context, caller, app: this.createApp(context) };
@@ -159,7 +158,7 @@ class Worker {
     } catch (error) {
       return { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` };
     }
-    const result = await inTrace(context.traceparent, () => attempt(layout, action, request, context));
+    const result = await inTrace(context, () => attempt(layout, action, request, context));
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
     if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);

@@ -7,7 +7,7 @@ import threading
 from . import http, mock
 from .process import Process, wait_until
 
-Span = collections.namedtuple("Span", "trace id parent name kind failed start_ns end_ns service attributes")
+Span = collections.namedtuple("Span", "trace id parent name kind failed start_ns end_ns service attributes state")
 CLIENT_SPAN = "00f067aa0ba902b7"
 
 
@@ -45,7 +45,7 @@ class Collector(mock.Server):
         for group in request.json()["resourceSpans"]:
             self.spans += [Span(span["traceId"], span["spanId"], span["parentSpanId"], span["name"], span["kind"],
                                 span["status"]["code"] == 2, int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]),
-                                values(group["resource"]["attributes"])["service.name"], values(span["attributes"]))
+                                values(group["resource"]["attributes"])["service.name"], values(span["attributes"]), span["traceState"])
                            for scope in group["scopeSpans"] for span in scope["spans"]]
         return request.reply(200, {})
 

@@ -18,6 +18,7 @@ from lib.solo import Solo
 
 TILL, ECHO = "till.v1.Till", "echo.v1.Echo"
 WEBHOOK_SECRET = "webhook-secret-4711"
+STATE = f"a=1,b={'x' * 250},c={'y' * 253}"  # 512 bytes
 PACKED = ["Checkout", "Checkout > Pay", "Checkout > Print", "Checkout > call Checkout > step 2 Checkout",
           *(f"Checkout > call Checkout > call Pack{step}" for step in ("", " > step 1 Pack", " > step 2 Pack"))]
 PAID = [*PACKED, "Checkout > Mail", "Checkout > call Checkout", "Checkout > call Checkout > step 3 Checkout",
@@ -28,12 +29,12 @@ class Provider(mock.Server):
     """Echoes requests. The first payment of the order "hang" gets no response."""
 
     def __init__(self, host="127.0.0.1"):
-        self.headers, self.bodies = collections.defaultdict(list), {}  # by method and order
+        self.headers, self.states, self.bodies = collections.defaultdict(list), {}, {}  # by method and order
         super().__init__(host=host)
 
     def respond(self, request):
         key = request.path.rsplit("/", 1)[1], request.json().get("name")
-        self.bodies[key] = request.json()
+        self.bodies[key], self.states[key] = request.json(), request.headers["tracestate"]
         self.headers[key].append(",".join(request.headers.get_all("traceparent", [])))
         if key == ("Pay", "hang") and len(self.headers[key]) == 1:
             threading.Event().wait()
@@ -78,13 +79,18 @@ class Site:
         return next(f"00-{trace}-{span.id}-01" for span in self.collector.of(trace) if span.name.endswith(name) and span.kind != 1)
 
 
+def assert_has(span, attributes):
+    assert attributes.items() <= span.attributes.items(), span
+
+
 def checkout(site):
-    trace, answer = site.call("Checkout", {"name": "private-name"})
+    trace, answer = site.call("Checkout", {"name": "private-name"}, tracestate=f"malformed, {STATE} ,too=long")
     site.reader.wait_current()  # it may still be compiling the module
     site.collector.expect(trace, *PAID)
     seen = site.provider.headers
     for method, name in (("Pay", "/Pay"), ("Mail", "/Mail"), ("Label", "/Print")):
         assert seen[method, "private-name"] == [site.header_of(trace, name)], (method, seen)
+        assert site.provider.states[method, "private-name"] == STATE, site.provider.states
     assert site.provider.bodies["Label", "private-name"]["traceparent"] == site.header_of(trace, "/Print")
     assert seen["Own", "private-name"] == ["its own"]
     assert wait_until(lambda: seen["Mail", "later private-name"], 60, "the delayed call has run") == [""]
@@ -96,6 +102,9 @@ def checkout(site):
     assert request.attributes["maroon.epoch"] == call.attributes["maroon.epoch"] == answer.headers["maroon-epoch"]
     assert len({span.attributes["maroon.version"] for span in spans.values() if span.name != "till.v1.Payments/Mail"}) == 1, spans
     assert call.start_ns == step.start_ns < step.end_ns < call.end_ns and abs(call.start_ns - request.start_ns) < 60e9
+    assert {span.state for span in spans.values()} == {STATE} and site.provider.states["Own", "private-name"] is None
+    assert_has(request, {"rpc.system": "connect_rpc", "rpc.service": TILL, "rpc.method": "Checkout", "http.response.status_code": "200"})
+    assert_has(pay, {"rpc.method": "Pay", "http.request.method": "POST", "server.address": site.cluster.network.hosts["client"]})
     if site.tui:
         site.tui.wait_shown(f"{TILL}/Checkout")
         site.tui.tmux("send-keys", "Enter")
@@ -103,13 +112,14 @@ def checkout(site):
 
 
 def compensations(site):
-    trace, answer = site.call("Checkout", {"name": "fails", "fails": True})
+    trace, answer = site.call("Checkout", {"name": "fails", "fails": True}, tracestate=STATE)
     answer.expect(409)
-    failed = [path.replace("Checkout >", "Checkout! >", 1).replace("call Checkout", "call Checkout!") for path in PACKED[1:]]
-    failed += [f"Checkout! > call Checkout! > {name}" for name in ("step 3 Checkout!", "compensation Refund", "compensation Release")]
-    site.collector.expect(trace, "Checkout!", "Checkout! > Refund", "Checkout! > call Checkout!", *failed)
+    failed = [path.replace("call Checkout", "call Checkout!") for path in PACKED[1:]]
+    failed += [f"Checkout > call Checkout! > {name}" for name in ("step 3 Checkout!", "compensation Refund", "compensation Release")]
+    site.collector.expect(trace, "Checkout", "Checkout > Refund", "Checkout > call Checkout!", *failed)
     assert {span.attributes["maroon.code"] for span in site.collector.of(trace) if span.failed} == {"aborted"}
     assert site.provider.headers["Refund", "fails"] == [site.header_of(trace, "Payments/Refund")]
+    assert site.provider.states["Refund", "fails"] == STATE
 
 
 def other_requests(site):
@@ -118,26 +128,37 @@ def other_requests(site):
         http.request(site.address, path, verb, body, {"Content-Type": "application/json", **context, **headers}, 60).expect(200)
         return trace
     expect = site.collector.expect
-    expect(send("GET", "/orders/private-name"), "Look")
+    expect(trace := send("GET", "/orders/private-name"), "Look")
+    assert_has(site.collector.of(trace)[0], {"http.request.method": "GET", "http.route": "/orders/{name}", "url.scheme": "http"})
+    expect(site.call("Look", {}, **{"Content-Encoding": "unsupported"})[0], "Look!")
     expect(site.call("Pack", {"name": "queued"})[0], "Pack", "Pack > Print",
            *(f"Pack > call Pack{step}" for step in ("", " > step 1 Pack", " > step 2 Pack")))
     body = b'{"name":"hook"}'
     signature = {"X-Hub-Signature-256": "sha256=" + hmac.new(WEBHOOK_SECRET.encode(), body, hashlib.sha256).hexdigest()}
     expect(send("POST", "/hook", body, **signature), "Hook", "Hook > Mail", "Hook > call Notify", "Hook > call Notify > step 1 Notify")
-    expect(trace := send("POST", "/login", '{"name":"ada"}'), "Login", "Login > Notify", "Login > Notify > Mail")
+    expect(trace := send("POST", "/login", '{"name":"ada"}', tracestate="a=1"), "Login", "Login > Notify", "Login > Notify > Mail")
     assert site.provider.headers["Login", "ada"] == [site.header_of(trace, "/Login")]
+    assert site.provider.states["Login", "ada"] == site.provider.states["Mail", "ada"] == "a=1"
     trace, context = otlp.start_trace()
     subprocess.run(["curl", "-sSf", "--http2-prior-knowledge", "-H", "content-type: application/grpc", "--data-binary", "@-",
                     "-o", "/dev/null", "-H", f"traceparent: {context['traceparent']}", f"http://{site.address}/{TILL}/Notify"],
                    input=b"\0\0\0\0\6\n\4grpc", check=True)
     expect(trace, "Notify", "Notify > Mail")
-    http.call(site.address, TILL, "Checkout", {"name": "unsampled"}, headers=otlp.start_trace("00")[1]).expect(200)
-    assert site.provider.headers["Pay", "unsampled"] == site.provider.headers["Label", "unsampled"] == [""]
+    assert_has(next(span for span in site.collector.of(trace) if span.kind == 2), {"rpc.system": "grpc", "rpc.grpc.status_code": "0"})
+
+
+def unsampled(site):
+    trace, context = otlp.start_trace("00")
+    http.call(site.address, TILL, "Checkout", {"name": "unsampled"}, headers=context).expect(200)
+    for method in ("Pay", "Label"):
+        assert [header.split("-")[1::2] for header in site.provider.headers[method, "unsampled"]] == [[trace, "00"]]
+    site.collector.expect(site.call("Checkout", {"name": "next"})[0], *PAID)  # spans are exported in order
+    assert not site.collector.of(trace)
 
 
 def endless_calls(site):
     for method, order, traced in (("Renew", {"count": 0}, [True] * 17 + [False] * 4), ("Spin", {"count": 1200}, [False])):
-        trace, answer = site.call(method, {"name": method, **order})
+        trace, answer = site.call(method, {"name": method, **order}, tracestate=STATE)
         answer.expect(200)
         assert [trace in header for header in site.provider.headers["Pay", method]] == traced, site.provider.headers["Pay", method]
         call, = wait_until(lambda: [span for span in site.collector.of(trace) if span.name.startswith("call ")], 60, "it leaves its trace")
@@ -169,7 +190,7 @@ def kills(site):
 
 def traces(cluster):
     site = Site(cluster)
-    for check in (checkout, compensations, other_requests, endless_calls, kills):
+    for check in (checkout, compensations, other_requests, unsampled, endless_calls, kills):
         print(check.__name__, flush=True)
         check(site)
 
