@@ -61,6 +61,11 @@ const JOBS: Record<string, (job: Job) => unknown> = {
   timeBug: () => outcome(withTimeout(jobs.run({ name: "bug" }), 1000)),
   self: () => cancel(id()),
   later: () => jobs.write.later(HOUR_MS, { name: "reminder" }),
+  async cancelLine() {
+    const calls = Array.from({ length: 6 }, () => jobs.runInTurn.begin({ name: "sleep" }));
+    await sleep(1000);
+    return calls.every((call) => cancel(call));
+  },
   async cancelAndFail({ call }) {
     cancel(call);
     throw new Failure(Code.Aborted, "as planned");

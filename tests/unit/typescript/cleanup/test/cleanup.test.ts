@@ -55,6 +55,13 @@ test("cancel stops a delayed call, and a child can cancel its parent", async (t)
   await sandbox.log();
 });
 
+test("canceled calls keep their cause when their queue reaches them", async (t) => {
+  const { jobs, sandbox } = await start(t);
+  assert.equal((await jobs.run({ name: "cancelLine" })).name, "true");
+  await sandbox.skip(1000);
+  assert.equal(await sandbox.log(), "");
+});
+
 test("queued calls can be canceled and time out, and a cleanup keeps its slot", async (t) => {
   const { jobs, bank, sandbox } = await start(t, { crash: true });
   const holder = await jobs.runInTurn.begin({ name: "external" });
