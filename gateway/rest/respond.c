@@ -23,7 +23,7 @@ static struct pb_value find_value(const struct request *r, const char *header) {
 }
 
 /* Nodes check this before they commit, but workers and versions without the route do not. */
-static bool check_headers(struct request *r) {
+static bool check_headers(struct request *r, struct bytes fields) {
     struct http_headers headers = {0};
     char error[HTTP_HEADER_ERROR_BYTES];
     for (unsigned i = 0; i < r->output->n_fields; i++) {
@@ -31,7 +31,7 @@ static bool check_headers(struct request *r) {
         if (name)
             http_headers_add(&headers, r->output->fields[i].id, name, strlen(name));
     }
-    if (http_headers_check(&headers, r->answer.bytes, r->answer.length_bytes, error))
+    if (http_headers_check(&headers, fields.at, pb_length(fields), error))
         return true;
     server_refuse(r, MRN_CODE_INTERNAL, 0, error);
     return false;
@@ -64,11 +64,10 @@ static void move_header(struct request *r, const char *name, struct buffer *valu
     buffer_free(value);
 }
 
-static void add_headers(struct request *r, bool sets_cookie) {
+static void add_headers(struct request *r, struct bytes fields, bool sets_cookie) {
     struct buffer exposed = {0};
     uint32_t previous = 0;
-    for (struct pb_reader in = {.rest = pb_bytes(result_of(r))}; pb_next(&in);
-         previous = in.number) {
+    for (struct pb_reader in = {.rest = fields}; pb_next(&in); previous = in.number) {
         const ProtobufCFieldDescriptor *field =
             protobuf_c_message_descriptor_get_field(r->output, in.number);
         const char *name = field ? descriptors_header(field) : NULL;
@@ -118,7 +117,7 @@ static bool respond_body(struct request *r, unsigned status) {
 
 void rest_respond(struct request *r) {
     const bool has_headers = descriptors_header_field(r->output, NULL) != NULL;
-    if (has_headers && !check_headers(r))
+    if (has_headers && !check_headers(r, pb_bytes(result_of(r))))
         return;
     const unsigned chosen = (unsigned)find_value(r, HTTP_HEADER_STATUS).bits;
     const unsigned status = chosen ? chosen : 200;
@@ -127,7 +126,13 @@ void rest_respond(struct request *r) {
     if (!(is_tagged && server_is_unchanged(r)) && !respond_body(r, status))
         server_refuse(r, MRN_CODE_INTERNAL, 0, "the result cannot be shown as JSON");
     else if (has_headers)
-        add_headers(r, sets_cookie);
+        add_headers(r, pb_bytes(result_of(r)), sets_cookie);
+}
+
+void rest_send_cookies(struct request *r) {
+    if (check_headers(r, buffer_bytes(&r->cookies)))
+        add_headers(r, buffer_bytes(&r->cookies), true);
+    r->response.no_memory |= r->cookies.failed;
 }
 
 void rest_add_vary(struct request *r) {

@@ -43,6 +43,8 @@ void rest_respond(struct request *r);
 void rest_customize_error(struct request *r, unsigned status, struct bytes body);
 /* Adds those two to the JSON of a Connect error, so that a route action can pass them on. */
 void rest_add_to_connect_error(const struct request *r, struct buffer *error);
+/* Adds r->cookies to the response as headers, or replaces it with an error if HTTP cannot carry them. */
+void rest_send_cookies(struct request *r);
 /* Names the request's bound headers in `Vary`. */
 void rest_add_vary(struct request *r);
 /* Applies (maroon.rest) to an error. Returns false if its body is to have Connect's form. */

@@ -10,6 +10,7 @@
 #include "common/text.h"
 #include "gateway/client_system.h"
 #include "gateway/rest/rest.h"
+#include "gateway/server/cookies.h"
 #include "gateway/server/failures.h"
 #include "proto/wire.h"
 #include "transcode/transcode.h"
@@ -188,6 +189,7 @@ static void take_output(struct request *r) {
     catalog_give(r->catalog);
     r->catalog = newest;
     r->output = output;
+    cookies_withhold(r);
 }
 
 /* The result, malloc'ed; NULL: it cannot be shown. False: a newer version may have its fields, the request is
@@ -253,12 +255,18 @@ static const char *reason_of_result(const struct mrn_gateway_answer *a) {
 }
 
 /* Returns true if a newer version may have the result's fields; the request is then suspended. */
+static bool awaits_newer_output(struct request *r) {
+    if (gateway_transcode_whole(r->output, r->answer.bytes, r->answer.length_bytes))
+        return false;
+    if (server_look(r))
+        return true;
+    take_output(r);
+    return false;
+}
+
 static bool answer_route(struct request *r) {
-    if (!gateway_transcode_whole(r->output, r->answer.bytes, r->answer.length_bytes)) {
-        if (server_look(r))
-            return true;
-        take_output(r);
-    }
+    if (awaits_newer_output(r))
+        return true;
     rest_respond(r);
     if (r->response.failed)
         r->reason = reason_of_result(&r->answer);
@@ -275,7 +283,13 @@ static bool answer_call(struct request *r) {
     }
     if (r->rest.route && !a->code)
         return answer_route(r);
-    bool unchanged = !a->code && server_is_unchanged(r);
+    if (!a->code && cookies_must_be_withheld(r)) {
+        /* An unknown field may be a cookie. JSON never shows one. */
+        if (!r->json && r->output && awaits_newer_output(r))
+            return true;
+        cookies_withhold(r);
+    }
+    bool unchanged = !a->code && !r->cookies.length_bytes && server_is_unchanged(r);
     if (r->json && !a->code && !unchanged && !result_json(r, &json))
         return true;
     if (a->code == UINT32_MAX)
@@ -290,6 +304,8 @@ static bool answer_call(struct request *r) {
         server_respond(r, 200, "application/proto", (void *)(uintptr_t)a->bytes, a->length_bytes);
         r->answer.bytes = NULL;
     }
+    if ((r->cookies.length_bytes || r->cookies.failed) && !r->response.failed)
+        rest_send_cookies(r);
     if (r->response.failed)
         r->reason = r->route_call && a->code ? NULL : reason_of_result(a);
     if (a->no_room)
@@ -313,6 +329,7 @@ static const char *state_text(const struct mrn_gateway_answer *a) {
 static bool answer_query(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     bool executed = a->outcome == WIRE_TX_EXECUTED;
+    bool is_from_page = r->head.values[HEAD_ORIGIN] || r->head.values[HEAD_FETCH_SITE];
     char *result = NULL;
     r->method_key = a->method_key;
     if (executed && !a->code && !result_json(r, &result))
@@ -326,6 +343,8 @@ static bool answer_query(struct request *r) {
             state_text(a), a->epoch_seq);
         if (result)
             at += (size_t)snprintf(text + at, room - at, ",\"result\":%s", result);
+        else if (executed && !a->code && is_from_page) /* it may have a cookie */
+            at += (size_t)snprintf(text + at, room - at, ",\"result\":null");
         else if (executed && !a->code) { /* its type is not known here */
             at += (size_t)snprintf(text + at, room - at, ",\"result\":null,\"resultProto\":\"");
             at += strlen(sodium_bin2base64(text + at, room - at, a->bytes, a->length_bytes,

@@ -69,6 +69,12 @@ bool server_body_fits(struct request *r, uint64_t length_bytes) {
     return length_bytes <= r->body_max;
 }
 
+bool server_body_declare(struct request *r, uint64_t length_bytes, bool client_waits) {
+    if (client_waits || length_bytes > TRANSPORT_DISCARD_MAX_BYTES)
+        r->too_large = !server_body_fits(r, length_bytes);
+    return !r->too_large;
+}
+
 void server_body_free(struct request *r) {
     free(r->body);
     buffers_release(&r->body_charge);

@@ -108,15 +108,12 @@ static bool open_request(struct http1_connection *c) {
     return true;
 }
 
-/* A client that asks first need not send what will be refused. */
-static void answer_expectation(struct http1_connection *c) {
-    struct request *r = c->request;
-    const char *expect = r->head.values[HEAD_EXPECT];
-    if (!expect || !c->parser.http_1_1 || strcasecmp(expect, "100-continue") != 0)
-        return;
-    r->too_large = !server_body_fits(r, c->parser.left_bytes);
-    c->owes_continue = !r->too_large;
-    if (r->too_large)
+static void check_declared_length(struct http1_connection *c) {
+    const char *expect = c->request->head.values[HEAD_EXPECT];
+    const bool waits = expect && c->parser.http_1_1 && !strcasecmp(expect, "100-continue");
+    if (server_body_declare(c->request, c->parser.left_bytes, waits))
+        c->owes_continue = waits;
+    else
         c->phase = PHASE_READY;
 }
 
@@ -140,7 +137,7 @@ static ssize_t parse(struct http1_connection *c, uint8_t *bytes, size_t length) 
         case HTTP1_HEAD:
             if (!open_request(c))
                 return -1;
-            answer_expectation(c);
+            check_declared_length(c);
             break;
         case HTTP1_DATA:
             server_body_add(c->request, text, count);

@@ -444,16 +444,19 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return stored ? 0 : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
-/* A client that asks first need not send what will be refused. */
-static void answer_expectation(struct http2_stream *s) {
+static void check_declared_length(struct http2_stream *s) {
     struct request *r = s->request;
-    const char *length = r->head.values[HEAD_LENGTH];
-    s->expects = true;
-    r->too_large = length && !server_body_fits(r, strtoull(length, NULL, 10));
-    if (r->too_large || server_has_response(r)) {
+    const char *length = r->head.values[HEAD_LENGTH], *expect = r->head.values[HEAD_EXPECT];
+    s->expects = expect && !strcasecmp(expect, "100-continue");
+    const bool too_large =
+        length && !server_body_declare(r, strtoull(length, NULL, 10), s->expects);
+    if (too_large || (s->expects && server_has_response(r))) {
         set_phase(s, PHASE_READY);
         return;
     }
+    if (!s->expects)
+        return;
+
     struct name_values fields = {.count = 0};
     add_field(&fields, ":status", "100");
     s->connection->failed |= nghttp2_submit_headers(s->connection->session, NGHTTP2_FLAG_NONE,
@@ -474,12 +477,11 @@ static bool open_request(struct http2_stream *s, bool has_body) {
     fields_index(head, &r->head);
     if (head->too_large)
         server_refuse(r, MRN_CODE_UNKNOWN, 431, HEAD_TOO_LONG);
-    const char *expect = r->head.values[HEAD_EXPECT];
     s->duplex = server_is_duplex(r);
     if (s->duplex)
         set_phase(s, PHASE_READY);
-    else if (has_body && expect && !strcasecmp(expect, "100-continue"))
-        answer_expectation(s);
+    else if (has_body)
+        check_declared_length(s);
     return true;
 }
 

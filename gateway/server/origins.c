@@ -100,6 +100,15 @@ bool origins_trusts(const char *allowed, const char *origin, const char *fetch_s
             has_entry(allowed, plain((struct text){origin, strlen(origin)})));
 }
 
+bool origins_lists_url(const char *allowed, const char *url) {
+    const char *host = url ? strstr(url, "://") : NULL;
+    if (!host)
+        return false;
+    host += strlen("://");
+    return has_entry(allowed,
+                     plain((struct text){url, (size_t)(host - url) + strcspn(host, "/?#")}));
+}
+
 bool origins_may_get(const char *allowed, const char *origin, const char *fetch_site,
                      const char *host) {
     char page[300];

@@ -27,6 +27,9 @@ enum origins_page origins_judge(const char *allowed, const char *origin, const c
 bool origins_trusts(const char *allowed, const char *origin, const char *fetch_site,
                     const char *host);
 
+/* Whether the origin of a URL, which may be NULL, is listed by name. */
+bool origins_lists_url(const char *allowed, const char *url);
+
 /* Whether a GET may return application data. Over plain HTTP, a same-origin GET does not
  * identify its page, so a host name that could be rebound must be listed in `allowed`. */
 bool origins_may_get(const char *allowed, const char *origin, const char *fetch_site,

@@ -46,6 +46,7 @@ void server_request_free(struct request *r) {
     auth_request_free(r);
     free(r->malformed);
     free(r->tag);
+    free(r->cookies.bytes);
     free(r->waits_for);
     free(r->arguments);
     free((void *)(uintptr_t)r->answer.bytes);

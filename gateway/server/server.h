@@ -110,6 +110,7 @@ struct request {
     enum request_wait wait;    /* until the loop has seen that it was resumed */
     struct request *next_resumed;
     struct mrn_gateway_answer answer; /* bytes: malloc'ed copy */
+    struct buffer cookies;            /* fields that were withheld from `answer`; see cookies.h */
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
     struct watch *watch;              /* NULL unless it is one; see gateway/watch/watch.h */
@@ -159,6 +160,9 @@ size_t server_json_max_bytes(uint32_t transaction_bytes);
 void server_body_start(struct request *r);
 /* Whether a body of this length is accepted. Raises r->body_max if it is JSON. */
 bool server_body_fits(struct request *r, uint64_t length_bytes);
+/* Checks the length that a request declares. Returns false, and sets r->too_large, if the request is to be refused at once:
+ * its body is too large, and either the client waits for 100 Continue or we would not read all of it anyway. */
+bool server_body_declare(struct request *r, uint64_t length_bytes, bool client_waits);
 /* Appends to r->body. If the bytes don't fit, sets r->too_large or r->no_memory and discards them. */
 void server_body_add(struct request *r, const char *bytes, size_t length);
 /* Removes the first bytes of r->body. */

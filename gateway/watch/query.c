@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "gateway/server/cookies.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 
@@ -241,6 +242,14 @@ void query_leave(struct query_member *member) {
 }
 
 /* ---- responses ---- */
+
+void query_remove_cookies(const struct query_member *member,
+                          const ProtobufCMessageDescriptor *type) {
+    struct query *query = member->query;
+    all.large_bytes -= large_bytes(query->response_bytes);
+    query->response_bytes = cookies_remove(type, query->response, query->response_bytes, NULL);
+    all.large_bytes += large_bytes(query->response_bytes);
+}
 
 struct query_response query_response(const struct query_member *member) {
     const struct query *query = member->query;

@@ -62,6 +62,10 @@ struct query_response {
 };
 struct query_response query_response(const struct query_member *member);
 
+/* Removes the Set-Cookie fields from that response, for all members. A stream cannot set cookies. */
+void query_remove_cookies(const struct query_member *member,
+                          const ProtobufCMessageDescriptor *type);
+
 struct query_view { /* how a response is written as JSON */
     const ProtobufCMessageDescriptor *type;
     uint64_t generation; /* of the catalog that owns `type` */

@@ -219,6 +219,7 @@ static bool is_valid(struct watch *w) {
 static bool find_message(struct watch *w, struct bytes *ret_message) {
     if (!w->member.pending || !is_valid(w))
         return false;
+    query_remove_cookies(&w->member, w->view.type);
     struct query_response response = query_response(&w->member);
     *ret_message = response.bytes;
     if (!w->request->json)

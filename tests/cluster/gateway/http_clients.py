@@ -6,7 +6,7 @@ import re
 import stat
 
 from lib import cluster as c
-from lib import http, local, scenario
+from lib import http, http2, local, scenario
 from lib.gateways import DEPOSIT, JSON, another, balance, raw
 from lib.process import wait_until
 
@@ -160,6 +160,12 @@ def check_requests_of_people(address):
     assert balance(address, "4") == "8", "each once"
     large = f"POST {DEPOSIT} HTTP/1.1\nHost: x\nContent-Type: application/json\nContent-Length: 99999999\nExpect: 100-continue\n"
     assert raw(address, large).startswith("HTTP/1.1 413 "), "who asks first need not send it"
+    huge = large.replace("99999999\nExpect: 100-continue", "5000000000")
+    assert raw(address, huge).startswith("HTTP/1.1 413 "), "the gateway waits for a body that it would never read"
+    with http2.Connection(address) as connection:
+        fields = http2.head("POST", DEPOSIT, ("content-type", "application/json"), ("content-length", "5000000000"))
+        connection.send(http2.frame(http2.HEADERS, http2.END_HEADERS, 1, fields))
+        assert b"resource_exhausted" in connection.body(1)
 
     for path in ("/healthz", "/readyz", "/metrics", "/v1/status", "/v1/tx/5", "/healthz/"):
         answer = http.request(address, path, "HEAD")

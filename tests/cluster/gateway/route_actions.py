@@ -52,7 +52,7 @@ class Site:
         key = json.loads(maroonctl.output("key", "new", "worker", "--json"))
         self.api_key, self.worker_address, self.store = key["key"], payout.free_address(), f"dir:{work}/store"
         (work / "store").mkdir()
-        (work / "auth.conf").write_text((self.folder / "auth.conf").read_text().replace("build/", "") + "scheme = Token\ncookie = session\n"
+        (work / "auth.conf").write_text((self.folder / "auth.conf").read_text().replace("build/", "") + "scheme = Token\n"
                                         f"[key worker]\nsha256 = {key['sha256']}\nroles = worker, monitor\nclaims = org=é\n")
         section = f"url = http://{self.worker_address}\nheader = Authorization: Bearer {payout.SECRET}\n"
         self.sections = f"[accounts.v1.Sessions]\n{section}[accounts.v1.Probes]\n{section}"
@@ -134,9 +134,11 @@ def checks_callers(site):
 
 def takes_other_credentials(site):
     token = site.tokens[0]
-    for headers in ({"Authorization": f"Token {token}"}, {"Cookie": f"session={token}", "Origin": f"http://{site.solo.address}"}):
+    for headers in ({"Authorization": f"Token {token}"}, {"Cookie": f"__Host-session={token}", "Origin": f"http://{site.solo.address}"}):
         assert site.probe("who", **headers).expect(200).json()["text"].startswith("user:")
-    site.probe("who", Cookie=f"session={token}", Origin="http://other.example").expect(403)
+    site.probe("who", Cookie=f"__Host-session={token}", Origin="http://other.example").expect(403)
+    closed = site.send("POST", "/accounts.v1.Sessions/CloseSession", {}, Origin=f"http://{site.solo.address}").expect(200)
+    assert closed.json() == {"cookie": ""} and "Max-Age=0" in closed.headers["set-cookie"], closed
     assert site.send("POST", "/basic", {}, Authorization="Basic abc").expect(200).json()["text"] == "/Basic abc"
     site.send("POST", "/basic", {}, "invalid").expect(401)
     site.probe("who", Authorization="Basic abc").expect(401)

@@ -53,10 +53,11 @@ service Club {{
   rpc Count(Ask) returns (Seen) {{ {ANYONE} option (google.api.http) = {{
     post: "/club" additional_bindings [{{put: "/club"}}, {{patch: "/club"}}, {{delete: "/club"}}] }}; }}
   rpc Take(Upload) returns (Taken) {{ {ANYONE} option (google.api.http) = {{post: "/uploads" body: "data"}}; }}
+  rpc Greet(Ask) returns (Taken) {{ {ANYONE} {READ} }}
   rpc Mine(Ask) returns (Seen) {{ option (maroon.allow) = "authenticated"; option (google.api.http) = {{post: "/mine"}}; }}
 }}
 """
-SOURCE = """
+SOURCE = """#include <maroon/cookie.h>
 enum mrn_code club_who(const struct club_ask *request, struct club_seen *seen) {
     (void)request;
     struct club_counter counter;
@@ -77,6 +78,12 @@ enum mrn_code club_take(const struct club_upload *request, struct club_taken *ta
     taken->theme = request->theme;
     taken->session = request->session;
     mrn_copy(taken->cookie, "theme=light");
+    return MRN_CODE_OK;
+}
+enum mrn_code club_greet(const struct club_ask *request, struct club_taken *taken) {
+    (void)request;
+    taken->theme = MRN_STRING("visible");
+    mrn_copy(taken->cookie, mrn_text(mrn_cookie_format("id", "secret;")));
     return MRN_CODE_OK;
 }
 enum mrn_code club_mine(const struct club_ask *request, struct club_seen *seen) { return club_who(request, seen); }
@@ -217,6 +224,32 @@ class WebPages(SharedCluster):
                 self.assertEqual(answer.headers.get("set-cookie"), "theme=light" if allowed else None)
         journal = b"".join(path.read_bytes() for path in (self.cluster.workdir / "data/journal").iterdir())
         self.assertTrue(b"image/png" in journal and self.session.split(".")[2].encode() not in journal)
+
+    def test_scripts_cannot_read_cookies(self):
+        path, cookie = f"{SERVICE}/Greet", "id=secret%3B; Path=/; SameSite=Lax; Secure; HttpOnly"
+
+        def check(answer, header):
+            self.assertTrue(b"visible" in answer.body and b"secret" not in answer.body, answer)
+            self.assertEqual(answer.headers.get("set-cookie"), header)
+        for verb, _, headers, body in (WRITES[kind] for kind in ("Connect", "Connect proto", "gRPC-Web")):
+            check(self.send(verb, path, {**headers, **TRUSTED["own"]}, body), cookie)
+            check(self.send(verb, path, {**headers, **UNTRUSTED["foreign"]}, body, self.open), None)
+            self.assertIn(cookie.encode(), self.send(verb, path, headers, body).body, "other clients get the field")
+        check(answer := self.send("GET", f"{path}?encoding=proto&message="), cookie)
+        self.assertEqual((answer.headers["cache-control"], answer.headers.get("etag")), ("no-store", None))
+        later = self.send("POST", path, {**JSON, "Prefer": "respond-async"}, b"{}").expect(202).headers["location"]
+        check(self.send("GET", later, {"Prefer": "wait=60"}), None)
+        with sse.Stream(f"http://{self.solo.address}{path}", {}) as stream:
+            self.assertEqual(stream.next(), {"id": "", "theme": "visible", "session": "", "cookie": ""})
+
+    def test_images_on_listed_pages(self):
+        image = {**page(site="same-site", destination="image"), "Referer": f"{LISTED}/cart?a=1"}
+        others = ("", "https://blog.shop.example/", f"{LISTED}.other.example/", f"{LISTED}:8443/", f"https://other.example/{LISTED}")
+        for address in (self.solo.address, self.open):
+            self.assertEqual(outcome(self.send("GET", "/club", image, address=address)), "signed in")
+            self.assertNotEqual(outcome(self.send("POST", "/club", {**JSON, **image}, address=address)), "signed in")
+            for change in (IMAGE, *({"Referer": other} for other in others)):
+                self.assertEqual(outcome(self.send("GET", "/club", {**image, **change}, address=address)), "anonymous", change)
 
     def test_links(self):
         frame = page(site="cross-site", destination="iframe")
