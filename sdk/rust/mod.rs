@@ -5,6 +5,7 @@
 
 mod call;
 mod caller;
+pub mod cookie;
 #[doc(hidden)]
 pub mod flat;
 mod heap;

@@ -4,6 +4,7 @@ import { native } from "./native";
 export { type Caller, caller } from "./caller";
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
+export { type CookieOptions, formatCookie } from "./cookie";
 export type { Callable, Checkpoint, Cleanup, Compensation, Inherited, Startable } from "./methods";
 export type { Index, Scan, ScanOptions, Table, UniqueIndex } from "./tables";
 

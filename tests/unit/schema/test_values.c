@@ -4,11 +4,13 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
 #include "tests/unit/schema/values_node.h"
 #include "values.h"
+#include <maroon/cookie.h>
 
 enum mrn_code values_echo(const struct values_all *request, struct values_all *response) {
     *response = *request;
@@ -40,8 +42,8 @@ static void strings_are_copied_and_compared(void **state) {
 static jmp_buf stopped;
 
 void mrn_call_stop(uint32_t code, const char *message) {
-    assert_int_equal(code, MRN_CODE_INVALID_ARGUMENT);
-    assert_non_null(message);
+    assert_int_equal(code,
+                     strstr(message, "cookie") ? MRN_CODE_INTERNAL : MRN_CODE_INVALID_ARGUMENT);
     longjmp(stopped, 1);
 }
 
@@ -49,6 +51,21 @@ static void text_with_a_zero_stops_the_call(void **state) {
     (void)state;
     if (setjmp(stopped) == 0)
         fail_msg("accepted as %s", mrn_text(MRN_STRING("a@x.org\0junk")));
+}
+
+static void a_cookie_value_adds_no_attributes(void **state) {
+    (void)state;
+    assert_string_equal(mrn_cookie_format("a", "é; Domain=x%\n").data,
+                        "a=%C3%A9%3B%20Domain=x%25%0A; Path=/; SameSite=Lax; Secure; HttpOnly");
+    assert_true(mrn_equal(mrn_cookie_decode("%C3%a9%3B%25%zz%4"), "é;%%zz%4"));
+    const struct mrn_string deletion = mrn_cookie_format(
+        "a", "", .max_age_s = MRN_COOKIE_DELETE, .path = "/b", .domain = "c.example",
+        .same_site = MRN_SAME_SITE_STRICT, .allow_http = true, .allow_scripts = true);
+    assert_string_equal(deletion.data, "a=; Max-Age=0; Domain=c.example; Path=/b; SameSite=Strict");
+    if (setjmp(stopped) == 0)
+        fail_msg("accepted as %s", mrn_cookie_format("a=b", "").data);
+    if (setjmp(stopped) == 0)
+        fail_msg("accepted as %s", mrn_cookie_format("a", "", .path = "/; Domain=x").data);
 }
 
 static void formatted_strings_have_any_length(void **state) {
@@ -164,6 +181,7 @@ static void recursive_messages_are_pointers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(strings_are_copied_and_compared),
                                        cmocka_unit_test(text_with_a_zero_stops_the_call),
+                                       cmocka_unit_test(a_cookie_value_adds_no_attributes),
                                        cmocka_unit_test(formatted_strings_have_any_length),
                                        cmocka_unit_test(lists_grow_geometrically),
                                        cmocka_unit_test(assigned_elements_have_no_capacity),

@@ -1,8 +1,12 @@
 // The route actions of accounts.v1.Sessions. No node sees their requests or responses.
 import { randomUUID } from "node:crypto";
-import { Code, type Credentials, Failure, type PasswordChange, type RouteContext, type Session, type UserKey } from "../gen/actions";
+import type { Credentials, PasswordChange, RouteContext, Session, SessionCookie, UserKey } from "../gen/actions";
+import { Code, Failure, formatCookie } from "../gen/actions";
 import { hashPassword, verifyPassword } from "./passwords";
 import { signToken, USER_PREFIX } from "./tokens";
+
+/** As in auth.conf. */
+const COOKIE_NAME = "__Host-session";
 
 function hashNewPassword(password: string): Promise<string> {
   if (password.length < 8) throw new Failure(Code.InvalidArgument, "a password needs at least 8 characters");
@@ -28,6 +32,15 @@ export async function login({ email, password }: Credentials, { app }: RouteCont
   const id = await checkPassword({ email: email.toLowerCase() }, password, app);
   await app.accounts.finishLogin({ id });
   return { token: await signToken(id) };
+}
+
+export async function openSession(credentials: Credentials, context: RouteContext): Promise<SessionCookie> {
+  const { token } = await login(credentials, context);
+  return { cookie: formatCookie(COOKIE_NAME, token) };
+}
+
+export async function closeSession(): Promise<SessionCookie> {
+  return { cookie: formatCookie(COOKIE_NAME, "", { maxAgeSeconds: 0 }) };
 }
 
 export async function changePassword({ oldPassword, newPassword }: PasswordChange, { app, caller }: RouteContext): Promise<void> {

@@ -22,6 +22,13 @@ test("registers, logs in, and changes the password", async (t) => {
   assert.equal(callerOf(await sessions.login({ ...ADA, password: change.newPassword })), ada);
 });
 
+test("a browser gets its token in a cookie", async (t) => {
+  const { sessions } = await start(t);
+  await sessions.register(ADA);
+  assert.match((await sessions.openSession(ADA)).cookie, /^__Host-session=[\w.-]+; Path=\/; SameSite=Lax; Secure; HttpOnly$/);
+  assert.match((await sessions.closeSession()).cookie, /^__Host-session=; Max-Age=0;/);
+});
+
 test("only the worker gets a hash", async (t) => {
   const { sessions, accounts, sandbox } = await start(t);
   await sandbox.actAs(callerOf(await sessions.register(ADA)));

@@ -314,3 +314,17 @@ fn callers_are_checked_kept_and_inherited() -> Result<()> {
     assert_eq!(app.finish(call)?, r#"acme:é [staff+b] true Some("c")"#);
     Ok(())
 }
+
+#[test]
+fn a_cookie_value_adds_no_attributes() {
+    use super::maroon::cookie::{decode, format, Options};
+    let options = Options { max_age: Some(std::time::Duration::ZERO), ..Default::default() };
+    let expected =
+        "a=%C3%A9%3B%20Domain=x%25%0A; Max-Age=0; Path=/; SameSite=Lax; Secure; HttpOnly";
+    assert_eq!(format("a", "é; Domain=x%\n", options), expected);
+    assert_eq!(["%C3%a9%3B%25", "%4", "%ff"].map(decode), [Some("é;%".into()), None, None]);
+    assert!(std::panic::catch_unwind(|| format("a=b", "", options)).is_err());
+    assert!(
+        std::panic::catch_unwind(|| format("a", "", Options { path: "/;", ..options })).is_err()
+    );
+}

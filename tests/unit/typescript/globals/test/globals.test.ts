@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { webcrypto } from "node:crypto";
 import { test } from "node:test";
+import { formatCookie } from "../gen/maroon/cookie";
 import { start } from "../gen/testing";
 import { checks } from "../src/checks";
 
@@ -49,4 +50,12 @@ test("formats that are not supported are errors", async (t) => {
   for (const options of [{ locale: "de" }, { calendar: "hebrew" }, { year: "numeric", day: "numeric" }, { timeZoneName: "longGeneric" }]) {
     await assert.rejects(format(options), { message: /RangeError: Intl.DateTimeFormat: .* is not supported/ });
   }
+});
+
+test("a cookie's value adds no attributes", () => {
+  assert.equal(formatCookie("a", "é; Domain=x%\n"), "a=%C3%A9%3B%20Domain=x%25%0A; Path=/; SameSite=Lax; Secure; HttpOnly");
+  const options = { maxAgeSeconds: 0, path: "/b", domain: "c.example", sameSite: "Strict", secure: false, httpOnly: false } as const;
+  assert.equal(formatCookie("a", "", options), "a=; Max-Age=0; Domain=c.example; Path=/b; SameSite=Strict");
+  assert.throws(() => formatCookie("a=b", ""), TypeError);
+  for (const bad of [{ path: "/;" }, { domain: "\n" }, { maxAgeSeconds: 0.5 }]) assert.throws(() => formatCookie("a", "", bad), TypeError);
 });
