@@ -47,6 +47,11 @@ static bool read_base64(const char *text, size_t length_bytes, struct buffer *ou
     return true;
 }
 
+bool import_is_surely_base64(const char *text, size_t length_bytes) {
+    return length_bytes > 0 && length_bytes % 4 == 0 &&
+           (text[length_bytes - 1] == '=' || (length_bytes > 4 && strpbrk(text, "+/")));
+}
+
 bool import_bytes_read(struct import_cell *cell, const char *text, size_t length_bytes,
                        struct buffer *out) {
     const enum import_bytes encoding = cell->rules->bytes;
@@ -66,7 +71,6 @@ bool import_bytes_read(struct import_cell *cell, const char *text, size_t length
             cell, "is not base64; for other encodings, pass --bytes hex or --bytes escape");
     /* An export puts an apostrophe before Base64 that looks like hexadecimal. */
     cell->may_be_hex = is_unknown && !cell->guarded && csv_looks_like_hex(text, length_bytes);
-    cell->is_base64 = length_bytes % 4 == 0 &&
-                      (text[length_bytes - 1] == '=' || (length_bytes > 4 && strpbrk(text, "+/")));
+    cell->is_base64 = import_is_surely_base64(text, length_bytes);
     return true;
 }

@@ -284,7 +284,11 @@ static bool encode_array(struct import_cell *cell, const ProtobufCFieldDescripto
     char quoted[IMPORT_QUOTED_BYTES], *text = ctl_must(malloc(cell->length_bytes));
     struct import_rules rules = *cell->rules;
     rules.format = IMPORT_FORMAT_POSTGRES_CSV;
-    struct import_cell element = {.rules = &rules, .row_type = cell->row_type, .text = text};
+    struct import_cell element = {.rules = &rules,
+                                  .row_type = cell->row_type,
+                                  .reader = cell->reader,
+                                  .line = cell->line,
+                                  .text = text};
     const char *at = cell->text + (cell->text[1] == '}');
     bool valid = true;
     while (valid && *at++ != '}') {

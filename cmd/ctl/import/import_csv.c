@@ -196,6 +196,8 @@ static bool encode_cell(struct csv *csv, size_t column) {
     if (csv->header.crlf && !rules->verbatim)
         restore_line_breaks(csv, column);
     cell.rules = rules;
+    cell.reader = csv->reader;
+    cell.line = csv->line;
     cell.row_type = csv->reader->table->type;
     cell.text = text_of(csv, column);
     cell.length_bytes = csv->cells[column].length_bytes;

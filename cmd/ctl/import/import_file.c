@@ -181,12 +181,14 @@ uint64_t import_file_read(const struct import_table *table, const struct import_
     const char *encoding = find_encoding(&reader);
     if (!refuse_binary(&reader) && (!encoding || convert(&reader, encoding, &converted)))
         read_text(&reader);
+    import_json_check_bytes(&reader);
     const uint64_t shown = reader.reported < REPORTED_MAX ? reader.reported : REPORTED_MAX;
     if (reader.errors > shown)
         import_note(&reader, "errors that are not shown: %" PRIu64, reader.errors - shown);
     free(converted.bytes);
     free(reader.fields);
     free(reader.encoded.bytes);
+    free(reader.tallies.bytes);
     free(reader.keys);
     return reader.errors;
 }

@@ -13,21 +13,65 @@
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
 
-#define HEX_MIN_BYTES 16
+#define LONG_HEX_BYTES 16 /* Base64 of this length hardly ever looks like hexadecimal */
+
+/* ---- hexadecimal or Base64 ---- */
+
+/* Protobuf's JSON has Base64, which may look like hexadecimal by chance if it is short. All values of a
+ * field therefore decide together. */
+struct tally {
+    const ProtobufCFieldDescriptor *field;
+    uint64_t hex_count, other_count;
+    bool has_sure_base64;
+    uint64_t line; /* of the first value that looks like hexadecimal */
+    char value[IMPORT_QUOTED_BYTES];
+};
+
+static struct tally *tally_of(struct import_reader *reader, const ProtobufCFieldDescriptor *field) {
+    for (size_t at = 0;; at += sizeof(struct tally)) {
+        if (at == reader->tallies.length_bytes)
+            buffer_add(&reader->tallies, &(struct tally){.field = field}, sizeof(struct tally));
+        struct tally *tally = (void *)(reader->tallies.bytes + at);
+        if (tally->field == field)
+            return tally;
+    }
+}
+
+/* Counts a value. Returns false if it is in doubt whatever the others are. */
+static bool tally_add(const struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                      const char *text, size_t length_bytes) {
+    const bool is_hex = csv_looks_like_hex(text, length_bytes);
+    const bool has_base64_zeros = is_hex && strstr(text, "AAAA");
+    if (length_bytes == 0 || *text == '\\' || has_base64_zeros)
+        return true;
+    if (!cell->reader || (is_hex && length_bytes >= LONG_HEX_BYTES))
+        return !is_hex;
+
+    struct tally *tally = tally_of(cell->reader, field);
+    tally->has_sure_base64 |= import_is_surely_base64(text, length_bytes);
+    tally->other_count += !is_hex;
+    if (is_hex && tally->hex_count++ == 0) {
+        tally->line = cell->line;
+        (void)import_quote(text, length_bytes, tally->value);
+    }
+    return true;
+}
+
+void import_json_check_bytes(struct import_reader *reader) {
+    for (size_t at = 0; at < reader->tallies.length_bytes; at += sizeof(struct tally)) {
+        const struct tally *tally = (void *)(reader->tallies.bytes + at);
+        if (!tally->has_sure_base64 && tally->hex_count >= tally->other_count)
+            import_error(reader, tally->line, "field %s: %s " IMPORT_MAY_BE_HEX, tally->field->name,
+                         tally->value);
+    }
+}
 
 /* ---- values: the functions that adapt one return a new reference, or NULL with cell->problem ---- */
 
-/* Protobuf's JSON has Base64, so only what is most unlikely to be Base64 is in doubt. A run of A is
- * how it writes zeros. */
-static bool is_probably_hex(const char *text, size_t length_bytes) {
-    return length_bytes >= HEX_MIN_BYTES && csv_looks_like_hex(text, length_bytes) &&
-           !strstr(text, "AAAA");
-}
-
-static json_t *adapt_bytes(struct import_cell *cell, json_t *value, const char *text,
-                           size_t length_bytes) {
+static json_t *adapt_bytes(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                           json_t *value, const char *text, size_t length_bytes) {
     const bool follows_flag = cell->rules->bytes != IMPORT_BYTES_UNKNOWN;
-    if (!follows_flag && is_probably_hex(text, length_bytes)) {
+    if (!follows_flag && !tally_add(cell, field, text, length_bytes)) {
         (void)import_cell_refuse(cell, IMPORT_MAY_BE_HEX);
         return NULL;
     }
@@ -45,6 +89,10 @@ static json_t *adapt_bytes(struct import_cell *cell, json_t *value, const char *
     return adapted;
 }
 
+static bool wraps_bytes(const struct plan_field *field) {
+    return field->type && !strcmp(field->type->shape.name, "google.protobuf.BytesValue");
+}
+
 static json_t *adapt_string(struct import_cell *cell, const struct plan_type *type, unsigned index,
                             json_t *value) {
     const ProtobufCFieldDescriptor *shape = &type->shape.fields[index];
@@ -57,8 +105,8 @@ static json_t *adapt_string(struct import_cell *cell, const struct plan_type *ty
     const char *text = json_read_string(value, &length_bytes);
     if (!text || field->is_text || strlen(text) != length_bytes)
         return json_incref(value);
-    if (shape->type == PROTOBUF_C_TYPE_BYTES)
-        return adapt_bytes(cell, value, text, length_bytes);
+    if (shape->type == PROTOBUF_C_TYPE_BYTES || wraps_bytes(field))
+        return adapt_bytes(cell, shape, value, text, length_bytes);
     if (shape->type == PROTOBUF_C_TYPE_ENUM)
         return import_enum_read(cell, text, shape->descriptor, &number)
                    ? ctl_must(json_integer(number))
@@ -80,7 +128,8 @@ static json_t *adapt(struct import_cell *cell, const struct plan_type *type, uns
     const struct plan_field *field = &type->fields[index];
     const char *name;
     json_t *member;
-    if (field->type && field->type->kind == PLAN_BARE)
+    /* A BytesValue is not unwrapped, because each field of that type needs its own tally. */
+    if (field->type && field->type->kind == PLAN_BARE && !wraps_bytes(field))
         return adapt(cell, field->type, 0, value, ret_culprit);
     if (json_is_string(value)) {
         *ret_culprit = value;
@@ -144,8 +193,11 @@ bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor
     if (inner.bytes == IMPORT_BYTES_ESCAPE)
         inner.bytes = IMPORT_BYTES_UNKNOWN;
     const bool valid =
-        adapt_member(&(struct import_cell){.rules = &inner, .row_type = cell->row_type}, row,
-                     field->name, error) &&
+        adapt_member(&(struct import_cell){.rules = &inner,
+                                           .row_type = cell->row_type,
+                                           .reader = cell->reader,
+                                           .line = cell->line},
+                     row, field->name, error) &&
         !gateway_transcode_value(cell->row_type, row, false, &bytes, &length_bytes, error);
     if (valid)
         buffer_add(out, bytes, length_bytes);
@@ -231,7 +283,7 @@ static bool is_ignored(const struct import_reader *reader, const char *name, boo
 }
 
 /* Applies the flags to one member, which may remove it. */
-static bool read_member(struct import_reader *reader, json_t *row, const char *name,
+static bool read_member(struct import_reader *reader, uint64_t line, json_t *row, const char *name,
                         char ret_error[IMPORT_MESSAGE_BYTES]) {
     const struct import_rules *rules = reader->rules;
     const struct plan_type *type = plan_type_of(reader->table->type);
@@ -260,7 +312,8 @@ static bool read_member(struct import_reader *reader, json_t *row, const char *n
                  "it, or --null null");
         return false;
     }
-    struct import_cell cell = {.rules = rules, .row_type = reader->table->type};
+    struct import_cell cell = {
+        .rules = rules, .row_type = reader->table->type, .reader = reader, .line = line};
     return adapt_member(&cell, row, name, ret_error);
 }
 
@@ -276,7 +329,7 @@ static bool read_members(struct import_reader *reader, uint64_t line, json_t *ro
     if (reader->rules->needs_all_fields && !reader->lacks_fields)
         check_json_fields(reader, line, row);
     json_object_foreach_safe(row, next, name, value) {
-        if (!read_member(reader, row, name, error)) {
+        if (!read_member(reader, line, row, name, error)) {
             char quoted[IMPORT_QUOTED_BYTES];
             import_error(reader, line, "column %s: %s", import_quote(name, strlen(name), quoted),
                          error);

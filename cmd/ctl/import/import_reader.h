@@ -22,6 +22,7 @@ struct import_reader {
     bool lacks_fields; /* a JSON line does, and this has been reported */
     void *fields;
     struct buffer encoded;
+    struct buffer tallies;   /* of the bytes fields in JSON; see import_json.c */
     struct import_key *keys; /* a hash set */
     size_t key_count, key_capacity;
     uint8_t hash_key[16];
@@ -145,6 +146,8 @@ void import_csv_read(struct import_reader *reader);
 struct import_cell {
     const struct import_rules *rules;
     const ProtobufCMessageDescriptor *row_type;
+    struct import_reader *reader; /* NULL: the value is not part of a file */
+    uint64_t line;
     const char *text; /* ends with a zero, and may contain others */
     size_t length_bytes;
     bool guarded; /* its apostrophe was removed */
@@ -177,6 +180,8 @@ bool import_enum_read(struct import_cell *cell, const char *text,
 bool import_offset_read(const char *text, int32_t *ret_offset_s);
 
 #define IMPORT_MAY_BE_HEX "could be hexadecimal or Base64; pass --bytes hex or --bytes base64"
+/* Whether valid Base64 can be nothing else. */
+bool import_is_surely_base64(const char *text, size_t length_bytes);
 /* Appends the bytes that `text` encodes. It ends with a zero. */
 bool import_bytes_read(struct import_cell *cell, const char *text, size_t length_bytes,
                        struct buffer *out);
@@ -184,6 +189,8 @@ bool import_bytes_read(struct import_cell *cell, const char *text, size_t length
 /* ---- import_json.c ---- */
 
 void import_json_read(struct import_reader *reader);
+/* After the last row: reports the bytes fields in JSON that seem to hold hexadecimal. */
+void import_json_check_bytes(struct import_reader *reader);
 /* As import_cell_encode, for JSON. If `is_element`, the cell has one element of a repeated field. */
 bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
                         bool is_element, struct buffer *out);

@@ -58,7 +58,10 @@ static void assert_rows(const struct example *examples, size_t count) {
     static struct result got, wanted;
     for (const struct example *example = examples; example < examples + count; example++) {
         read_example(example, &got);
-        read_example(&(struct example){.file = example->wanted, .table = example->table}, &wanted);
+        read_example(&(struct example){.file = example->wanted,
+                                       .table = example->table,
+                                       .flags.bytes = "base64"},
+                     &wanted);
         if (got.error_count + wanted.error_count > 0 || wanted.rows_bytes == 0 ||
             got.rows_bytes != wanted.rows_bytes ||
             memcmp(got.rows, wanted.rows, got.rows_bytes) != 0)
@@ -183,6 +186,8 @@ static void files_of_other_programs(void **state) {
         ROWS("id,data\n1,cafe\n2,AQ==",
              "{\"id\":1,\"data\":\"cafe\"}\n{\"id\":2,\"data\":\"AQ==\"}", ),
         CELL("data", "'cafe", "\"cafe\"", ),
+        ROWS("{\"id\":1,\"data\":\"cafe\"}\n{\"id\":2,\"data\":\"AQ==\"}",
+             "{\"id\":1,\"data\":\"cafe\"}\n{\"id\":2,\"data\":\"AQ==\"}", ),
         CELL("data", "0xCA-FE", "\"yv4=\"", .flags.bytes = "hex"),
         CELL("data", "\\xcafe", "\"yv4=\"", ),
         CELL("active", "t", "true", ),
@@ -234,6 +239,9 @@ static void nothing_is_misread(void **state) {
         BAD_CELL("seen", "0044-03-15 00:00:00+00 BC", "outside the years", ),
         BAD_CELL("active", "1", "no column \"activ\"", .flags.ignore = "activ"),
         ROWS("{\"id\":1,\"active\":true}", "correct --ignore-columns", .flags.ignore = "2"),
+        ROWS("{\"id\":1,\"data\":\"\"}\n{\"id\":2,\"data\":\"1c291ca3\"}\n{\"id\":3,\"data\":"
+             "\"none\"}",
+             "line 2: field data: \"1c291ca3\" could be hex", ),
         ROWS("{\"id\":1,\"data\":\"0123456789abcdef\"}", "--bytes hex", ),
         ROWS("{\"id\":1}", "--decimal comma does not apply", .flags.decimal = "comma"),
         ROWS("Title\nid;name;unit_price\n1;\"a\nb\";1\n\n2;c;4,5",
