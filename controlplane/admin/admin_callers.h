@@ -20,8 +20,9 @@
 struct admin_connection {
     struct admin_tls tls;
     char host[ADMIN_HOST_BYTES], address[ADMIN_HOST_BYTES + 8]; /* the client's; "HOST:PORT" */
-    unsigned status; /* of the response to the current request; 0: none is queued */
-    bool changing;   /* the current request is a change that has started */
+    unsigned status;   /* of the response to the current request; 0: none is queued */
+    bool omits_reason; /* from a refusal of the current request */
+    bool changing;     /* the current request is a change that has started */
 };
 
 struct admin_caller_entry;

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "controlplane/admin/admin_reason.h"
+
 #define TLS_RECORD_BYTES 16384
 
 const char *admin_request_argument(void *context, const char *name) {
@@ -54,10 +56,36 @@ struct MHD_Response *admin_response_from_file(struct admin_request *request, int
     return response;
 }
 
+static char *json_line(const json_t *object) {
+    char *text = json_dumps(object, JSON_COMPACT), *line = NULL;
+    if (text && asprintf(&line, "%s\n", text) < 0)
+        line = NULL;
+    free(text);
+    return line;
+}
+
+/* Takes the body of a refusal, and returns it with a `reason` unless its handler has chosen one. */
+static char *with_reason(unsigned status, char *body) {
+    json_t *refusal = json_loads(body, 0, NULL);
+    const char *message = json_string_value(json_object_get(refusal, "message"));
+    if (message && !json_object_get(refusal, "reason")) {
+        const char *name = admin_reason_name(admin_reason_of(status, NULL, message));
+        (void)json_object_set_new(refusal, "reason", json_string(name));
+        free(body);
+        body = json_line(refusal);
+    }
+    json_decref(refusal);
+    return body;
+}
+
 enum MHD_Result admin_reply_with(struct MHD_Connection *connection, unsigned status,
                                  const char *type, char *body, const char *header,
                                  const char *value) {
     static const char no_memory[] = "out of memory\n";
+    const struct admin_connection *ours = admin_callers_connection(connection);
+    if (body && status >= MHD_HTTP_BAD_REQUEST && !(ours && ours->omits_reason))
+        body = with_reason(status, body);
+
     struct MHD_Response *response =
         body ? MHD_create_response_from_buffer(strlen(body), body, MHD_RESPMEM_MUST_FREE)
              : MHD_create_response_from_buffer(sizeof no_memory - 1, (void *)(uintptr_t)no_memory,
@@ -86,10 +114,7 @@ json_t *admin_request_json(const struct admin_request *request) {
 
 char *admin_message_json(const char *message) {
     json_t *object = json_pack("{so}", "message", admin_text(message));
-    char *text = json_dumps(object, JSON_COMPACT), *body = NULL;
-    if (text && asprintf(&body, "%s\n", text) < 0)
-        body = NULL;
-    free(text);
+    char *body = json_line(object);
     json_decref(object);
     return body;
 }

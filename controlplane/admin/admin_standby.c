@@ -12,7 +12,8 @@ static enum MHD_Result respond(void *context, struct MHD_Connection *connection,
                                const char *method, const char *version, const char *body,
                                size_t *body_bytes, void **request_context) {
     static char text[] =
-        "{\"status\":\"waiting\",\"message\":\"this node waits to be added to the cluster\"}\n";
+        "{\"status\":\"waiting\",\"message\":\"this node waits to be added to the cluster\","
+        "\"reason\":\"busy\"}\n";
     (void)context, (void)method, (void)version, (void)body, (void)request_context;
     *body_bytes = 0;
     struct MHD_Response *response =

@@ -5,10 +5,11 @@
 const KEY_ITEM = "maroon.session-key";
 
 export class ApiError extends Error {
-  /** @param {number} status 0 if the reader did not respond @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status 0 if the reader did not respond @param {string} message @param {string} [reason] */
+  constructor(status, message, reason) {
     super(message);
     this.status = status;
+    this.reason = reason;
   }
 }
 
@@ -27,7 +28,8 @@ export function queryString(query) {
 export async function errorOf(response) {
   const text = await response.text().catch(() => "");
   try {
-    return new ApiError(response.status, String(JSON.parse(text).message ?? text));
+    const { message, reason } = JSON.parse(text);
+    return new ApiError(response.status, String(message ?? text), reason);
   } catch {
     return new ApiError(response.status, text.trim() || `HTTP status ${response.status}`);
   }

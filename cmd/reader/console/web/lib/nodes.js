@@ -6,6 +6,7 @@ import { sleep } from "./timing.js";
 const POLL_TIMEOUT_MS = 4000;
 const COMMAND_TIMEOUT_MS = 30_000;
 const RESEND_MS = 1000;
+const NONCES_KEPT = 16;
 
 let preferred = 0; // the node that responded last, or that ran the last command
 
@@ -14,6 +15,13 @@ export const nodePath = (place, path) => `/console/api/nodes/${place}${path}`;
 
 /** @param {unknown} error */
 const isUnavailable = (error) => error instanceof ApiError && error.status >= 500;
+
+/** Whether a retry may succeed. Older nodes send no reason. @param {unknown} error */
+function isTransient(error) {
+  if (!(error instanceof ApiError)) return false;
+  if (error.reason) return error.reason === "not_leader" || error.reason === "busy";
+  return error.status === 0 || isUnavailable(error) || error.message.startsWith("this node does not lead");
+}
 
 /** The reader's list changes with the cluster's members. It is empty for a session that has ended. */
 async function refreshNodes() {
@@ -68,8 +76,7 @@ export async function offer(leader, path, query) {
   try {
     await sendOk(nodePath(leader, path), { method: "POST", body: queryString(query).slice(1) });
   } catch (error) {
-    const lostLeadership = error instanceof ApiError && error.status === 409 && error.message.includes("does not lead");
-    if (!lostLeadership && !isUnavailable(error)) throw error;
+    if (!isTransient(error)) throw error;
   }
 }
 
@@ -81,6 +88,8 @@ export async function command(path, query) {
   const nonce = newNonce();
   const deadline = performance.now() + COMMAND_TIMEOUT_MS;
   let sentAt = -Infinity;
+  /** @type {string[]} */
+  let earlier = [];
   for (let pauseMs = 10; performance.now() < deadline; pauseMs = Math.min(2 * pauseMs, 400)) {
     /** @type {(Applications | Error)[]} */
     const lists = await askAll("/v1/applications");
@@ -91,8 +100,15 @@ export async function command(path, query) {
       if (outcome.code !== "ok") throw new ApiError(409, outcome.message);
       return outcome.message;
     }
-    if (sentAt < 0) responded(lists);
-    if (leaderOf(lists) >= 0 && performance.now() >= sentAt + RESEND_MS) {
+    if (sentAt < 0 && !lists.some(isTransient)) responded(lists);
+
+    const leader = lists[leaderOf(lists)];
+    if (leader && !(leader instanceof Error) && performance.now() >= sentAt + RESEND_MS) {
+      // The cluster recognizes only its last nonces, so it could run a forgotten command again.
+      if (sentAt < 0) earlier = leader.orders.map((order) => order.nonce);
+      if (leader.orders.filter((order) => !earlier.includes(order.nonce)).length >= NONCES_KEPT) {
+        throw new ApiError(504, "Too many other commands ran meanwhile. Check whether this one took effect.");
+      }
       sentAt = performance.now();
       await offer(leaderOf(lists), path, { ...query, nonce });
     }
