@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
-#include "ctl/ctl_discovery.h"
 #include "ctl/ctl_task.h"
 
 #define SECOND_US 1000000
@@ -40,22 +40,27 @@ static int64_t print_clocks(const json_t *clock) {
     return offset_us;
 }
 
-/* Prints the leader's view, and returns the offset of logical time. */
+static enum ctl_admin_state check_clocks(void *ret_offset_us, struct ctl_admin_attempt *attempt) {
+    const json_t *clock = json_object_get(attempt->status, "clock");
+    if (!clock) {
+        fputs("maroonctl: the leader does not report clocks; upgrade maroon-node\n", stderr);
+        return CTL_ADMIN_FAILED;
+    }
+    if (!json_is_object(clock))
+        return CTL_ADMIN_WAIT;
+
+    *(int64_t *)ret_offset_us = print_clocks(clock);
+    return CTL_ADMIN_DONE;
+}
+
+/* Prints the leader's view, and returns the offset of logical time. It sends no command. */
 static bool show(const struct ctl_options *options, int64_t *ret_offset_us) {
-    struct ctl_discovery discovery;
-    ctl_discovery_open(&discovery, options);
-    bool found = ctl_discovery_find_leader(&discovery);
-    const json_t *clock = found ? json_object_get(discovery.status, "clock") : NULL;
-    bool known = json_is_object(clock);
-    if (known)
-        *ret_offset_us = print_clocks(clock);
-    else
-        fprintf(stderr, "maroonctl: %s\n",
-                !found  ? discovery.problem
-                : clock ? "the leader does not know the clocks of a majority of the voters yet"
-                        : "the leader does not report clocks; upgrade maroon-node");
-    ctl_discovery_close(&discovery);
-    return known;
+    const struct ctl_admin_command command = {
+        .check = check_clocks,
+        .context = ret_offset_us,
+        .advice = "the leader does not know the clocks of a majority of the voters yet"};
+    *ret_offset_us = 0;
+    return ctl_admin_run(options, &command);
 }
 
 static bool submit(const struct ctl_options *options, const char *change) {
@@ -67,7 +72,7 @@ static bool submit(const struct ctl_options *options, const char *change) {
 
 static int correct(const struct ctl_options *options, bool back, const char *effects) {
     int64_t offset_us;
-    if (!ctl_discovery_is_one_cluster(options) || !show(options, &offset_us))
+    if (!show(options, &offset_us))
         return 1;
     if ((back ? offset_us : -offset_us) < SECOND_US) {
         printf("nothing was changed: logical time is not %s\n", back ? "ahead" : "behind");

@@ -17,6 +17,15 @@ struct ctl_command_flag {
     const char *text; /* NULL: the text in ctl_flags */
 };
 
+/* Which members a command uses in addition to --admin (ctl_discovery_follow_members). */
+enum ctl_follows {
+    CTL_FOLLOWS_NONE,  /* any node can serve it, or it finds the nodes itself */
+    CTL_FOLLOWS_READY, /* a change: those that are not catching up */
+    CTL_FOLLOWS_ALL,   /* a change: all */
+    CTL_FOLLOWS_VIEW,  /* a report: all */
+    CTL_FOLLOWS_TABLE  /* the same, but none with --json, which has one entry per listed address */
+};
+
 struct ctl_command {
     const char *name;      /* "status", or a family and a subcommand: "app deploy" */
     const char *section;   /* heading in the help; only the first command of a section has it */
@@ -32,8 +41,7 @@ struct ctl_command {
     int (*run)(const struct ctl_options *options); /* returns the exit status */
     uint32_t arguments_min, arguments_max;
     unsigned sets; /* enum ctl_flag_set, or-ed */
-    /* Which members to use in addition to --admin (ctl_discovery_follow_members). */
-    enum { CTL_FOLLOWS_NONE, CTL_FOLLOWS_READY, CTL_FOLLOWS_ALL } follows;
+    enum ctl_follows follows;
     bool takes_paths; /* arguments complete to files and directories */
     bool raw_streams; /* it runs the user's code, which may use stdout and stderr in any way */
 };

@@ -15,6 +15,7 @@
 #include "controlplane/dump/dump_object.h"
 #include "ctl/app/app_language.h"
 #include "ctl/compare/compare_command.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_partitions.h"
@@ -25,7 +26,6 @@
 #include "schema/plan.h"
 #include "wasm/wasm.h"
 
-#define PAUSE_US 20000
 #define READY_PAUSE_US 20000
 #define PREPARE_EVERY 50
 #define SILENT_READY_S 300 /* for nodes of older releases, which report no progress */
@@ -67,81 +67,59 @@ static bool is_folder(const char *path) {
     return stat(path, &facts) == 0 && S_ISDIR(facts.st_mode);
 }
 
-/* Gives the file to the node that leads, which checks it beside its other work. False: it will never
- * take it. */
-static bool send_file(const char *node, const struct file *file, bool *ret_taken) {
-    char *body = NULL;
-    long status = ctl_http_send(node, "/v1/applications/upload", file->bytes, file->count, &body);
-    *ret_taken = status == 202;
-    bool again = *ret_taken || status == 0 || status == 503 ||
-                 (status == 409 && !strstr(ctl_message(body), "level"));
-    if (!again)
-        fprintf(stderr, "maroonctl: %s: %s\n", node, ctl_message(body));
-    free(body);
-    return again;
-}
-
-/* -1: it will never be there, 0: not yet, 1: the leader has all of it. */
-static int uploaded(const struct ctl_options *options, const struct ctl_listed *listed,
-                    const struct file *file, bool *sent) {
-    if (listed->leader < 0)
-        return 0;
-    const json_t *node = listed->nodes[listed->leader];
+/* `node` is the leader's list. It checks an uploaded file in the background. */
+static enum ctl_admin_state upload_state(const struct file *file, const json_t *node,
+                                         const struct ctl_admin_attempt *attempt) {
     const uint32_t level = (uint32_t)ctl_number(node, "level");
     if (level < ctl_number(node, "targetLevel")) /* a new cluster is ready before its last step */
-        return 0;
+        return CTL_ADMIN_WAIT;
     /* Checked here too, because a node of an earlier release cannot give this advice. */
     if (!level_has(level, FEATURE_WATCH_STREAMS) &&
         app_wasm_refuse_streams(file->bytes, file->count))
-        return -1;
+        return CTL_ADMIN_FAILED;
     if (wasm_needs_upgrade(file->bytes, file->count, level)) {
         fputs("maroonctl: " WASM_UPGRADE_ADVICE "\n", stderr);
         app_wasm_explain_abi(file->bytes, file->count);
-        return -1;
+        return CTL_ADMIN_FAILED;
     }
     const json_t *version = ctl_list_code(node, file->code);
     bool complete = ctl_list_complete(version);
     ctl_progress("Uploading", complete ? file->count : ctl_number(version, "receivedBytes"),
                  file->count, "bytes");
     if (complete)
-        return 1;
-    if (!strcmp(ctl_said(node, "uploads"), file->code)) {
-        *sent = true;
-        return 0;
-    }
+        return CTL_ADMIN_DONE;
+    if (!strcmp(ctl_said(node, "uploads"), file->code))
+        return CTL_ADMIN_WAIT;
+
     const char *error = ctl_said(node, "uploadError");
-    if (*sent && error[0] && !strstr(error, "another node leads")) {
-        fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[listed->leader], error);
-        return -1;
+    if (attempt->is_accepted && error[0] && admin_reason_of(409, NULL, error) != ADMIN_NOT_LEADER) {
+        fprintf(stderr, "maroonctl: %s: %s\n", attempt->address, error);
+        return CTL_ADMIN_FAILED;
     }
-    return send_file(options->nodes[listed->leader], file, sent) ? 0 : -1;
+    return CTL_ADMIN_SEND;
 }
 
-static bool upload(const struct ctl_options *options, const struct file *file) {
-    bool sent = false;
-    int there = 0;
-    struct ctl_stall stall = {0};
-    for (bool stalled = false; !stalled && there == 0;) {
-        struct ctl_listed listed;
-        ctl_list(options, &listed);
-        stalled = ctl_stalled_s(&stall, &listed) >= CTL_STALL_S;
-        if (!listed.answered) {
-            fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
-                    ctl_http_no_node("no node answers"));
-            there = -1;
-        } else {
-            there = uploaded(options, &listed, file, &sent);
-        }
-        ctl_list_free(&listed);
-        if (there == 0)
-            (void)usleep(PAUSE_US);
-    }
-    if (there == 0)
-        fprintf(stderr,
-                "maroonctl: the upload made no progress for %d s; check that --admin includes the "
-                "leader\n",
-                CTL_STALL_S);
-    return there > 0;
+static enum ctl_admin_state check_upload(void *file, struct ctl_admin_attempt *attempt) {
+    struct ctl_listed listed;
+    ctl_list(attempt->options, &listed);
+    attempt->progress = ctl_list_progress(&listed);
+
+    /* If no node has a list, the leader's refusal will explain why. */
+    enum ctl_admin_state state = listed.answered ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
+    if (listed.leader >= 0)
+        state = upload_state(file, listed.nodes[listed.leader], attempt);
+    ctl_list_free(&listed);
+    return state;
+}
+
+static bool upload(const struct ctl_options *options, struct file file) {
+    const struct ctl_admin_command command = {.path = "/v1/applications/upload",
+                                              .body = file.bytes,
+                                              .body_bytes = file.count,
+                                              .check = check_upload,
+                                              .context = &file,
+                                              .wait_s = CTL_STALL_S};
+    return ctl_admin_run(options, &command);
 }
 
 /* ---- until enough nodes have it ready ---- */
@@ -156,13 +134,11 @@ static const char *error_of(const struct ctl_listed *listed, const char *code, i
 }
 
 /* It is activated next: nodes make what it needs. */
-static void prepare(const struct ctl_options *options, const struct ctl_listed *listed,
-                    const char *code, uint64_t nonce) {
-    char path[160], *body = NULL;
+static void prepare(const struct ctl_listed *listed, const char *code, uint64_t nonce) {
+    char path[160];
     snprintf(path, sizeof path, "/v1/applications/prepare?code=%s&nonce=%" PRIu64, code, nonce);
     if (listed->leader >= 0)
-        (void)ctl_http(options->nodes[listed->leader], "POST", path, &body);
-    free(body);
+        (void)ctl_admin_post(listed->addresses[listed->leader], path, NULL, 0);
 }
 
 /* All that answer, or as many as --quorum says. */
@@ -187,10 +163,10 @@ static bool wait_ready(const struct ctl_options *options, const char *code) {
         ctl_progress("Compiling and preparing", (uint64_t)ready, (uint64_t)wanted, "nodes");
         const char *error = ready < wanted ? error_of(&listed, code, &place) : "";
         if (error[0])
-            fprintf(stderr, "maroonctl: %s cannot compile the module: %s\n", options->nodes[place],
-                    error);
+            fprintf(stderr, "maroonctl: %s cannot compile the module: %s\n",
+                    listed.addresses[place], error);
         else if (ready < wanted && i % PREPARE_EVERY == 0) /* a leader may have lost it */
-            prepare(options, &listed, code, nonce);
+            prepare(&listed, code, nonce);
         ctl_list_free(&listed);
         if (error[0])
             return false;
@@ -235,18 +211,18 @@ static json_t *ask_plan(const char *node, const char *path, uint64_t seq, bool r
 
 /* The leader's plan, or during a rolling upgrade that of a node that makes all checks. Returns NULL
  * on failure, and prints the reason if `reports`. */
-static json_t *plan_of(const struct ctl_options *options, const char *code, bool reports) {
+static json_t *fetch_plan(const struct ctl_options *options, const char *code, bool reports) {
     char path[192], flags[SCHEMA_ALLOW_TEXT_BYTES];
     struct ctl_listed listed;
     ctl_list(options, &listed);
-    int leader = listed.leader < 0 ? 0 : listed.leader;
+    const int leader = listed.best;
     uint64_t seq = ctl_number(listed.nodes[leader], "execSeq");
     snprintf(path, sizeof path, "/v1/applications/plan?code=%s&allow=%s", code,
              schema_allow_text(options->allow, flags));
-    json_t *plan = ask_plan(options->nodes[leader], path, seq, reports);
+    json_t *plan = ask_plan(listed.addresses[leader], path, seq, reports);
     for (int i = 0; i < listed.count && plan && !is_checked(plan); i++) {
         json_t *other =
-            i != leader && listed.nodes[i] ? ask_plan(options->nodes[i], path, seq, false) : NULL;
+            i != leader && listed.nodes[i] ? ask_plan(listed.addresses[i], path, seq, false) : NULL;
         if (is_checked(other)) {
             json_decref(plan);
             plan = other;
@@ -256,6 +232,12 @@ static json_t *plan_of(const struct ctl_options *options, const char *code, bool
     }
     ctl_list_free(&listed);
     return plan;
+}
+
+/* If the leader fails during the first attempt, the second one goes to another node. */
+static json_t *plan_of(const struct ctl_options *options, const char *code, bool required) {
+    json_t *plan = fetch_plan(options, code, false);
+    return plan || !required ? plan : fetch_plan(options, code, true);
 }
 
 static void print_plan(const json_t *plan, const char *code) {
@@ -555,7 +537,7 @@ static int upload_and_review(const struct ctl_options *options, const char *path
         return COMPARE_NOTHING;
     }
     int status = 1;
-    if (upload(options, file)) {
+    if (upload(options, *file)) {
         (void)look_up(options, rollout);
         warn_about_work(options, file);
         status = review(options, rollout, partition, replayed);
@@ -618,16 +600,14 @@ int ctl_versions(const struct ctl_options *options) {
     struct ctl_listed listed;
     struct ctl_table table = {0};
     ctl_list(options, &listed);
-    int from = listed.leader;
-    for (int i = 0; from < 0 && i < listed.count; i++)
-        from = listed.nodes[i] ? i : from;
-    if (from < 0) {
+    if (!listed.answered) {
         fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
                 ctl_http_no_node("no node answers"));
         ctl_list_free(&listed);
         return 1;
     }
-    const json_t *applications = json_object_get(listed.nodes[from], "applications"), *version;
+    const json_t *applications = json_object_get(listed.nodes[listed.best], "applications"),
+                 *version;
     if (options->json) {
         (void)json_dumpf(applications, stdout, JSON_INDENT(2));
         printf("\n");
@@ -650,7 +630,7 @@ static bool find_version(const struct ctl_options *options, const char *name, co
     size_t place;
     const json_t *version;
     ctl_list(options, &listed);
-    const json_t *node = listed.nodes[listed.leader < 0 ? 0 : listed.leader];
+    const json_t *node = listed.nodes[listed.best];
     json_array_foreach(json_object_get(node, "applications"), place, version) {
         const char *code = ctl_text(version, "code");
         if (strcmp(ctl_text(version, "name"), name) != 0 ||

@@ -20,10 +20,13 @@ bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64
 
 /* ---- shared by these commands ---- */
 
-/* Each node's /v1/applications, in the order of the options. NULL: no response. */
+/* Each node's /v1/applications, in the order of the options, and then the leader's if they lack it.
+ * NULL: no response. */
 struct ctl_listed {
     json_t *nodes[CTL_NODES_MAX];
-    int count, answered, leader; /* leader: an index, or -1 */
+    const char *addresses[CTL_NODES_MAX]; /* stay valid */
+    int count, answered, leader;          /* leader: an index, or -1 */
+    int best; /* the leader, or else the first node that responded, or else 0 */
 };
 void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed);
 void ctl_list_free(struct ctl_listed *listed);
@@ -35,6 +38,9 @@ const json_t *ctl_list_active(const json_t *node, const char *name);
 const char *ctl_said(const json_t *object, const char *name);
 /* Whether the module is completely uploaded. */
 bool ctl_list_complete(const json_t *version);
+
+/* A number that changes while any node uploads, compiles, builds indexes or prunes. */
+uint64_t ctl_list_progress(const struct ctl_listed *listed);
 
 /* Times a wait for uploads, compilers, indexes or a prune. Starts as zeros. */
 #define CTL_STALL_S 60
@@ -49,7 +55,7 @@ enum ctl_ordered {
     CTL_NOT_YET, /* a retry may succeed */
     CTL_REFUSED  /* or no node responds; reported on stderr */
 };
-/* Sends an admin command to the current leader, and retries until its nonce has an outcome. */
+/* Runs an admin command (ctl_admin.h) whose outcome the cluster stores under a nonce. */
 enum ctl_ordered ctl_order(const struct ctl_options *options, const char *path, uint64_t nonce);
 /* Like ctl_order, and returns a successful command's message, which the caller frees.
  * `ret_message` may be NULL. */

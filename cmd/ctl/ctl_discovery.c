@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "ctl/ctl_commands.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_member_plan.h"
@@ -28,12 +29,14 @@ static void add_candidate(struct ctl_discovery *discovery, const char *address, 
             slot = &discovery->candidates[i];
     if (!slot)
         return;
-    *slot = (struct ctl_candidate){.node = node};
+    *slot = (struct ctl_candidate){.node = node,
+                                   .failed_ms = ctl_http_timed_out(address) ? clock_now_ms() : 0};
     snprintf(slot->address, sizeof slot->address, "%s", address);
 }
 
 static bool uses_etcd(const struct ctl_options *options) {
-    return options->config && options->config->arbiter == CONFIG_ARBITER_ETCD;
+    return options->config && options->command && (options->command->sets & CTL_SET_ETCD) &&
+           options->config->arbiter == CONFIG_ARBITER_ETCD;
 }
 
 void ctl_discovery_open(struct ctl_discovery *ret_discovery, const struct ctl_options *options) {
@@ -43,6 +46,9 @@ void ctl_discovery_open(struct ctl_discovery *ret_discovery, const struct ctl_op
     for (int i = 0; i < options->node_count; i++) {
         struct ctl_candidate *given = &ret_discovery->candidates[ret_discovery->candidate_count++];
         given->node = -1;
+        given->is_listed = true;
+        given->failed_ms = ctl_http_timed_out(options->nodes[i]) ? clock_now_ms() : 0;
+        ret_discovery->has_responded |= ctl_http_was_node(options->nodes[i]);
         snprintf(given->address, sizeof given->address, "%s", options->nodes[i]);
     }
 }
@@ -83,18 +89,35 @@ static void add_reported(struct ctl_discovery *discovery, const json_t *nodes, c
     }
 }
 
+static bool may_lead(const struct ctl_discovery *discovery, const struct ctl_candidate *candidate) {
+    return candidate->node < 0 || candidate->node == discovery->leader;
+}
+
+/* A tie goes to the earlier candidate, so listed addresses precede registered ones. */
 static bool is_better(const struct ctl_discovery *discovery, const struct ctl_candidate *a,
                       const struct ctl_candidate *b) {
     if (a->failed_ms != b->failed_ms)
         return a->failed_ms < b->failed_ms;
-    return discovery->leader >= 0 && a->node == discovery->leader && b->node != a->node;
+    return may_lead(discovery, a) && !may_lead(discovery, b);
+}
+
+/* Behind a forwarded port, a node's registered address would only cost a timeout. */
+static bool is_redundant(const struct ctl_discovery *discovery,
+                         const struct ctl_candidate *candidate) {
+    for (int i = 0; !candidate->is_listed && i < discovery->candidate_count; i++) {
+        const struct ctl_candidate *other = &discovery->candidates[i];
+        if (other->is_visited && !other->failed_ms && other->node == candidate->node)
+            return true;
+    }
+    return false;
 }
 
 static struct ctl_candidate *next_candidate(struct ctl_discovery *discovery) {
     struct ctl_candidate *best = NULL;
     for (int i = 0; i < discovery->candidate_count; i++) {
         struct ctl_candidate *candidate = &discovery->candidates[i];
-        if (!candidate->is_visited && (!best || is_better(discovery, candidate, best)))
+        if (!candidate->is_visited && !is_redundant(discovery, candidate) &&
+            (!best || is_better(discovery, candidate, best)))
             best = candidate;
     }
     return best;
@@ -103,7 +126,9 @@ static struct ctl_candidate *next_candidate(struct ctl_discovery *discovery) {
 /* Returns the node's status, or NULL after describing the failure in `problem`. */
 static json_t *request_status(struct ctl_discovery *discovery, const char *address) {
     char *body = NULL;
-    const long code = ctl_http(address, "GET", "/v1/status", &body);
+    const uint32_t timeout_ms =
+        discovery->candidate_count > 1 ? CTL_PROBE_TIMEOUT_MS : CTL_STALL_TIMEOUT_MS;
+    const long code = ctl_http_wait(address, "GET", "/v1/status", timeout_ms, &body);
     json_t *status = code == 200 && body ? json_loads(body, 0, NULL) : NULL;
     if (status && !discovery->cluster_id)
         discovery->cluster_id = ctl_number(status, "clusterId");
@@ -207,7 +232,10 @@ bool ctl_discovery_is_one_cluster(const struct ctl_options *options) {
     const char *first = NULL;
     uint64_t first_id = 0;
     for (int i = 0; options->node_count > 1 && i < options->node_count; i++) {
-        json_t *status = ctl_http_json(options->nodes[i], "/v1/status");
+        char *body = NULL;
+        (void)ctl_http_wait(options->nodes[i], "GET", "/v1/status", CTL_PROBE_TIMEOUT_MS, &body);
+        json_t *status = body ? json_loads(body, 0, NULL) : NULL;
+        free(body);
         const uint64_t id = ctl_number(status, "clusterId");
         json_decref(status);
         if (!first_id) {
@@ -224,42 +252,76 @@ bool ctl_discovery_is_one_cluster(const struct ctl_options *options) {
     return true;
 }
 
-/* Visits every node. Returns those that responded; none if the membership has never changed. */
-static uint8_t survey(struct ctl_discovery *discovery) {
+/* Returns a copy that lasts as long as the process. */
+static const char *intern(const char *address) {
+    static json_t *addresses;
+    if (!addresses)
+        addresses = ctl_must(json_object());
+    if (!json_object_get(addresses, address))
+        (void)json_object_set_new_nocheck(addresses, address, json_string_nocheck(address));
+    return json_string_value(ctl_must(json_object_get(addresses, address)));
+}
+
+const char *ctl_discovery_leader_address(const struct ctl_options *options) {
+    struct ctl_discovery discovery;
+    ctl_discovery_open(&discovery, options);
+    const char *address = ctl_discovery_find_leader(&discovery) ? intern(discovery.address) : NULL;
+    ctl_discovery_close(&discovery);
+    return address;
+}
+
+/* Visits every node once, and returns those that responded. */
+static uint8_t survey(struct ctl_discovery *discovery, bool *ret_has_leader) {
     uint8_t responded = 0;
+    *ret_has_leader = false;
     for (int i = 0; i < discovery->candidate_count; i++) {
         struct ctl_candidate *candidate = &discovery->candidates[i];
-        if (candidate->node >= 0 && wire_nodes_have(responded, (uint32_t)candidate->node))
+        if (is_redundant(discovery, candidate))
             continue;
-        (void)visit(discovery, candidate);
+        *ret_has_leader |= visit(discovery, candidate);
         if (candidate->failed_ms || candidate->node < 0 || candidate->node >= WIRE_NODES_MAX)
             continue;
-        if (!ctl_number(json_object_get(discovery->status, "membership"), "generation"))
-            return 0;
+
+        /* Another member's loopback address may lead back to a node that is already counted. */
+        if (!candidate->is_listed && wire_nodes_have(responded, (uint32_t)candidate->node))
+            candidate->failed_ms = clock_now_ms();
         responded |= wire_node_bit((uint32_t)candidate->node);
     }
     return responded;
 }
 
-void ctl_discovery_follow_members(struct ctl_options *options, bool only_ready) {
-    static struct ctl_discovery discovery;
-    static struct ctl_options given;
-    given = *options;
-    given.config = NULL; /* no etcd */
-    ctl_discovery_open(&discovery, &given);
-    const uint8_t responded = survey(&discovery);
-    const uint8_t members = ctl_membership_of_status(discovery.status);
+bool ctl_discovery_follow_members(struct ctl_options *options) {
+    const enum ctl_follows follows = options->command->follows;
+    const bool is_change = follows == CTL_FOLLOWS_READY || follows == CTL_FOLLOWS_ALL;
+    if (follows == CTL_FOLLOWS_NONE || (follows == CTL_FOLLOWS_TABLE && options->json) ||
+        (uses_etcd(options) && !options->given_nodes))
+        return true;
+    if (is_change && !ctl_discovery_is_one_cluster(options))
+        return false;
+
+    struct ctl_discovery discovery;
+    bool has_leader;
+    ctl_discovery_open(&discovery, options);
+    const uint8_t responded = survey(&discovery, &has_leader);
+    const bool all_respond =
+        responded && !(ctl_membership_of_status(discovery.status) & ~responded);
+    const bool has_changed =
+        ctl_number(json_object_get(discovery.status, "membership"), "generation") > 0;
     ctl_discovery_close(&discovery);
-    if (!responded)
-        return;
+
+    /* If every member responds, a silent address is that of a removed node. */
+    const bool drops_silent = is_change && has_changed && all_respond;
+    /* During a failover no node is ready, and any may become the leader. */
+    const bool needs_ready = follows == CTL_FOLLOWS_READY && has_leader;
     options->node_count = 0;
     for (int i = 0; i < discovery.candidate_count && options->node_count < CTL_NODES_MAX; i++) {
         const struct ctl_candidate *candidate = &discovery.candidates[i];
         const bool responds = candidate->is_visited && !candidate->failed_ms;
-        const bool is_kept = i < given.node_count
-                                 ? responds || (members & ~responded)
-                                 : responds && (candidate->is_ready || !only_ready);
+        const bool is_kept = candidate->is_listed
+                                 ? responds || !drops_silent
+                                 : responds && (candidate->is_ready || !needs_ready);
         if (is_kept)
-            options->nodes[options->node_count++] = candidate->address;
+            options->nodes[options->node_count++] = intern(candidate->address);
     }
+    return true;
 }

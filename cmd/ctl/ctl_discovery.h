@@ -18,6 +18,7 @@ struct ctl_candidate {
     char address[CTL_ADDRESS_BYTES];
     int node;           /* -1: unknown */
     uint64_t failed_ms; /* when the last request failed; 0: it succeeded, or there was none */
+    bool is_listed;     /* in the options */
     bool is_ready;
     bool is_visited; /* in the current search */
 };
@@ -52,10 +53,12 @@ bool ctl_discovery_is_worth_retrying(const struct ctl_discovery *discovery);
  * two clusters, as it may once the address of a removed node is reused. */
 bool ctl_discovery_is_one_cluster(const struct ctl_options *options);
 
-/* For commands that act on a whole cluster. If its membership has ever changed, --admin may be outdated,
- * so this appends the members that it lacks and that respond; with `only_ready`, those that are not
- * catching up. If all members respond, it also drops the addresses that do not. The new addresses are in
- * static storage. */
-void ctl_discovery_follow_members(struct ctl_options *options, bool only_ready);
+/* Searches once. Returns NULL, or an address that stays valid. */
+const char *ctl_discovery_leader_address(const struct ctl_options *options);
+
+/* Appends the members that the options lack and that respond, as the command's `follows` asks. For a
+ * command that changes the cluster, it also drops the addresses of removed nodes, and returns
+ * ctl_discovery_is_one_cluster. The addresses stay valid. */
+bool ctl_discovery_follow_members(struct ctl_options *options);
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
 
@@ -18,6 +19,7 @@
 #define SNAPSHOT_FAILURES 3 /* a single one may be transient */
 
 struct watch {
+    const struct ctl_options *options;
     const char *node;
     uint64_t target_seq;                  /* the dump must reach this epoch */
     uint64_t failures, snapshot_failures; /* the node's counters before the request */
@@ -27,11 +29,8 @@ struct watch {
 enum progress { RUNNING, STORED, FAILED };
 
 static bool ask(struct watch *w) {
-    char *body = NULL;
-    bool accepted = ctl_http(w->node, "POST", "/v1/dump", &body) == 202;
-    if (!accepted)
-        fprintf(stderr, "maroonctl: %s: %s\n", w->node, ctl_message(body));
-    free(body);
+    const bool accepted =
+        ctl_admin_run(w->options, &(struct ctl_admin_command){.path = "/v1/dump", .node = w->node});
     w->asked_ms = clock_now_ms();
     return accepted;
 }
@@ -99,7 +98,7 @@ static int wait_for_dump(struct watch *w) {
 
 int ctl_dump_now(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
-    struct watch w = {.target_seq = 1};
+    struct watch w = {.options = options, .target_seq = 1};
     bool accepted = false;
     (void)ctl_statuses(options, statuses);
     for (int i = 0; i < options->node_count; i++)

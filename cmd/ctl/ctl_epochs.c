@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
+#include "ctl/ctl_http.h"
 
 #define SHOWN 20
 #define WAIT_MS 20000
@@ -81,7 +82,7 @@ int ctl_epochs(const struct ctl_options *options) {
         return follow(options);
     snprintf(path, sizeof path, "/v1/epochs?limit=%" PRIu64,
              options->count ? options->count : SHOWN);
-    json_t *answer = ask(options, path, 3000);
+    json_t *answer = ask(options, path, CTL_STALL_TIMEOUT_MS);
     if (!answer)
         return 1;
     if (options->json) {

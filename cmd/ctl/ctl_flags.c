@@ -117,7 +117,8 @@ const struct ctl_flag ctl_flags[] = {
     {KEY("--segment-bytes", NONE), .value = "SIZE", .text = "Size of each journal file."},
 
     {KEY("--admin", NODES), .value = "HOST:PORT,...",
-     .text = "Admin addresses of the nodes. The default is $MAROON_ADMIN, or 127.0.0.1:9100."},
+     .text = "Admin addresses of one or more nodes; maroonctl finds the others. The default is "
+             "$MAROON_ADMIN, or 127.0.0.1:9100."},
     {.name = "--to",
      .kind = CTL_FLAG_NODES,
      .set = CTL_SET_NODES,

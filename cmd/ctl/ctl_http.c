@@ -11,8 +11,8 @@
 #define ANSWER_MAX_BYTES (16u << 20)
 #define TOKEN_MAX_BYTES 900
 #define STATUS_PATH "/v1/status"
-#define TIMEOUT_MS 3000
-#define POST_JSON_TIMEOUT_MS 10000
+#define SMALL_BODY_BYTES 1024
+#define SERVERS_MAX 128 /* the members of all partitions */
 #define SEND_TIMEOUT_MS 60000
 
 static char admin_token[TOKEN_MAX_BYTES + 1];
@@ -22,7 +22,10 @@ void ctl_http_authorize(const char *token) {
 }
 
 long ctl_http(const char *address, const char *method, const char *path, char **ret_body) {
-    return ctl_http_wait(address, method, path, TIMEOUT_MS, ret_body);
+    /* Wait out a stall, but only once: commands poll, and the server may be gone. */
+    const uint32_t timeout_ms =
+        ctl_http_timed_out(address) ? CTL_PROBE_TIMEOUT_MS : CTL_STALL_TIMEOUT_MS;
+    return ctl_http_wait(address, method, path, timeout_ms, ret_body);
 }
 
 json_t *ctl_http_json(const char *address, const char *path) {
@@ -34,10 +37,10 @@ json_t *ctl_http_json(const char *address, const char *path) {
 
 static struct server {
     char address[208];
-    bool is_node, reported;
+    bool is_node, was_node, timed_out, reported;
     enum ctl_obstacle obstacle;
     char failure[CTL_TLS_MESSAGE_BYTES]; /* the last one that was reported */
-} servers[2 * CTL_NODES_MAX];
+} servers[SERVERS_MAX];
 
 static struct server *server_at(const char *address) {
     struct server *server = servers, *last = servers + sizeof servers / sizeof *servers - 1;
@@ -61,6 +64,14 @@ bool ctl_http_was_denied(void) {
 
 enum ctl_obstacle ctl_http_obstacle(const char *address) {
     return server_at(address)->obstacle;
+}
+
+bool ctl_http_timed_out(const char *address) {
+    return server_at(address)->timed_out;
+}
+
+bool ctl_http_was_node(const char *address) {
+    return server_at(address)->was_node;
 }
 
 const char *ctl_http_no_node(const char *otherwise) {
@@ -121,6 +132,7 @@ static long transfer(const char *address, const char *path, char **ret_body) {
     const char *why = http_handle_error(&handle, code);
     enum ctl_obstacle handshake = ctl_tls_explain(code, why, message);
     server_at(address)->obstacle = code ? handshake : obstacle_of(status);
+    server_at(address)->timed_out = code == CURLE_OPERATION_TIMEDOUT;
     if (handshake != CTL_OBSTACLE_NONE) {
         report_failure(address, message);
         *ret_body = strdup("no TLS connection");
@@ -174,6 +186,7 @@ static long identify(struct server *server, uint32_t timeout_ms, char **ret_body
     server->is_node =
         status == 200 && (json_object_get(answer, "execSeq") ||
                           (json_object_get(answer, "node") && json_object_get(answer, "role")));
+    server->was_node |= server->is_node;
     json_decref(answer);
     if (!status || server->is_node || is_refusal)
         return status;
@@ -221,15 +234,8 @@ long ctl_http_wait(const char *address, const char *method, const char *path, ui
 
 long ctl_http_send(const char *address, const char *path, const void *bytes, size_t count,
                    char **ret_body) {
-    return call(address, "POST", path, SEND_TIMEOUT_MS, bytes, count, ret_body);
-}
-
-long ctl_http_post_json(const char *address, const char *path, const json_t *request,
-                        char **ret_body) {
-    char *text = ctl_must(json_dumps(request, JSON_COMPACT));
-    long status = call(address, "POST", path, POST_JSON_TIMEOUT_MS, text, strlen(text), ret_body);
-    free(text);
-    return status;
+    const uint32_t timeout_ms = count > SMALL_BODY_BYTES ? SEND_TIMEOUT_MS : CTL_STALL_TIMEOUT_MS;
+    return call(address, "POST", path, timeout_ms, bytes, count, ret_body);
 }
 
 struct sink {

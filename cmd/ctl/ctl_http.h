@@ -9,16 +9,21 @@
 
 #include "ctl/ctl_tls.h"
 
+/* Long enough to outlast a stall of the node. */
+#define CTL_STALL_TIMEOUT_MS 10000
+/* For a request that another node could serve as well. */
+#define CTL_PROBE_TIMEOUT_MS 3000
+
+/* Whether a node has ever responded to this process at this address. */
+bool ctl_http_was_node(const char *address);
+
 /* Of the last call to this address. */
 enum ctl_obstacle ctl_http_obstacle(const char *address);
+bool ctl_http_timed_out(const char *address);
 
 /* The last line of a command that could use no node: that access was refused, that TLS failed, or
  * `otherwise`. */
 const char *ctl_http_no_node(const char *otherwise);
-
-/* Posts a small request to a node. Returns as ctl_http does. */
-long ctl_http_post_json(const char *address, const char *path, const json_t *request,
-                        char **ret_body);
 
 /* Reads only the first `count` bytes of a file from a node, and its length. Returns as ctl_http_file does. */
 long ctl_http_peek(const char *address, const char *path, void *ret_bytes, size_t count,

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "ctl/ctl.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_member.h"
 
 /* Prints what each node lacks. Returns whether the cluster waits for it. */
 static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
@@ -18,6 +20,7 @@ static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_
         is_damaged |= damage != NULL;
         is_serving |= statuses[i] && !damage && !strcmp(ctl_text(statuses[i], "role"), "leader");
     }
+    ctl_member_print_missing(statuses);
     if (is_damaged && !is_serving)
         return true;
     fprintf(stderr, "maroonctl: nothing was changed: %s\n",
@@ -49,15 +52,6 @@ static bool show_rest(json_t *statuses[CTL_NODES_MAX]) {
     return dump_seq <= last_seq;
 }
 
-static bool tell(const char *node) {
-    char *body = NULL;
-    const long status = ctl_http(node, "POST", "/v1/accept-loss", &body);
-    if (status != 202)
-        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", node, status, ctl_line(body));
-    free(body);
-    return status == 202;
-}
-
 int ctl_accept_loss(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
     (void)ctl_statuses(options, statuses);
@@ -65,7 +59,9 @@ int ctl_accept_loss(const struct ctl_options *options) {
                            ctl_agreed(options, "Give up all later epochs?");
     bool is_done = is_agreed;
     for (int i = 0; is_agreed && i < options->node_count; i++)
-        is_done &= !statuses[i] || tell(options->nodes[i]);
+        is_done &= !statuses[i] ||
+                   ctl_admin_run(options, &(struct ctl_admin_command){.path = "/v1/accept-loss",
+                                                                      .node = options->nodes[i]});
     ctl_statuses_free(statuses);
     if (is_done)
         printf("the nodes continue with the newest log that they have\n");

@@ -7,9 +7,9 @@
 
 #include "common/clock.h"
 #include "common/decimal.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_discovery.h"
-#include "ctl/ctl_http.h"
 #include "ctl/ctl_member_plan.h"
 #include "ctl/ctl_progress.h"
 #include "proto/wire_members.h"
@@ -124,13 +124,13 @@ void ctl_member_print_missing(json_t *statuses[CTL_NODES_MAX]) {
             ctl_number(json_object_get(statuses[i], "membership"), "generation");
         if (statuses[i] && ctl_number(statuses[i], "node") < WIRE_NODES_MAX)
             shown |= wire_node_bit((uint32_t)ctl_number(statuses[i], "node"));
-        if (generation > newest) {
+        if (statuses[i] && generation >= newest) {
             newest = generation;
             members = ctl_membership_of_status(statuses[i]);
         }
     }
     if (members & ~shown)
-        printf("members not shown: %s; see `maroonctl member list`\n",
+        printf("members that did not respond: %s; see `maroonctl member list`\n",
                ctl_nodes_text(members & (uint8_t)~shown, names));
 }
 
@@ -165,43 +165,32 @@ static void announce(struct change *change) {
     (void)fflush(stdout);
 }
 
-static bool is_transient(const struct change *change, const char *reason) {
-    static const char *const reasons[] = {"not_leader",  "busy", "conflict", "is_leader",
-                                          "unrecovered", "lags", "silent"};
-    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
-        if (!strcmp(reason, reasons[i]))
-            return true;
-    /* A node's zone is unknown until it starts. */
-    return !strcmp(reason, "zones") && (change->step.awaited & change->now.unstarted);
-}
-
 static enum outcome request_step(struct change *change) {
     const struct ctl_member_step *step = &change->step;
     const char *leader = change->discovery.address;
-    char generation[24], *body = NULL;
+    char generation[24];
     snprintf(generation, sizeof generation, "%" PRIu64, change->now.generation);
     json_t *request =
         ctl_must(json_pack("{s:s, s:o, s:o, s:i, s:b}", "generation", generation, "members",
                            ctl_nodes_json(step->members), "voters", ctl_nodes_json(step->voters),
                            "quorum", step->quorum, "force", change->options->force));
-    const long status = ctl_http_post_json(leader, "/v1/members", request, &body);
-    json_t *response = body ? json_loads(body, 0, NULL) : NULL;
-    const bool is_pending = status == 202 || status == 0 || status == 503 ||
-                            (status == 409 && is_transient(change, ctl_text(response, "reason")));
-    if (status == 202)
-        (void)because(change, PENDING, "the leader accepted the change, but has not committed it");
-    else if (status == 409)
-        (void)because(change, PENDING, ctl_message(body));
-    else
-        snprintf(change->reason, sizeof change->reason, "%s: %s", leader, ctl_message(body));
-    if (!strcmp(ctl_text(response, "reason"), "is_leader")) {
-        free(body);
-        (void)ctl_http(leader, "POST", "/v1/handover", &body);
-    }
+    char *body = ctl_must(json_dumps(request, JSON_COMPACT));
+    const struct ctl_response response = ctl_admin_post(leader, "/v1/members", body, strlen(body));
     free(body);
-    json_decref(response);
     json_decref(request);
-    return is_pending ? PENDING : FAILED;
+
+    if (response.reason == ADMIN_ACCEPTED)
+        return because(change, PENDING, "the leader accepted the change, but has not committed it");
+    if (response.reason == ADMIN_IS_LEADER) {
+        (void)ctl_admin_post(leader, "/v1/handover", NULL, 0);
+        return because(change, PENDING, response.message);
+    }
+
+    /* A node's zone is unknown until it starts. */
+    const bool awaits_zone =
+        response.reason == ADMIN_ZONES && (step->awaited & change->now.unstarted);
+    snprintf(change->reason, sizeof change->reason, "%.207s: %s", leader, response.message);
+    return awaits_zone || admin_reason_is_transient(response.reason) ? PENDING : FAILED;
 }
 
 static enum outcome advance(struct change *change) {

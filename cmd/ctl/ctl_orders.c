@@ -6,22 +6,39 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/codes.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_http.h"
 
-#define PAUSE_LEAST_US 2000
-#define PAUSE_US 50000
-#define NO_LEADER_S 30
-#define ASK_US 1000000
+#define CATCH_UP_MS 2000
+#define CATCH_UP_POLL_US 10000
+
+static void list_node(struct ctl_listed *listed, const char *address) {
+    const int index = listed->count++;
+    json_t *node = ctl_http_json(address, "/v1/applications");
+    listed->addresses[index] = address;
+    listed->nodes[index] = node;
+    if (node && listed->answered++ == 0)
+        listed->best = index;
+    if (json_is_true(json_object_get(node, "leads")))
+        listed->best = listed->leader = index;
+}
 
 void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed) {
-    *ret_listed = (struct ctl_listed){.count = options->node_count, .leader = -1};
-    for (int i = 0; i < options->node_count; i++) {
-        json_t *node = ctl_http_json(options->nodes[i], "/v1/applications");
-        ret_listed->nodes[i] = node;
-        ret_listed->answered += node != NULL;
-        if (json_is_true(json_object_get(node, "leads")))
-            ret_listed->leader = i;
-    }
+    *ret_listed = (struct ctl_listed){.leader = -1};
+    for (int i = 0; i < options->node_count; i++)
+        list_node(ret_listed, options->nodes[i]);
+    if (ret_listed->leader >= 0 || !ret_listed->answered || ret_listed->count == CTL_NODES_MAX)
+        return;
+
+    /* The leader may have been down or stalled when the command started. */
+    const char *leader = ctl_discovery_leader_address(options);
+    for (int i = 0; leader && i < options->node_count; i++)
+        if (!strcmp(leader, options->nodes[i]))
+            return;
+    if (leader)
+        list_node(ret_listed, leader);
 }
 
 void ctl_list_free(struct ctl_listed *listed) {
@@ -59,7 +76,7 @@ bool ctl_list_complete(const json_t *version) {
     return version && strcmp(ctl_text(version, "status"), "coming") != 0;
 }
 
-uint64_t ctl_stalled_s(struct ctl_stall *stall, const struct ctl_listed *listed) {
+uint64_t ctl_list_progress(const struct ctl_listed *listed) {
     uint64_t progress = 0;
     for (int i = 0; i < listed->count; i++) {
         size_t place;
@@ -67,6 +84,11 @@ uint64_t ctl_stalled_s(struct ctl_stall *stall, const struct ctl_listed *listed)
         json_array_foreach(json_object_get(listed->nodes[i], "applications"), place, version)
             progress += ctl_number(version, "progress") + ctl_number(version, "receivedBytes");
     }
+    return progress;
+}
+
+uint64_t ctl_stalled_s(struct ctl_stall *stall, const struct ctl_listed *listed) {
+    const uint64_t progress = ctl_list_progress(listed);
     if (!stall->since_ms || progress != stall->progress)
         *stall = (struct ctl_stall){clock_now_ms(), progress};
     return (clock_now_ms() - stall->since_ms) / 1000;
@@ -91,16 +113,57 @@ static json_t *outcome_of(const struct ctl_listed *listed, uint64_t nonce) {
     return NULL;
 }
 
-/* False: it will never be taken. */
-static bool ask(const struct ctl_options *options, int leader, const char *path) {
-    char *body = NULL;
-    long status = ctl_http(options->nodes[leader], "POST", path, &body);
-    bool again = status == 202 || status == 0 || status == 503 ||
-                 (status == 409 && strstr(ctl_message(body), "does not lead"));
-    if (!again)
-        fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[leader], ctl_message(body));
-    free(body);
-    return again;
+struct order {
+    uint64_t nonce;
+    uint64_t sent_seq; /* the command can only run after this epoch */
+    json_t *outcome;
+};
+
+/* The cluster recognizes only its last nonces. If all are newer than the command, it may have run and been
+ * forgotten, and a retry would run it again. */
+static bool may_be_forgotten(const struct order *order, const json_t *node) {
+    const json_t *outcomes = json_object_get(node, "orders");
+    size_t newer = 0;
+    for (size_t i = 0; i < json_array_size(outcomes); i++)
+        newer += ctl_number(json_array_get(outcomes, i), "epoch") > order->sent_seq;
+    return newer >= CODES_OUTCOMES_MAX;
+}
+
+static enum ctl_admin_state check_order(void *context, struct ctl_admin_attempt *attempt) {
+    struct order *order = context;
+    struct ctl_listed listed;
+    ctl_list(attempt->options, &listed);
+    const json_t *node = listed.nodes[listed.best];
+    enum ctl_admin_state state = listed.leader >= 0 ? CTL_ADMIN_SEND : CTL_ADMIN_WAIT;
+
+    attempt->progress = ctl_list_progress(&listed);
+    order->outcome = outcome_of(&listed, order->nonce);
+    if (order->outcome) {
+        state = CTL_ADMIN_DONE;
+    } else if (!attempt->may_have_arrived) {
+        order->sent_seq = ctl_number(node, "execSeq");
+        state = CTL_ADMIN_SEND;
+    } else if (may_be_forgotten(order, node)) {
+        fputs("maroonctl: the outcome is unknown, because too many other commands ran meanwhile; "
+              "check whether the command took effect before you repeat it\n",
+              stderr);
+        state = CTL_ADMIN_FAILED;
+    }
+    ctl_list_free(&listed);
+    return state;
+}
+
+/* The operator's next command reads from the first address, and should see this one's effect. */
+static void wait_for_first_node(const struct ctl_options *options, uint64_t seq) {
+    const uint64_t deadline_ms = clock_now_ms() + CATCH_UP_MS;
+    while (!ctl_http_timed_out(options->nodes[0]) && clock_now_ms() < deadline_ms) {
+        json_t *node = ctl_http_json(options->nodes[0], "/v1/applications");
+        const bool lags = node && ctl_number(node, "execSeq") < seq;
+        json_decref(node);
+        if (!lags)
+            return;
+        (void)usleep(CATCH_UP_POLL_US);
+    }
 }
 
 enum ctl_ordered ctl_order(const struct ctl_options *options, const char *path, uint64_t nonce) {
@@ -109,34 +172,18 @@ enum ctl_ordered ctl_order(const struct ctl_options *options, const char *path, 
 
 enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *path, uint64_t nonce,
                                 char **ret_message) {
-    json_t *outcome = NULL;
-    useconds_t pause_us = PAUSE_LEAST_US; /* most are done at once */
-    uint64_t waited_us = 0, asked_us = 0;
-    struct ctl_stall stall = {0};
-    for (bool first = true, stalled = false; !stalled && !outcome; first = false) {
-        struct ctl_listed listed;
-        ctl_list(options, &listed);
-        stalled =
-            ctl_stalled_s(&stall, &listed) >= (listed.leader >= 0 ? CTL_STALL_S : NO_LEADER_S);
-        outcome = outcome_of(&listed, nonce);
-        bool asks = !outcome && listed.leader >= 0 && (first || waited_us >= asked_us + ASK_US);
-        bool goes_on = !asks || ask(options, listed.leader, path);
-        asked_us = asks ? waited_us : asked_us;
-        ctl_list_free(&listed);
-        if (!goes_on)
-            return CTL_REFUSED;
-        if (!outcome)
-            (void)usleep(pause_us);
-        waited_us += pause_us;
-        pause_us = pause_us < PAUSE_US / 2 ? 2 * pause_us : PAUSE_US;
-    }
-    bool done = outcome && !strcmp(ctl_said(outcome, "code"), "ok");
-    bool later = outcome && !strcmp(ctl_said(outcome, "code"), "unavailable");
-    if (!outcome)
-        fprintf(stderr,
-                "maroonctl: the command has no result, and makes no progress; check that --admin "
-                "includes the leader\n");
-    else if (!done && !later)
+    struct order order = {.nonce = nonce};
+    const struct ctl_admin_command command = {
+        .path = path, .check = check_order, .context = &order, .wait_s = CTL_STALL_S};
+    if (!ctl_admin_run(options, &command))
+        return CTL_REFUSED;
+
+    json_t *outcome = order.outcome;
+    const bool done = !strcmp(ctl_said(outcome, "code"), "ok");
+    const bool later = !strcmp(ctl_said(outcome, "code"), "unavailable");
+    if (done)
+        wait_for_first_node(options, ctl_number(outcome, "epoch"));
+    else if (!later)
         fprintf(stderr, "maroonctl: refused: %s\n", ctl_said(outcome, "message"));
     if (done && ret_message)
         *ret_message = strdup(ctl_said(outcome, "message"));

@@ -19,7 +19,6 @@ static const struct supported {
 struct partition {
     struct config config;
     struct ctl_options options;
-    char addresses[CTL_NODES_MAX][CTL_ADDRESS_BYTES];
     char token[ADMIN_TOKEN_BYTES];
     uint64_t known_count, span_s; /* its settings `partitions` and `idempotency-span-s` */
 };
@@ -41,15 +40,6 @@ static void use_credentials(const struct config *config, const char *token) {
     ctl_http_close();
     ctl_http_authorize(token);
     ctl_tls_use(config->identity_file);
-}
-
-static bool find_members(struct ctl_options *options) {
-    if (options->command->follows == CTL_FOLLOWS_NONE)
-        return true;
-    if (!ctl_discovery_is_one_cluster(options))
-        return false;
-    ctl_discovery_follow_members(options, options->command->follows == CTL_FOLLOWS_READY);
-    return true;
 }
 
 /* ---- the files ---- */
@@ -100,12 +90,8 @@ static bool identify(struct partition *partition) {
     struct ctl_options *options = &partition->options;
     const char *file = partition->config.config_file;
     use_credentials(&partition->config, partition->token);
-    if (!find_members(options))
+    if (!ctl_discovery_follow_members(options))
         return false;
-    for (int i = 0; i < options->node_count; i++) { /* the next search reuses their storage */
-        snprintf(partition->addresses[i], CTL_ADDRESS_BYTES, "%s", options->nodes[i]);
-        options->nodes[i] = partition->addresses[i];
-    }
     partition->known_count = ctl_setting(options, "partitions");
     partition->span_s = ctl_setting(options, "idempotency-span-s");
     const uint64_t number = ctl_setting(options, "partition");
@@ -256,5 +242,5 @@ int ctl_partitions_run(struct ctl_options *options) {
     if (!read_token(options->config, token))
         return 2;
     use_credentials(options->config, token);
-    return find_members(options) ? options->command->run(options) : 1;
+    return ctl_discovery_follow_members(options) ? options->command->run(options) : 1;
 }

@@ -122,7 +122,8 @@ static void find_unknown(struct verdict *verdict, const struct ctl_options *opti
         char subject[16];
         snprintf(subject, sizeof subject, "node %" PRIu32, node);
         if ((members & ~seen) >> node & 1)
-            list(verdict->unknown, subject, "%s was not asked: list all nodes in --admin", subject);
+            list(verdict->unknown, subject,
+                 "%s was not asked: start it, or add its address to --admin", subject);
     }
 }
 

@@ -3,17 +3,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/decimal.h"
 #include "common/text.h"
 #include "controlplane/arbiter/budget.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_task.h"
-
-#define TRIES 100
-#define PAUSE_US 100000
-#define PATIENT_TRIES 50
 
 /* /v1/settings of a node; NULL, and why on stderr. */
 static json_t *settings_of(const char *node) {
@@ -122,36 +118,6 @@ static bool all_can(const struct ctl_options *options, const char *name, uint64_
     return status == 200;
 }
 
-/* Asks the node that leads. */
-static bool order(const struct ctl_options *options, const char *name, uint64_t value) {
-    json_t *statuses[CTL_NODES_MAX];
-    char path[128], *body = NULL;
-    long status = 0;
-    int leader = 0;
-    (void)ctl_statuses(options, statuses);
-    while (leader < options->node_count &&
-           strcmp(ctl_text(statuses[leader], "role"), "leader") != 0)
-        leader++;
-    ctl_statuses_free(statuses);
-    if (leader == options->node_count) {
-        (void)fprintf(stderr,
-                      "maroonctl: none of these nodes is the leader; list all nodes in --admin\n");
-        return false;
-    }
-    snprintf(path, sizeof path, "/v1/set?name=%s&value=%" PRIu64, name, value);
-    status = ctl_http(options->nodes[leader], "POST", path, &body);
-    for (int i = 0; status == 503 && i < PATIENT_TRIES; i++) { /* gateways make room for it */
-        free(body);
-        body = NULL;
-        (void)usleep(PAUSE_US);
-        status = ctl_http(options->nodes[leader], "POST", path, &body);
-    }
-    if (status != 202)
-        (void)fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[leader], ctl_message(body));
-    free(body);
-    return status == 202;
-}
-
 static const json_t *find_setting(const json_t *answer, const char *name) {
     size_t place;
     const json_t *setting;
@@ -172,31 +138,49 @@ uint64_t ctl_setting(const struct ctl_options *options, const char *name) {
     return value;
 }
 
-static bool has_value(const char *node, const char *name, uint64_t value) {
-    json_t *answer = settings_of(node);
-    const json_t *setting = find_setting(answer, name);
-    bool has = setting && ctl_number(setting, "value") == value;
+struct change {
+    const char *name;
+    uint64_t value;
+    bool is_applied; /* by the leader */
+};
+
+/* Returns `if_silent` if the node does not respond. */
+static bool has_value(const char *node, const struct change *change, bool if_silent) {
+    json_t *answer = ctl_http_json(node, "/v1/settings");
+    const json_t *setting = find_setting(answer, change->name);
+    const bool has = answer ? setting && ctl_number(setting, "value") == change->value : if_silent;
     json_decref(answer);
     return has;
 }
 
+/* The request has no nonce, and a second one could undo another operator's change. So once it has been
+ * accepted, only a new leader that lacks the value gets it again. */
+static enum ctl_admin_state check_change(void *context, struct ctl_admin_attempt *attempt) {
+    struct change *change = context;
+    if (attempt->may_have_arrived && !change->is_applied)
+        change->is_applied = has_value(attempt->address, change, false);
+    if (!change->is_applied)
+        return attempt->is_accepted ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
+
+    for (int i = 0; i < attempt->options->node_count; i++)
+        if (!has_value(attempt->options->nodes[i], change, true))
+            return CTL_ADMIN_WAIT;
+    return CTL_ADMIN_DONE;
+}
+
 static int change(const struct ctl_options *options, const char *name, uint64_t value) {
-    if (!order(options, name, value))
+    char path[128];
+    snprintf(path, sizeof path, "/v1/set?name=%s&value=%" PRIu64, name, value);
+    const struct ctl_admin_command command = {
+        .path = path,
+        .check = check_change,
+        .context = &(struct change){.name = name, .value = value},
+        .advice = "a node still has another value; see `maroonctl settings`"};
+    if (!ctl_admin_run(options, &command))
         return 1;
-    int have = 0;
-    for (int i = 0; i < TRIES && have < options->node_count; i++) {
-        (void)usleep(PAUSE_US);
-        for (have = 0; have < options->node_count && has_value(options->nodes[have], name, value);)
-            have++;
-    }
-    if (have < options->node_count)
-        (void)fprintf(stderr,
-                      "maroonctl: %s: the change was accepted, but this node still has another "
-                      "value; see `maroonctl settings`\n",
-                      options->nodes[have]);
-    else
-        printf("%s is %" PRIu64 " now\n", name, value);
-    return have < options->node_count;
+
+    printf("%s is %" PRIu64 " now\n", name, value);
+    return 0;
 }
 
 /* Checks the budget against the cluster, and replaces 0 by the budget for its smallest node. */

@@ -10,6 +10,7 @@
 #include "common/decimal.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_history.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
 
 #define SHOWN 100
@@ -86,7 +87,7 @@ bool ctl_task_filter(const struct ctl_options *options, const char *method,
 json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool loud) {
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
-        long status = ctl_http_wait(options->nodes[i], "GET", path, 6000, &body);
+        long status = ctl_http_wait(options->nodes[i], "GET", path, CTL_STALL_TIMEOUT_MS, &body);
         json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
         if (!answer && loud)
             fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i],

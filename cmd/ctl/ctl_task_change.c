@@ -261,7 +261,7 @@ static json_t *fetch_newest(const struct ctl_options *options, uint64_t id) {
         if (ctl_number(listed.nodes[i], "execSeq") > ctl_number(listed.nodes[newest], "execSeq"))
             newest = i;
     ctl_list_free(&listed);
-    one.nodes[0] = options->nodes[newest];
+    one.nodes[0] = listed.addresses[newest];
     one.node_count = 1;
     snprintf(path, sizeof path, "/v1/tasks/show?id=%" PRIu64, id);
     return ctl_task_ask(&one, path, false);

@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
 
 #define SHOWN 100
@@ -22,7 +23,7 @@ static bool fetch(const struct ctl_options *options, uint64_t id, json_t **ret_e
     snprintf(path, sizeof path, "/v1/tasks/outside?id=%" PRIu64, id);
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
-        long status = ctl_http_wait(options->nodes[i], "GET", path, 6000, &body);
+        long status = ctl_http_wait(options->nodes[i], "GET", path, CTL_STALL_TIMEOUT_MS, &body);
         *ret_external = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
         free(body);
         if (*ret_external || status == 404)

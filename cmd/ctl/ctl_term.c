@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
+#include "ctl/ctl_admin.h"
+#include "ctl/ctl_member.h"
 
 #define TRIES 50
 
@@ -36,13 +38,8 @@ static int raise(const struct ctl_options *options, json_t *statuses[CTL_NODES_M
     while (!statuses[place])
         place++;
     snprintf(path, sizeof path, "/v1/term-base?to=%" PRIu64, to);
-    char *body = NULL;
-    long status = ctl_http(options->nodes[place], "POST", path, &body);
-    if (status != 202)
-        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", options->nodes[place], status,
-                ctl_line(body));
-    free(body);
-    if (status != 202)
+    if (!ctl_admin_run(options,
+                       &(struct ctl_admin_command){.path = path, .node = options->nodes[place]}))
         return 1;
     for (int i = 0; i < TRIES; i++) {
         usleep(100000);
@@ -68,6 +65,7 @@ static int raise(const struct ctl_options *options, json_t *statuses[CTL_NODES_M
 int ctl_term_base(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
     int answered = ctl_statuses(options, statuses), failed = 0;
+    ctl_member_print_missing(statuses);
     if (!options->raise) {
         for (int i = 0; i < options->node_count; i++)
             if (statuses[i])

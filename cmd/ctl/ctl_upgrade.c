@@ -2,14 +2,11 @@
  * level. A node shuts older programs out in the arbiter, then the leader orders the step. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "common/text.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_admin.h"
 #include "proto/levels.h"
-
-#define TRIES 300
-#define PAUSE_US 100000
 
 struct levels {
     uint64_t level, newest; /* of the cluster; that some program knows. 0: nobody said */
@@ -55,34 +52,31 @@ void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     printf("\n");
 }
 
-static bool ask(const char *node) {
-    char *body = NULL;
-    long status = ctl_http(node, "POST", "/v1/upgrade", &body);
-    if (status != 202)
-        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", node, status, ctl_line(body));
-    free(body);
-    return status == 202;
+static enum ctl_admin_state check_step(void *context, struct ctl_admin_attempt *attempt) {
+    const struct levels *before = context;
+    json_t *status = ctl_http_json(attempt->address, "/v1/status");
+    const uint64_t own = ctl_number(status, "level");
+    json_decref(status);
+
+    /* The node derives the next step from its own level, so the others count only if it is down. */
+    const uint64_t level = own ? own : levels_now(attempt->options).level;
+    if (level <= before->level)
+        return attempt->is_accepted ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
+
+    printf("the cluster is now at level %" PRIu64 "\n", level);
+    return CTL_ADMIN_DONE;
 }
 
 /* One level further. */
-static bool step(const struct ctl_options *options, const struct levels *before) {
-    struct levels now = *before;
-    if (!ask(options->nodes[before->place]))
-        return false;
-    for (int i = 0; i < TRIES && now.level <= before->level; i++) {
-        (void)usleep(PAUSE_US);
-        now = levels_now(options);
-    }
-    if (now.level > before->level) {
-        printf("the cluster is now at level %" PRIu64 "\n", now.level);
-        return true;
-    }
-    fprintf(stderr,
-            "maroonctl: %s accepted the upgrade, but the cluster is still at level %" PRIu64
-            " after %d s; check that there is a leader and that etcd responds, and look for "
-            "level_fence in that node's log\n",
-            options->nodes[before->place], before->level, TRIES * PAUSE_US / 1000000);
-    return false;
+static bool step(const struct ctl_options *options, struct levels *before) {
+    const struct ctl_admin_command command = {
+        .path = "/v1/upgrade",
+        .node = options->nodes[before->place],
+        .check = check_step,
+        .context = before,
+        .advice = "check that there is a leader and that etcd responds, and look for level_fence "
+                  "in the nodes' logs"};
+    return ctl_admin_run(options, &command);
 }
 
 static void print_features(uint64_t level) {

@@ -16,7 +16,7 @@ ctl_sources += files('compare/compare_command.c', 'compare/compare_fields.c', 'c
   'compare/compare_match.c', 'compare/compare_observe.c', 'compare/compare_report.c')
 ctl_sources += files('replay/replay.c', 'replay/replay_changed.c', 'replay/replay_trace.c', 'replay/replay_values.c')
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
-ctl_sources += files('ctl_partitions.c')
+ctl_sources += files('ctl_admin.c', 'ctl_partitions.c')
 ctl_sources += files('app/app_config.c', 'app/app_remove.c')
 ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')

@@ -59,7 +59,7 @@ enum admin_reason admin_reason_of(long status, const char *name, const char *mes
     case 404: return ADMIN_NOT_FOUND;
     case 409: return reason_of_phrase(message);
     case 503: return ADMIN_BUSY;
-    default: return ADMIN_REFUSED;
+    default: return ADMIN_REFUSED; /* an HTTP status */
     }
 }
 

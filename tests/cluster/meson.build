@@ -109,6 +109,7 @@ foreach name, scenario : {
   'app_changes': ['applications/app_changes.py', 400, []],
   'app_versions': ['applications/app_versions.py', 400, []],
   'many_versions': ['applications/many_versions.py', 600, []],
+  'one_address': ['operations/one_address.py', 400, []],
   'ctl_output': ['operations/ctl_output.py', 400, []],
   'schema_limits': ['applications/schema_limits.py', 600, []],
   'languages': ['applications/languages.py', 900, []],

@@ -22,7 +22,7 @@ static int show(const struct ctl_options *options, const char *path) {
     struct ctl_listed listed;
     ctl_list(options, &listed);
     if (listed.leader > 0) {
-        leader_first.nodes[0] = options->nodes[listed.leader];
+        leader_first.nodes[0] = listed.addresses[listed.leader];
         leader_first.nodes[listed.leader] = options->nodes[0];
     }
     ctl_list_free(&listed);

@@ -36,18 +36,15 @@ static json_t *contents_of(const struct ctl_options *options, const char *escape
     struct ctl_listed listed;
     json_t *contents = NULL;
     ctl_list(options, &listed);
-    int from = listed.leader;
-    for (int i = 0; from < 0 && i < listed.count; i++)
-        from = listed.nodes[i] ? i : from;
-    if (from < 0)
+    if (!listed.answered)
         fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
                 ctl_http_no_node("no node answers"));
-    else if (!level_has((uint32_t)ctl_number(listed.nodes[from], "level"), FEATURE_REMOVAL))
+    else if (!level_has((uint32_t)ctl_number(listed.nodes[listed.best], "level"), FEATURE_REMOVAL))
         fputs("maroonctl: removing an application needs cluster level 8; run `maroonctl upgrade`\n",
               stderr);
     else
-        contents = fetch_contents(options->nodes[from], escaped_name,
-                                  ctl_number(listed.nodes[from], "execSeq"));
+        contents = fetch_contents(listed.addresses[listed.best], escaped_name,
+                                  ctl_number(listed.nodes[listed.best], "execSeq"));
     ctl_list_free(&listed);
     return contents;
 }

@@ -117,7 +117,7 @@ def check_other_commands(cluster):
     for words in (["status"], ["top", "--count", 1]):
         lines = ctl(admin, *words).splitlines()
         assert lines[0].split()[-2:] == ["MEMBER", "ZONE"] and lines[1].split()[-2:] == ["voter", "b"], lines
-        assert "members not shown: nodes 2, 4" in lines[2], lines
+        assert [line.split()[0] for line in lines[1:4]] == ["3", "2", "4"], lines
     outdated = ",".join(cluster.admin(index) for index in (0, 2))
     assert "results-kept is 8192 now" in ctl(outdated, "set", "results-kept", 8192)
     assert ctl(outdated, "term-base").count("term_base") == 3

@@ -79,7 +79,7 @@ def lose_the_first_site(cluster):
     cluster.wait_node_ready(4, 120)
     assert "4 of 4 nodes have confirmed" in ctl("cert", "revoke", "stolen", *admin)
     report = ctl("security", "--admin", ",".join(cluster.admin(index) for index in range(3)))
-    assert "node 4 was not asked" in report and "node 3" not in report, report
+    assert cluster.admin(4) in report and "was not asked" not in report and "node 3" not in report, report
     deposit(cluster, 100)
     before = rows(cluster)
     seq, _ = cluster.wait_equal(120, [0, 1, 2, 4])

@@ -72,7 +72,7 @@ def fixed_pages(stack):
         "switch", ["node 0 still has a channel with its old certificate"])
     assert rotation(page(0, "drop"), page(1, "switch")) == ("drop", ["node 1 still has the files of step switch"])
     lines(ask([page(0, "drop"), page(1, "switch")], "--step", "drop"), 1)
-    assert "FAILED node 1 was not asked: list all nodes in --admin" in lines(ask([page(0, "drop")], "--check"), 1)
+    assert "FAILED node 1 was not asked: start it, or add its address to --admin" in lines(ask([page(0, "drop")], "--check"), 1)
     lines(ask([page(0, "drop"), page(1, "drop", reporting=False)], "--check"), 1)
 
     old = [{"protocol": "udp", "address": "10.0.0.9:1", "source": "gateway", "ageMs": 30000, "connected": False}]

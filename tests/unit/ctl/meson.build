@@ -1,5 +1,7 @@
 test('ctl_app_test', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,
   args: [files('test_app_test.py'), maroonctl_exe, meson.project_source_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('ctl_admin', find_program('python3'), suite: 'unit', timeout: 180, args: [files('test_admin.py'), maroonctl_exe],
+  env: {'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.project_source_root() / 'tests/cluster'})
 test('ctl_task', find_program('python3'), suite: 'unit', timeout: 60, args: [files('test_task.py'), maroonctl_exe],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('ctl_app_build', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,

@@ -37,7 +37,8 @@ class Node(http.server.BaseHTTPRequestHandler):
             Node.versions = Node.versions[1:] or Node.versions
             self.send(200, {"leads": True, "level": "8", "uploads": CODE, "orders": Node.orders, "applications": versions})
         else:
-            self.send(200, {"/v1/status": {"execSeq": "40"}, "/v1/applications/plan": {"name": "shop", "plan": []}}[path])
+            self.send(200, {"/v1/status": {"execSeq": "40", "role": "leader"},
+                            "/v1/applications/plan": {"name": "shop", "plan": []}}[path])
 
     def do_POST(self):
         path, _, query = self.path.partition("?")
