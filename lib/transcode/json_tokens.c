@@ -13,6 +13,7 @@
 #define PAIRWISE_KEYS_MAX 24
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define DOUBLED_TOKENS_MAX 65536
+#define REPLACEMENT_CHARACTER 0xfffd
 #define SHOWN_KEY_BYTES 40
 
 static const char NO_MEMORY[] = "no memory for the body";
@@ -106,12 +107,16 @@ static char *parse_escape(char *at, uint32_t *ret_code_point) {
     at = parse_code_unit(at, ret_code_point);
     if (!at || *ret_code_point < 0xd800 || *ret_code_point > 0xdfff)
         return at;
+
+    /* JavaScript writes half a pair when it cuts a string. UTF-8 cannot hold that. */
     uint32_t low = 0;
-    at = parse_code_unit(at, &low);
-    if (*ret_code_point >= 0xdc00 || low < 0xdc00 || low > 0xdfff)
-        return NULL;
+    char *pair_end = parse_code_unit(at, &low);
+    if (!pair_end || *ret_code_point >= 0xdc00 || low < 0xdc00 || low > 0xdfff) {
+        *ret_code_point = REPLACEMENT_CHARACTER;
+        return at;
+    }
     *ret_code_point = 0x10000 + ((*ret_code_point & 0x3ff) << 10 | (low & 0x3ff));
-    return at;
+    return pair_end;
 }
 
 static char *put_utf8(char *to, uint32_t code_point) {

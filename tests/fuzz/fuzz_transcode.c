@@ -51,7 +51,7 @@ static void write_string(struct buffer *out, bool base64) {
         "a",       "b",       "twelve bytes", "\xc3\xa9", "\xf0\x9f\x98\x80",
         "\\n",     "\\\"",    "\\\\",         "\\/",      "\\u0000",
         "\\u0001", "\\u001f", "\\u0061",      "\\u20AC",  "\\ud83d\\ude00",
-        "0",       ","};
+        "0",       ",",       "\\ud83d",      "\\ude00"};
     static const char *const BASE64[] = {"QUJD", "z9", "Y", "+",        "/",
                                          "-",    "_",  "=", "0aZk1bYl", "AZaz09+/bcdefghi"};
     buffer_add_text(out, "\"");
@@ -223,7 +223,8 @@ static void check_protobuf(const struct plan *plan, const uint8_t *bytes, size_t
     free(expected);
 }
 
-/* jansson is the reference, except that it limits numbers and keys, and skips some zero bytes. */
+/* jansson is the reference, except that it limits numbers and keys, refuses lone surrogates, and skips
+ * some zero bytes. */
 static void check_syntax(const char *json, size_t json_bytes, bool accepted) {
     const size_t mark = json_bytes >= 3 && !memcmp(json, "\xef\xbb\xbf", 3) ? 3 : 0;
     json_error_t error;
@@ -235,7 +236,8 @@ static void check_syntax(const char *json, size_t json_bytes, bool accepted) {
         assert(accepted || memchr(json, 0, json_bytes));
     else if (accepted)
         assert(json_error_code(&error) == json_error_numeric_overflow ||
-               json_error_code(&error) == json_error_null_byte_in_key);
+               json_error_code(&error) == json_error_null_byte_in_key ||
+               strstr(error.text, "invalid Unicode"));
     json_decref(reference);
 }
 

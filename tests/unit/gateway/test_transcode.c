@@ -48,6 +48,14 @@ static char *give(const Shapes__V1__Shape *shape) {
     return error ? NULL : json;
 }
 
+static void lone_surrogates_are_replaced(void **state) {
+    (void)state;
+    Shapes__V1__Shape *shape =
+        take("{\"text\":\"\\ude00 \\ud83d\\ud83d\\ude00 \\ud83d\\u0041 \\ud83d\"}");
+    assert_string_equal(shape->text, "\ufffd \ufffd\U0001f600 \ufffdA \ufffd");
+    shapes__v1__shape__free_unpacked(shape, NULL);
+}
+
 static void there_and_back(void **state) {
     (void)state;
     static const char json[] =
@@ -186,7 +194,7 @@ static void hostile_texts(void **state) {
                                         "{\"bigCount\":1,}",
                                         "{'bigCount':1}",
                                         "{\"text\":\"\xff\"}",
-                                        "{\"text\":\"\\ud800\"}",
+                                        "{\"text\":\"\\ud800\\udc0\"}",
                                         "{\"text\":\"a\nb\"}",
                                         "{\"numbers\":[1,",
                                         "{\"bigCount\":99999999999999999999999999",
@@ -307,6 +315,7 @@ static void mutations(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(there_and_back),
+        cmocka_unit_test(lone_surrogates_are_replaced),
         cmocka_unit_test(whole_numbers_have_64_bits_quoted_or_not),
         cmocka_unit_test(strings_cannot_pass_for_numbers),
         cmocka_unit_test(names_nulls_enums_and_oneofs),
