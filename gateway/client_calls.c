@@ -71,32 +71,39 @@ void gateway_keep_marks(struct mrn_gateway *g) {
     g->keeps_marks = true;
 }
 
-static void append_mark(const struct mrn_gateway_answer *answer, struct reason_message *buffer) {
-    const size_t mark_bytes = reason_mark_of(answer->bytes, answer->length_bytes).length_bytes;
-    const size_t room_bytes = sizeof buffer->text - 1 - mark_bytes;
-    const size_t text_bytes = buffer->length_bytes < room_bytes ? buffer->length_bytes : room_bytes;
-    if (mark_bytes == 0)
-        return;
-    buffer->text[text_bytes] = '\0';
-    memcpy(buffer->text + text_bytes + 1, answer->bytes, mark_bytes);
-    buffer->length_bytes = text_bytes + 1 + mark_bytes;
+/* Gives the answer its formatted message, a zero and its mark. Returns their memory. */
+static void *keep_mark(struct mrn_gateway_answer *answer, const void *mark, size_t mark_bytes) {
+    uint8_t *both = malloc(answer->length_bytes + 1 + mark_bytes);
+    if (!both) { /* without its mark, a private message would reach the client */
+        answer->bytes = (const uint8_t *)"the gateway has no memory for the call's error";
+        answer->length_bytes = strlen((const char *)answer->bytes);
+        return NULL;
+    }
+
+    memcpy(both, answer->bytes, answer->length_bytes);
+    both[answer->length_bytes] = '\0';
+    memcpy(both + answer->length_bytes + 1, mark, mark_bytes);
+    answer->bytes = both;
+    answer->length_bytes += 1 + mark_bytes;
+    return both;
 }
 
-void gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
-                            struct reason_message *buffer) {
+void *gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
+                             struct reason_message *buffer) {
     if (answer->code == 0 ||
         !reason_format(answer->code, answer->bytes, answer->length_bytes, buffer))
-        return;
+        return NULL;
     const uint32_t reason = reason_number(answer->bytes, answer->length_bytes);
     answer->no_room =
         answer->code == MRN_CODE_RESOURCE_EXHAUSTED && !buffer->permanent && reason != 0;
-    if (g->keeps_marks)
-        append_mark(answer, buffer);
+    const uint8_t *mark = answer->bytes;
+    const size_t mark_bytes = reason_mark_of(mark, answer->length_bytes).length_bytes;
     answer->bytes = (const uint8_t *)buffer->text;
     answer->length_bytes = buffer->length_bytes;
     /* A method may relay another reason with this code; see mrn_gateway_is_misdirected. */
     answer->permanent = answer->code == MRN_CODE_UNIMPLEMENTED ? reason == REASON_WRONG_PARTITION
                                                                : buffer->permanent;
+    return g->keeps_marks && mark_bytes ? keep_mark(answer, mark, mark_bytes) : NULL;
 }
 
 /* Once for each call; its id is then known outside. */
@@ -107,13 +114,14 @@ void gateway_call_answer(struct mrn_gateway *g, struct call *call,
     call->answered = true;
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    gateway_format_message(g, &told, &message);
+    void *marked = gateway_format_message(g, &told, &message);
     told.user = call->user;
     told.owner_mark = call->query || call->task ? call->owner_mark : retired_mark(g->owner);
     if (call->callback)
         call->callback(call->user, &told);
     else
         put_ready(g, &told);
+    free(marked);
 }
 
 void mrn_gateway_on_late(struct mrn_gateway *g, mrn_gateway_callback callback, void *user) {
@@ -130,7 +138,7 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
                       const struct mrn_gateway_answer *answer) {
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    gateway_format_message(g, &told, &message);
+    void *marked = gateway_format_message(g, &told, &message);
     told.user = g->late_user;
     told.owner_mark = retired_mark(g->owner);
     told.method_key = wire_method_key(call->service, call->method);
@@ -139,6 +147,7 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
         g->late_as(g->late_user, &told, call->caller ? call->caller->bytes : "");
     else
         g->late(g->late_user, &told);
+    free(marked);
 }
 
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error) {

@@ -168,9 +168,9 @@ void gateway_list_push(struct calls *calls, struct call *call);
 struct call *gateway_list_remove(struct calls *calls, struct call *call);
 void gateway_call_answer(struct mrn_gateway *g, struct call *call,
                          const struct mrn_gateway_answer *answer);
-/* Replaces a stored reason with its text, which lives in `buffer`. */
-void gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
-                            struct reason_message *buffer);
+/* Replaces a stored reason with its text, which lives in `buffer` or in the result. The caller frees that. */
+void *gateway_format_message(const struct mrn_gateway *g, struct mrn_gateway_answer *answer,
+                             struct reason_message *buffer);
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 /* Frees a call that is in no list. */
 void gateway_call_free(struct call *call);

@@ -29,8 +29,9 @@ static void answer(void *context, struct watched_read *core,
                                       .bytes = from->bytes,
                                       .length_bytes = from->length_bytes};
     struct reason_message message;
-    gateway_format_message(context, &told, &message);
+    void *marked = gateway_format_message(context, &told, &message);
     watch->callback(watch->user, &told);
+    free(marked);
 }
 
 void gateway_calls_watches_open(struct mrn_gateway *g) {

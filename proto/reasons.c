@@ -186,7 +186,8 @@ bool reason_format(uint32_t code, const void *message, size_t length_bytes,
     struct slice slice = without_mark(message, length_bytes);
     ret_message->permanent = false;
     ret_message->length_bytes = 0;
-    if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT || length_bytes >= REASON_STORED_BYTES)
+    if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT ||
+        length_bytes - reason_mark_of(message, length_bytes).body_bytes >= REASON_STORED_BYTES)
         return false;
     if (take_prefix(&slice, REASON_QUOTE)) {
         append(ret_message, slice);

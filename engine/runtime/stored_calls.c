@@ -10,6 +10,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/upcalls.h"
 
@@ -184,8 +185,7 @@ static void write_message(const struct runtime *runtime, const struct maroon_tas
     char stored[REASON_STORED_BYTES] = "";
     struct reason_message formatted;
     if (task->stage == MAROON_STAGE_ENDED && task->result != MRN_CODE_OK)
-        pieces_read(runtime, task->id, PIECE_TASK, 0, stored,
-                    task->saved_bytes < sizeof stored ? task->saved_bytes : sizeof stored - 1);
+        tasks_finished_message(runtime, task, stored);
     tasks_blocked_reason(runtime, task, stored);
     uint32_t code = task->turn == TURN_BLOCKED ? MRN_CODE_UNKNOWN : task->result;
     snprintf(ret_text, STORED_CALL_TEXT_BYTES, "%s", reason_text(code, stored, &formatted));

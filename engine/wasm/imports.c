@@ -90,10 +90,16 @@ static void call_release(RUN, uint32_t at) {
     machine_release(run, at);
 }
 
+#define FAILURE_BYTES_PER_FUEL 8
+
 static uint32_t call_error(RUN, uint32_t ret_text, uint32_t room_bytes) {
     char text[REASON_STORED_BYTES];
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
+    if (room_bytes == MRN_WITH_BODY && module_has_large_failures()) {
+        machine_pay(run, MRN_FAILURE_MAX_BYTES / FAILURE_BYTES_PER_FUEL);
+        return mrn_call_error(machine_write(run, ret_text, MRN_FAILURE_MAX_BYTES), room_bytes);
+    }
     uint32_t length_bytes = mrn_call_error(
         text, room_bytes < sizeof text || room_bytes == MRN_WITH_MARK ? room_bytes
                                                                       : (uint32_t)sizeof text);
@@ -121,19 +127,32 @@ static void copy_message(struct code_run *run, uint32_t at, char ret_message[102
     ret_message[length] = '\0';
 }
 
+/* The runtime reads a failure with a long body in place, so both of its zeros must be in the memory. */
+static const char *read_failure(struct code_run *run, uint32_t code, uint32_t at, char copy[1025]) {
+    copy_message(run, at, copy);
+    if (!(code & MRN_MARKED) || strncmp(copy, MRN_MARK_LONG, strlen(MRN_MARK_LONG)) != 0 ||
+        !module_has_large_failures())
+        return copy;
+
+    const struct wasm_machine *machine = run->machine;
+    uint32_t end = at;
+    for (int zeros = 0; zeros < 2; zeros++)
+        end += (uint32_t)strnlen(machine_read(run, end, 1), machine->memory_bytes - end) + 1;
+    machine_pay(run, (end - at) / FAILURE_BYTES_PER_FUEL);
+    return machine_read(run, at, end - at);
+}
+
 static void call_fail(RUN, uint32_t code, uint32_t at) {
     char message[1025];
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
-    copy_message(run, at, message);
-    mrn_call_fail(code, message);
+    mrn_call_fail(code, read_failure(run, code, at, message));
 }
 
 static void call_stop(RUN, uint32_t code, uint32_t at) {
     char message[1025];
     (void)room;
-    copy_message(run, at, message);
-    mrn_call_stop(code, message);
+    mrn_call_stop(code, read_failure(run, code, at, message));
 }
 
 static void call_log(RUN, uint32_t level, uint32_t at, uint32_t text_bytes) {

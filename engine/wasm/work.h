@@ -14,6 +14,7 @@
 /* Provided by the runtime (runtime/exec/module.h). */
 uint32_t module_work_limit(void);
 void module_near_work_limit(uint64_t used, uint32_t limit);
+bool module_has_large_failures(void); /* runtime/exec/failure_body.h */
 
 /* Gives a step its full fuel. */
 static inline void work_begin_step(struct wasm_machine *machine) {

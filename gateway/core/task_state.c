@@ -44,8 +44,10 @@ bool task_state_read(const uint8_t *bytes, uint32_t length_bytes, struct task_st
         else if (in.wire_type == PB_DELIMITED && (in.number == MESSAGE || in.number == RESPONSE))
             texts[in.number] = in.value;
     }
-    s->bytes = texts[s->code ? MESSAGE : RESPONSE].data;
-    s->length_bytes = (uint32_t)texts[s->code ? MESSAGE : RESPONSE].bits;
+    /* A failure with a long body does not fit in `message`, so it is in `response`. */
+    const struct pb_value text = texts[s->code && !texts[RESPONSE].bits ? MESSAGE : RESPONSE];
+    s->bytes = text.data;
+    s->length_bytes = (uint32_t)text.bits;
     return true;
 }
 

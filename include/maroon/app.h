@@ -186,19 +186,26 @@ MRN_NEEDS_SEMANTICS_2 static inline void mrn_secure_random(void *ret_bytes, uint
 }
 
 /* Like mrn_fail, with the status (400 to 599, or 0) and the JSON body (or NULL) for REST routes. The body
- * is left out if it has more than 1,000 bytes together with the message. */
+ * may have 56 KiB. The node logs a longer one as an error, and leaves it out. */
 MRN_NEEDS_SEMANTICS_2 static inline enum mrn_code
 mrn_fail_http(enum mrn_code code, const char *message, uint32_t status, const char *body) {
-    char text[1025] = MRN_MARK_HTTP;
-    if (body == NULL || strlen(body) + strlen(message) > MRN_MARK_HTTP_ROOM_BYTES)
-        body = "";
-    size_t at = sizeof MRN_MARK_HTTP - 1;
+    body = body != NULL ? body : "";
+    const size_t body_bytes = strlen(body), message_bytes = strlen(message);
+    const bool is_long = body_bytes > 0 && body_bytes + message_bytes > MRN_MARK_HTTP_ROOM_BYTES;
+    char small[1025] = "";
+    char *text = is_long ? (char *)mrn_call_alloc(sizeof small + body_bytes + 1) : small;
+
+    size_t at = (is_long ? sizeof MRN_MARK_LONG : sizeof MRN_MARK_HTTP) - 1;
+    memcpy(text, MRN_MARK_LONG, at);
     for (uint32_t unit = 100; unit > 0; unit /= 10) /* the node refuses 999 */
         text[at++] = (char)('0' + (status < 999 ? status : 999) / unit % 10);
-    for (text[at++] = ' '; *body != '\0'; body++)
+    for (text[at++] = ' '; *body != '\0' && !is_long; body++)
         text[at++] = *body == '\n' ? ' ' : *body;
-    for (text[at++] = '\n'; *message != '\0' && at < sizeof text - 1; message++)
+    for (text[at++] = '\n'; *message != '\0' && at < sizeof small - 1; message++)
         text[at++] = *message;
+    if (is_long)
+        memcpy(text + at + 1, body, body_bytes);
+
     mrn_call_fail((uint32_t)code | MRN_MARKED, text);
     return code;
 }

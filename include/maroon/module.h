@@ -201,6 +201,14 @@ void MRN_NODE_3(mrn_task_expire)(uint32_t place);
 #define MRN_MARK_HTTP_ROOM_BYTES 1000 /* for the body and the message together */
 /* As `room_bytes` of mrn_call_error, this stands for 1,024, and appends a zero and the mark if there is one. */
 #define MRN_WITH_MARK UINT32_MAX
+/* For a longer body, use this in place of MRN_MARK_HTTP, leave the body out of the mark, and put it behind the
+ * message's zero, with a zero of its own. Below level 10, the node takes that for a mark without a body. */
+#define MRN_MARK_LONG MRN_MARK_HTTP "0000"
+#define MRN_BODY_MAX_BYTES (UINT32_C(56) << 10)
+/* If MRN_WITH_MARK has returned MRN_MARK_LONG, this returns the mark with its body. It stands for
+ * MRN_FAILURE_MAX_BYTES. Below level 10, it returns only the message. */
+#define MRN_WITH_BODY (UINT32_MAX - 1)
+#define MRN_FAILURE_MAX_BYTES (MRN_BODY_MAX_BYTES + 1024)
 
 /* Commits the step, drops the call's memory, and starts this durable method in the active version. */
 _Noreturn void MRN_NODE_3(mrn_task_continue)(uint32_t method, const void *request);

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 
 use super::flat::Message;
 use super::internal::HasOptionMaroonSemantics2;
-use super::{heap, sys, App, Code, Result, Task, Timestamp};
+use super::{heap, sys, App, Code, Result, Status, Task, Timestamp};
 
 /// Names a method with the request `Q` and the response `R`, such as `shop::BUY`.
 pub struct Method<Q, R> {
@@ -179,11 +179,20 @@ pub unsafe fn enter(method: u32, names: &[&'static str]) {
 }
 
 #[inline(never)]
-fn fail(code: Code, mark: &str, message: &str) -> u32 {
+fn fail(status: &Status) -> u32 {
+    let (code, mark, message) = (status.code() as u32, status.mark(), status.message());
+    let room_bytes = sys::MARK_HTTP_ROOM_BYTES.saturating_sub(message.len());
+    if let Some((number, body)) = status.http().filter(|http| http.1.len() > room_bytes) {
+        let head = ErrorText::format(format_args!("{}{number} \n{message}", sys::MARK_LONG));
+        let text = [&head.bytes[..=head.length], body.as_bytes(), &[0]].concat();
+        unsafe { sys::mrn_call_fail(code | sys::MARKED, text.as_ptr()) };
+        return code;
+    }
+
     let text = ErrorText::format(format_args!("{mark}{message}"));
     let flag = if mark.is_empty() { 0 } else { sys::MARKED };
-    unsafe { sys::mrn_call_fail(code as u32 | flag, text.bytes.as_ptr()) };
-    code as u32
+    unsafe { sys::mrn_call_fail(code | flag, text.bytes.as_ptr()) };
+    code
 }
 
 #[inline(always)]
@@ -193,7 +202,7 @@ unsafe fn respond<R: Message>(result: Result<R>, response: *mut u8) -> u32 {
             value.store(response);
             0
         }
-        Err(status) => fail(status.code(), status.mark(), status.message()),
+        Err(status) => fail(status),
     };
     std::mem::forget(result); // the node reads the response's spans after the call
     code

@@ -20,7 +20,6 @@ pub struct Status {
 
 const MARK_DETAIL: &str = "[maroon:0 DETAIL] ";
 const MARK_HTTP: &str = "[maroon:0 HTTP] ";
-const MARK_HTTP_ROOM_BYTES: usize = 1000;
 
 impl PartialEq for Status {
     fn eq(&self, other: &Status) -> bool {
@@ -88,8 +87,8 @@ impl Status {
         Status { code, message: message.into(), mark: Cow::Borrowed("") }
     }
 
-    /// Sets the status (400 to 599, or 0) and the JSON body (or "") for REST routes. The body is left out if
-    /// it has more than 1,000 bytes together with the message.
+    /// Sets the status (400 to 599, or 0) and the JSON body (or "") for REST routes. The body may have 56 KiB.
+    /// The node logs a longer one as an error, and leaves it out.
     pub fn with_http(self, status: u16, body: &str) -> Status
     where
         for<'a> &'a App: HasOptionMaroonSemantics2,
@@ -98,7 +97,6 @@ impl Status {
     }
 
     pub(super) fn with_http_mark(self, status: u16, body: &str) -> Status {
-        let body = if body.len() + self.message.len() <= MARK_HTTP_ROOM_BYTES { body } else { "" };
         self.with_mark(format!("{MARK_HTTP}{status} {}\n", body.replace('\n', " ")))
     }
 

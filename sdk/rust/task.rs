@@ -232,7 +232,20 @@ fn read_answer<R: Message>(place: u32) -> Result<R> {
 fn read_error(code: u32) -> Status {
     let mut text = [0; sys::MESSAGE_MAX_BYTES];
     let length = unsafe { sys::mrn_call_error(text.as_mut_ptr(), sys::WITH_MARK) };
-    let text = String::from_utf8_lossy(&text[..length as usize]);
+    let status = parse_error(code, &text[..length as usize]);
+    if !status.mark().starts_with(sys::MARK_LONG) {
+        return status;
+    }
+
+    let mut whole = vec![0; sys::FAILURE_MAX_BYTES];
+    match unsafe { sys::mrn_call_error(whole.as_mut_ptr(), sys::WITH_BODY) } {
+        whole_length if whole_length > length => parse_error(code, &whole[..whole_length as usize]),
+        _ => status,
+    }
+}
+
+fn parse_error(code: u32, text: &[u8]) -> Status {
+    let text = String::from_utf8_lossy(text);
     let (message, mark) = text.split_once('\0').unwrap_or((&text, ""));
     Status::new(Code::from_number(code), message.to_owned()).with_mark(mark.to_owned())
 }

@@ -125,7 +125,7 @@ void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
 }
 
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
-    if (room_bytes == MRN_WITH_MARK)
+    if (room_bytes >= MRN_WITH_BODY)
         room_bytes = 1024;
     memset(ret_text, 'e', room_bytes);
     return room_bytes;
@@ -134,6 +134,10 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
 uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
     memset(ret_bytes, 'c', room_bytes);
     return room_bytes;
+}
+
+bool module_has_large_failures(void) {
+    return true;
 }
 
 uint32_t module_work_limit(void) {

@@ -36,7 +36,7 @@ struct app_calls {
     char *text; /* see start_text */
     size_t text_bytes;
     struct mrn_gateway_caller caller;
-    char message[REASON_TEXT_BYTES], http_body[REASON_STORED_BYTES];
+    char message[REASON_TEXT_BYTES], http_body[MRN_FAILURE_MAX_BYTES];
     char error[ERROR_BYTES];
 };
 

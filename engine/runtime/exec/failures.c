@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 
@@ -96,7 +97,8 @@ bool runtime_has_marks(const struct mrn_context *context) {
 /* One byte stays free for the zero that mrn_call_error puts between the two. */
 enum mrn_code runtime_mark(struct mrn_context *context, enum mrn_code code, const char *mark,
                            size_t mark_bytes) {
-    const uint32_t max_bytes = REASON_STORED_BYTES - 2;
+    const uint32_t max_bytes =
+        REASON_STORED_BYTES - 2 + failure_body_extra_bytes(context->runtime, mark, mark_bytes);
     if (mark_bytes > 0 && mark_bytes <= max_bytes)
         context->response_bytes =
             prepend(mark, (uint32_t)mark_bytes, (char *)context->response + sizeof(uint32_t),

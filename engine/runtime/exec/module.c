@@ -7,6 +7,7 @@
 
 #include "runtime/exec/admission.h"
 #include "runtime/exec/callers.h"
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
@@ -395,10 +396,13 @@ void mrn_call_fail(uint32_t code, const char *message) {
     const bool relays = current->step != NULL && tasks_step_relays(current->step) &&
                         strstr(text, REASON_PREFIX) != NULL;
     (void)(relays ? runtime_fail_relayed : mrn_fail)(context, (enum mrn_code)code, text);
-    if (relays && mark.kind != REASON_HIDDEN && runtime_has_marks(context))
+    if (relays && mark.kind != REASON_HIDDEN && runtime_has_marks(context)) {
         (void)RUNTIME_MARK(context, (enum mrn_code)code, MRN_MARK_DETAIL);
-    else
-        (void)runtime_mark(context, (enum mrn_code)code, message, mark.length_bytes);
+        if (mark.kind == REASON_HTTP)
+            failure_body_report("its message quotes a private error of a child call");
+    } else {
+        failure_body_mark((enum mrn_code)code, message, mark);
+    }
 }
 
 void mrn_call_stop(uint32_t code, const char *message) {
@@ -418,8 +422,8 @@ void module_leave(void) {
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
     const char *stored = (const char *)current->context->response + sizeof(uint32_t);
-    const uint32_t mark_bytes =
-        reason_mark_of(stored, current->context->response_bytes).length_bytes;
+    const struct reason_mark mark = reason_mark_of(stored, current->context->response_bytes);
+    uint32_t mark_bytes = mark.length_bytes;
     const char *text = stored + mark_bytes;
     uint32_t length_bytes = current->context->response_bytes - mark_bytes;
     static_assert(sizeof REASON_RELAY == sizeof REASON_QUOTE, "either tag is removed");
@@ -433,8 +437,19 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     if (length_bytes > REASON_STORED_BYTES) /* the context holds a response */
         length_bytes = REASON_STORED_BYTES;
     memcpy(ret_text, text, length_bytes);
-    if (room_bytes != MRN_WITH_MARK || mark_bytes == 0)
+    const bool with_body = room_bytes == MRN_WITH_BODY && module_has_large_failures();
+    if ((room_bytes != MRN_WITH_MARK && !with_body) || mark_bytes == 0)
         return length_bytes;
+
+    char empty[32];
+    const uint32_t max_bytes = with_body ? MRN_FAILURE_MAX_BYTES : REASON_STORED_BYTES - 1;
+    if (length_bytes + 1 + mark_bytes > max_bytes && module_has_large_failures()) {
+        stored = empty;
+        mark_bytes =
+            (uint32_t)snprintf(empty, sizeof empty, MRN_MARK_LONG "%" PRIu32 " \n", mark.status);
+        if (length_bytes > max_bytes - 1 - mark_bytes)
+            length_bytes = max_bytes - 1 - mark_bytes;
+    }
     ret_text[length_bytes] = '\0';
     memcpy(ret_text + length_bytes + 1, stored, mark_bytes);
     return length_bytes + 1 + mark_bytes;

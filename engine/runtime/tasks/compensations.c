@@ -6,6 +6,7 @@
 
 #include "common/mutant.h"
 #include "runtime/choice.h"
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
@@ -348,6 +349,7 @@ static void run(struct execution *execution, struct compensating *u) {
         u->task.code, u->undo.service, u->undo.method);
     if (code == MRN_CODE_OK)
         return;
+    failure_body_drop(context); /* a compensation has no client */
     (void)tasks_copy_message(u->message, sizeof u->message, context->response + sizeof(uint32_t),
                              context->response_bytes);
     (void)tasks_read(runtime, u->task.id, &u->task);

@@ -1,6 +1,7 @@
 #include "runtime/tasks/finished.h"
 
 #include "proto/caller.h"
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/idempotency.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/callers.h"
@@ -33,6 +34,16 @@ void tasks_count_finished(struct runtime *runtime, struct maroon_task *task) {
         return;
     task->children |= TASKS_FINISHED;
     tasks_head_write(runtime)->finished_bytes += tasks_finished_bytes(task);
+}
+
+void tasks_finished_message(const struct runtime *runtime, const struct maroon_task *task,
+                            char ret_message[TASKS_MESSAGE_MAX_BYTES + 1]) {
+    const bool is_long = task->saved_bytes > TASKS_MESSAGE_MAX_BYTES;
+    const uint32_t length_bytes = is_long ? TASKS_MESSAGE_MAX_BYTES : task->saved_bytes;
+    pieces_read(runtime, task->id, PIECE_TASK, task->saved_bytes - length_bytes, ret_message,
+                length_bytes);
+    if (is_long)
+        failure_body_trim(ret_message);
 }
 
 /* ---- keys ---- */

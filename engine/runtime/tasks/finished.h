@@ -29,4 +29,8 @@ bool tasks_forget_is_due(const struct runtime *runtime);
 /* Deletes an epoch's share of them. */
 void tasks_forget_some(struct runtime *runtime);
 
+/* Reads the stored message of a call that has failed, without a long body, into zeroed memory. */
+void tasks_finished_message(const struct runtime *runtime, const struct maroon_task *task,
+                            char ret_message[TASKS_MESSAGE_MAX_BYTES + 1]);
+
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tasks/blocked.h"
@@ -160,11 +161,21 @@ static bool is_call(const struct maroon_task *task) {
     return task->stage != TASKS_SCHEDULE;
 }
 
-/* With which one that has failed ended; texts are zeros before. */
-static void read_message(const struct runtime *runtime, const struct maroon_task *task,
-                         char *ret_message, uint32_t room_bytes) {
-    pieces_read(runtime, task->id, PIECE_TASK, 0, ret_message,
-                task->saved_bytes < room_bytes ? task->saved_bytes : room_bytes - 1);
+/* For a failure that has been read into `response`. Only a long one stays there. */
+static void split_failure(struct maroon_task_state *state, uint32_t length_bytes) {
+    if (length_bytes <= TASKS_MESSAGE_MAX_BYTES) {
+        memcpy(state->message, state->response, length_bytes);
+        return;
+    }
+    state->response_bytes = length_bytes;
+    memcpy(state->message, state->response + length_bytes - TASKS_MESSAGE_MAX_BYTES,
+           TASKS_MESSAGE_MAX_BYTES);
+    failure_body_trim(state->message);
+}
+
+static uint32_t failure_bytes(uint32_t stored_bytes) {
+    static_assert(MRN_FAILURE_MAX_BYTES <= PARTS_PART_BYTES, "a failure fits in a TaskState");
+    return stored_bytes < MRN_FAILURE_MAX_BYTES ? stored_bytes : MRN_FAILURE_MAX_BYTES;
 }
 
 /* The call's row has been deleted, but its key may still be stored. */
@@ -182,9 +193,9 @@ static void look_at_key(const struct runtime *runtime, struct maroon_task_state 
     response->changed_us = key.call.ended_us;
     response->code = key.code;
     if (key.code != MRN_CODE_OK) {
-        const uint32_t most_bytes = sizeof response->message - 1;
-        runtime_key_store_read(runtime, &key, 0, response->message,
-                               key.length_bytes < most_bytes ? key.length_bytes : most_bytes);
+        runtime_key_store_read(runtime, &key, 0, response->response,
+                               failure_bytes(key.length_bytes));
+        split_failure(response, failure_bytes(key.length_bytes));
     } else if (key.length_bytes > tasks_part_bytes(runtime)) {
         response->stage = MAROON_STAGE_WAITING; /* as in tasks_look */
         response->long_response_bytes = key.length_bytes;
@@ -217,7 +228,9 @@ enum mrn_code tasks_look(const struct maroon_task_key *request,
         return MRN_CODE_OK;
     response->code = task.result;
     if (task.result != MRN_CODE_OK) {
-        read_message(runtime, &task, response->message, sizeof response->message);
+        pieces_read(runtime, task.id, PIECE_TASK, 0, response->response,
+                    failure_bytes(task.saved_bytes));
+        split_failure(response, failure_bytes(task.saved_bytes));
         return MRN_CODE_OK;
     }
     if (task.saved_bytes > tasks_part_bytes(runtime)) {
@@ -258,7 +271,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
     response->skipped = task.skipped;
     response->undo_total = task.undos;
     if (task.stage == MAROON_STAGE_ENDED && task.result != MRN_CODE_OK)
-        read_message(runtime_here(), &task, response->message, sizeof response->message);
+        tasks_finished_message(runtime_here(), &task, response->message);
     tasks_blocked_reason(runtime_here(), &task, response->message);
     tasks_compensations_show(&task, response);
     tasks_externals_show(&task, response);

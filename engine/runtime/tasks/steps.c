@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/choice.h"
+#include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/blocked.h"
@@ -526,17 +527,36 @@ static void read_again(const struct runtime *runtime, struct maroon_task *task) 
     task->steps = stepped->steps;
 }
 
+/* Room was kept for the call's message, but not for a long body. */
+static bool has_room_to_fail(const struct runtime *runtime, const struct maroon_task *task) {
+    const uint32_t length_bytes = runtime->context.response_bytes;
+    if (length_bytes <= TASKS_MESSAGE_MAX_BYTES || !runtime_has(runtime, FEATURE_LARGE_FAILURES))
+        return true;
+    return runtime->state.budget_left_bytes >= (int64_t)pieces_room(length_bytes) &&
+           (!tasks_has_key(task) || runtime_key_store_fits_call(runtime, length_bytes));
+}
+
 /* What the step wrote is undone: that the call has failed is a transaction of its own. Room was kept for it;
  * should there be none all the same, it fails without a word, as steps before this one may be done. */
 static void failed(struct execution *execution, enum mrn_code code) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
-    char message[TASKS_MESSAGE_MAX_BYTES + 1];
     struct maroon_task task;
-    uint32_t length_bytes = tasks_copy_message(
-        message, sizeof message, context->response + sizeof(uint32_t), context->response_bytes);
-    struct ending ending = {runtime, &task, message, length_bytes, (uint32_t)code};
     read_again(runtime, &task);
+    if (!has_room_to_fail(runtime, &task)) {
+        static const char WHY[] = "the body of the failure is left out: there is no room for it; "
+                                  "raise state-bytes or idempotency-bytes";
+        report_task_failed(runtime, &task, code, WHY, sizeof WHY - 1);
+        failure_body_drop(context);
+    }
+
+    char message[MRN_FAILURE_MAX_BYTES + 1];
+    const uint8_t *stored = context->response + sizeof(uint32_t);
+    const uint32_t max_bytes = TASKS_MESSAGE_MAX_BYTES +
+                               failure_body_extra_bytes(runtime, stored, context->response_bytes);
+    uint32_t length_bytes =
+        tasks_copy_message(message, max_bytes + 1, stored, context->response_bytes);
+    struct ending ending = {runtime, &task, message, length_bytes, (uint32_t)code};
     if (task.woken != TASKS_CANCELED_BY_CODE)
         report_task_failed(runtime, &task, code, message, length_bytes);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE,

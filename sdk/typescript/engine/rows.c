@@ -149,6 +149,8 @@ static bool is_default(const struct field *field, const char *from) {
     __builtin_unreachable();
 }
 
+static JSValue cleared; /* see runtime/native.ts */
+
 /* Throws if a field that cannot be unset has a stored value, and the object sets it to undefined. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the struct */
 static bool check_not_erased(const struct message *message, JSValueConst object,
@@ -164,7 +166,8 @@ static bool check_not_erased(const struct message *message, JSValueConst object,
             JS_IsObject(value)) {
             kept = check_not_erased(field->message, value, stored + field->offset);
         } else if (field->has_offset == NOWHERE && JS_IsUndefined(value) &&
-                   JS_HasProperty(ctx, object, field->name) != 0) {
+                   JS_HasProperty(ctx, object, field->name) != 0 &&
+                   JS_HasProperty(ctx, cleared, field->name) == 0) {
             const char *name = JS_AtomToCString(ctx, field->name);
             JS_ThrowTypeError(ctx,
                               "%s.%s: undefined would erase the stored value; keep it with ??, or "
@@ -259,4 +262,6 @@ static JSValue native_table(NATIVE_PARAMETERS) {
 
 void rows_define(JSValueConst native) {
     engine_define(native, "table", native_table, 1, 0);
+    cleared = JS_NewObjectProto(ctx, JS_NULL);
+    JS_SetPropertyStr(ctx, native, "cleared", JS_DupValue(ctx, cleared));
 }

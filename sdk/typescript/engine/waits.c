@@ -395,7 +395,17 @@ static JSValue new_failure(uint32_t code, JSValue message) {
 static JSValue error_message(void) {
     char text[ERROR_MAX_BYTES];
     bool valid;
-    return text_decode_lossy((const uint8_t *)text, mrn_call_error(text, MRN_WITH_MARK), &valid);
+    const uint32_t length_bytes = mrn_call_error(text, MRN_WITH_MARK);
+    if (memmem(text, length_bytes, "\0" MRN_MARK_LONG, sizeof MRN_MARK_LONG) == NULL)
+        return text_decode_lossy((const uint8_t *)text, length_bytes, &valid);
+
+    char *whole = mrn_call_alloc(MRN_FAILURE_MAX_BYTES);
+    const uint32_t whole_bytes = mrn_call_error(whole, MRN_WITH_BODY);
+    JSValue message = whole_bytes > length_bytes
+                          ? text_decode_lossy((const uint8_t *)whole, whole_bytes, &valid)
+                          : text_decode_lossy((const uint8_t *)text, length_bytes, &valid);
+    mrn_call_release(whole);
+    return message;
 }
 
 __attribute__((noinline)) static bool deliver_response(const struct waiter *waiter) {

@@ -60,6 +60,7 @@ function declarationOf(method: Function): string {
 const MARKED = 0x200;
 const MARK_HIDDEN = "[maroon:0 HIDDEN] ";
 const MARK_HTTP = "[maroon:0 HTTP] ";
+const MARK_LONG = `${MARK_HTTP}0000`;
 const MARK_HTTP_ROOM_BYTES = 1000;
 const privateMark = Symbol("mark");
 
@@ -72,17 +73,19 @@ function newFailure(code: Code, text: string): Failure {
   return new Failure(code, message, httpOptions(Number(mark.slice(MARK_HTTP.length, space)), mark.slice(space + 1, -1)));
 }
 
-function markOf(failure: Failure & { [privateMark]?: string }): string | undefined {
-  if (failure.status === undefined && failure.body === undefined) return failure[privateMark];
+/** Returns the text for mrn_call_fail, or undefined if the failure needs no mark. */
+function markedText(failure: Failure & { [privateMark]?: string }): string | undefined {
+  if (failure.status === undefined && failure.body === undefined) return failure[privateMark]?.concat(failure.message);
+  const { status = 0, message } = failure;
   const body = JSON.stringify(failure.body) ?? "";
-  const fits = native.encodeText(body + failure.message).length <= MARK_HTTP_ROOM_BYTES;
-  return `${MARK_HTTP}${failure.status ?? 0} ${fits ? body : ""}\n`;
+  if (body === "" || native.encodeText(body + message).length <= MARK_HTTP_ROOM_BYTES) return `${MARK_HTTP}${status} ${body}\n${message}`;
+  return `${MARK_LONG}${status} \n${message.split("\0")[0]}\0${body}\0`;
 }
 
 function describeFailure(failure: Failure, hasMarks: boolean): [number, string, isBug: boolean] {
-  const mark = markOf(failure);
-  if (mark === undefined) return [failure.code, failure.message, false];
-  if (hasMarks) return [failure.code | MARKED, mark + failure.message, false];
+  const text = markedText(failure);
+  if (text === undefined) return [failure.code, failure.message, false];
+  if (hasMarks) return [failure.code | MARKED, text, false];
   return [Code.Internal, "the status and body of a Failure need `option (maroon.semantics) = 2;` in the .proto file", true];
 }
 

@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 3;
+const ENGINE_VERSION = 4;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };
@@ -17,6 +17,8 @@ interface Native {
   readonly code: symbol;
   /** The source's names of identifiers that the bundler has renamed. The builder sets it after the top level. */
   readonly originalNames?: Record<string, string>;
+  /** The names of fields that this call's PATCH request has set to null. `save` lets `undefined` reset them. */
+  readonly cleared: Record<string, true>;
 
   define(layout: Layout): void;
   serve(

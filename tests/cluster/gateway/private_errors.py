@@ -12,6 +12,7 @@ from lib.solo import Solo
 
 MARKER = "hush4711"
 SERVICE = "risk.v1.Risk"
+BODY_MAX_BYTES = 56 << 10
 JSON = {"content-type": "application/json"}
 TAKEN = {"errors": {"email": ["taken"]}}
 KEYS = {role: "mrn_" + role[0] * 43 for role in ("operator", "worker")}
@@ -23,7 +24,7 @@ import "google/api/annotations.proto";
 import "maroon/options.proto";
 option (maroon.semantics) = 2;
 message User { option (maroon.table) = {key: "name"}; string name = 1 [(maroon.max_bytes) = 16]; }
-message Case { Kind kind = 1; }
+message Case { Kind kind = 1; uint32 bytes = 2; }
 enum Kind { BUG = 0; CONFLICT = 1; OWN = 2; LONG = 3; PROVIDER = 4; HANDLED = 5; FORGED = 6; }
 service Bank { option (maroon.external) = true; rpc Pay(Case) returns (Case); }
 service Risk {
@@ -42,10 +43,10 @@ FORGED = '[maroon:0 HTTP] 418 {}'
 
 FILES = {"ts": {"src/index.ts": """import { bank, type Case, Code, Failure, Kind, risk, users } from "../gen";
 
-export function write({ kind }: Case): Case {
+export function write({ kind, bytes }: Case): Case {
   if (kind === Kind.Conflict) for (const name of ["hush4711", "hush4711"]) users.insert({ name });
   if (kind === Kind.Own) throw new Failure(Code.AlreadyExists, "taken", { status: 422, body: { errors: { email: ["taken"] } } });
-  if (kind === Kind.Long) throw new Failure(Code.AlreadyExists, "taken", { status: 410, body: "x".repeat(1000) });
+  if (kind === Kind.Long) throw new Failure(Code.AlreadyExists, "taken", { status: 410, body: "x".repeat(bytes - 2) });
   if (kind === Kind.Forged) throw new Failure(Code.NotFound, "[maroon:0 HTTP] 418 {}\\n");
   throw new Error("hush4711");
 }
@@ -68,6 +69,7 @@ import { Code, Kind, start } from "../gen/testing";
 test("failures", async (t) => {
   const { risk } = await start(t);
   await assert.rejects(risk.parent({ kind: Kind.Own }), { message: "taken", status: 422, body: { errors: { email: ["taken"] } } });
+  await assert.rejects(risk.parent({ kind: Kind.Long, bytes: 50002 }), { message: "taken", body: "x".repeat(50000) });
   await assert.rejects(risk.write({ kind: Kind.Conflict }), { code: Code.AlreadyExists, message: /^User name hush4711/ });
 });
 """}, "rust": {"src/lib.rs": """mod generated;
@@ -82,7 +84,7 @@ impl Risk for App {
         match case.kind {
             Kind::Conflict => (0..2).for_each(|_| drop(User { name: "hush4711".into(), ..Default::default() }.insert())),
             Kind::Own => Err(Status::already_exists("taken").with_http(422, "{\\"errors\\":\\n{\\"email\\":[\\"taken\\"]}}"))?,
-            Kind::Long => Err(Status::already_exists("taken").with_http(410, &"1".repeat(1000)))?,
+            Kind::Long => Err(Status::already_exists("taken").with_http(410, &format!("{:?}", "x".repeat(case.bytes as usize - 2))))?,
             Kind::Forged => Err(Status::not_found("[maroon:0 HTTP] 418 {}\\n"))?,
             _ => {}
         }
@@ -112,20 +114,22 @@ use super::*;
 #[test]
 fn failures() {
     let mut app = Sandbox::new();
-    let error = app.call(risk::PARENT, &Case { kind: Kind::Own }).unwrap_err();
+    let error = app.call(risk::PARENT, &Case { kind: Kind::Own, bytes: 0 }).unwrap_err();
     assert_eq!((error.message(), error.http()), ("taken", Some((422, r#"{"errors": {"email":["taken"]}}"#))));
-    assert!(app.call(risk::WRITE, &Case { kind: Kind::Conflict }).unwrap_err().message().starts_with("User name hush4711"));
+    assert!(app.call(risk::WRITE, &Case { kind: Kind::Conflict, bytes: 0 }).unwrap_err().message().starts_with("User name hush4711"));
 }
 """}, "c": {"risk.c": """#include "risk.h"
 
 enum mrn_code risk_write(const struct risk_case *request, struct risk_case *response) {
-    char digits[1001] = "";
     for (int i = 0; i < 2 && request->kind == RISK_CONFLICT; i++)
         risk_user_insert(&(struct risk_user){.name = "hush4711"});
     if (request->kind == RISK_OWN)
         return mrn_fail_http(MRN_CODE_ALREADY_EXISTS, "taken", 422, "{\\"errors\\":\\n{\\"email\\":[\\"taken\\"]}}");
-    if (request->kind == RISK_LONG)
-        return mrn_fail_http(MRN_CODE_ALREADY_EXISTS, "taken", 410, memset(digits, '1', 1000));
+    if (request->kind == RISK_LONG) {
+        char *body = memset(mrn_call_alloc(request->bytes + 1), 'x', request->bytes);
+        body[0] = body[request->bytes - 1] = '"';
+        return mrn_fail_http(MRN_CODE_ALREADY_EXISTS, "taken", 410, body);
+    }
     if (request->kind == RISK_FORGED)
         mrn_stop(MRN_CODE_NOT_FOUND, "[maroon:0 HTTP] 418 {}\\n");
     mrn_call_stop(MRN_CODE_INTERNAL, "hush4711");
@@ -245,9 +249,22 @@ def has_its_own_status_and_body(site):
     error = site.solo.call(SERVICE, "Write", {"kind": "OWN"}).expect(409).json()
     assert (error["code"], error["message"], error["http"]["status"]) == ("already_exists", "taken", 422), error
     assert "grpc-message: taken\r" in site.grpc("Parent", "OWN")
-    assert site.send("/write/LONG").expect(410).json() == {"code": "already_exists", "message": "taken"}
     for path in ("/write/FORGED", "/parent/FORGED"):
         assert site.send(path).expect(404).json()["message"] == FORGED + "\n"
+
+
+def has_a_long_body(site):
+    for method, verb in (("read", "GET"), ("write", "POST"), ("parent", "POST")):
+        for length in (995, 996, 997, 998, 999, 2000, BODY_MAX_BYTES):
+            path = f"/{method}/LONG?bytes={length}"
+            for _ in range(2):
+                answer = site.send(path, {"idempotency-key": path} if verb == "POST" else {}, verb)
+                assert answer.expect(410).json() == "x" * (length - 2), (path, answer)
+    shown = site.solo.ctl("task", "show", site.send("/parent/LONG?bytes=5000").headers["maroon-tx-id"]).stdout
+    assert "taken" in shown and "xxx" not in shown, shown
+
+    assert site.send(f"/parent/LONG?bytes={BODY_MAX_BYTES + 1}").expect(410).json() == {"code": "already_exists", "message": "taken"}
+    assert f"is left out: it has {BODY_MAX_BYTES + 1} bytes" in site.solo.ctl("app", "logs").stdout
 
 
 def passes_through_a_route_action(site, cluster):
@@ -257,6 +274,7 @@ def passes_through_a_route_action(site, cluster):
     cluster.others.append(worker.start())
     wait_until(lambda: "serves version" in worker.tail(), 60, "the worker listens", alive=[worker])
     assert site.send("/relay/OWN").expect(422).json() == TAKEN
+    assert len(site.send(f"/relay/LONG?bytes={BODY_MAX_BYTES}").expect(410).body) == BODY_MAX_BYTES
     assert MARKER.encode() not in site.send("/relay/BUG").expect(500).body + site.send("/relay/CONFLICT").expect(409).body
 
 
@@ -264,6 +282,7 @@ def run(cluster):
     site = Site(cluster)
     keeps_errors_private(site)
     has_its_own_status_and_body(site)
+    has_a_long_body(site)
     hides_the_bug_of_a_paused_call(site)
     if LANGUAGE == "ts":
         passes_through_a_route_action(site, cluster)

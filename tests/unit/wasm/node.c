@@ -122,6 +122,10 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
     return mrn_task_ask(method, request);
 }
 
+bool module_has_large_failures(void) {
+    return true;
+}
+
 uint32_t module_work_limit(void) {
     return node_work_limit;
 }
@@ -183,7 +187,7 @@ void mrn_call_secure_random(void *ret_bytes, uint32_t length_bytes) {
 }
 
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
-    return (uint32_t)snprintf(ret_text, room_bytes == MRN_WITH_MARK ? 1024 : room_bytes, "%s",
+    return (uint32_t)snprintf(ret_text, room_bytes >= MRN_WITH_BODY ? 1024 : room_bytes, "%s",
                               node_message);
 }
 
