@@ -200,18 +200,20 @@ int gateway_call_enqueue(struct mrn_gateway *g, struct call *call) {
     return 0;
 }
 
-static void set_key(struct call *call, const struct mrn_gateway_request *request) {
+static void set_key(struct call *call, const struct mrn_gateway_request *request,
+                    size_t derived_bytes) {
     uint32_t names[2] = {call->service, call->method};
     struct wire_hash hash = wire_hash_blake2b(request->key, request->key_bytes);
     call->has_key = true;
     memcpy(call->key, hash.bytes, sizeof call->key);
-    hash = wire_hash_blake2b_pair(names, sizeof names, request->bytes, request->length_bytes);
+    hash = wire_hash_blake2b_pair(names, sizeof names, request->bytes,
+                                  request->length_bytes - derived_bytes);
     memcpy(call->hash, hash.bytes, sizeof call->hash);
 }
 
 static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                   const struct wire_trace_context *trace, const struct mrn_gateway_request *request,
-                  bool system, mrn_gateway_callback callback, void *user) {
+                  size_t derived_bytes, bool system, mrn_gateway_callback callback, void *user) {
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
         request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
         return MRN_ERR_TOO_LARGE;
@@ -236,31 +238,31 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     }
     call->system = system;
     if (request->key && !system)
-        set_key(call, request);
+        set_key(call, request, derived_bytes);
     return gateway_call_enqueue_as(g, caller, call);
 }
 
 int mrn_gateway_submit(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                        mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, NULL, request, false, callback, user);
+    return submit(g, NULL, NULL, request, 0, false, callback, user);
 }
 
 int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                           const struct mrn_gateway_request *request, mrn_gateway_callback callback,
                           void *user) {
-    return submit(g, caller, NULL, request, false, callback, user);
+    return submit(g, caller, NULL, request, 0, false, callback, user);
 }
 
 int gateway_submit_traced(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                           const struct wire_trace_context *trace,
-                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
-                          void *user) {
-    return submit(g, caller, trace, request, false, callback, user);
+                          const struct mrn_gateway_request *request, size_t derived_bytes,
+                          mrn_gateway_callback callback, void *user) {
+    return submit(g, caller, trace, request, derived_bytes, false, callback, user);
 }
 
 int gateway_submit_system(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, NULL, request, true, callback, user);
+    return submit(g, NULL, NULL, request, 0, true, callback, user);
 }
 
 uint32_t mrn_gateway_method_key(const char *service, const char *method) {

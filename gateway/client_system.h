@@ -13,11 +13,13 @@ int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_
 
 struct wire_trace_context;
 
-/* As mrn_gateway_submit_as, with a trace context, which may be NULL. Below level 9 it is ignored. */
+/* As mrn_gateway_submit_as, with a trace context, which may be NULL. Below level 9 it is ignored.
+ * A keyed retry need not repeat the last `derived_bytes` of the request. The gateway has added them, so they
+ * depend on its release. */
 int gateway_submit_traced(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
                           const struct wire_trace_context *trace,
-                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
-                          void *user);
+                          const struct mrn_gateway_request *request, size_t derived_bytes,
+                          mrn_gateway_callback callback, void *user);
 
 /* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
 void gateway_keep_marks(struct mrn_gateway *gateway);

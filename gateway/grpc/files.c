@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "schema/patch.h"
+
 #define WELL_KNOWN "google/protobuf/"
 
 struct renaming {
@@ -40,6 +42,24 @@ static bool is_public(const struct catalog_service *service, struct bytes method
     return false;
 }
 
+static bool is_patch_copy(struct bytes name) {
+    return patch_is_copy(name.at, pb_length(name));
+}
+
+/* Clients get the request type that the author declared. */
+static void put_method(struct buffer *out, struct bytes method) {
+    enum { METHOD_INPUT = 2 };
+    struct buffer kept = {0};
+    struct pb_reader field = {.rest = method};
+    for (const uint8_t *start = method.at; pb_next(&field); start = field.rest.at)
+        if (field.number == METHOD_INPUT && is_patch_copy(pb_bytes(field.value)))
+            pb_put_bytes(&kept, METHOD_INPUT,
+                         bytes_of(field.value.data, field.value.bits - strlen(PATCH_COPY_SUFFIX)));
+        else
+            buffer_add_bytes(&kept, (struct bytes){start, field.rest.at});
+    pb_put_message(out, SERVICE_METHOD, &kept);
+}
+
 /* Writes a service with its public methods, if it has any and this source serves it. */
 static void put_service(struct buffer *out, const struct source *source, struct bytes file,
                         struct bytes declaration) {
@@ -55,9 +75,11 @@ static void put_service(struct buffer *out, const struct source *source, struct 
     bool has_methods = false;
     struct pb_reader field = {.rest = declaration};
     for (const uint8_t *start = declaration.at; pb_next(&field); start = field.rest.at)
-        if (field.number != SERVICE_METHOD || is_public(service, pb_bytes(field.value))) {
-            has_methods |= field.number == SERVICE_METHOD;
+        if (field.number != SERVICE_METHOD) {
             buffer_add_bytes(&kept, (struct bytes){start, field.rest.at});
+        } else if (is_public(service, pb_bytes(field.value))) {
+            has_methods = true;
+            put_method(&kept, pb_bytes(field.value));
         }
     if (has_methods)
         pb_put_message(out, FILE_SERVICE, &kept);
@@ -80,6 +102,9 @@ static struct buffer rewrite(const struct source *source, struct bytes file, str
             pb_put_bytes(&out, FILE_DEPENDENCY, renamed(source, pb_bytes(field.value)));
         else if (field.number == FILE_SERVICE && source->service)
             put_service(&out, source, file, pb_bytes(field.value));
+        else if (field.number == FILE_MESSAGE &&
+                 is_patch_copy(pb_last_bytes(pb_bytes(field.value), DESCRIPTOR_NAME)))
+            continue;
         else if (field.number != DESCRIPTOR_NAME && field.number != FILE_SOURCE_INFO)
             buffer_add_bytes(&out, (struct bytes){start, field.rest.at});
     return out;

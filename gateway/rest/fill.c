@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/percent.h"
+#include "gateway/rest/patch.h"
 #include "schema/descriptors.h"
 #include "transcode/take.h"
 #include <maroon/error.h>
@@ -417,8 +418,26 @@ int rest_fill(const struct rest_input *input, uint8_t **ret_bytes, size_t *ret_l
                               ret_length_bytes, ret_error);
     if (!error && input->body_bytes && rest_takes_raw_body(route))
         error = append_raw_body(input, ret_bytes, ret_length_bytes);
+    if (!error && !rest_takes_raw_body(route))
+        rest_patch_derive(route, fill.plan, body.tokens, input->derived);
     json_tokens_free(&url);
     json_tokens_free(&body);
     json_decref(fill.root);
     return error;
+}
+
+int rest_append_derived(struct buffer *derived, uint8_t **bytes, size_t *length_bytes) {
+    if (!derived->length_bytes && !derived->failed)
+        return 0;
+
+    uint8_t *longer =
+        derived->failed ? NULL : realloc(*bytes, *length_bytes + derived->length_bytes);
+    if (longer)
+        memcpy(longer + *length_bytes, derived->bytes, derived->length_bytes);
+    else
+        free(*bytes);
+    *bytes = longer;
+    *length_bytes += derived->length_bytes;
+    buffer_free(derived);
+    return longer ? 0 : MRN_ERR_NO_MEMORY;
 }

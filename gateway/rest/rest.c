@@ -102,19 +102,24 @@ bool rest_start(struct request *r, const struct rest_match *match) {
 
 int rest_read_request(struct request *r, uint8_t **ret_bytes, size_t *ret_length_bytes,
                       char ret_error[TRANSCODE_TEXT_BYTES]) {
-    const struct rest_input input = {r->route, server_arguments(r), r->body, r->body_bytes};
-    uint8_t *filled;
-    size_t filled_bytes;
+    struct buffer derived = {0};
+    const struct rest_input input = {r->route, server_arguments(r), r->body, r->body_bytes,
+                                     &derived};
     if (server_has_response(r))
         return MRN_ERR_NO_MEMORY;
-    if (r->rest.route->webhook ||
-        !descriptors_header_field(rest_method(r->rest.route)->input, NULL))
-        return rest_fill(&input, ret_bytes, ret_length_bytes, ret_error);
-    int error = rest_fill(&input, &filled, &filled_bytes, ret_error);
-    if (error)
-        return error;
-    error =
-        rest_add_headers(r, bytes_of(filled, filled_bytes), ret_bytes, ret_length_bytes, ret_error);
-    free(filled);
+
+    int error = rest_fill(&input, ret_bytes, ret_length_bytes, ret_error);
+    if (!error && !r->rest.route->webhook &&
+        descriptors_header_field(rest_method(r->rest.route)->input, NULL)) {
+        uint8_t *filled = *ret_bytes;
+        error = rest_add_headers(r, bytes_of(filled, *ret_length_bytes), ret_bytes,
+                                 ret_length_bytes, ret_error);
+        free(filled);
+    }
+
+    r->rest.derived_bytes = (uint32_t)derived.length_bytes;
+    if (!error)
+        return rest_append_derived(&derived, ret_bytes, ret_length_bytes);
+    buffer_free(&derived);
     return error;
 }

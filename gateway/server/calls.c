@@ -201,7 +201,8 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                                           .timeout_us = call->timeout_us};
     return r->reads ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
                     : gateway_submit_traced(r->server->gateway, r->caller,
-                                            r->span ? &r->span->context : NULL, call, on_answer, r);
+                                            r->span ? &r->span->context : NULL, call,
+                                            r->rest.derived_bytes, on_answer, r);
 }
 
 /* Watches have their own limit, so a crowded gateway accepts them. */

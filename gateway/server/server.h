@@ -62,6 +62,7 @@ struct rest_request {               /* gateway/rest/rest.h */
     struct catalog *catalog;        /* owns `route` */
     char *error_body;               /* a failure's own, or NULL */
     unsigned error_status;          /* likewise, or 0 */
+    uint32_t derived_bytes;         /* at the end of the request: gateway/rest/patch.h */
 };
 
 struct request {

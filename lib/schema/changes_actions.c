@@ -4,6 +4,7 @@
  * a change to an action needs a higher version, and must suit the calls of older ones. changes_stored.c
  * compares the types of their fields, as for any external service. */
 #include "schema/changes.h"
+#include "schema/patch.h"
 #include "schema/route_actions.h"
 
 static const struct schema_method *find_external(const struct schema *schema,
@@ -47,6 +48,8 @@ static bool has_fields(struct changes *c, const struct schema_message *message,
     c->depth++;
     for (uint32_t i = 0; has_all && i < other->field_count; i++) {
         const struct schema_field *wanted = &other->fields[i];
+        if (wanted->number == PATCH_GIVEN_NUMBER) /* a worker serves requests without it */
+            continue;
         const struct schema_field *field = join_find(message, wanted->number);
         has_all = has_field(field, wanted, exactly) &&
                   has_fields(c, changes_message(field), changes_message(wanted), exactly);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "schema/changes.h"
+#include "schema/patch.h"
 #include "schema/route_actions.h"
 #include "schema/watch.h"
 
@@ -153,6 +154,8 @@ static void compare_messages(struct changes *c, const struct schema_message *act
     compare_type_names(c, active->name, next->name);
     for (uint32_t i = 0; i < active->field_count; i++) {
         const struct schema_field *a = &active->fields[i], *n = join_find(next, a->number);
+        if (a->number == PATCH_GIVEN_NUMBER) /* clients do not see it */
+            continue;
         const char *why = field_breaks(a, n, request);
         if (why != NULL && changes_field_text("", a, n, text))
             changes_add(c, SCHEMA_BREAKS_CLIENTS, subject, why, "%s", text);

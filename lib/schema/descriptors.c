@@ -7,6 +7,7 @@
 
 #include "schema/build.h"
 #include "schema/descriptor.pb-c.h"
+#include "schema/patch.h"
 #include "schema/places.h"
 #include "schema/route_actions.h"
 #include "schema/schema.h"
@@ -316,6 +317,24 @@ static void describe_streams(struct making *m, const Schema__Service *from,
     to->watches = watches;
 }
 
+/* Returns the type that the author declared, in place of its copy for PATCH routes. */
+static const ProtobufCMessageDescriptor *find_request(struct making *m, const char *name) {
+    const ProtobufCMessageDescriptor *type = find_type(m, name);
+    if (type == NULL || !patch_is_copy(name, strlen(name)))
+        return type;
+
+    const size_t name_bytes = strlen(type->name) - strlen(PATCH_COPY_SUFFIX);
+    for (uint32_t i = 0; i < m->d->message_count; i++) {
+        ProtobufCMessageDescriptor *declared = &m->d->messages[i];
+        if (strncmp(declared->name, type->name, name_bytes) == 0 &&
+            declared->name[name_bytes] == '\0') {
+            declared->reserved2 = declared; /* patch_has_copy */
+            return declared;
+        }
+    }
+    return type;
+}
+
 static void describe_service(struct making *m, const Schema__Service *from, const char *package,
                              struct descriptors_service *to) {
     enum { NO_SIDE_EFFECTS = 1 };
@@ -330,7 +349,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
         return;
     for (unsigned i = 0; i < count; i++) {
         const Schema__Method *method = from->method[i];
-        methods[i] = (ProtobufCMethodDescriptor){method->name, find_type(m, method->input_type),
+        methods[i] = (ProtobufCMethodDescriptor){method->name, find_request(m, method->input_type),
                                                  find_type(m, method->output_type)};
         reads[i] = method->options != NULL && method->options->idempotency_level == NO_SIDE_EFFECTS;
         internal[i] = method->options != NULL && method->options->internal;

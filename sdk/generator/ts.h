@@ -26,7 +26,12 @@ struct ts {
     struct ts_scope module;   /* what index.ts exports: types, clients and tables */
     struct ts_scope handlers; /* the functions that the author exports */
     struct ts_scope actions;  /* the same for src/actions.ts; empty without actions */
-    void *strings;            /* a chain for places_keep */
+    /* The schema of the module, with the copies of schema/patch.h. Only the layout and the manifest use it. */
+    const struct schema *deployed;
+    const uint8_t *set;
+    size_t set_bytes;
+    struct descriptors *descriptors; /* for the routes; NULL after an error */
+    void *strings;                   /* a chain for places_keep */
 };
 
 #define ts_print(ts, ...) ((void)fprintf((ts)->out, __VA_ARGS__))
@@ -83,6 +88,14 @@ void ts_write_handlers(struct ts *ts);
 void ts_write_route_context(struct ts *ts);
 void ts_write_test_clients(struct ts *ts);
 void ts_write_layout(struct ts *ts);
+
+/* ---- ts_patches.c ---- */
+
+/* Sets `deployed`, `set` and `descriptors`. */
+void ts_patches_open(struct ts *ts, const struct plugin_output *output);
+void ts_patches_close(struct ts *ts);
+/* Writes the member `patch` of a method of ts->deployed, if it has one. */
+void ts_write_patch(struct ts *ts, const struct schema_method *method);
 
 /* ---- ts_actions.c ---- */
 

@@ -36,6 +36,7 @@ static void write_index(struct ts *ts) {
 static void write_main(struct ts *ts) {
     ts_print(ts, "import \"./maroon/globals\";\n"
                  "import \"./index\";\n"
+                 "import { layout as $layout } from \"./layout\";\n"
                  "import * as $app from \"../src/index\";\n"
                  "import type * as $ from \"./maroon\";\n"
                  "import * as $methods from \"./maroon/methods\";\n");
@@ -89,14 +90,14 @@ static void write_functions(struct ts *ts, const struct schema_method *methods, 
 }
 
 /* For sdk/typescript/builder/project.mjs. */
-static void write_manifest(struct ts *ts, const struct plugin_output *output) {
+static void write_manifest(struct ts *ts) {
     ts_print(ts, "{\n  \"methods\": [");
     write_functions(ts, ts->schema->methods, ts->schema->method_count);
     ts_print(ts, "\n  ],\n  \"actions\": [");
     write_functions(ts, ts->schema->outside, ts->schema->outside_count);
     ts_print(ts, "\n  ],\n  \"semantics\": %u,\n  \"schema\": \"", ts->schema->semantics);
-    for (size_t i = 0; i < output->set_bytes; i++)
-        ts_print(ts, "%02x", output->set[i]);
+    for (size_t i = 0; i < ts->set_bytes; i++)
+        ts_print(ts, "%02x", ts->set[i]);
     ts_print(ts, "\"\n}\n");
 }
 
@@ -115,6 +116,7 @@ void plugin_write_typescript(struct plugin_output *output) {
                  {"worker.ts", ts_write_worker, true}};
     struct ts ts = {.schema = output->schema, .report = output->report};
     ts_choose_names(&ts);
+    ts_patches_open(&ts, output);
     for (size_t i = 0; i < sizeof FILES / sizeof FILES[0]; i++) {
         if (FILES[i].needs_actions && ts.actions.count == 0)
             continue;
@@ -125,13 +127,14 @@ void plugin_write_typescript(struct plugin_output *output) {
             ts_print(&ts, GENERATED);
             FILES[i].write(&ts);
         } else {
-            write_manifest(&ts, output);
+            write_manifest(&ts);
         }
         plugin_add_file(output, FILES[i].name, plugin_must(fclose(ts.out) == 0 ? text : NULL));
     }
     for (const struct embedded_file *file = TS_SDK_FILES; file->path != NULL; file++)
         plugin_add_file(output, ts_format(&ts, "maroon/%s", file->path),
                         plugin_must(strdup(ts_format(&ts, GENERATED "%s", file->text))));
+    ts_patches_close(&ts);
     free(ts.module.names);
     free(ts.handlers.names);
     free(ts.actions.names);

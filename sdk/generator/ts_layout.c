@@ -1,10 +1,11 @@
 /* layout.ts: the offsets of all structs, in the form of sdk/typescript/runtime/layout.ts. */
+#include "schema/patch.h"
 #include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
 
 static uint32_t position_of(const struct ts *ts, const struct schema_message *message) {
     uint32_t i = 0;
-    while (i < ts->schema->message_count && ts->schema->messages[i] != message)
+    while (i < ts->deployed->message_count && ts->deployed->messages[i] != message)
         i++;
     return i;
 }
@@ -46,7 +47,10 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
                  SCHEMA_NOWHERE);
     write_number(ts, "limit", is_array ? field->max_count : field->max_bytes + field->limit, 0);
     write_number(ts, "oneof", field->choice, 0);
-    if (ts->actions.count > 0) { /* only a worker reads them */
+    const bool has_patches = ts->deployed != ts->schema;
+    if (has_patches && strcmp(field->name, ts_field_name(ts, field)) != 0)
+        ts_print(ts, ", protoName: \"%s\"", field->name);
+    if (ts->actions.count > 0 || has_patches) { /* nothing else reads them */
         write_number(ts, "number", field->number, 0);
         if (field->coding == SCHEMA_ZIGZAG || field->coding == SCHEMA_FIXED)
             ts_print(ts, ", coding: \"%s\"", field->coding == SCHEMA_FIXED ? "fixed" : "zigzag");
@@ -66,9 +70,12 @@ static void write_message(struct ts *ts, const struct schema_message *message) {
         [TS_WRAPPER] = "wrapper", [TS_STRUCT] = "struct",       [TS_VALUE] = "value",
         [TS_MAP_ENTRY] = "plain"};
     enum ts_form form = ts_form_of(message);
+    const char *name = message->name;
+    if (patch_is_copy(name, strlen(name)))
+        name = ts_format(ts, "%.*s", (int)(strlen(name) - strlen(PATCH_COPY_SUFFIX)), name);
     ts_print(ts, "    { name: \"%s\", form: \"%s\", bytes: %u, spans: %s, fields: [\n",
-             form == TS_PLAIN ? ts_name_of(ts, message->name) : plugin_last(message->name),
-             FORMS[form], message->bytes, message->spans ? "true" : "false");
+             form == TS_PLAIN ? ts_name_of(ts, name) : plugin_last(name), FORMS[form],
+             message->bytes, message->spans ? "true" : "false");
     for (uint32_t i = 0; i < message->field_count; i++) {
         ts_print(ts, "      ");
         write_field(ts, &message->fields[i]);
@@ -101,6 +108,7 @@ static void write_methods(struct ts *ts, const struct schema_method *methods, ui
                  ts_name_of(ts, method->service), ts_camel(ts, method->name, false),
                  position_of(ts, method->request), position_of(ts, method->response),
                  method->durable ? "true" : "false", method->reads ? "true" : "false");
+        ts_write_patch(ts, method);
         for (uint32_t i = 0; schema_is_route_action(method) && i < method->allow.count; i++)
             ts_print(ts, "%s\"%s\"", i == 0 ? ", allow: [" : ", ", method->allow.rules[i]);
         ts_print(ts, "%s },\n", schema_is_route_action(method) ? "]" : "");
@@ -108,7 +116,7 @@ static void write_methods(struct ts *ts, const struct schema_method *methods, ui
 }
 
 void ts_write_layout(struct ts *ts) {
-    const struct schema *schema = ts->schema;
+    const struct schema *schema = ts->deployed;
     ts_print(ts,
              "import type { Layout } from \"./maroon/layout\";\n\n"
              "export const layout: Layout = {\n  semantics: %u,\n  messages: [\n",

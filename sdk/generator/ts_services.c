@@ -83,7 +83,7 @@ void ts_write_clients(struct ts *ts) {
 
 /* The builder finds a method by the text "$app.NAME " in the line of an error. */
 void ts_write_handlers(struct ts *ts) {
-    ts_print(ts, "\n$methods.serve([\n");
+    ts_print(ts, "\n$methods.serve($layout, [\n");
     for (uint32_t i = 0; i < ts->schema->method_count; i++) {
         const struct schema_method *method = &ts->schema->methods[i];
         const char *name = ts_handler_name(ts, method);

@@ -3,6 +3,7 @@ import type { Buffer } from "node:buffer";
 import { type Context, Failure as ActionFailure } from "./actions";
 import { Code, Failure } from "./common";
 import type { Layout, Method } from "./layout";
+import { receivePatch } from "./patches";
 import { encodeMessage } from "./protobuf";
 
 /** From the least to the most safe to repeat. */
@@ -37,7 +38,7 @@ export type Result =
 export async function attempt(layout: Layout, { method, run }: Action, request: unknown, context: Context): Promise<Result> {
   let value;
   try {
-    value = await run(request as never, context as never);
+    value = await run(receivePatch(layout, method, request) as never, context as never);
   } catch (error) {
     if (!(error instanceof Failure && typeof error.code === "number" && error.code in Code)) return { outcome: "unknown", error };
     return { outcome: error instanceof ActionFailure && error.final ? "failed-final" : "failed", error };

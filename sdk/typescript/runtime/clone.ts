@@ -1,5 +1,6 @@
 // structuredClone. Unlike the standard one, it keeps a row's change number and a Timestamp's nanoseconds.
 import { native } from "./native";
+import { defineOmitted, omitted } from "./patches";
 
 type Properties = Record<PropertyKey, unknown>;
 type ViewConstructor = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => object;
@@ -42,6 +43,9 @@ function cloneProperties(from: Properties, to: Properties, copies: Map<object, u
     const value = clone(from[key], copies);
     if (key === "__proto__") Object.defineProperty(to, key, { value, writable: true, enumerable: true, configurable: true });
     else to[key] = value;
+  }
+  if (omitted in from) {
+    for (const key of from[omitted] as string[]) if (!Object.hasOwn(to, key)) defineOmitted(to, key, clone(from[key], copies));
   }
   if (native.change in from) to[native.change] = from[native.change];
 }

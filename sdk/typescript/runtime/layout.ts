@@ -35,9 +35,11 @@ export interface Field {
   /** For a list, a map or a boxed message: one element, at offset 0, and its size. */
   element?: Field;
   stride?: number;
-  /** For protobuf, in a schema with actions. An integer without `coding` is a varint. */
+  /** For protobuf, in a schema with actions or PATCH routes. An integer without `coding` is a varint. */
   number?: number;
   coding?: "zigzag" | "fixed";
+  /** In a schema with PATCH routes: the name in the .proto file, if it differs. */
+  protoName?: string;
 }
 
 export interface Message {
@@ -76,6 +78,8 @@ export interface Method {
   readOnly: boolean;
   /** The access rules of a route action. */
   allow?: string[];
+  /** Its first PATCH route. Paths have the names of the .proto file. */
+  patch?: { hasMask: boolean; bodyPrefix: string; outsideBody: string[] };
 }
 
 export interface Layout {

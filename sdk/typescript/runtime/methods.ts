@@ -1,7 +1,9 @@
 // The types of clients and of an author's functions, and the hand-over of those functions to the engine.
 import { type Arguments, Code, Failure, hooks, httpOptions, type Init } from "./common";
 import { framesOf, inspect, originalName, summaryOf } from "./inspect";
+import type { Layout, Method } from "./layout";
 import { native } from "./native";
+import { receivePatch } from "./patches";
 
 /** Starts an external call or a child call. The promise rejects with a `Failure`. Only for durable methods. */
 export type Callable<Request, Response> = (...request: Arguments<Request>) => Promise<Response>;
@@ -50,8 +52,11 @@ function shorten(text: string): string {
   return bytes.length <= SUMMARY_MAX_BYTES ? text : `${native.decodeText(bytes.subarray(0, SUMMARY_MAX_BYTES), false)}...`;
 }
 
+const wrapped = Symbol("wrapped");
+
 /** An error about a response has no stack, because the method has returned. */
-function declarationOf(method: Function): string {
+function declarationOf(served: Function & { [wrapped]?: Function }): string {
+  const method = served[wrapped] ?? served;
   const { fileName, lineNumber } = method as { fileName?: string; lineNumber?: number };
   return fileName === undefined ? "" : `\n    at ${originalName(method.name) || "<anonymous>"} (${fileName}:${lineNumber})`;
 }
@@ -99,14 +104,19 @@ function describe(error: unknown, method: Function, unhandled: boolean, hasMarks
   return [code ?? Code.Internal, text, !isFailure];
 }
 
+function withPatches(layout: Layout, method: Method, handler: Function): Function {
+  if (method.patch === undefined) return handler;
+  return Object.assign((request: unknown): unknown => handler(receivePatch(layout, method, request, native.cleared)), { [wrapped]: handler });
+}
+
 /** Takes the exported name and the function of each method, in the order of the layout. */
-export function serve(methods: [name: string, handler: unknown][]): void {
+export function serve(layout: Layout, methods: [name: string, handler: unknown][]): void {
   for (const [name, handler] of methods) {
     if (typeof handler !== "function") throw new TypeError(`the export ${name} must be a function, and is ${inspect(handler)}`);
   }
   hooks.onFailure = native.noteFailure;
   native.serve(
-    methods.map(([, handler]) => handler),
+    methods.map(([, handler], position) => withPatches(layout, layout.methods[position]!, handler as Function)),
     newFailure,
     describe,
   );

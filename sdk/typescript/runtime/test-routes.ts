@@ -7,6 +7,7 @@ import { Code, Failure } from "./common";
 import { Caller } from "./identity";
 import { encodeImage } from "./images";
 import type { Method } from "./layout";
+import { sendPatch } from "./patches";
 import { decodeMessage, encodeMessage } from "./protobuf";
 import { createApp } from "./route-actions";
 import { type Identity, sessions } from "./testing";
@@ -46,7 +47,8 @@ export function routeClient(application: object, method: Method, load: () => Pro
     const context = { key: randomUUID(), signal: new AbortController().signal, caller: callerOf(identity), app };
     const action = project.actions.find((candidate) => candidate.method.name === method.name)!;
     encodeImage(layout, method.request, request); // Throws for a request that a method's client would refuse.
-    const result = await attempt(layout, action, decodeMessage(layout, method.request, encodeMessage(layout, method.request, request)), context);
+    const sent = encodeMessage(layout, method.request, sendPatch(layout, method, request));
+    const result = await attempt(layout, action, decodeMessage(layout, method.request, sent), context);
     if (result.outcome === "done") return decodeMessage(layout, method.response, result.response);
     if (result.outcome === "failed" || result.outcome === "failed-final") throw result.error;
     throw new Failure(Code.Internal, String(result.error), { cause: result.error });

@@ -4,6 +4,7 @@ import { type Arguments, Code, Failure, httpOptions, type Init } from "./common"
 import { Connection, type Line } from "./connection";
 import { decodeImage, encodeImage } from "./images";
 import type { Layout, Method } from "./layout";
+import { sendPatch } from "./patches";
 
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
@@ -183,7 +184,7 @@ class Session {
     const command = (op: string, request: unknown) => ({
       op,
       method: position,
-      request: encodeImage(this.layout, method.request, request),
+      request: encodeImage(this.layout, method.request, sendPatch(this.layout, method, request)),
     });
     const call = async (request: unknown) => this.outcome(method, command("call", request));
     call.begin = async (request: unknown): Promise<Call<unknown>> => {

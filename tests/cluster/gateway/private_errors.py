@@ -1,12 +1,13 @@
 """With semantics 2, clients get only the messages that the author wrote, and a failure can have its own status and body. A marker is
-planted in a bug, a provider's error and a conflicting row. usage: private_errors.py c|rust|ts"""
+planted in a bug, a provider's error and a conflicting row. In TypeScript, the project also has the PATCH routes of lib/patches.py.
+usage: private_errors.py c|rust|ts"""
 import hashlib
 import json
 import subprocess
 import sys
 
 from lib import cluster as c
-from lib import http, local, maroonctl, mock, payout, rust, scenario, sse, typescript
+from lib import http, local, maroonctl, mock, patches, payout, rust, scenario, sse, typescript
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -37,6 +38,7 @@ service Risk {
 ACTIONS = """service Front {
   option (maroon.actions) = true;
   rpc Relay(Case) returns (Case) { ANYONE option (google.api.http).post = "/relay/{kind}"; }
+  rpc Inspect(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/inspect/{id}" body: "*"}; }
 }
 """
 FORGED = '[maroon:0 HTTP] 418 {}'
@@ -168,9 +170,11 @@ class Site:
         if LANGUAGE == "ts":
             (work / "node_modules").symlink_to(PACKAGES)
         maroonctl.run("app", "new", "risk", "--lang", LANGUAGE, cwd=work)
-        proto = (PROTO + (ACTIONS if LANGUAGE == "ts" else "")).replace("ANYONE", 'option (maroon.allow) = "anyone";')
+        proto = (PROTO + (ACTIONS + patches.PROTO if LANGUAGE == "ts" else "")).replace("ANYONE", 'option (maroon.allow) = "anyone";')
         for name, text in {"risk.proto": proto, **FILES[LANGUAGE]}.items():
             (work / "risk" / name).write_text(text)
+        if LANGUAGE == "ts":
+            patches.add_code(work / "risk")
         print(maroonctl.run("app", "test", "risk", cwd=work).stdout)
         bank = mock.Server(lambda request: request.reply(403, {"code": "permission_denied", "message": MARKER}))
         self.worker_address = payout.free_address()
@@ -286,6 +290,7 @@ def run(cluster):
     hides_the_bug_of_a_paused_call(site)
     if LANGUAGE == "ts":
         passes_through_a_route_action(site, cluster)
+        patches.check(site.solo)
 
 
 if __name__ == "__main__":

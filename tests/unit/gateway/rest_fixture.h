@@ -38,8 +38,10 @@ static inline int rest_fixture_fill(const struct rest_match *match, char *query,
         a->value = value;
         a->value_bytes = value ? percent_decode(value, value, strlen(value)) : 0;
     }
-    return rest_fill(&(struct rest_input){match, arguments, body, body_bytes}, ret_bytes,
-                     ret_length_bytes, ret_error);
+    struct buffer derived = {0};
+    int error = rest_fill(&(struct rest_input){match, arguments, body, body_bytes, &derived},
+                          ret_bytes, ret_length_bytes, ret_error);
+    return error ? error : rest_append_derived(&derived, ret_bytes, ret_length_bytes);
 }
 
 #endif

@@ -162,7 +162,16 @@ static void bodies_must_agree_with_the_path(void **state) {
         {"POST", "/names/a:move", "{'name':'a'}", "Move {'name':'a'}"},
         {"POST", "/names/a:move", "{'name':'b'}", "400 contradicts the path"},
         {"PATCH", "/books/7?mask=title", "{'title':'t','book_id':'7'}",
-         "Patch {'book':{'bookId':'7','title':'t'},'mask':'title'}"},
+         "Patch {'book':{'bookId':'7','title':'t'},'mask':'title','updateMask':'title'}"},
+        {"PATCH", "/books/7", "{'title':null,'next':{'bookId':1,'next':{}}}",
+         "Patch "
+         "{'book':{'bookId':'7','next':{'bookId':'1','next':{}}},'updateMask':'title,next.bookId,"
+         "next.next'}"},
+        {"PATCH", "/books/7?updateMask=next", "{'title':null}",
+         "Patch {'book':{'bookId':'7'},'updateMask':'next'}"},
+        {"PATCH", "/books/7", "", "Patch {'book':{'bookId':'7'},'updateMask':''}"},
+        {"PATCH", "/whole/7", "{'updateMask':null,'pageSize':null,'any':{'a':1}}",
+         "Patch {'id':'7','any':{'a':1},'updateMask':'pageSize,any'}"},
         {"PATCH", "/books/7", "{'bookId':8}", "400 contradicts the path"},
         {"PATCH", "/books/7", "{'bookId':7,'book_id':8}", "400 twice"},
         {"PATCH", "/books/7", "5", "400 must be an object"},

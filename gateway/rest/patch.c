@@ -1,0 +1,82 @@
+#include "gateway/rest/patch.h"
+
+#include "schema/patch.h"
+#include "transcode/pb.h"
+
+#define MASK_PATHS 1 /* the field of google.protobuf.FieldMask */
+
+struct walk {
+    const struct http_rule *rule;
+    const ProtobufCFieldDescriptor *mask_field; /* NULL: there is no mask to fill */
+    struct buffer names, numbers;               /* the path to the current field */
+    struct buffer mask, given;
+};
+
+/* A mask is relative to the body. It leaves out the path's variables, which only select what changes. */
+static void add_to_mask(struct walk *walk) {
+    const struct http_rule *rule = walk->rule;
+    const char *path = buffer_text(&walk->names);
+    for (uint32_t i = 0; i < rule->variable_count; i++)
+        if (!strcmp(path, rule->variables[i].name))
+            return;
+
+    if (rule->body) {
+        const size_t name_bytes = strlen(rule->body->name);
+        if (strncmp(path, rule->body->name, name_bytes) != 0 || path[name_bytes] != '.')
+            return;
+        path += name_bytes + 1;
+    }
+    pb_put_bytes(&walk->mask, MASK_PATHS, bytes_of(path, strlen(path)));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the transcoder has limited the depth */
+static void walk_object(struct walk *walk, const struct plan_type *type, struct token *object) {
+    const size_t names_bytes = walk->names.length_bytes, numbers_bytes = walk->numbers.length_bytes;
+    const char *dot = names_bytes ? "." : "";
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
+        const unsigned index = plan_field_match(type, key->text, key->length_bytes);
+        if (key->consumed || index == type->shape.n_fields)
+            continue;
+
+        const ProtobufCFieldDescriptor *field = &type->shape.fields[index];
+        const struct plan_type *inner = type->fields[index].type;
+        struct token *value = key + 1;
+        buffer_printf(&walk->names, "%s%s", dot, field->name);
+        buffer_printf(&walk->numbers, "%s%u", dot, field->id);
+        buffer_printf(&walk->given, "%s,", buffer_text(&walk->numbers));
+
+        const bool is_mask = !names_bytes && walk->mask_field && field->id == walk->mask_field->id;
+        const bool has_fields = inner && inner->kind == PLAN_MESSAGE &&
+                                field->label != PROTOBUF_C_LABEL_REPEATED && value->span > 1;
+        if (has_fields)
+            walk_object(walk, inner, value);
+        else if (!is_mask)
+            add_to_mask(walk);
+        else if (value->kind != TOKEN_NULL) /* the client's own mask wins */
+            walk->mask_field = NULL;
+        walk->names.length_bytes = names_bytes;
+        walk->numbers.length_bytes = numbers_bytes;
+    }
+}
+
+void rest_patch_derive(const struct rest_route *route, const struct plan *plan,
+                       struct token *request, struct buffer *out) {
+    const ProtobufCMessageDescriptor *type = rest_method(route)->input;
+    if (!patch_is_route(route->rule) || plan->types->kind != PLAN_MESSAGE)
+        return;
+
+    struct walk walk = {.rule = route->rule, .mask_field = patch_mask_field(type)};
+    buffer_add_text(&walk.given, ",");
+    if (walk.mask_field || patch_has_copy(type))
+        walk_object(&walk, plan->types, request);
+    if (walk.mask_field)
+        pb_put_message(out, walk.mask_field->id, &walk.mask);
+    if (patch_has_copy(type))
+        pb_put_message(out, PATCH_GIVEN_NUMBER, &walk.given);
+
+    out->failed |= walk.names.failed || walk.numbers.failed;
+    buffer_free(&walk.names);
+    buffer_free(&walk.numbers);
+    buffer_free(&walk.mask);
+    buffer_free(&walk.given);
+}

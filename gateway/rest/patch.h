@@ -1,0 +1,17 @@
+/* patch: derives the fields that tell a method what a PATCH request contained (schema/patch.h).
+ *
+ * Pure, any thread. Errors: `failed` of the buffer. */
+#ifndef MAROON_REST_PATCH_H
+#define MAROON_REST_PATCH_H
+
+#include "common/buffer.h"
+#include "gateway/rest/table.h"
+#include "transcode/json_tokens.h"
+#include "transcode/plan.h"
+
+/* Appends the encoded fields, if the route has any. `request` is the JSON of the whole request, with the
+ * values of the path and the query, and must be valid. */
+void rest_patch_derive(const struct rest_route *route, const struct plan *plan,
+                       struct token *request, struct buffer *out);
+
+#endif

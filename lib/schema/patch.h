@@ -1,0 +1,50 @@
+/* patch: how a method learns which fields the JSON of a PATCH request had.
+ *
+ * In any language, the gateway fills the request's `update_mask`. TypeScript also shows it in the request's
+ * properties, without a mask. For that, the generator gives the method a copy of its request type with one
+ * more field, since the type itself may be a row. Nodes see an ordinary message, and descriptors.h hides
+ * the copy from clients.
+ *
+ * Pure, any thread. */
+#ifndef MAROON_SCHEMA_PATCH_H
+#define MAROON_SCHEMA_PATCH_H
+
+#include <string.h>
+
+#include "schema/http_rule.h"
+
+#define PATCH_COPY_SUFFIX "__Patch" /* of the copy's name */
+/* The additional field, a string. It has the paths of the given fields by their numbers, which
+ * survive a rename: ",1,3,3.2,". It is empty if the call did not come by a PATCH route.
+ * sdk/typescript/runtime/patches.ts reads it. */
+#define PATCH_GIVEN_NAME "maroon_given"
+#define PATCH_GIVEN_NUMBER 536870911
+
+static inline bool patch_is_route(const struct http_rule *rule) {
+    return !rule->error && rule->verb == HTTP_RULE_PATCH && (rule->whole_body || rule->body);
+}
+
+static inline bool patch_is_copy(const void *name, size_t name_bytes) {
+    const size_t suffix_bytes = strlen(PATCH_COPY_SUFFIX);
+    return name_bytes > suffix_bytes &&
+           !memcmp((const char *)name + name_bytes - suffix_bytes, PATCH_COPY_SUFFIX, suffix_bytes);
+}
+
+/* For a type of descriptors.h. */
+static inline bool patch_has_copy(const ProtobufCMessageDescriptor *request) {
+    return request->reserved2 != NULL;
+}
+
+/* Returns the request's `google.protobuf.FieldMask update_mask`, or NULL. */
+static inline const ProtobufCFieldDescriptor *
+patch_mask_field(const ProtobufCMessageDescriptor *request) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(request, "update_mask");
+    if (!field || field->type != PROTOBUF_C_TYPE_MESSAGE ||
+        field->label == PROTOBUF_C_LABEL_REPEATED || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
+        return NULL;
+    const ProtobufCMessageDescriptor *type = field->descriptor;
+    return strcmp(type->name, "google.protobuf.FieldMask") == 0 ? field : NULL;
+}
+
+#endif

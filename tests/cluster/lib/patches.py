@@ -1,0 +1,83 @@
+"""PATCH routes in TypeScript. The same steps run in `app test` and in a cluster, as part of gateway/private_errors.py."""
+import json
+
+from lib import http
+
+PROTO = """import "google/protobuf/field_mask.proto";
+message Item {
+  option (maroon.table) = {key: "id"};
+  message Place { string zip_code = 1; repeated string lines = 2; }
+  uint32 id = 1; string title = 2; optional string phone = 3; repeated string tags = 4; Place place = 5; map<string, bool> flags = 6;
+}
+message Rename { uint32 id = 1; optional string title = 2; }
+message Masked { google.protobuf.FieldMask update_mask = 1; Item item = 2; }
+service Store {
+  rpc Update(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/update/{id}" body: "*"}; }
+  rpc Retitle(Rename) returns (Item) {
+    ANYONE option (maroon.durable) = true; option (google.api.http) = {patch: "/retitle/{id}" body: "*"};
+  }
+  rpc Mask(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/mask/{item.id}" body: "item"}; }
+}
+"""
+
+FULL = {"title": "Tea", "phone": "555", "tags": ["green"], "place": {"zipCode": "1", "lines": ["a"]}}
+STEPS = [  # the method, the body, and fields of the response
+    ("update", FULL, FULL),
+    ("update", {}, FULL),
+    ("update", {"phone": None}, {**FULL, "phone": None}),
+    ("update", {"place": {"zipCode": "2"}}, {"place": {"zipCode": "2", "lines": ["a"]}}),
+    ("retitle", {}, {"title": "Tea"}),
+    ("retitle", {"title": None}, {"title": "", "tags": ["green"]}),
+    ("update", {"tags": [], "place": None}, {"tags": [], "place": None}),
+    ("update", {"title": "Sale"}, {"tags": ["sale"]}),
+    ("update", {"tags": None}, {"title": "Sale", "tags": []}),
+    ("mask", {"phone": None, "place": {"zipCode": ""}, "tags": []}, {"tags": ["phone", "place.zip_code", "tags"]}),
+    ("inspect", {"phone": None, "title": ""}, {"tags": ["id", "phone", "title"]}),
+]
+
+CODE = {"src/index.ts": """import { type Item, items, type Masked, type Rename, sleep } from "../gen";
+
+export function update(request: Item) {
+  const row = items.getOrDefault(request.id);
+  const patch = structuredClone(request);
+  if (patch.title === "Sale") patch.tags = [...patch.tags, "sale"];
+  if (patch.place) patch.place = { ...row.place, ...patch.place };
+  return items.save({ ...row, ...patch });
+}
+export async function retitle(patch: Rename) {
+  await sleep(1);
+  return items.save({ ...items.getOrDefault(patch.id), ...patch });
+}
+export const mask = ({ updateMask }: Masked) => ({ tags: updateMask });
+""", "src/actions.ts": """export const inspect = (patch: object) => ({ tags: Object.keys(patch).sort() });
+""", "test/risk.test.ts": """
+test("patches", async (t) => {
+  const { store, front } = await start(t);
+  const methods = { ...store, ...front, mask: (item: object) => store.mask({ item }) };
+  const steps: [keyof typeof methods, object, object][] = STEPS;
+  for (const [method, body, wanted] of steps) {
+    const response = await methods[method](Object.assign(body, { id: 0 }) as object);
+    for (const [name, value] of Object.entries(wanted)) assert.deepEqual(Reflect.get(response, name), value);
+  }
+});
+""".replace("STEPS", json.dumps(STEPS).replace("null", "undefined"))}
+
+
+def add_code(project):
+    for name, text in CODE.items():
+        (project / name).write_text((project / name).read_text() + text)
+
+
+def check(solo):
+    def send(path, verb, body, **headers):
+        headers["content-type"] = "application/json"
+        return http.request(solo.address, path, verb, json.dumps(body).encode(), headers, 300).expect(200).json()
+
+    for method, body, wanted in STEPS:
+        response = send(f"/{method}/0", "PATCH", body)
+        assert {name: response.get(name) for name in wanted} == wanted, (method, body, response)
+
+    # Over Connect, the request has the bytes that a gateway of 0.3.0 makes of the PATCH request.
+    key = {"idempotency-key": "patch"}
+    first = send("/risk.v1.Store/Mask", "POST", {"item": {"id": 1, "title": "a"}}, **key)
+    assert first["tags"] == [] and send("/mask/1", "PATCH", {"title": "a"}, **key) == first
