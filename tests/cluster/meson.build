@@ -129,6 +129,7 @@ foreach name, scenario : {
   'time_zones': ['workflows/time_zones.py', 240, []],
   'checkout': ['workflows/checkout.py', 240, []],
   'outside': ['workflows/outside.py', 240, []],
+  'outside_legacy': ['workflows/outside.py', 240, ['--legacy']],
   'holds': ['workflows/holds.py', 400, []],
   'holds_upgrade': ['workflows/holds.py', 900, ['--upgrade']],
   'durable_limits': ['workflows/durable_limits.py', 400, []],

@@ -5,7 +5,7 @@ import json
 import shutil
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import failures, http, scenario
 from lib.process import wait_until
 
 SERVICE = "passes.v1.Passes"
@@ -121,6 +121,7 @@ def expiry(cluster):
     for row in reversed(PASSES):
         passes.call("Put", {"pass": row})
     refused = passes.call("Put", {"pass": {**BRIEF, "email": PASSES[1]["email"]}}, 409)["message"]
+    refused = failures.logged(cluster.admin(0), refused)
     assert f"as tenant {A}, token 0x0100, number 2, and by_email is unique" in refused, refused
     for event in (passes.idle, passes.failover, passes.restart):
         passes.expires_across(event)

@@ -13,7 +13,7 @@ from lib.process import Process, wait_until
 
 TOKEN = "a-token-for-the-logs"
 AUTHORIZED = {"Authorization": f"Bearer {TOKEN}"}
-MEMORY_BYTES = 8 << 20
+MEMORY_BYTES = 64 << 20
 DAY_S = 86400
 FIRST_AHEAD_S = -int(time.time()) % DAY_S + 3600  # the clocks start at 01:00, because Settle runs at midnight
 
@@ -148,9 +148,9 @@ def traps(s):
     assert (divide["kind"], divide["code"], divide["level"]) == ("trap", "internal", "error"), divide
     assert "share_of" in divide["text"] and "zero" in divide["text"] and "[maroon:" not in divide["text"], divide
     assert at_the_end["text"] == "\0" * 4 and [line["kind"] for line in outside] == ["trap"] * 3, outside
-    s.call("Write", {"count": 1000000}, code="resource_exhausted")  # empty lines cost fuel, too
+    s.call("Write", {"count": 1000000}, code="resource_exhausted")  # empty lines count, too
     *lines, last = s.new_lines()
-    assert 1000 < len(lines) <= 10000 and last["kind"] == "trap" and "[maroon:" not in last["text"], (len(lines), last)
+    assert len(lines) > 1000 and last["kind"] == "trap" and "resource_exhausted: the call logs too much" in last["text"], (len(lines), last)
     for index in range(3):
         wait_until(lambda: any("share_of" in line for line in s.node_log(index, "call_failed kind=trap")), 60, "the node logs it")
         assert s.cluster.metric(index, "maroon_call_traps_total") == 5

@@ -9,8 +9,8 @@ ADVICE = "maroonctl upgrade"
 
 def run(cluster):
     old_node, _ = released.programs("6cfbd354")
-    logging = diary.build(cluster.workdir) / "diary.wasm"
-    quiet = diary.build(cluster.workdir, "quiet", quiet=True) / "diary.wasm"
+    logging = diary.build(cluster.workdir, legacy=True) / "diary.wasm"
+    quiet = diary.build(cluster.workdir, "quiet", quiet=True, legacy=True) / "diary.wasm"
     cluster.node_programs = {0: old_node}
     cluster.start(nodes=1, gateways=1, etcd=1, node_keys={"durability": "disk", **c.CALM})
     admin, gateway, node = cluster.admin(0), cluster.gateway_addresses[0], cluster.nodes[0]

@@ -1,4 +1,4 @@
-"""ABI 2 on three nodes with different compilers. Calls that use all their fuel don't depose the leader, and the runtime bounds the
+"""A module on three nodes with different compilers. Calls that use all their fuel don't depose the leader, and the runtime bounds the
 rows that a call writes. The first node serves a large module with tcc's code while gcc runs, and agrees with the others throughout."""
 import concurrent.futures
 import os
@@ -7,7 +7,7 @@ import shutil
 import struct
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import failures, http, scenario
 from lib.process import wait_until
 
 FIRST_VERSION = (0x1122334455667701).to_bytes(8, "little")
@@ -81,8 +81,14 @@ def large_module(cluster, gcc, module):
 def long_calls(cluster):
     leader = cluster.leader()
     term = cluster.status(leader)["term"]
+
+    def exhaust(number):
+        if number % 4:
+            return failures.logged(cluster.admin(leader), call(cluster, "Sum", 2**63))
+        begun = cluster.call("calls.v1.Work", "SleepAndSum", {"value": str(2**63)}, 202, headers={"prefer": "respond-async"})
+        return failures.paused(cluster.admin(leader), begun["id"])
     with concurrent.futures.ThreadPoolExecutor(LONG_CALLS) as pool:
-        messages = set(pool.map(lambda i: call(cluster, "SleepAndSum" if i % 4 == 0 else "Sum", 2**63), range(LONG_CALLS)))
+        messages = set(pool.map(exhaust, range(LONG_CALLS)))
     assert all("the limit is 100000000 units of work" in str(message) for message in messages), messages
     cluster.wait_equal(300)
     assert (cluster.leader(), cluster.status(leader)["term"]) == (leader, term)
@@ -90,7 +96,7 @@ def long_calls(cluster):
 
 def many_rows(cluster):
     assert call(cluster, "StoreMarks", 5000) == 5000  # more than ABI 1 has fuel for
-    refusal = call(cluster, "StoreItems", 5000)
+    refusal = failures.logged(cluster.admin(0), call(cluster, "StoreItems", 5000))
     assert "changes too much" in str(refusal), refusal
     assert call(cluster, "StoreItems", 0) == 0
     assert call(cluster, "StoreItems", 2000) == 2000

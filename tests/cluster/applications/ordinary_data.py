@@ -173,7 +173,7 @@ class Data(SharedCluster):
 def run_released(cluster):
     old_node, old_gateway = released.programs("6cfbd354")
     solo = Solo(cluster, local.free_port(), node=old_node)
-    write_market(solo)
+    apps.drop_semantics(write_market(solo))
     refusal = solo.ctl("app", "deploy", "market", "--yes", check=False).stderr
     assert "maroonctl upgrade" in refusal and "market.Product.description: a string needs (maroon.max_bytes)" in refusal, refusal
     solo.node.command[0] = str(c.absolute(c.NODE))

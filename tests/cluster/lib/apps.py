@@ -60,9 +60,9 @@ def share_code(data_dir):
 
 
 def drop_semantics(folder):
-    """Removes (maroon.semantics) = 2 from a copy of an example in C. It then uses ABI 1, as the key `applications` and older releases
-    need. Returns the folder."""
-    schema, option = folder / f"{folder.name}.proto", "option (maroon.semantics) = 2;\n"
-    assert option in schema.read_text(), schema
+    """Removes (maroon.semantics) = 2 from a copy of an application, for the key `applications`, clusters below level 9 and tests of
+    legacy behavior. An application in C then uses ABI 1 if its schema allows that. Returns the folder."""
+    option = "option (maroon.semantics) = 2;\n"
+    schema, = (path for path in folder.glob("*.proto") if option in path.read_text())
     schema.write_text(schema.read_text().replace(option, ""))
     return folder

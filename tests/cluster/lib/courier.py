@@ -8,8 +8,9 @@ FIRST_LEVEL_WITH_HOLDS = 8
 
 
 class Site:
-    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier", edit_proto=None):
-        """services: the text of the outside-file. edit_proto: changes the text of the .proto file before it is deployed."""
+    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier", edit_proto=None, legacy=False):
+        """services: the text of the outside-file. edit_proto: changes the text of the .proto file before it is deployed.
+        legacy: without (maroon.semantics) = 2, as always with a released node."""
         port = local.free_port()
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         folder = cluster.workdir / str(port)
@@ -30,6 +31,8 @@ class Site:
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services, *gateway_flags], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
         cluster.copy_application(c.ROOT / "tests/cluster/apps" / application).rename(self.source)
+        if legacy or node != c.NODE:
+            apps.drop_semantics(self.source)
         if edit_proto:
             proto = self.source / f"{application}.proto"
             proto.write_text(edit_proto(proto.read_text()))

@@ -34,7 +34,7 @@ class Bank(mock.Server):
 
 
 class Desk:
-    def __init__(self, cluster, node_keys):
+    def __init__(self, cluster, node_keys, legacy=False):
         self.cluster = cluster
         cluster.start_network()
         self.bank = Bank()
@@ -42,6 +42,8 @@ class Desk:
         services.write_text(f"[desk.v1.Bank]\nurl = http://{cluster.network.hosts['client']}:{self.bank.server_port}\n")
         cluster.start_rest(nodes=1, etcd=1, node_keys=node_keys, gateway_keys={"outside-file": services})
         self.folder = cluster.copy_application(apps.SOURCES / "desk")
+        if legacy:
+            apps.drop_semantics(self.folder)
         self.deploy()
 
     def deploy(self, *flags):
@@ -67,7 +69,7 @@ class Desk:
 
         def started():
             shown = http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{call}", timeout=60)
-            return shown.json().get("state") in ("waiting", "executed")
+            return shown.json().get("state") in ("waiting", "paused", "executed")
         wait_until(started, 120, f"call {call} starts", interval=0.01, alive=self.cluster.nodes)
         return call
 

@@ -7,11 +7,13 @@ from . import apps, http, maroonctl
 SERVICE = "diary.v1.Diary"
 
 
-def build(workdir, name="diary", quiet=False):
-    """Returns the folder with diary.wasm and diary.so. quiet: a version that does not log."""
+def build(workdir, name="diary", quiet=False, legacy=False):
+    """Returns the folder with diary.wasm and diary.so. quiet: a version that does not log. legacy: one for old levels."""
     folder = workdir / name
     shutil.copytree(c.ROOT / "tests/cluster/apps/diary", folder)
     (folder / "Makefile").write_text(apps.makefile("diary"))
+    if legacy:
+        apps.drop_semantics(folder)
     if quiet:
         (folder / "diary.c").write_text("#define QUIET\n" + (folder / "diary.c").read_text())
     maroonctl.run("app", "build", folder)

@@ -80,8 +80,9 @@ def fetch(address, name, wish, headers=None):
 
 def begin(cluster, deployed=True):
     """Three nodes on disk, two gateways. Returns the service, the file with the secret, and the gateways' file.
-    Unless `deployed`, the nodes load the module through the key `applications`."""
-    module = cluster.build_application(apps.SOURCES / "errand")
+    Unless `deployed`, the nodes load the legacy variant of the module through the key `applications`."""
+    folder = cluster.copy_application(apps.SOURCES / "errand")
+    module = apps.build(folder if deployed else apps.drop_semantics(folder))
     (cluster.workdir / "store").mkdir()
     cluster.start_network()
     address = cluster.network.hosts["client"]

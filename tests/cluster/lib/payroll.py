@@ -4,7 +4,7 @@ import itertools
 import threading
 
 from . import cluster as c
-from . import http, lockers
+from . import apps, http, lockers
 from .process import wait_until
 
 STAGE, PAID, COMPENSATED = range(3)
@@ -43,7 +43,10 @@ class Payroll:
             self.runs.append(run)
 
     def start(self) -> None:
-        self.cluster.ctl("app", "deploy", self.cluster.copy_application(c.ROOT / "tests/cluster/apps/payroll"), "--yes")
+        folder = self.cluster.copy_application(apps.SOURCES / "payroll")
+        if self.cluster.status(self.cluster.leader())["level"] < 9:
+            apps.drop_semantics(folder)
+        self.cluster.ctl("app", "deploy", folder, "--yes")
         self.load = concurrent.futures.ThreadPoolExecutor(1).submit(self.submit)
         self.next_stage()
 

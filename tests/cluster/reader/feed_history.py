@@ -58,10 +58,10 @@ def check_transactions(solo, reader):
 def check_durable_calls(solo, reader):
     saga = call(solo, "Saga", {"id": 10}, 409)
     events = history(reader, saga)
-    assert outline(events) == ["step first", "row put", "compensation registered", "wait", "step", "row put", "step", "row put",
-                               "step failed aborted", "log aborted", "step compensating", "log", "row delete",
+    assert outline(events) == ["step first", "row put", "compensation registered", "wait", "step", "row put", "wait", "step", "row put",
+                               "wait", "step failed aborted", "log aborted", "step compensating", "log", "row delete",
                                "compensation succeeded ok", "step compensating", "end aborted"], outline(events)
-    assert events[3]["for"].startswith("until ") and int(events[4]["waitedUs"]) >= 1000 and events[11]["call"] == saga
+    assert events[3]["for"].startswith("until ") and int(events[4]["waitedUs"]) >= 1000 and events[13]["call"] == saga
     assert history(reader, saga, 3) == events
     printed = [solo.ctl("task", "show", saga, "--history", *flags).stdout.split("\n\n", 1)[1]  # without the call's age
                for flags in (("--applications", "echo"), ("--reader", reader.address))]

@@ -1,7 +1,7 @@
 """A call with 1,000 children survives kill -9 of its node before and during the join, and each child does its work once. `task show`
 links parents and children, and cancellation travels both ways. `app test` runs child calls too."""
 from lib import cluster as c
-from lib import http, maroonctl, scenario
+from lib import apps, failures, http, maroonctl, scenario
 from lib.courier import Site
 
 BROOD = "brood.v1.Brood"
@@ -51,7 +51,7 @@ def fan_out(site):
     assert site.result(parent)["result"]["count"] == 1000 * 1001 // 2
     assert call(site, "Read", {"id": WORKED})["value"] == 1000
     answer = http.call(site.address, BROOD, "FanOut", {"count": 1001})
-    assert answer.status == 422 and "the limit is 1000" in answer.json()["message"], answer
+    assert answer.status == 422 and "the limit is 1000" in failures.logged(site.admin, answer.json()["message"]), answer
 
 
 def child_calls(cluster):
@@ -60,6 +60,7 @@ def child_calls(cluster):
     fan_out(site)
     for flag in ("--wasm", "--native"):
         maroonctl.run("app", "test", site.source, flag)
+    assert "3 of 3 tests passed" in maroonctl.run("app", "test", apps.drop_semantics(site.source), "--native").stdout
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ large_calls.py has the limits of 1 MiB."""
 import base64
 import itertools
 
-from lib import http
+from lib import failures, http
 from lib.cases import SharedCluster
 from lib.desk import DESK, Desk
 from lib.payloads import as_proto, varint
@@ -25,10 +25,6 @@ def data(count):
 
 def encoded(count):
     return as_proto(data(count))
-
-
-def is_limit(message, limit):
-    return message["code"] == "resource_exhausted" and str(limit) in message["message"]
 
 
 def reply(desk, count):
@@ -95,7 +91,8 @@ class Limits(SharedCluster):
                 assert count == 1 or f"and {count - 1} more" in desk.json("task", "show", call)["waitsFor"]
                 desk.call("Touch", {"id": first + touched})
                 assert int(desk.ended(call)["result"].get("value", 0)) == touched, count
-        assert is_limit(desk.call("Watch", {"id": next(ids), "count": ROWS + 1}).json(), ROWS)
+        refusal = desk.call("Watch", {"id": next(ids), "count": ROWS + 1}).expect(422).json()
+        assert str(ROWS) in failures.logged(self.cluster.admin(0), refusal["message"])
 
     def test_open_calls(self):
         desk = self.desk
@@ -115,8 +112,11 @@ class Limits(SharedCluster):
             assert (ended["code"], undone) == ("aborted", count), (ended, undone)
         ended, undone = saga(desk, 100, fails=True, external=True)
         assert (ended["code"], undone) == ("aborted", 100), (ended, undone)
-        ended, undone = saga(desk, COMPENSATIONS + 1)
-        assert is_limit(ended, COMPENSATIONS) and undone == COMPENSATIONS, (ended, undone)
+        first = next(ids)
+        call = desk.begin("Saga", {"id": first, "count": COMPENSATIONS + 1})
+        assert str(COMPENSATIONS) in failures.paused(self.cluster.admin(0), call)
+        desk.ctl("task", "cancel", call)
+        assert desk.ended(call)["code"] == "canceled" and int(desk.call("Count", {"id": first + 1}).json()["value"]) == COMPENSATIONS
         # A call that succeeds deletes all of them in one transaction.
         for fails in (False, True):
             ended, undone = saga(desk, COMPENSATIONS, bytes=1100, fails=fails)

@@ -5,7 +5,7 @@ from lib.process import Process, wait_until
 
 
 def first_call(cluster):
-    module = cluster.build_application(apps.SOURCES / "waits")
+    module = apps.build(apps.drop_semantics(cluster.copy_application(apps.SOURCES / "waits")))
     for number in range(5):
         port = local.free_port()
         place = cluster.workdir / str(number)

@@ -82,7 +82,8 @@ def resolved_in_its_version(desk):
 
 def refused_by_hand(desk, call, key, wish):
     desk.ctl("task", "resolve", call, "--key", key, "--refused", "failed_precondition", "--yes")
-    assert desk.ended(call)["code"] == "failed_precondition"
+    desk.ended(call)
+    assert shown(desk, call)["code"] == "failed_precondition", shown(desk, call)
     assert desk.bank.keys("Charge", wish) == [key] and len(desk.bank.keys("Refund", wish)) == 1
 
 
@@ -179,7 +180,7 @@ def across_the_upgrade(cluster):
     keys = {"durability": "disk"}
     cluster.secure = False  # that release has no identities
     cluster.node_programs[0] = old_node
-    desk = Desk(cluster, keys)
+    desk = Desk(cluster, keys, legacy=True)
     call, key = hold(desk, "old node")  # by this release's gateway
     assert f"key     {key}" in desk.ctl("task", "show", call)
     assert "no call matches" in desk.ctl("task", "cancel", f"{DESK}/Pa", "--yes", status=1)

@@ -2,12 +2,12 @@
 memory grow to 800 KB.
 
     large_calls.py [--all]      --all: also the sizes around every boundary between parts
-    large_calls.py --released   only that a gateway of the last release leaves long messages alone"""
+    large_calls.py --released   a legacy application, and a released gateway that leaves long messages alone"""
 import base64
 import json
 import sys
 
-from lib import http, local, released, scenario
+from lib import failures, http, local, released, scenario
 from lib.courier import Site
 from lib.mock import Server
 from lib.process import Process
@@ -65,9 +65,14 @@ def succeeds(site, method, length, **more):
 
 
 def refused(site, method, length, text, limit=LIMIT, **more):
-    answer = call(site, method, {"count": length, **more})
-    message = answer.json().get("message", "")
-    assert answer.status == 422 and message.startswith(text) and str(limit) in message, (method, length, answer)
+    """The call exceeds the limit in its first step."""
+    message = failures.logged(site.admin, call(site, method, {"count": length, **more}).expect(422).json()["message"])
+    assert f": {text}" in message and str(limit) in message, (method, length, message)
+
+
+def pauses_for_its_response(site, started):
+    reason = failures.paused(site.admin, started)
+    assert reason.startswith("the response is too large") and str(LIMIT) in reason, reason
 
 
 def request(site):
@@ -86,7 +91,7 @@ def response(site, lengths):
         started = site.begin("Produce", {"count": length})
         assert site.result(started)["result"] == expected, length
         assert "ago: ok" in site.ctl("task", "show", started)
-    refused(site, "Produce", LONGEST + 1, "the response is too large")
+    pauses_for_its_response(site, site.begin("Produce", {"count": LONGEST + 1}))
 
 
 def children(site):
@@ -94,7 +99,9 @@ def children(site):
     refused(site, "AskChild", LONGEST, "the step starts too much at once", 8 * LIMIT, more=8)
     refused(site, "AskChild", LONGEST + 1, "the message brood.v1.Parcel is too large")
     succeeds(site, "HearChild", LONGEST)
-    refused(site, "HearChild", LONGEST + 1, "the child failed: the response is too large")
+    parent = site.begin("HearChild", {"count": LONGEST + 1})
+    child, = site.wait(lambda: http.request(site.admin, f"/v1/tasks/show?id={parent}").json().get("children"), "the child starts")
+    pauses_for_its_response(site, child["id"])
 
 
 def external(site, mock, lengths):
@@ -129,9 +136,15 @@ def agent(site, mock):
     assert len(mock.lengths) == TURNS
 
 
-def old_gateway(cluster, mock, services):
+def legacy_failures(site):
+    """Without (maroon.semantics) = 2, a limit also fails a call in a later step, and the client gets the details."""
+    for method, prefix in (("Produce", ""), ("HearChild", "the child failed: ")):
+        message = call(site, method, {"count": LONGEST + 1}).expect(422).json()["message"]
+        assert message.startswith(f"{prefix}the response is too large") and str(LIMIT) in message, message
+
+
+def old_gateway(cluster, site, mock, services):
     """It is the only gateway that lists the services."""
-    site = Site(cluster, "", application="brood")
     port, file = local.free_port(), cluster.workdir / "old.conf"
     file.write_text(services.replace("encoding = proto\n", ""))
     old = Process("old", [released.programs(RELEASE)[1], "--http-port", port, "--node-urls",
@@ -154,7 +167,9 @@ def large_calls(cluster):
     url = f"url = http://127.0.0.1:{mock.server_port}\npause-ms = 10\ntimeout-ms = 300000\n"
     services = f"[brood.v1.Mirror]\n{url}[brood.v1.Binary]\n{url}encoding = proto\n[brood.v1.Model]\n{url}"
     if "--released" in sys.argv:
-        old_gateway(cluster, mock, services)
+        site = Site(cluster, "", application="brood", legacy=True)
+        legacy_failures(site)
+        old_gateway(cluster, site, mock, services)
         return
     site = Site(cluster, services, application="brood")
     boundaries = range(PART, LIMIT, PART) if "--all" in sys.argv else (PART, 2 * PART)

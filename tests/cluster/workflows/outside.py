@@ -1,14 +1,18 @@
 """Durable calls and what they ask of others, through two gateways of which one is killed: a service that is busy, breaks off, says
-nothing and repeats secrets; one key over all attempts; each errand done once; the secret in no stored byte."""
+nothing and repeats secrets; one key over all attempts; each errand done once; the secret in no stored byte.
+With --legacy, the nodes load the application through the key `applications`, without (maroon.semantics) = 2."""
 import pathlib
 import subprocess
+import sys
 import threading
 
 from lib import cluster as c
 from lib import http as client
-from lib import maroonctl, scenario
+from lib import failures, maroonctl, scenario
 from lib.errand import ACCOUNT, ERRANDS, MARK, SECRET, STUBBORN, begin, fetch
 from lib.process import wait_until
+
+LEGACY = "--legacy" in sys.argv
 
 
 def each_way(cluster, shelf):
@@ -20,7 +24,10 @@ def each_way(cluster, shelf):
         assert len(set(shelf.keys(wish))) == 1, shelf.requests
     assert len(shelf.keys("busy")) == len(shelf.keys("breaks")) == 3
     answer = fetch(cluster.gateway_addresses[0], "refused", "refused")
-    assert answer.status == 400 and answer.json() == {"code": "failed_precondition", "message": f"{stars} has no credit"}, answer
+    if LEGACY:
+        assert answer.status == 400 and answer.json() == {"code": "failed_precondition", "message": f"{stars} has no credit"}, answer
+    else:
+        assert failures.logged(cluster.admin(0), answer.expect(500).json()["message"]).endswith(f": {stars} has no credit")
     assert len(shelf.keys("refused")) == 1
     answer = fetch(cluster.gateway_addresses[0], "fits", "fits")
     assert answer.status == 200 and answer.json()["item"] == "x" * 200, answer
@@ -148,17 +155,22 @@ def retried(cluster, shelf):
     assert ended["state"] == "executed" and ended["code"] == "aborted" and len(shelf.keys("stubborn")) >= STUBBORN, ended
 
 
+def application_flags(cluster):
+    """Commands that execute the log need the modules that the nodes have in their key `applications`."""
+    return ("--applications", cluster.workdir / "errand/errand.wasm") if LEGACY else ()
+
+
 def history(cluster):
-    """Of a call whose application the nodes have by their key `applications`: whoever asks needs it, too."""
     address = cluster.gateway_addresses[0]
     sent = client.call(address, ERRANDS, "Fetch", {"name": "past", "wish": "tea"}, headers={"Prefer": "respond-async"}).json()
     client.request(address, f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90)
     command = [c.absolute(c.CTL), "--admin", cluster.admin(cluster.leader()), "task", "show", sent["id"], "--history"]
-    told = ctl(cluster, *command[3:], "--applications", cluster.workdir / "errand/errand.wasm")
+    told = ctl(cluster, *command[3:], *application_flags(cluster))
     for line in ("starts", "waits for errand.v1.Shelf/Get", "calls errand.v1.Shelf/Get", "ends: ok"):
         assert line in told, told
-    refused = subprocess.run(command, check=False, capture_output=True, text=True)
-    assert refused.returncode == 1 and "give --applications as the nodes have it" in refused.stderr, refused
+    if LEGACY:
+        refused = subprocess.run(command, check=False, capture_output=True, text=True)
+        assert refused.returncode == 1 and "give --applications as the nodes have it" in refused.stderr, refused
 
 
 def ctl(cluster, *words):
@@ -176,7 +188,7 @@ def secret_is_nowhere(cluster, own):
     seq = int(cluster.status(leader)["execSeq"])
     ctl(cluster, "dump", "now")
     wait_until(lambda: int(cluster.status(leader)["dumps"]["latestSeq"]) >= seq, 60, "the dump is there", alive=cluster.nodes)
-    state = ctl(cluster, "dump", "cat", "--json", "--applications", cluster.workdir / "errand/errand.wasm", "--store-url",
+    state = ctl(cluster, "dump", "cat", "--json", *application_flags(cluster), "--store-url",
                 f"dir:{cluster.workdir / 'store'}")
     assert MARK in state and SECRET not in state
     files = [path for path in pathlib.Path(cluster.workdir).rglob("*") if path != own]
@@ -188,7 +200,7 @@ def secret_is_nowhere(cluster, own):
 
 
 def outside(cluster):
-    shelf, secret, services = begin(cluster, deployed=False)
+    shelf, secret, services = begin(cluster, deployed=not LEGACY)
     each_way(cluster, shelf)
     undone(cluster, shelf)
     killed(cluster, shelf)

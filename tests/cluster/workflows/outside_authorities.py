@@ -14,7 +14,7 @@ def outside_authorities(cluster):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(keys / "shelf.crt", keys / "shelf.key")
     service = mock.Server(lambda request: request.reply(200, {"text": "done"}), tls=context)
-    site = Site(cluster, f"[courier.v1.Keyless]\nurl = {service.url}\nidempotency-header = none\nattempts = 1\n")
+    site = Site(cluster, f"[courier.v1.Keyless]\nurl = {service.url}\nidempotency-header = none\nattempts = 1\nwait-for-s = 0\n")
     system.mkdir()
     site.gateway.command[:0] = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/ssl/certs && exec "$@"', str(system)]
 

@@ -123,7 +123,7 @@ class Test:
     def file(self, extra=""):
         url = f"http://127.0.0.1:{self.provider.server_port}"
         return (f"[teller.v1.Payments]\nurl = {url}/api\nprotocol = rest\nencoding = form\nidempotency-header = Request-Id\n"
-                f"attempts = 2\npause-ms = 10\npause-max-ms = 100\ntimeout-ms = 300000\noauth-token-url = {url}/token\n"
+                f"attempts = 2\nwait-for-s = 0\npause-ms = 10\npause-max-ms = 100\ntimeout-ms = 300000\noauth-token-url = {url}/token\n"
                 f"oauth-client-id = {CLIENT_ID}\noauth-client-secret = ${{file:{self.secret_file}}}\noauth-scope = pay refund\n{extra}\n")
 
     def begin(self, name, cents=100, abort=False):

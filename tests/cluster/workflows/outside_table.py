@@ -20,7 +20,7 @@ import time
 import urllib.parse
 
 from lib import cluster as c
-from lib import http, local, released, scenario
+from lib import apps, http, local, released, scenario
 from lib.courier import COURIER, Site
 from lib.process import Process
 
@@ -172,11 +172,12 @@ class Test:
     def __init__(self, cluster, node, abi=2):
         self.scripts, self.requests = {}, collections.defaultdict(list)
         self.service, self.flaky = Service(self.scripts, self.requests), Service(self.scripts, self.requests)
-        self.site = Site(cluster, self.file(), node, edit_proto=(lambda proto: add_routes(proto, abi)) if REST else None)
+        self.site = Site(cluster, self.file(), node, edit_proto=(lambda proto: add_routes(proto, abi)) if REST else None,
+                         legacy="--released" in sys.argv)
 
     def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
         return (f"[courier.v1.Remote]\nurl = http://127.0.0.1:{self.service.port}\nat-once = 100\nattempts = {ATTEMPTS}\npause-ms = 10\n"
-                f"timeout-ms = 300000\n{protocol}{remote}\n[courier.v1.Remote/Do]\nstatus = 410 ok, 423 already_exists\n"
+                f"timeout-ms = 300000\nwait-for-s = 0\n{protocol}{remote}\n[courier.v1.Remote/Do]\nstatus = 410 ok, 423 already_exists\n"
                 f"[courier.v1.Remote/Hurry]\ntimeout-ms = 500\n[courier.v1.Remote/Age]\npause-max-ms = 200\n{age}\n")
 
     def begin(self, name, script, method="Call", route="DO"):
@@ -295,7 +296,8 @@ def reads(test):
 
 def no_connection(test):
     site, port = test.site, test.flaky.port
-    site.configure(test.file() + f"[courier.v1.Flaky]\nurl = http://127.0.0.1:{port}\nattempts = {ATTEMPTS}\npause-ms = 10\n{PROTOCOL}")
+    site.configure(test.file() + f"[courier.v1.Flaky]\nurl = http://127.0.0.1:{port}\nattempts = {ATTEMPTS}\npause-ms = 10\n"
+                   f"wait-for-s = 0\n{PROTOCOL}")
     crash = threading.Event()
     doubtful = [test.begin(f"crash/{method}", [lambda: crash.wait() and DROP], method, "FLAKY") for method in ("Call", "Compensate")]
     site.wait(lambda: test.keys("crash/Call") and test.keys("crash/Compensate"), "the first attempts arrive")
@@ -443,6 +445,7 @@ def routes_in_abi_1(test):
         return http.request(test.site.address, "/call").status
     test.site.configure(test.file())
     assert route_status() == 405
+    apps.drop_semantics(test.site.source)
     deploy_abi_1(test.site)
     assert route_status() == 404
     assert test.outcome(test.begin("abi 1 as rest", [])) == "unimplemented" and not test.requests["abi 1 as rest"]

@@ -25,9 +25,11 @@ MRN_TEST(a_child_takes_and_returns_a_long_message) {
     mrn_check_equal(seen.count, LONGEST_BYTES);
 }
 
+#ifdef MRN_SEMANTICS_1 /* otherwise the child pauses */
 MRN_TEST(the_limit_error_of_a_child_is_readable) {
     struct brood_size size = {.count = LONGEST_BYTES + 1}, seen;
     mrn_check_code(mrn_await(brood_hear_child, mrn_begin(brood_hear_child, &size), &seen),
                    MRN_CODE_RESOURCE_EXHAUSTED);
     mrn_check(strstr(mrn_message(), "the child failed: the response is too large") != NULL);
 }
+#endif

@@ -3,6 +3,18 @@
 
 #include <string.h>
 
+/* Clients see the error of an external call only if the method makes it its own. */
+static enum mrn_code pass_on(enum mrn_code code) {
+#ifndef MRN_SEMANTICS_1
+    if (code != MRN_CODE_OK) {
+        char message[1025] = "";
+        (void)mrn_call_error(message, sizeof message - 1);
+        return mrn_fail(code, message);
+    }
+#endif
+    return code;
+}
+
 enum mrn_code courier_call(struct mrn_task *task, const struct courier_job *job,
                            struct courier_report *report) {
     struct courier_receipt receipt = {0};
@@ -16,7 +28,7 @@ enum mrn_code courier_call(struct mrn_task *task, const struct courier_job *job,
     case COURIER_ROUTE_KEYLESS: code = keyless_do(task, job, &receipt); break;
     }
     mrn_copy(report->text, receipt.text);
-    return code;
+    return pass_on(code);
 }
 
 enum mrn_code courier_compensate(struct mrn_task *task, const struct courier_job *job,
@@ -61,7 +73,7 @@ enum mrn_code courier_relay(struct mrn_task *task, const struct courier_shipment
     enum mrn_code code = shipment->binary ? binary_echo_answer(task, place, &parcel)
                                           : mirror_echo_answer(task, place, &parcel);
     if (code != MRN_CODE_OK)
-        return code;
+        return pass_on(code);
     uint32_t length = report->length = (uint32_t)strlen(parcel.text);
     bool intact = length <= PERIOD || same(parcel.text, parcel.text + PERIOD, length - PERIOD);
     for (uint32_t i = 0; i < length && i < PERIOD; i++)
