@@ -3,7 +3,8 @@ CPU time, and fails a scenario if any of its processes wrote a sanitizer report.
 
 usage: runner.py BUILD [--sanitized BUILD_ASAN [--soak]] [SUITE-OR-TEST...]
 Without --sanitized, it runs the tests of `make test`, or those named. With it, it runs the long tests: those named, or else all that
-soak-only.txt does not list. With --soak, it runs those that the file lists."""
+soak-only.txt does not list, and a tenth of those that it does. The commit's hash chooses the tenth, unless SOAK_TENTH is 0 to 9, or
+"none". With --soak, it runs all that the file lists."""
 import argparse
 import contextlib
 import json
@@ -25,6 +26,7 @@ SKIP_STATUS = 77
 CACHE = pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
 DURATIONS = CACHE / "test-durations.json"
 SOAK_ONLY = pathlib.Path(__file__).with_name("soak-only.txt")
+USUAL_COST_S = 20  # of a test for which soak-only.txt gives none
 
 
 def introspect(build, kind):
@@ -87,9 +89,34 @@ class Test:
         return {"name": self.name, "result": result, "output": output, "wall_s": duration_s, "cpu_s": usage.ru_utime + usage.ru_stime}
 
 
-def soak_only(tests):
-    names = {line for line in SOAK_ONLY.read_text().splitlines() if line and not line.startswith("#")}
-    return [test for test in tests if test.name in names]
+def soak_costs_s():
+    lines = [line.partition(":") for line in SOAK_ONLY.read_text().splitlines() if line and not line.startswith("#")]
+    return {name: int(cost or USUAL_COST_S) for name, _, cost in lines}
+
+
+def tenths(costs_s):
+    """Splits the tests into ten groups of about equal cost. Durations from the cache would give each machine other groups."""
+    groups = [{} for _ in range(10)]
+    for name in sorted(costs_s, key=lambda name: (-costs_s[name], name)):
+        min(groups, key=lambda group: sum(group.values()))[name] = costs_s[name]
+    return groups
+
+
+def commit_hash():
+    """Returns 0 outside a git checkout."""
+    with contextlib.suppress(OSError, subprocess.CalledProcessError):
+        command = ["git", "-c", "safe.directory=*", "-C", SOAK_ONLY.parent, "rev-parse", "HEAD"]
+        return int(subprocess.check_output(command, stderr=subprocess.DEVNULL), 16)
+    return 0
+
+
+def chosen_tenth(costs_s):
+    choice = os.environ.get("SOAK_TENTH") or str(commit_hash() % 10)
+    groups = {str(number): group for number, group in enumerate(tenths(costs_s))} | {"none": {}}
+    if choice not in groups:
+        sys.exit(f"SOAK_TENTH is {choice!r}, but it must be 0 to 9, or none")
+    print(f"SOAK_TENTH={choice} adds {len(groups[choice])} soak-only tests", *sorted(groups[choice]), sep="\n    ", flush=True)
+    return groups[choice]
 
 
 def select(build, sanitized_build, soak, names):
@@ -97,8 +124,10 @@ def select(build, sanitized_build, soak, names):
     if sanitized_build:
         sanitized = [Test(sanitized_build, definition, True) for definition in introspect(sanitized_build, "tests")]
         tests = [test for test in tests if test.belongs("long")] + [test for test in sanitized if test.belongs("unit", "asan")]
-        deferred = soak_only(tests)
-        tests = [test for test in tests if names or (test in deferred) == soak]
+        if not names:
+            deferred = soak_costs_s()
+            added = {} if soak else chosen_tenth(deferred)
+            tests = [test for test in tests if (test.name in deferred) == soak or test.name in added]
     elif not names:
         tests = [test for test in tests if not test.belongs("long", "slow", "asan")]
     return [test for test in tests if not names or test.belongs(*names)]
