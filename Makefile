@@ -171,7 +171,7 @@ bench-page: trained typescript ## measures and rewrites the figures of the perfo
 	@sh deploy/install-deps.sh peers
 	@env -u NODE -u GATEWAY -u CTL $(TRAINED)/maroon-perf page $(ARGS)
 
-bench-check: build-test ## checks the instruction budget
+bench-check: build-test typescript ## checks the instruction budget
 	@sh perf/check.sh
 
 docs: build-test ## regenerates the configuration, metrics and maroonctl pages in docs/reference

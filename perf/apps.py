@@ -9,10 +9,9 @@ import tempfile
 
 import bench
 from lib.apps import drop_semantics, makefile
-from lib.paths import cache
+from lib.typescript import prepare
 
 ORDERS_STATE_BYTES = 1 << 29  # orders that nobody wants stay in the book
-CONFIGURED = ("examples/bank", "examples/orderbook", "examples/tpcc")  # nodes load these by the key `applications`, before level 9
 
 
 def scratch() -> pathlib.Path:
@@ -27,8 +26,6 @@ def copy(source: str, directory: pathlib.Path) -> pathlib.Path:
     place = directory / pathlib.Path(source).name
     shutil.copytree(bench.ROOT / source, place,
                     ignore=shutil.ignore_patterns("*.so", "*.wasm", "*_main.c", "*.h", "target", "node_modules"))
-    if source in CONFIGURED:
-        drop_semantics(place)
     if (place / f"{place.name}.c").exists():
         (place / "Makefile").write_text(makefile(place.name))
     if (place / "src/index.ts").exists():
@@ -40,6 +37,8 @@ def copy(source: str, directory: pathlib.Path) -> pathlib.Path:
 def build(source: str, directory: pathlib.Path, ending: str = ".so") -> pathlib.Path:
     """`source`: a folder below the project's. Returns the file in `directory` that nodes load."""
     place = copy(source, directory)
+    if ending == ".so" and "maroon.semantics" in (place / f"{place.name}.proto").read_text():
+        drop_semantics(place)  # only the key `applications` loads shared objects
     places = {"APP_CFLAGS": f"-isystem '{bench.ROOT}/include'",
               "APP_PROTOC": f"-I'{bench.ROOT}/include' --plugin='{bench.BUILD}/protoc-gen-maroon'",
               "MAROONCTL": str(bench.BUILD / "maroonctl")}
@@ -51,8 +50,19 @@ def build(source: str, directory: pathlib.Path, ending: str = ".so") -> pathlib.
 @functools.cache
 def typescript(source: str) -> pathlib.Path:
     """Builds an application in TypeScript, and returns its module. It may need npm, so call it outside a cluster's network."""
-    place, packages = copy(source, scratch()), cache() / "typescript-npm"
-    subprocess.run(["sh", bench.ROOT / "tests/store/install.sh", packages, bench.ROOT / "tests/unit/typescript/npm"], check=True)
-    (place / "node_modules").symlink_to(packages / "node_modules")
+    place = copy(source, scratch())
+    prepare(bench.BUILD, place)
     subprocess.run([bench.BUILD / "maroonctl", "app", "build", place], check=True, stdout=subprocess.DEVNULL)
-    return place / f"{place.name}.wasm"
+    return next(place.glob("*.wasm"))
+
+
+def probe_options(source: str, directory: pathlib.Path, ending: str = ".wasm") -> dict[str, object]:
+    """Builds an application in C or TypeScript, and returns the options with which the probe `inproc` serves it."""
+    if ending == ".so":
+        return {"key0": f"--applications={build(source, directory)}"}
+    if not (bench.ROOT / source / "src/index.ts").exists():
+        return {"deploy": build(source, directory, ending)}
+    (directory / "code").mkdir(mode=0o700)
+    for engine in (bench.BUILD / "typescript").glob("*.so"):  # compiling it again would take a minute
+        shutil.copy(engine, directory / "code")
+    return {"deploy": shutil.copy(typescript(source), directory)}

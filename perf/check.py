@@ -35,9 +35,13 @@ WORKLOADS = {
     "wasm": (2000, {"app": "accounts", "flight": 256, "virtual-step-ns": 20000}),  # transfers between rows with string keys
     "tpcc": (500, {"app": "tpcc", "flight": 128, "virtual-step-ns": 20000, "warm-up": 300}),
     "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),  # each waits twice for a timer
+    "typescript_call": (500, {"app": "accounts", "keyed": 1, "flight": 64, "virtual-step-ns": 20000, "warm-up": 200}),
+    # Three external calls and a timer. Each workflow counts as one transaction.
+    "typescript_workflow": (96, {"app": "workflow", "keyed": 1, "flight": 16, "virtual-step-ns": 20000, "warm-up": 16}),
     "json": (500, {}),  # the gateway's conversion of one request and one response
 }
-MODULES = {"accounts": "perf/accounts", "steps": "perf/durable/steps", "tpcc": "examples/tpcc"}  # applications that run as WebAssembly
+MODULES = {"wasm": "perf/accounts", "tpcc": "examples/tpcc", "durable_calls": "perf/durable/steps",  # what each workload deploys
+           "typescript_call": "perf/accounts_ts", "typescript_workflow": "perf/durable/workflow"}
 ROOT = BUDGET.parent.parent
 ADDRESS_SPACE = 200 << 30  # valgrind has less than indexes reserve when there is no limit
 
@@ -87,12 +91,11 @@ def orderbook(probe, workdir):
     return {"key0": f"--applications={made}", "key1": f"--state-bytes={apps.ORDERS_STATE_BYTES}"}
 
 
-def module(probe, app, workdir):
-    """The options that give the nodes this application as WebAssembly. They compile it before the measured part begins."""
+def module(probe, name, workdir):
+    """The options that deploy the workload's module, before the measured part begins."""
     os.environ.setdefault("BUILD", str(pathlib.Path(probe).resolve().parent.parent))
-    os.environ["MAROON_COMPILERS"] = "gcc"  # a large module would start with tcc's code
     import apps
-    return {"key0": f"--applications={apps.build(MODULES[app], pathlib.Path(workdir), '.wasm')}"}
+    return apps.probe_options(MODULES[name], pathlib.Path(workdir))
 
 
 def count_json(probe, calls, workdir):
@@ -122,8 +125,8 @@ def count(probe, name, workdir):
     workdir = tempfile.mkdtemp(dir=workdir)  # workloads may build the same application
     if options.get("app") == "orderbook":
         options = {**options, **orderbook(probe, workdir)}
-    if options.get("app") in MODULES:
-        options = {**options, **module(probe, options["app"], workdir)}
+    if name in MODULES:
+        options = {**options, **module(probe, name, workdir)}
     if name == "json":
         found = count_json(probe, transactions, workdir)
     else:

@@ -4,7 +4,6 @@
 
 It runs the workload `wasm` of check.py with each module. The result depends on rustc's version, so it has a ratio as its target and no
 entry in budget.json."""
-import os
 import pathlib
 import re
 import shutil
@@ -34,7 +33,7 @@ def measure(probe: str, module: pathlib.Path) -> tuple[float, float]:
     """Returns the instructions of one call on one node, and those of a transaction in the whole cluster."""
     transactions, options = check.WORKLOADS["wasm"]
     output = module.with_suffix(".callgrind")
-    options = {**options, "count": transactions, "warm-up": check.WARM_UP, "key0": f"--applications={module}"}
+    options = {**options, "count": transactions, "warm-up": check.WARM_UP, "deploy": module}
     functions = check.callgrind(probe, "inproc", check.MEASURED, options, output)
     return call_instructions(output) / transactions / NODES, sum(functions.values()) / transactions
 
@@ -56,7 +55,6 @@ def main(arguments: list[str]) -> int:
         return SKIPPED
     probe = arguments[0]
     maroonctl = pathlib.Path(probe).resolve().parent.parent / "maroonctl"
-    os.environ["MAROON_COMPILERS"] = "gcc"  # a large module would start with tcc's code
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as directory:
         c, rust = (measure(probe, build(maroonctl, source, directory)) for source in ("accounts", "accounts_rust"))
     for what, in_c, in_rust in zip(("a call on one node", "a transaction in the cluster"), c, rust):

@@ -14,9 +14,11 @@ struct perf_client {
     struct net_peer *peers[WIRE_NODES_MAX];
     uint64_t now_us;
     uint64_t changes_seq, change_lists;
+    perf_client_take intercept;
+    void *intercept_context;
 };
 
-static void core_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
+void perf_client_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
                       const void *payload, uint32_t payload_bytes, const void *tail,
                       uint32_t tail_bytes) {
     struct perf_client *c = context;
@@ -69,7 +71,8 @@ struct perf_client *perf_client_open(const struct perf_client_config *config) {
                                     .parts_max = config->parts_max,
                                     .transaction_max_bytes = config->transaction_max_bytes,
                                     .result_max_bytes = config->transaction_max_bytes + 4096};
-    struct gateway_core_shell shell = {c, core_send, core_done, core_state, core_ranges, NULL};
+    struct gateway_core_shell shell = {c,          perf_client_send, core_done,
+                                       core_state, core_ranges,      NULL};
     size_t bytes = gateway_core_size(&g);
     void *memory = bytes ? take(bytes) : NULL;
     if (memory && open_port(c)) {
@@ -104,10 +107,18 @@ static void take_frame(void *context, struct net_received *received,
     uint8_t node = 0;
     while (node < c->config.node_count && c->peers[node] != received->peer)
         node++;
+    if (c->intercept && node < c->config.node_count &&
+        c->intercept(c->intercept_context, c->now_us, node, frame))
+        return;
     if (frame->kind == WIRE_READ_RESULT)
         take_changes(c, frame);
     else if (node < c->config.node_count && frame->kind != WIRE_HELLO)
         (void)gateway_core_frame(c->core, c->now_us, node, frame);
+}
+
+void perf_client_intercept(struct perf_client *c, perf_client_take intercept, void *context) {
+    c->intercept = intercept;
+    c->intercept_context = context;
 }
 
 uint32_t perf_client_poll(struct perf_client *c, uint64_t now_us) {
@@ -123,11 +134,22 @@ int perf_client_submit(struct perf_client *c, uint64_t now_us, uint32_t service,
                                user, &id);
 }
 
+int perf_client_submit_keyed(struct perf_client *c, uint64_t now_us, uint32_t service,
+                             uint32_t method, const void *payload, uint32_t length_bytes,
+                             const uint8_t *key, void *user) {
+    uint64_t id;
+    const struct wire_hash request_hash = wire_hash_blake2b(payload, length_bytes);
+    c->now_us = now_us;
+    return gateway_core_submit(c->core, now_us, service, method, payload, length_bytes, key,
+                               request_hash.bytes, user, &id);
+}
+
 int perf_client_submit_system(struct perf_client *c, uint64_t now_us, uint32_t service,
-                              uint32_t method, const void *payload, uint32_t length_bytes) {
+                              uint32_t method, const void *payload, uint32_t length_bytes,
+                              void *user) {
     uint64_t id;
     c->now_us = now_us;
-    return gateway_core_submit_system(c->core, now_us, service, method, payload, length_bytes, NULL,
+    return gateway_core_submit_system(c->core, now_us, service, method, payload, length_bytes, user,
                                       &id);
 }
 
@@ -141,14 +163,15 @@ void perf_client_claim(struct perf_client *c, uint64_t now_us, uint64_t range) {
     struct wire_range_renew renew = {.owner = c->config.owner, .range = range};
     c->now_us = now_us;
     for (uint32_t i = 0; i < c->config.node_count; i++)
-        core_send(c, (uint8_t)i, WIRE_RANGE_RENEW, 0, &renew, sizeof renew, NULL, 0);
+        perf_client_send(c, (uint8_t)i, WIRE_RANGE_RENEW, 0, &renew, sizeof renew, NULL, 0);
 }
 
 void perf_client_ask_changes(struct perf_client *c, uint64_t now_us, uint8_t node) {
     const struct wire_read read = {1, c->changes_seq, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES};
     const struct wire_changes_request request = {c->changes_seq, WIRE_WATCH_CHANGE_HASHES_MAX};
     c->now_us = now_us;
-    core_send(c, node, WIRE_READ, WIRE_READ_TRACKED, &read, sizeof read, &request, sizeof request);
+    perf_client_send(c, node, WIRE_READ, WIRE_READ_TRACKED, &read, sizeof read, &request,
+                     sizeof request);
 }
 
 uint64_t perf_client_change_lists(const struct perf_client *c) {

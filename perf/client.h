@@ -36,9 +36,25 @@ uint32_t perf_client_poll(struct perf_client *client, uint64_t now_us);
 int perf_client_submit(struct perf_client *client, uint64_t now_us, uint32_t service,
                        uint32_t method, const void *payload, uint32_t length_bytes, void *user);
 
+/* The same with an idempotency key of 16 bytes. */
+int perf_client_submit_keyed(struct perf_client *client, uint64_t now_us, uint32_t service,
+                             uint32_t method, const void *payload, uint32_t length_bytes,
+                             const uint8_t *key, void *user);
+
 /* As gateway_core_submit_system, which may call an internal method. */
 int perf_client_submit_system(struct perf_client *client, uint64_t now_us, uint32_t service,
-                              uint32_t method, const void *payload, uint32_t length_bytes);
+                              uint32_t method, const void *payload, uint32_t length_bytes,
+                              void *user);
+
+/* For parts of a gateway other than its core. `intercept` sees each frame from a node first, and returns
+ * whether it has consumed it. */
+typedef bool (*perf_client_take)(void *context, uint64_t now_us, uint8_t node,
+                                 const struct wire_frame *frame);
+void perf_client_intercept(struct perf_client *client, perf_client_take intercept, void *context);
+/* As gateway_core_shell.send, with the client as `context`. */
+void perf_client_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
+                      const void *payload, uint32_t payload_bytes, const void *tail,
+                      uint32_t tail_bytes);
 
 /* Sends what was submitted and what must go again. Once per pass, after the poll. */
 void perf_client_flush(struct perf_client *client, uint64_t now_us);

@@ -251,8 +251,6 @@ void perf_cluster_close(struct perf_cluster *c) {
 
 /* ---- passes ---- */
 
-#define ARBITER_EVERY 64 /* passes; reading a mailbox is a system call */
-
 void perf_cluster_receive(struct perf_cluster *c, uint64_t now_us) {
     for (uint32_t i = 0; i < c->config.gateway_count; i++)
         perf_client_poll(c->clients[i], now_us);
@@ -282,7 +280,7 @@ bool perf_cluster_nodes(struct perf_cluster *c, uint64_t now_us) {
         if (i == count / 2 && count > 2)
             work |= turn_of(c, c->key_node, now_us);
     }
-    if (++c->quiet_passes < ARBITER_EVERY)
+    if (++c->quiet_passes < PERF_CLUSTER_ARBITER_PASSES)
         return work;
     c->quiet_passes = 0;
     for (uint8_t i = 0; i < c->config.node_count; i++) {
@@ -308,6 +306,14 @@ struct net *perf_cluster_net(struct perf_cluster *c, uint32_t number) {
 
 struct perf_client *perf_cluster_client(struct perf_cluster *c, uint32_t number) {
     return c->clients[number];
+}
+
+struct mailbox *perf_cluster_mailbox(struct perf_cluster *c, uint32_t node) {
+    return c->nodes[node].mailbox;
+}
+
+uint8_t perf_cluster_leader(const struct perf_cluster *c) {
+    return c->key_node;
 }
 
 bool perf_cluster_ready(const struct perf_cluster *c, uint64_t now_us) {

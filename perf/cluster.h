@@ -13,6 +13,7 @@
 #include "perf/client.h"
 
 #define PERF_CLUSTER_GATEWAYS_MAX 64
+#define PERF_CLUSTER_ARBITER_PASSES 64 /* between its turns; reading a mailbox is a system call */
 
 struct perf_cluster;
 
@@ -48,6 +49,9 @@ void perf_cluster_send(struct perf_cluster *cluster, uint64_t now_us);
 /* Host `number` of the fabric: nodes, gateways, guests. */
 struct net *perf_cluster_net(struct perf_cluster *cluster, uint32_t number);
 struct perf_client *perf_cluster_client(struct perf_cluster *cluster, uint32_t number);
+struct mailbox *perf_cluster_mailbox(struct perf_cluster *cluster, uint32_t node);
+/* The node that last won the arbiter's key. */
+uint8_t perf_cluster_leader(const struct perf_cluster *cluster);
 
 /* Every gateway holds a range and has heard a leader. */
 bool perf_cluster_ready(const struct perf_cluster *cluster, uint64_t now_us);

@@ -23,8 +23,8 @@ def measure(crowd: int) -> dict[str, float]:
     with cluster.Bench() as running:
         running.start_network()
         steps = apps.build("perf/durable/steps", running.workdir, ".wasm")
-        running.start_rest(nodes=3, gateways=1, node_keys={"durability": "memory", "state-bytes": STATE_BYTES,
-                                                           "applications": f"bank,{steps}"})
+        running.start_rest(nodes=3, gateways=1, node_keys={"durability": "memory", "state-bytes": STATE_BYTES})
+        running.deploy(steps)
         gateway = running.gateway_addresses[0]
         address, port = gateway.rsplit(":", 1)
 

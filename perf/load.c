@@ -21,7 +21,8 @@ static const struct {
             [PERF_LOAD_STORE] = {"store", "store.v1.Store", "Put"},
             [PERF_LOAD_STRING_ACCOUNTS] = {"accounts", "accounts.v1.Accounts", "Transfer"},
             [PERF_LOAD_STEPS] = {"steps", "steps.v1.Steps", "Wait"},
-            [PERF_LOAD_TPCC] = {"tpcc", TPCC_SERVICE, "NewOrder"}};
+            [PERF_LOAD_TPCC] = {"tpcc", TPCC_SERVICE, "NewOrder"},
+            [PERF_LOAD_WORKFLOW] = {"workflow", "workflow.v1.Workflow", "Run"}};
 
 static uint32_t name(const char *text) {
     return wire_name_id(text, strlen(text));
@@ -155,6 +156,8 @@ static uint32_t write_request(struct perf_load *l, uint8_t *at, uint32_t *ret_me
         return write_string_transfer(l, at, ret_method);
     if (l->config.app == PERF_LOAD_STEPS)
         return put_field(at, 1, 2);
+    if (l->config.app == PERF_LOAD_WORKFLOW)
+        return put_account(at, 1, l->submitted % PERF_LOAD_ACCOUNTS);
     if (l->config.app == PERF_LOAD_TPCC)
         return write_tpcc(l, at, ret_method);
     if (l->submitted < PERF_LOAD_ACCOUNTS) {

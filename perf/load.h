@@ -29,7 +29,8 @@
  * STEPS: perf/durable/steps, likewise. Durable calls that wait twice for the clock. A call counts
  * as answered when it has begun; the nodes finish it in the following epochs.
  * TPCC: examples/tpcc, likewise. The standard mix, with reads as transactions. The caller first inserts
- * the rows of the load's generator. */
+ * the rows of the load's generator.
+ * WORKFLOW: perf/durable/workflow, likewise. The caller follows each call to its end (workflows.h). */
 enum perf_load_app {
     PERF_LOAD_BANK,
     PERF_LOAD_ECHO,
@@ -38,6 +39,7 @@ enum perf_load_app {
     PERF_LOAD_STRING_ACCOUNTS,
     PERF_LOAD_STEPS,
     PERF_LOAD_TPCC,
+    PERF_LOAD_WORKFLOW,
     PERF_LOAD_APPS
 };
 
@@ -75,7 +77,8 @@ struct perf_load {
     uint64_t rollbacks_due; /* generated, and not yet answered */
 };
 
-/* "bank", "echo", "orderbook", "store", "accounts", "steps", "tpcc"; PERF_LOAD_APPS when it is none of them. */
+/* "bank", "echo", "orderbook", "store", "accounts", "steps", "tpcc", "workflow";
+ * PERF_LOAD_APPS when it is none of them. */
 enum perf_load_app perf_load_app(const char *name);
 const char *perf_load_app_name(enum perf_load_app app);
 

@@ -2,8 +2,8 @@
 perf_jansson_dep = dependency('jansson', include_type: 'system')
 perf_link_args = export_api + ['-Wl,--wrap=clock_gettime'] # virtual time for counting instructions: clock.h
 tpcc_sources = files('tpcc/generator.c', 'tpcc/record.c')
-perf_sources = ['probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', tpcc_sources, 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
-perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, gnutls_dep, nghttp2_dep, uring_dep, dependency('threads')]
+perf_sources = ['probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'deploy.c', 'workflows.c', 'load.c', tpcc_sources, 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
+perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, tasks_proto_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, gnutls_dep, nghttp2_dep, uring_dep, dependency('threads')]
 
 # The cluster on one thread without DPDK: fabric.h.
 maroon_perf_probe = executable('maroon-perf-probe', 'probe.c', perf_sources, 'fabric_memory.c', 'probe_dump.c', c_args: '-DPERF_DUMP',
@@ -32,7 +32,7 @@ test('perf_measure', executable('test_perf_measure', 'test_measure.c', include_d
 
 # The instruction budget: counts of another build type mean nothing.
 if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none' and not get_option('perf_marks')
-  test('bench_check', find_program('python3'), args: [files('check.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 180,
+  test('bench_check', find_program('python3'), args: [files('check.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 300,
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [maroonctl_exe, protoc_gen_maroon])
   test('bench_check_rust', find_program('python3'), args: [files('check_rust.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 300,
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [maroonctl_exe, protoc_gen_maroon])

@@ -6,10 +6,12 @@
 
 #include "perf/clock.h"
 #include "perf/cluster.h"
+#include "perf/deploy.h"
 #include "perf/fabric.h"
 #include "perf/hops.h"
 #include "perf/load.h"
 #include "perf/stalls.h"
+#include "perf/workflows.h"
 #include "proto/packet_cipher.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -37,6 +39,8 @@ struct run {
         uint32_t ticket, code;
         uint64_t at_ns; /* 0: at the end of the pass */
     } answers[8192];
+    bool keyed; /* each call has an idempotency key */
+    struct perf_workflows workflows;
     struct perf_hops hops;
     bool watched; /* an open loop, where a stall makes others late */
     struct perf_stalls stalls;
@@ -48,6 +52,8 @@ struct run {
 
 static void on_done(void *context, void *user, const struct gateway_core_done *done) {
     struct run *run = context;
+    if (run->workflows.client && perf_workflows_take(&run->workflows, done))
+        return;
     if (run->answer_count == sizeof run->answers / sizeof run->answers[0])
         probe_die("more answers in a pass than there are tickets");
     bool alone = run->load.config.flight == 1;
@@ -63,8 +69,17 @@ static void submit(struct run *run, uint64_t now_ns) {
     while ((length = perf_load_due(&run->load, now_ns, request, &service, &method)) != 0) {
         struct perf_client *client = perf_cluster_client(run->cluster, run->turn);
         uint32_t ticket = run->load.free[run->load.free_count - 1];
-        int error = perf_client_submit(client, now_ns / 1000, service, method, request, length,
-                                       (void *)(uintptr_t)ticket);
+        void *user = (void *)(uintptr_t)ticket;
+        int error;
+        if (run->keyed) {
+            const struct wire_hash key =
+                wire_hash_blake2b(&run->load.submitted, sizeof run->load.submitted);
+            error = perf_client_submit_keyed(client, now_ns / 1000, service, method, request,
+                                             length, key.bytes, user);
+        } else {
+            error =
+                perf_client_submit(client, now_ns / 1000, service, method, request, length, user);
+        }
         run->turn = run->turn + 1 < run->gateway_count ? run->turn + 1 : 0;
         if (error == MRN_ERR_FULL) {
             run->load.refused++;
@@ -89,6 +104,8 @@ static void pass(struct run *run) {
         perf_stalls_pass(&run->stalls, now_ns);
         perf_recovery_pass(&run->load.recovery, &run->load.latency, run->load.first_ns, now_ns);
     }
+    if (run->workflows.client)
+        perf_workflows_poll(&run->workflows, now_ns / 1000);
     submit(run, now_ns);
     perf_cluster_send(run->cluster, now_ns / 1000);
     perf_cluster_nodes(run->cluster, now_ns / 1000);
@@ -194,9 +211,9 @@ static void insert_row(void *context, enum tpcc_table table, const struct tpcc_r
     struct run *run = context;
     uint8_t request[TPCC_ENCODED_MAX_BYTES];
     uint32_t length = tpcc_record_nested(row, table + 1, request);
-    int error = perf_client_submit_system(perf_cluster_client(run->cluster, 0),
-                                          perf_clock_ns() / 1000, run->load.service,
-                                          wire_name_id(method, sizeof method - 1), request, length);
+    int error = perf_client_submit_system(
+        perf_cluster_client(run->cluster, 0), perf_clock_ns() / 1000, run->load.service,
+        wire_name_id(method, sizeof method - 1), request, length, NULL);
     if (error)
         probe_die("submit: %s", mrn_error_text(error));
     if (++run->rows_in_flight == run->load.config.flight)
@@ -206,7 +223,7 @@ static void insert_row(void *context, enum tpcc_table table, const struct tpcc_r
 int probe_inproc(void) {
     static struct run run;
     static char keys[16][512];
-    const char *key_list[16];
+    const char *key_list[16 + 2];
     char error[NET_TEXT_BYTES] = "";
     struct perf_load_config load = {.app = perf_load_app(probe_text("app", "bank")),
                                     .payload_bytes = (uint32_t)probe_number("size", 64),
@@ -242,16 +259,28 @@ int probe_inproc(void) {
     run.windows = json_array();
     run.changes.every = probe_number("changes-every", 0);
     run.changes.node_count = config.node_count;
+    run.keyed = probe_number("keyed", 0) != 0;
+    const char *module = probe_text("deploy", NULL);
     probe_options_end();
     if (load.app == PERF_LOAD_APPS || load.payload_bytes > PERF_LOAD_REQUEST_MAX || !load.flight ||
         load.flight > 8192 || !config.gateway_count ||
         config.gateway_count > PERF_CLUSTER_GATEWAYS_MAX || !config.node_count ||
         config.node_count > WIRE_NODES_MAX)
         probe_die("app, size, flight, gateways or nodes is out of range");
+    if (module && config.data_dir)
+        probe_die("deploy and data-dir cannot be combined");
+    if (load.app == PERF_LOAD_WORKFLOW &&
+        (!run.step_ns || load.flight > PERF_WORKFLOWS_MAX || config.gateway_count > 1))
+        probe_die("workflows need virtual time, one gateway, and at most %d in flight",
+                  PERF_WORKFLOWS_MAX);
     if (run.step_ns)
         become_deterministic();
     run.gateway_count = config.gateway_count;
     CALLGRIND_STOP_INSTRUMENTATION;
+    if (module) {
+        key_list[config.key_count++] = "--applications=echo"; /* the module may be a bank */
+        key_list[config.key_count++] = perf_deploy_prepare(module);
+    }
     run.cluster = perf_cluster_open(&config, error);
     if (!run.cluster)
         probe_die("%s", error);
@@ -264,6 +293,11 @@ int probe_inproc(void) {
         perf_cluster_nodes(run.cluster, now_us);
         perf_clock_advance(run.step_ns < 5000 ? 5000 : run.step_ns);
     }
+    if (module)
+        perf_deploy(run.cluster, config.node_count);
+    if (load.app == PERF_LOAD_WORKFLOW)
+        run.workflows = (struct perf_workflows){
+            .client = perf_cluster_client(run.cluster, 0), .done = on_done, .context = &run};
     open_ranges(&run, ranges);
     if (perf_load_open(&run.load, &load))
         probe_die("no memory");

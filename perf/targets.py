@@ -185,7 +185,7 @@ def modules(options):
     import apps
     found = {"module": [], "built-in": []}
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as directory:
-        keys = {"module": {"key0": f"--applications={apps.build('examples/bank', pathlib.Path(directory), '.wasm')}"}, "built-in": {}}
+        keys = {"module": apps.probe_options("examples/bank", pathlib.Path(directory)), "built-in": {}}
         counted = {name: bench.instructions(6000, flight=256, **more) for name, more in keys.items()}
         for _ in range(repeated):
             for name, more in keys.items():
@@ -244,9 +244,11 @@ def module_processes(options):
             with cluster.Bench(etcd_members=1) as running:
                 running.start_network()
                 host = running.host()
-                own = {"applications": apps.build("examples/bank", running.workdir, ".wasm")} if name == "module" else {}
+                own = {"applications": "echo"} if name == "module" else {}
                 running.start_rest(nodes=3, gateways=0, etcd=1, node_keys={"durability": durability, **own})
                 running.leader()
+                if own:
+                    running.deploy(apps.build("examples/bank", running.workdir, ".wasm"))
                 results += runs(lambda: measure(running, host), 1)
 
     def row(durability):

@@ -23,6 +23,10 @@ LOADS: tuple[tuple[int, dict[str, object]], ...] = (  # transactions; options of
     (50000, {"flight": 128, "app": "store", "size": 1024, "applications": ("perf/store", ".so")}),
     (50000, {"flight": 256, "app": "orderbook", "applications": ("examples/orderbook", ".wasm")}),
     (20000, {"flight": 128, "app": "tpcc", "applications": ("examples/tpcc", ".wasm")}),
+    # These two are in C, because packages can be built without TypeScript. The profile does not cover a module's own code.
+    (50000, {"flight": 256, "app": "accounts", "keyed": 1, "applications": ("perf/accounts", ".wasm")}),
+    (10000, {"flight": 64, "app": "workflow", "keyed": 1, "virtual-step-ns": 20000, "warm-up": 64,
+             "applications": ("tests/cluster/apps/workflow", ".wasm")}),
 )
 
 
@@ -45,7 +49,7 @@ def load(build: pathlib.Path, directory: pathlib.Path) -> None:
         made = options.pop("applications", None)
         if isinstance(made, tuple):
             place = pathlib.Path(tempfile.mkdtemp(dir=directory))
-            options |= {"key0": f"--applications={apps.build(made[0], place, made[1])}", "key1": f"--state-bytes={apps.ORDERS_STATE_BYTES}"}
+            options |= {**apps.probe_options(made[0], place, made[1]), "key1": f"--state-bytes={apps.ORDERS_STATE_BYTES}"}
         run(build / PROBE, "inproc", f"--count={count}", *(f"--{key}={value}" for key, value in options.items()))
 
 

@@ -31,12 +31,12 @@ def instructions_by_function(suffix: str) -> dict[str, float]:
     transfers, options = check.WORKLOADS["wasm"]
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as name:
         directory = pathlib.Path(name)
-        application = apps.build(os.fspath(copy_source(directory)), directory, suffix)
-        options = {**options, "count": transfers, "warm-up": check.WARM_UP, "key0": f"--applications={application}"}
+        application = apps.probe_options(os.fspath(copy_source(directory)), directory, suffix)
+        options = {**options, "count": transfers, "warm-up": check.WARM_UP, **application}
         counts = check.callgrind(os.fspath(bench.BUILD / "perf/maroon-perf-probe"), "inproc", check.MEASURED, options,
                                  directory / "callgrind.out")
     if not counts:
-        raise RuntimeError(f"callgrind collected nothing for {application.name}")
+        raise RuntimeError(f"callgrind collected nothing for accounts{suffix}")
     return {function: count / transfers for function, count in counts.items()}
 
 
