@@ -3,6 +3,8 @@ its calls through lost packets, a backlog, and gateways that drain, die and hang
 import collections
 import concurrent.futures
 import itertools
+import json
+import subprocess
 import threading
 import time
 
@@ -10,6 +12,7 @@ from lib import cluster as c
 from lib import apps, mock, scenario
 from lib.process import wait_until
 
+PROBE = c.BUILD / "perf/maroon-perf-probe"
 WORKFLOW = "workflow.v1.Workflow"
 METHODS = ["Reserve", "Charge", "Ship"]
 AT_ONCE = 3
@@ -45,13 +48,13 @@ class Test:
         schema = source / "workflow.proto"
         note = f"string note = 2 [(maroon.max_bytes) = {NOTE_BYTES}];"
         schema.write_text(schema.read_text().replace("message Receipt {", "message Receipt {" + note))
-        module = apps.build(source)
+        self.module = apps.build(source)
         cluster.start_network()
         self.provider = Provider(cluster.network.hosts["client"])
         services = cluster.workdir / "services"
         services.write_text(f"[workflow.v1.Provider]\nurl = {self.provider.url}\nat-once = {AT_ONCE}\n")
         cluster.start_rest(nodes=3, gateways=2, etcd=1, node_keys=c.CALM, gateway_keys={"outside-file": services})
-        cluster.deploy(module)
+        cluster.deploy(self.module)
 
     def run(self, gateway=0, order=None):
         order = order or next(self.names)
@@ -79,9 +82,6 @@ class Test:
     def commits(self):
         return int(max(self.cluster.metric(index, "maroon_commit_seq") for index in range(3)))
 
-    def term(self):
-        return max(self.cluster.status(index)["term"] for index in range(3))
-
     def within_a_lease(self, action):
         began = time.monotonic()
         action()
@@ -89,22 +89,19 @@ class Test:
 
 
 def five_commits(test):
-    """On a busy machine an offer can lapse before the timer fires, which costs a Claim."""
-    counts, terms = [], []
+    """The start, three responses and the timer. In real time, an offer can lapse before the timer fires, so this uses virtual time."""
+    output = subprocess.check_output([c.absolute(PROBE), "inproc", "--app=workflow", f"--deploy={test.module}", "--virtual-step-ns=20000",
+                                      "--flight=1", "--warm-up=1", "--count=20"])
+    assert json.loads(output)["node0"]["epochs"] == 5 * 20, output
 
-    def measured():
-        terms.append(test.term())
+
+def idle_offers(test):
+    def is_quiet():
         before = test.commits()
-        test.run()
-        test.cluster.wait_equal()
-        counts.append(test.commits() - before)
-        return counts[-1] <= 5 or len(counts) == 30
-    wait_until(measured, 120, "a workflow needs no Claim")
-    print(f"commits of each workflow: {counts}", flush=True)
-    assert counts[-1] == 5, counts
-    idle = test.commits()
-    time.sleep(10 * OFFER_S)
-    assert test.commits() == idle or test.term() > terms[-1], "offers make an idle cluster commit"  # a new leader commits too
+        time.sleep(10 * OFFER_S)
+        return test.commits() == before
+    test.run()
+    wait_until(is_quiet, 60, "the cluster stops committing, although gateways have made offers")
 
 
 def lost_lease(test):
@@ -170,10 +167,10 @@ def hung_gateway(test):
 
 def offers(cluster):
     test = Test(cluster)
-    for case in (five_commits, lost_lease, backlog, stopped_gateways, hung_gateway):
+    for case in (five_commits, idle_offers, lost_lease, backlog, stopped_gateways, hung_gateway):
         case(test)
     cluster.wait_equal()
 
 
 if __name__ == "__main__":
-    scenario.application(offers)
+    scenario.application(offers, programs=(PROBE,))
