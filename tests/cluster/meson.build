@@ -147,7 +147,9 @@ foreach name, scenario : {
   'large_calls': ['workflows/large_calls.py', 600, []],
   'large_calls_released': ['workflows/large_calls.py', 900, ['--released']],
   'saga': ['consensus/workloads.py', 500, '--workloads Saga --faults KillGateways KillLeader KillAllNodes'.split()],
-  'workloads': ['consensus/workloads.py', 900, '--faults KillLeader ReplaceMember'.split()],
+  'workloads': ['consensus/workloads.py', 900, '--workloads Saga Feed Watches --faults KillLeader ReplaceMember'.split()],
+  'actions_queues_repair': ['consensus/workloads.py', 900,
+    '--workloads Actions Queues Repair --faults KillWorkers KillGateways CutLeader DamageDisk KillAllNodes'.split()],
   'refusal_cost': ['gateway/refusal_cost.py', 600, []],
   'rest_headers': ['gateway/rest_headers.py', 600, []],
   'private_errors_c': ['gateway/private_errors.py', 600, ['c']],
@@ -200,7 +202,6 @@ foreach name, scenario : {
   'tracing': ['operations/tracing.py', 400, []],
   'tracing_collector': ['operations/tracing.py', 400, ['--collector']],
   'tracing_released': ['operations/tracing.py', 900, ['--released']],
-  'actions_kills': ['workflows/actions_kills.py', 400, []],
   'conduit': ['gateway/conduit.py', 900, []],
   'agent_readme': ['tutorials/agent_readme.py', 600, []],
   'agent': ['workflows/agent.py', 900, []],
@@ -301,5 +302,6 @@ foreach name, scenario : {
 }
   suites = name in short ? ['cluster'] : ['cluster', 'long']
   test(name, python, args: [files(scenario[0]), scenario[2]], suite: name in sanitized ? ['cluster', 'asan'] : suites,
-    is_parallel: name not in alone, timeout: scenario[1], env: cluster_environment, depends: [product_programs, cluster_programs])
+    is_parallel: name not in alone, timeout: scenario[1], env: cluster_environment,
+    depends: [product_programs, cluster_programs, name == 'offers' ? maroon_perf_probe : []])
 endforeach

@@ -3,11 +3,14 @@ import argparse
 
 from lib import faults
 from lib.workloads import run
+from lib.workloads.actions import Actions
 from lib.workloads.feed import Feed
+from lib.workloads.queues import Queues
+from lib.workloads.repair import Repair
 from lib.workloads.saga import Saga
 from lib.workloads.watches import Watches
 
-WORKLOADS = {kind.__name__: kind for kind in (Saga, Feed, Watches)}
+WORKLOADS = {kind.__name__: kind for kind in (Saga, Feed, Watches, Actions, Queues, Repair)}
 FAULTS = {kind.__name__: kind for kind in faults.ALL}
 
 if __name__ == "__main__":

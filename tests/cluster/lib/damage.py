@@ -60,3 +60,13 @@ def at_random(path: Path, offset: int, chance: random.Random, whole_file: bool) 
     way = chance.choice(sorted(ways))
     ways[way]()
     return f"{way} in {path.name} at {offset}"
+
+
+def anywhere(data: Path, chance: random.Random) -> str:
+    """Damages a random part of a stopped node's journal or snapshots. Returns what it did."""
+    blocks = record_blocks(data)
+    places = {"segment": blocks, "last writes": blocks[-3:], "header": [(path, 0) for path, _ in blocks],
+              "snapshot": [(path, offset) for path in snapshots(data) for offset in range(0, path.stat().st_size, BLOCK)],
+              "slot": [(data / "journal" / name, offset) for name in ("store", "promise") for offset in (0, BLOCK)]}
+    place = chance.choice([name for name in places if places[name]])
+    return f"{place}: {at_random(*chance.choice(places[place]), chance, whole_file=True)}"

@@ -1,6 +1,6 @@
 """Faults for lib/workloads. After each one, run() waits until all processes are ready and every workload has made progress."""
 from . import cluster as c
-from . import members, rolling
+from . import damage, members, rolling
 from .process import wait_until
 from .workloads import PATIENCE_S, Fault
 
@@ -39,6 +39,35 @@ class KillAllNodes(Fault):
 class KillGateways(Fault):
     def inject(self):
         crash(self.cluster.gateways)
+
+
+class KillWorkers(Fault):
+    def inject(self):
+        crash(self.site.workers)
+
+
+class DamageDisk(Fault):
+    """A node crashes, finds one of its files damaged, and repairs it from its peers."""
+
+    def configure(self):
+        assert self.site.node_keys.get("durability") != "memory", f"{self} needs durability disk"
+
+    def inject(self):
+        cluster, index = self.cluster, self.random.choice(self.site.members)
+        node = cluster.nodes[index]
+        crash([node], lambda: print(damage.anywhere(cluster.workdir / f"{node.name}.data", self.random), flush=True))
+        self.site.progress()
+        cluster.wait_executed(index, PATIENCE_S)
+        wait_until(lambda: cluster.status(index)["damage"] is None, PATIENCE_S, f"{node.name} is repaired", alive=[node])
+
+
+class CutLeader(Fault):
+    """The leader keeps running, but the network drops all of its packets."""
+
+    def inject(self):
+        self.cluster.network.isolate(f"n{self.cluster.leader()}")
+        self.site.progress()
+        self.cluster.network.heal()
 
 
 class EtcdOutage(Fault):
@@ -106,4 +135,5 @@ class ReplaceMember(Fault):
 
 
 # In this order, KillReader makes the reader repeat the deployment that Feed starts before the second fault.
-ALL = (RestartReader, KillLeader, KillReader, ReplaceMember, KillGateways, KillFollower, KillAllNodes, EtcdOutage, RollingRestart)
+ALL = (RestartReader, KillLeader, KillReader, ReplaceMember, KillGateways, KillFollower, KillAllNodes, EtcdOutage, RollingRestart,
+       KillWorkers, DamageDisk, CutLeader)

@@ -15,16 +15,6 @@ KEYS = {"segment-bytes": 1 << 18, "snapshot-bytes": 1 << 20}
 NODES = range(3)
 
 
-def hurt(cluster, index, chance):
-    data = cluster.workdir / f"n{index}.data"
-    blocks = damage.record_blocks(data)
-    places = {"segment": blocks, "last writes": blocks[-3:], "header": [(path, 0) for path, _ in blocks],
-              "snapshot": [(path, offset) for path in damage.snapshots(data) for offset in range(0, path.stat().st_size, damage.BLOCK)],
-              "slot": [(data / "journal" / name, offset) for name in ("store", "promise") for offset in (0, damage.BLOCK)]}
-    place = chance.choice([name for name in places if places[name]])
-    print(f"n{index}, {place}: {damage.at_random(*chance.choice(places[place]), chance, whole_file=True)}", flush=True)
-
-
 def one_round(cluster, chance, first_account):
     """Returns the sum of its deposits, and its number of damages."""
     load = cluster.start_load(seconds=600, connections=8, timeout=600, first_account=first_account, seed=first_account)
@@ -40,7 +30,7 @@ def one_round(cluster, chance, first_account):
     for index in stopped:
         cluster.nodes[index].stop() if is_clean else cluster.nodes[index].kill()
     for index in victims:
-        hurt(cluster, index, chance)
+        print(f"n{index},", damage.anywhere(cluster.workdir / f"n{index}.data", chance), flush=True)
     began = time.monotonic()
     for index in stopped:
         cluster.nodes[index].start()

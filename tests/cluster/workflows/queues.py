@@ -1,4 +1,4 @@
-"""Queues, as clients and operators see them. tests/durable/queues.py checks the limits under faults."""
+"""Queues, as clients and operators see them. tests/durable/queues.py and lib/workloads/queues.py check the limits under faults."""
 import json
 import pathlib
 import re

@@ -23,7 +23,7 @@ class Part:
     """A workload or a fault. run() gives it `site`, `cluster`, and a seeded generator of its own, `random`."""
 
     def configure(self):
-        """Adds to site.node_keys, site.gateway_keys or site.reader_count. The network exists, but no process runs yet."""
+        """Adds to site.node_keys, site.gateway_keys, site.services or site.reader_count. The network exists, but no process runs yet."""
 
     def __str__(self):
         return type(self).__name__
@@ -86,9 +86,13 @@ class Site:
         self.reader_count, self.readers, self.runners = 0, [], runners
         self.members = [0, 1, 2]
         self.fault_number = 0  # rises shortly before each fault, so that a workload can start work for the fault to interrupt
+        self.services, self.workers = "", []  # the text of the outside-file; the processes that run actions
+        cluster.compilers = dict.fromkeys(range(7), "tcc")  # every node and reader compiles every version
 
     def start(self):
-        self.cluster.compilers = dict.fromkeys(range(7), "tcc")  # every node and reader compiles every version
+        if self.services:
+            self.gateway_keys["outside-file"] = self.cluster.workdir / "outside.conf"
+            self.gateway_keys["outside-file"].write_text(self.services)
         self.cluster.start_rest(nodes=len(self.members), gateways=2, etcd=1, node_keys=self.node_keys, gateway_keys=self.gateway_keys)
         self.readers = [Reader(self.cluster, name=f"reader{index}", environment={"MAROON_COMPILERS": "tcc"})
                         for index in range(self.reader_count)]
@@ -127,6 +131,24 @@ class Site:
         assert status in (None, answer.status), (method, answer)
         answer.attempts = attempts
         return answer
+
+    def state(self, call):
+        try:
+            answer = http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{call}", timeout=60)
+        except OSError:
+            return {"state": "unknown"}
+        return answer.json() if answer.status == 200 else {"state": "unknown"}
+
+    def begin(self, service, method, message):
+        """Starts a durable call exactly once, and returns its id when the nodes have it. A fault may lose a call after its 202."""
+        key = str(uuid.uuid4())
+
+        def begun():
+            call = self.call(service, method, message, status=202, key=key, prefer="respond-async").json()["id"]
+            self.call(c.ECHO, "Echo", {})  # a gateway's transactions execute in order
+            state = self.state(call)  # for a retry, it has the id of the first request
+            return state["state"] in ("waiting", "paused", "undoing", "executed") and state["id"]
+        return wait_until(begun, PATIENCE_S, f"{method} has begun")
 
     def ctl(self, *words, check=True):
         """Runs maroonctl against the current members."""

@@ -5,7 +5,6 @@ import re
 
 from .. import apps
 from .. import cluster as c
-from .. import http
 from ..process import wait_until
 from ..provider import LOSSES, OUTAGE, REJECTIONS, Provider
 from . import PATIENCE_S, Workload
@@ -21,11 +20,9 @@ class Saga(Workload):
     def configure(self):
         cluster = self.cluster
         self.provider = Provider(cluster.network.hosts["client"], self.random.random(), KEY_LIFE_S, 1.5 * TIMEOUT_S)
-        services = cluster.workdir / "outside.conf"
-        services.write_text("".join(f"[{service}]\nurl = {self.provider.url}\n"
-                                    f"timeout-ms = {TIMEOUT_S * 1000}\npause-ms = 100\npause-max-ms = 1000\nattempts = 3\n"
-                                    f"retry-for-s = {RETRY_FOR_S}\n" for service in ("shop.v1.Payments", "transfer.v1.Partner")))
-        self.site.gateway_keys["outside-file"] = services
+        for service in ("shop.v1.Payments", "transfer.v1.Partner"):
+            self.site.services += (f"[{service}]\nurl = {self.provider.url}\ntimeout-ms = {TIMEOUT_S * 1000}\npause-ms = 100\n"
+                                   f"pause-max-ms = 1000\nattempts = 3\nretry-for-s = {RETRY_FOR_S}\n")
 
     def setup(self):
         self.fault_number, self.resolved, self.cancelled = 0, set(), set()
@@ -53,29 +50,14 @@ class Saga(Workload):
     def call(self, *request, **options):
         return self.site.call(*request, **options).json()
 
-    def state(self, call):
-        try:
-            answer = http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{call}", timeout=60)
-        except OSError:
-            return {"state": "unknown"}
-        return answer.json() if answer.status == 200 else {"state": "unknown"}
-
-    def submit(self, service, method, message, key):
-        """Returns the call's id once it has begun, or None if a fault may have lost it."""
-        call = self.call(service, method, message, status=202, key=key, prefer="respond-async")["id"]
-        self.call(BANK, "Balance", {"name": "ann"})  # a gateway's transactions execute in order
-        state = self.state(call)  # for a retry, it has the id of the first request
-        return state["id"] if state["state"] in ("waiting", "undoing", "executed") else None
-
     def begin(self, count):
-        """Returns once the nodes have the calls. The key makes the nodes keep each result."""
+        """Returns once the nodes have the calls."""
         for _ in range(count):
             number = len(self.sends)
             send = {"from": "ann", "to": f"{'closed' if number % 7 == 6 else 'payee'}-{number}", "amount": 1 + number}
             buy = {"customer": self.customer, "sku": "tea", "count": 3 if number % 5 == 4 else 1 + number % 2}
             for calls, service, method, message in ((self.sends, BANK, "Send", send), (self.checkouts, SHOP, "Checkout", buy)):
-                call = wait_until(lambda: self.submit(service, method, message, f"{method} {number}"), PATIENCE_S, "the call has begun")
-                calls[call] = message
+                calls[self.site.begin(service, method, message)] = message
 
     def ctl(self, *words):
         return self.site.ctl("task", *words, check=False)
@@ -83,11 +65,13 @@ class Saga(Workload):
     def cancel_some(self):
         """Checkouts whose payment the provider has taken, and that still wait for its response."""
         paying = [order for order in list(self.provider.charged) if self.provider.charged[order] and order not in self.cancelled
-                  and int(order) % 3 == 0 and self.state(order)["state"] == "waiting"]
+                  and int(order) % 3 == 0 and self.site.state(order)["state"] == "waiting"]
         self.cancelled |= {order for order in paying if self.ctl("cancel", order, "--yes").returncode == 0}
 
     def resolve_held(self):
         for key, call in set(re.findall(r"\b([0-9a-f]{16}-(\d+)(?:-\d+)+)", self.ctl("held", "--json").stdout)):
+            if call not in self.sends and call not in self.checkouts:
+                continue  # another workload's
             result = self.provider.settle(key)
             if result is None:
                 continue
@@ -101,7 +85,7 @@ class Saga(Workload):
         self.cancel_some()
         self.resolve_held()
         for call in (self.sends.keys() | self.checkouts.keys()) - self.results.keys():
-            state = self.state(call)
+            state = self.site.state(call)
             if state["state"] == "executed":
                 self.results[call] = state
         return len(self.results) == len(self.sends) + len(self.checkouts)
