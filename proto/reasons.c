@@ -203,17 +203,16 @@ bool reason_format(uint32_t code, const void *message, size_t length_bytes,
         expand(ret_message, reason->text, slice);
         return true;
     }
-    if (slice.length_bytes < length_bytes) {
-        append(ret_message, slice);
-        return true;
-    }
-    const char *detail =
-        code == MRN_CODE_RESOURCE_EXHAUSTED ? reason_legacy_detail(message, length_bytes) : NULL;
-    if (detail == NULL)
+    const char *detail = code == MRN_CODE_RESOURCE_EXHAUSTED
+                             ? reason_legacy_detail(slice.at, slice.length_bytes)
+                             : NULL;
+    const bool was_marked = slice.length_bytes < length_bytes;
+    if (detail == NULL && !was_marked)
         return false;
-    ret_message->permanent = true;
+    ret_message->permanent = detail != NULL;
     append(ret_message, slice);
-    append(ret_message, (struct slice){detail, strlen(detail)});
+    if (detail != NULL)
+        append(ret_message, (struct slice){detail, strlen(detail)});
     return true;
 }
 
