@@ -39,7 +39,8 @@ struct run {
         uint32_t ticket, code;
         uint64_t at_ns; /* 0: at the end of the pass */
     } answers[8192];
-    bool keyed; /* each call has an idempotency key */
+    uint64_t result_seq; /* the epoch of the latest result; the nodes publish their counts later */
+    bool keyed;          /* each call has an idempotency key */
     struct perf_workflows workflows;
     struct perf_hops hops;
     bool watched; /* an open loop, where a stall makes others late */
@@ -56,6 +57,7 @@ static void on_done(void *context, void *user, const struct gateway_core_done *d
         return;
     if (run->answer_count == sizeof run->answers / sizeof run->answers[0])
         probe_die("more answers in a pass than there are tickets");
+    run->result_seq = done->epoch_seq;
     bool alone = run->load.config.flight == 1;
     perf_hops_result(&run->hops, (uint32_t)(uintptr_t)user, done->id);
     run->answers[run->answer_count].at_ns = alone ? perf_clock_ns() : 0;
@@ -315,6 +317,7 @@ int probe_inproc(void) {
     uint64_t nodes_ns = perf_cluster_nodes_ns(run.cluster);
     run.watched = load.rate_per_s > 0 && !run.step_ns;
     perf_stalls_begin(&run.stalls, perf_clock_ns());
+    const uint64_t warm_seq = run.result_seq;
     perf_inproc_measured(&run);
     cpu_ns = perf_clock_cpu_ns() - cpu_ns;
     nodes_ns = perf_cluster_nodes_ns(run.cluster) - nodes_ns;
@@ -327,7 +330,7 @@ int probe_inproc(void) {
     double took_ns = (double)(run.load.end_ns - run.load.first_ns);
     double count = (double)run.load.latency.count;
     probe_print(json_pack(
-        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so sI ss}", "fabric",
+        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so sI sI ss}", "fabric",
         perf_fabric_name(), "app", perf_load_app_name(load.app), "nodes", (int)config.node_count,
         "gateways", (int)config.gateway_count, "flight", (int)load.flight, "offered_per_s",
         load.rate_per_s, "per_s", count * 1e9 / took_ns, "cpu_ns_per_tx", (double)cpu_ns / count,
@@ -336,8 +339,8 @@ int probe_inproc(void) {
         (json_int_t)other, "latency", probe_latency(&run.load.latency), "node0",
         counts(&before, &after), "windows", run.windows, "hops", perf_hops_table(&run.hops),
         "stalls", perf_stalls_json(&run.stalls), "recovery", perf_recovery_json(&run.load.recovery),
-        "shed", (json_int_t)run.load.shed_count, "aes_library",
-        packet_cipher_has_aes() ? packet_cipher_aes_library() : "none"));
+        "shed", (json_int_t)run.load.shed_count, "epochs", (json_int_t)(run.result_seq - warm_seq),
+        "aes_library", packet_cipher_has_aes() ? packet_cipher_aes_library() : "none"));
     perf_cluster_close(run.cluster);
     perf_load_close(&run.load);
     return 0;

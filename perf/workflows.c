@@ -56,8 +56,10 @@ static bool take_frame(void *context, uint64_t now_us, uint8_t node,
     for (uint32_t i = 0; result->code != WIRE_CODE_BEGUN && i < w->count; i++) {
         if (w->calls[i].id != result->id)
             continue;
-        const struct gateway_core_done done = {
-            .user = w->calls[i].user, .id = result->id, .code = result->code};
+        const struct gateway_core_done done = {.user = w->calls[i].user,
+                                               .id = result->id,
+                                               .epoch_seq = result->epoch_seq,
+                                               .code = result->code};
         w->calls[i] = w->calls[--w->count];
         w->done(w->context, done.user, &done);
         return true;

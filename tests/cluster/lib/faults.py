@@ -1,4 +1,6 @@
 """Faults for lib/workloads. After each one, run() waits until all processes are ready and every workload has made progress."""
+import subprocess
+
 from . import cluster as c
 from . import damage, members, rolling
 from .process import wait_until
@@ -65,8 +67,12 @@ class CutLeader(Fault):
     """The leader keeps running, but the network drops all of its packets."""
 
     def inject(self):
-        self.cluster.network.isolate(f"n{self.cluster.leader()}")
+        leader = self.cluster.leader()
+        route = ("unreachable", self.cluster.node_addresses[leader])  # otherwise maroonctl waits for a timeout in each of its rounds
+        subprocess.run(["ip", "-n", self.cluster.network.namespace("client"), "route", "add", *route], check=True)
+        self.cluster.network.isolate(f"n{leader}")
         self.site.progress()
+        subprocess.run(["ip", "-n", self.cluster.network.namespace("client"), "route", "delete", *route], check=True)
         self.cluster.network.heal()
 
 

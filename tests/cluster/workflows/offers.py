@@ -92,7 +92,7 @@ def five_commits(test):
     """The start, three responses and the timer. In real time, an offer can lapse before the timer fires, so this uses virtual time."""
     output = subprocess.check_output([c.absolute(PROBE), "inproc", "--app=workflow", f"--deploy={test.module}", "--virtual-step-ns=20000",
                                       "--flight=1", "--warm-up=1", "--count=20"])
-    assert json.loads(output)["node0"]["epochs"] == 5 * 20, output
+    assert json.loads(output)["epochs"] == 5 * 20, output
 
 
 def idle_offers(test):

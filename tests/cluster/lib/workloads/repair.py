@@ -1,5 +1,5 @@
-"""An operator repeatedly deploys a version whose bug pauses calls (lib/buggy.py), deploys the fix, and repairs them. Each call then finishes
-once, and each order has paid under one key, by the route of its first version, without a refund."""
+"""An operator repeatedly deploys a version whose bug pauses calls (lib/buggy.py), deploys the fix, and repairs them. Each call then
+finishes once, and each order has paid under one key, by the route of its first version, without a refund."""
 import collections
 import itertools
 import json
