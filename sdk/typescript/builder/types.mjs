@@ -1,10 +1,11 @@
 // @ts-check
-// Checks types with the project's own tsc, unless nothing has changed since a check that passed.
+// Checks types with the project's own TypeScript, unless nothing has changed since a check that found nothing.
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { ACTIONS, BuildError, ENTRY, listFiles, packagePath } from "./project.mjs";
 
 /** @param {string[]} files */
@@ -43,29 +44,41 @@ function relocate(error, manifest) {
 }
 
 /**
+ * Returns the script that checks the project, and its arguments. check.mjs needs the compiler's API of TypeScript 5.4 to 6.
+ * @param {string} config
+ * @returns {[string, ...string[]]}
+ */
+function commandFor(config) {
+  const { version } = JSON.parse(readFileSync(join(packagePath("typescript"), "package.json"), "utf8"));
+  if (/^(5\.[4-9]|6)\./.test(version)) return [fileURLToPath(new URL("check.mjs", import.meta.url)), config];
+  console.error(`package.json: warning: the build cannot find misspelled fields with TypeScript ${version}; use 5.9`);
+  return [join(packagePath("typescript"), "bin/tsc"), "--project", config, "--noEmit", "--pretty", "false", "--listFiles"];
+}
+
+/**
  * @param {string} config
  * @param {import("./project.mjs").Manifest} manifest
  */
 export async function checkTypes(config, manifest) {
   const stampFile = join("build", `${config.replaceAll("/", "-")}.checked`);
-  const tsc = join(packagePath("typescript"), "bin/tsc");
+  const command = commandFor(config);
   const isTest = (/** @type {string} */ file) => file.startsWith("test/");
   const project = digestOf(listFiles(".").filter((file) => /\.([cm]?[jt]sx?|json)$/.test(file) && (isTest(config) || !isTest(file))));
   const [digests, ...checked] = existsSync(stampFile) ? readFileSync(stampFile, "utf8").split("\n") : [];
   if (digests === project + digestOf(checked)) return;
 
-  const options = ["--project", config, "--noEmit", "--pretty", "false", "--listFiles"];
-  const child = spawn(process.execPath, [tsc, ...options], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, command, { stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
   const [status] = await once(child, "close");
   const entries = output.trimEnd().split(/\n(?! )/);
   const isFile = (/** @type {string} */ entry) => isAbsolute(entry) && existsSync(entry);
+  const errors = entries.filter((entry) => entry !== "" && !isFile(entry)).map((entry) => entry.replace(/\((\d+),(\d+)\): /, ":$1:$2: "));
   if (status !== 0) {
-    const errors = entries.filter((entry) => entry !== "" && !isFile(entry)).map((entry) => entry.replace(/\((\d+),(\d+)\): /, ":$1:$2: "));
     throw new BuildError(errors.length > 0 ? errors.map((error) => relocate(error, manifest)) : [`maroonctl: tsc failed on ${config}`]);
   }
-  const files = [tsc, ...entries.filter(isFile)];
+  if (errors.length > 0) return console.error(errors.join("\n")); // Without a stamp, the next build repeats these warnings.
+  const files = [command[0], ...entries.filter(isFile)];
   mkdirSync("build", { recursive: true });
   writeFileSync(stampFile, [project + digestOf(files), ...files].join("\n"));
 }

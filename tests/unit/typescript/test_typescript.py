@@ -236,6 +236,53 @@ class Errors(Case):
                           r"app.proto:8:\d+: error: app.v1.Actions.Missing has no function; export `missing` from src/actions.ts")
         self.assertFalse((project / "dist").exists())
 
+    def test_unknown_fields(self):
+        project = self.project("""option (maroon.semantics) = 2;
+            message Line { string sku = 1; uint32 count = 2; }
+            message Order {
+              option (maroon.table) = {key: "id" ordered: true};
+              string id = 1; uint32 cents = 2; repeated Line lines = 3; map<string, Line> extras = 4; Line gift = 5; bool paid = 6;
+            }
+            message Charge { string id = 1; uint32 amount = 2; }
+            message Key { string id = 1; }
+            service Bank { option (maroon.external) = true; rpc Pay(Charge) returns (Key); rpc Release(Key) returns (Key); }
+            service Actions { option (maroon.actions) = true; rpc Bill(Charge) returns (Charge); rpc Look(Key) returns (Key); }
+            service App {
+              rpc Buy(Order) returns (Charge) { option (maroon.durable) = true; }
+              rpc Quote(Charge) returns (Charge);
+              rpc Fine(Order) returns (Key) { option (maroon.durable) = true; }
+            }""", """import { actions, app, bank, type Charge, type Init, type Order, orders } from "../gen";
+            export async function buy(order: Order): Promise<Init<Charge>> {
+              const id = order.id;
+              const [a, b, c, d] = [{ id, external: 1 }, { id, child: 1 }, { id, action: 1 }, { id, compensation: 1 }];
+              await Promise.all([bank.pay(a), app.quote(b), actions.bill(c)]);
+              bank.pay.onFailure(d);
+              await bank.pay(order);
+              const changed = { ...order, payed: true };
+              orders.save(changed);
+              Object.assign(order, { assigned: 1 });
+              const [gift, extras] = [{ sku: id, nested: 1 }, new Map([[id, { sku: id, mapped: 1 }]])];
+              orders.insert({ id, gift, extras, lines: [1].map((listed) => ({ sku: id, listed })) });
+              return Promise.resolve({ id, awaited: 1 });
+            }
+            export const quote = ({ id }: Charge) => (id ? { id, returned: 1 } : {});
+            export async function fine(order: Order) {
+              const charge = { id: order.id, amount: order.cents, label: "read below" };
+              console.log(charge.label, orders.byKey({}, { after: order }));
+              bank.release.onFailure(charge);
+              await Promise.all([bank.pay(charge), bank.pay({ id: "" }), bank.pay({ ...order, amount: 1 })]);
+              return orders.save({ ...order, ...(await bank.release(order)), paid: true });
+            }""")
+        (project / "src/actions.ts").write_text("""export const bill = async () => ({ id: "", result: 1 });
+            export const look = () => JSON.parse("{}") as { id: string; created: number };""")
+        wrong = {"Charge": "external child action compensation cents awaited returned result", "Order": "payed assigned",
+                 "Line": "nested mapped listed"}
+        for severity, status in (("error", 1), ("warning", 0)):
+            self.assert_lines(self.check(project, CTL, "app", "build", status=status),
+                              *(rf"src/\w+.ts:\d+:\d+: {severity}: {message} has no field `{name}`"
+                                for message, names in wrong.items() for name in names.split()))
+            shutil.copy(typescript.ROOT / "tests/released/ec82abc2/claims/tsconfig.json", project)
+
     def test_missing_globals(self):
         service = "message M { string text = 1 [(maroon.max_bytes) = 99]; } service App { rpc Run(M) returns (M); }"
         project = self.project(service, '''import { needy } from "needy";
