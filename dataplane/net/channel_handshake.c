@@ -181,6 +181,19 @@ void channel_handshake_cancel(struct net_channels *all, struct channel_handshake
     end(all, h);
 }
 
+void channel_handshakes_abandon(struct net_channels *all, struct net_address address) {
+    for (uint32_t i = 0; i < CHANNEL_HANDSHAKES; i++) {
+        struct channel_handshake *h = &all->handshakes[i];
+        if (!channel_handshake_pending(h) || !h->peer_key ||
+            !net_address_equal(h->address, address))
+            continue;
+        channel_handshake_cancel(all, h);
+
+        /* The new process may have begun it, so a resent ClientHello must not count as a duplicate. */
+        h->deadline_us = 0;
+    }
+}
+
 static void note_refusal_of(struct net_sessions *s, const struct net_peer *peer,
                             const struct channel_handshake *h, uint8_t reason) {
     struct channel_binding *binding = channel_binding(s, peer);

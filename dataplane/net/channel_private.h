@@ -251,6 +251,9 @@ void channel_send_refused(struct net_channels *all, struct net_address to, bool 
                           uint32_t own_key, uint32_t peer_key, uint8_t reason);
 void channel_handshake_start(struct net_sessions *s, uint32_t node_number, struct net_address to);
 void channel_handshake_cancel(struct net_channels *all, struct channel_handshake *handshake);
+/* The process at this address has restarted: cancels the handshakes in which it has sent a flight. If one
+ * of them finished, we would encrypt with keys that the new process lacks, and may be unable to replace. */
+void channel_handshakes_abandon(struct net_channels *all, struct net_address address);
 /* A client resends its flight soon, instead of after its backoff. */
 void channel_handshake_hurry(struct net_channels *all, struct channel_handshake *handshake);
 /* The first packet on a client's channel has verified. */

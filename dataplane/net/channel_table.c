@@ -321,6 +321,7 @@ void channel_hello_taken(struct net_sessions *s, struct net_peer *peer, uint8_t 
         return;
     struct channel_handshake *handshake = &all->handshakes[peer - s->peers];
     reset_link(s, peer);
+    channel_handshakes_abandon(all, peer->address);
     if (securable) {
         channel_handshake_hurry(all, handshake);
     } else {

@@ -3,7 +3,8 @@
  * A run without faults is deterministic. Each handshake packet, HELLO, first data packet of a key and
  * message of the TLS engine is a point at which a fault can occur. The search runs every combination
  * of up to FAULTS faults, including those at points that only exist after an earlier fault. Each run
- * has the checks of tests/sim/channels/check.c, and must end with data flowing on new keys.
+ * has the checks of tests/sim/channels/check.c, and must end with data flowing on new keys, or in
+ * plaintext after a rollback.
  *
  * usage: channels FAULTS [SCENARIO]            searches
  *        channels --replay SCENARIO POINT:FAULT...  prints the trace of one run */
@@ -36,10 +37,12 @@ enum fault {
 static const struct scenario {
     const char *name;
     bool gateway;
-    int renewing; /* the process that starts a rekeying; -1: this is the first handshake */
-} scenarios[] = {{"nodes-first", false, -1},        {"nodes-rekey-client", false, 0},
-                 {"nodes-rekey-server", false, 1},  {"gateway-first", true, -1},
-                 {"gateway-rekey-client", true, 1}, {"gateway-rekey-server", true, 0}};
+    int renewing;  /* the process that starts a rekeying; -1: this is the first handshake */
+    bool rollback; /* both are permissive, and a process that restarts has security off */
+} scenarios[] = {{"nodes-first", false, -1, false},        {"nodes-rekey-client", false, 0, false},
+                 {"nodes-rekey-server", false, 1, false},  {"nodes-rollback", false, -1, true},
+                 {"gateway-first", true, -1, false},       {"gateway-rekey-client", true, 1, false},
+                 {"gateway-rekey-server", true, 0, false}, {"gateway-rollback", true, -1, true}};
 #define SCENARIO_COUNT (sizeof scenarios / sizeof scenarios[0])
 
 struct plan {
@@ -59,6 +62,7 @@ static struct {
     struct points *points; /* NULL: no fault occurs at this time */
     const struct keys *data_keys[2];
     uint64_t drained_us; /* when the last delayed message arrives */
+    bool rolled_back;
 } run;
 
 static uint64_t runs;
@@ -112,7 +116,9 @@ static void transmit(const struct packet *packet) {
         invite_client();
     if (fault == RESTART_CLIENT || fault == RESTART_SERVER) {
         world.lossless_from_us = 0;
-        world_restart_soon(side(fault == RESTART_CLIENT));
+        run.rolled_back = run.scenario->rollback;
+        world_restart_soon(side(fault == RESTART_CLIENT),
+                           run.rolled_back ? SECURITY_OFF : SECURITY_REQUIRED);
     }
     if (fault != LOSE)
         world_deliver(packet, delay_of(fault));
@@ -125,7 +131,7 @@ static uint64_t engine_delay(void) {
 
 static void await_new_keys(uint64_t since_us) {
     for (uint32_t p = 0; p < 2; p++)
-        while (!run.data_keys[p] || run.data_keys[p]->done_us < since_us) {
+        while (!run.rolled_back && (!run.data_keys[p] || run.data_keys[p]->done_us < since_us)) {
             if (world.now_us - since_us > run.plan->count * LATE_US + WORLD_RECOVERY_US)
                 world_fail("stuck", "process %u does not send data with a new key", p);
             world_run(world.config.tick_us);
@@ -148,7 +154,7 @@ static void execute(const struct scenario *scenario, const struct plan *plan,
         .queues = 1,
         .capacity = 2,
         .stages = 1u << (scenario->gateway ? WIRE_STAGE_INGRESS : WIRE_STAGE_GOSSIP),
-        .mode = SECURITY_REQUIRED,
+        .mode = scenario->rollback ? SECURITY_PERMISSIVE : SECURITY_REQUIRED,
         .suite = PACKET_AES_256_GCM,
         .flight_max_bytes = STUB_TLS_FLIGHT_MIN_BYTES,
         .tick_us = 10 * MS,

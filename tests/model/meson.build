@@ -6,6 +6,6 @@ endforeach
 
 model_channels = executable('channels', 'channels.c', dependencies: channel_world_dep)
 test('model_channels', model_channels, args: '1', suite: 'sim', timeout: 60)
-foreach scenario : ['nodes-first', 'gateway-rekey-server']
+foreach scenario : ['nodes-first', 'nodes-rollback', 'gateway-rekey-server']
   test('model_channels_' + scenario.underscorify(), model_channels, args: ['2', scenario], suite: ['sim', 'long'], timeout: 400)
 endforeach

@@ -26,7 +26,7 @@ struct event {
     enum event_kind kind;
     struct endpoint *endpoint;
     uint64_t token; /* of the endpoint's process: a restart cancels the event */
-    void *payload;  /* owned: struct packet or struct engine_event */
+    void *payload;  /* owned: struct packet, struct engine_event or enum security_mode */
 };
 
 static struct {
@@ -343,7 +343,10 @@ static void handle(const struct event *event) {
     case EVENT_TICK: tick(endpoint); break;
     case EVENT_PACKET: receive(endpoint, packet); break;
     case EVENT_ENGINE: engine_respond(endpoint, event->payload); break;
-    case EVENT_RESTART: world_start(endpoint->process); return;
+    case EVENT_RESTART:
+        endpoint->process->mode = *(const enum security_mode *)event->payload;
+        world_start(endpoint->process);
+        return;
     }
     pass_end(endpoint);
 }
@@ -468,8 +471,8 @@ void world_start(struct process *process) {
     }
 }
 
-void world_restart_soon(struct process *process) {
-    schedule(world.now_us, EVENT_RESTART, &process->endpoints[0], NULL, 0);
+void world_restart_soon(struct process *process, enum security_mode mode) {
+    schedule(world.now_us, EVENT_RESTART, &process->endpoints[0], &mode, sizeof mode);
 }
 
 void world_issue(struct process *process, const char *name, uint32_t roles) {

@@ -166,7 +166,7 @@ void world_send_data(struct endpoint *endpoint, struct net_peer *peer);
 /* Starts or restarts a process with its current mode, identity and address. It takes effect between
  * passes, so the callbacks of world_config must not call it; they may call world_restart_soon. */
 void world_start(struct process *process);
-void world_restart_soon(struct process *process);
+void world_restart_soon(struct process *process, enum security_mode mode);
 void world_issue(struct process *process, const char *name, uint32_t roles);
 void world_renew(struct process *process);
 void world_learn_revocations(struct process *process);
