@@ -77,6 +77,10 @@ sim_channels = executable('sim-channels', sim_channels_sources, dependencies: ch
 executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, net_session_sources, c_args: '-DMAROON_MUTANTS',
   dependencies: [proto_dep, packet_cipher_dep], build_by_default: false)
 test('sim_channels', sim_channels, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--all-faults'])
+# Seeds that have failed.
+foreach name, seed : {'rollback_in_handshake': '553000555', 'abandoned_session': '552000969', 'narrow_path': '551000078'}
+  test('sim_channels_' + name, sim_channels, suite: 'sim', timeout: 60, args: ['--seed', seed])
+endforeach
 
 subdir('reads')
 subdir('watches')

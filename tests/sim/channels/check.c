@@ -125,6 +125,10 @@ static void data_fill(uint8_t *payload, uint64_t id) {
     memset(payload + DATA_HEADER_BYTES, (uint8_t)id, data_bytes(id) - DATA_HEADER_BYTES);
 }
 
+uint32_t check_data_frame_bytes(uint32_t id) {
+    return (uint32_t)sizeof(struct wire_frame_header) + data_bytes(id);
+}
+
 void check_write_data(struct wire_writer *writer, uint32_t id) {
     uint8_t *payload = wire_writer_frame(writer, WIRE_TX, 0, data_bytes(id));
     assert(payload);
@@ -363,6 +367,10 @@ static void check_not_lost(struct endpoint *endpoint, const struct packet *packe
     if (!world.lossless_from_us || sent->at_us < world.lossless_from_us || packet->injected ||
         !sent->data || !sent->keys || !receiving_keys(endpoint, packet))
         return; /* without keys, it was for an earlier process at this address */
+
+    /* The first copy of an old packet can make a node respond to a session that the gateway has given up. */
+    if (!endpoint->process->node && sent->to_session != endpoint->session)
+        return;
     if (!sent->accepted)
         world_fail("interrupted", "%s drops #%u: %s", world_name(endpoint), packet->sent,
                    wire_drop_label(drop));

@@ -170,8 +170,13 @@ static void draft_begin(struct endpoint *endpoint, struct net_peer *peer, struct
     draft->encrypted = net_channel_facts(endpoint->sessions, peer).identity != NULL;
     draft->id = check_new_id(endpoint);
     draft->packet.destination = peer->address;
+    world.sent[draft->id].to_session = peer->session;
+
+    /* As in the outbox, a frame that is too long for the path gets a packet of its own. */
+    uint32_t alone_bytes =
+        wire_packet_header_bytes(peer->version) + check_data_frame_bytes(draft->id);
     net_session_packet_begin(endpoint->sessions, peer, &draft->writer, draft->packet.bytes,
-                             peer->packet_bytes);
+                             alone_bytes > peer->packet_bytes ? alone_bytes : peer->packet_bytes);
     check_write_data(&draft->writer, draft->id);
 }
 

@@ -93,7 +93,8 @@ struct sent {
     const struct process *process;
     uint64_t token, at_us, number;
     struct net_address source, destination;
-    struct keys *keys; /* NULL: plaintext */
+    struct keys *keys;   /* NULL: plaintext */
+    uint32_t to_session; /* of data: the session of its receiver, as the sender knew it */
     bool data, arrived, accepted;
 };
 
@@ -185,6 +186,7 @@ _Noreturn void world_fail(const char *check, const char *format, ...)
 void check_keys(struct endpoint *endpoint, const struct handshake_event *event, bool server,
                 uint32_t peer_key);
 uint32_t check_new_id(const struct endpoint *endpoint);
+uint32_t check_data_frame_bytes(uint32_t id);
 void check_write_data(struct wire_writer *writer, uint32_t id);
 void check_sent(struct endpoint *endpoint, const struct packet *packet);
 /* `was_encrypted`: whether the peer had an encrypted session when the packet was begun. */
