@@ -174,7 +174,8 @@ bench-page: trained typescript ## measures and rewrites the figures of the perfo
 bench-check: build-test typescript ## checks the instruction budget
 	@sh perf/check.sh
 
-docs: build-test ## regenerates the configuration, metrics and maroonctl pages in docs/reference
+docs: build-test ## regenerates the configuration, metrics, alarms and maroonctl pages in docs/reference, and the alert rules
+	@python3 deploy/monitoring/alarms.py
 	@$(BUILD)/lib/config/config-docs > docs/reference/configuration.md
 	@$(BUILD)/lib/config/config-docs metrics > docs/reference/metrics.md
 	@$(BUILD)/maroonctl help --markdown > docs/reference/maroonctl.md

@@ -48,8 +48,8 @@ static void set_epoch(struct checkpoints *checkpoints, uint64_t epoch) {
 static void fail(struct checkpoints *checkpoints, const char *why) {
     reader_status_begin(checkpoints->reader)->checkpoint_failures++;
     reader_status_end(checkpoints->reader);
-    reader_set_alarm(checkpoints->reader, READER_ALARM_CHECKPOINT,
-                     "the reader cannot write a checkpoint; check the disk of data-dir: %s", why);
+    reader_set_alarm(checkpoints->reader, ALARM_reader_checkpoints_fail,
+                     ALARM_TEXT_reader_checkpoints_fail, why);
     checkpoints->due_ms = clock_now_ms() + RETRY_MS;
 }
 
@@ -71,7 +71,7 @@ static bool collect(struct checkpoints *checkpoints) {
     checkpoints->due_ms = now_ms + (rest_ms > INTERVAL_MS ? rest_ms : INTERVAL_MS);
     checkpoints->file_bytes = stat(done.path, &file) ? 0 : (uint64_t)file.st_size;
     set_epoch(checkpoints, done.seq);
-    reader_clear_alarm(checkpoints->reader, READER_ALARM_CHECKPOINT);
+    reader_clear_alarm(checkpoints->reader, ALARM_reader_checkpoints_fail);
     mrn_log_info("checkpoint_written", "epoch=%" PRIu64 " bytes=%" PRIu64 " ms=%" PRIu64, done.seq,
                  checkpoints->file_bytes, now_ms - checkpoints->begun_ms);
     return true;

@@ -237,8 +237,7 @@ static int wait_for_modules(struct executor *executor) {
     struct reader *reader = executor->reader;
     const char *problem = update_modules(executor);
     if (problem && *problem)
-        reader_set_alarm(reader, READER_ALARM_COMPILER,
-                         "the reader cannot follow, because a module does not compile: %s",
+        reader_set_alarm(reader, ALARM_reader_compiler_fails, ALARM_TEXT_reader_compiler_fails,
                          problem);
     reader_unlock(reader);
     if (problem)
@@ -260,7 +259,7 @@ static int run_epoch(struct executor *executor, const struct runtime_epoch *epoc
                 runtime_execute_epoch(reader->runtime, epoch, recorder_on_result, reader->recorder);
     }
     if (waited)
-        reader_clear_alarm(reader, READER_ALARM_COMPILER);
+        reader_clear_alarm(reader, ALARM_reader_compiler_fails);
     if (!error)
         return recorder_end_epoch(reader->recorder, ret_error);
     snprintf(ret_error, READER_ERROR_BYTES, "cannot execute epoch %" PRIu64 ": %s", epoch->seq,

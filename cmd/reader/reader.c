@@ -83,23 +83,18 @@ void reader_set_phase(struct reader *reader, enum reader_phase phase, const char
                    "state=%s why=%s", reader_phase_name(phase), mrn_log_quote(reason));
 }
 
-void reader_set_alarm(struct reader *reader, enum reader_alarm alarm, const char *format, ...) {
+void reader_set_alarm(struct reader *reader, enum alarm alarm, const char *format, ...) {
     char text[READER_ERROR_BYTES];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    struct reader_status *status = reader_status_begin(reader);
-    bool changed = strcmp(status->alarms[alarm], text) != 0;
-    memcpy(status->alarms[alarm], text, sizeof text);
-    reader_status_end(reader);
-    if (changed)
+    if (alarm_board_set(&reader->alarms, alarm, text))
         mrn_log_warning("reader_alarm", "why=%s", mrn_log_quote(text));
 }
 
-void reader_clear_alarm(struct reader *reader, enum reader_alarm alarm) {
-    reader_status_begin(reader)->alarms[alarm][0] = '\0';
-    reader_status_end(reader);
+void reader_clear_alarm(struct reader *reader, enum alarm alarm) {
+    (void)alarm_board_set(&reader->alarms, alarm, "");
 }
 
 bool reader_position(struct reader *reader, struct reader_position *ret_position,

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/alarms.h"
 #include "reader/reader.h"
 
 enum reader_phase {
@@ -15,14 +16,10 @@ enum reader_phase {
     READER_STOPPED    /* until an operator acts, or the cluster id changes */
 };
 
-/* Problems that do not stop the reader from serving data. */
-enum reader_alarm { READER_ALARM_CHECKPOINT, READER_ALARM_COMPILER, READER_ALARM_COUNT };
-
 struct reader_status {
     enum reader_phase phase;
-    char reason[READER_ERROR_BYTES];                     /* why no data is served */
-    char alarms[READER_ALARM_COUNT][READER_ERROR_BYTES]; /* "": not raised */
-    struct reader_position position;                     /* whose changes have been published */
+    char reason[READER_ERROR_BYTES]; /* why no data is served */
+    struct reader_position position; /* whose changes have been published */
     uint32_t level;
     int node; /* slot of the node that it follows; -1: none */
     uint64_t checkpoint_epoch, checkpoint_failures, log_bytes, snapshots;
@@ -37,6 +34,7 @@ struct reader {
     struct nodes *nodes;
     struct server *_Atomic server;
     _Atomic bool stopping;
+    struct alarm_board alarms;
 
     /* These belong to the holder of the state lock. */
     struct runtime *runtime;
@@ -66,9 +64,10 @@ void reader_status_end(struct reader *reader);
 void reader_set_phase(struct reader *reader, enum reader_phase phase, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-void reader_set_alarm(struct reader *reader, enum reader_alarm alarm, const char *format, ...)
+/* Raises the alarm until it is cleared, and logs a change. `format` is its ALARM_TEXT_. */
+void reader_set_alarm(struct reader *reader, enum alarm alarm, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void reader_clear_alarm(struct reader *reader, enum reader_alarm alarm);
+void reader_clear_alarm(struct reader *reader, enum alarm alarm);
 
 const char *reader_phase_name(enum reader_phase phase);
 

@@ -242,11 +242,10 @@ int server_open(struct reader *reader, struct loop *loop, struct server **ret_se
     return error;
 }
 
-bool server_audit_alarm(struct server *server, char ret_text[ADMIN_ALARM_BYTES]) {
+void server_audit_alarms(struct server *server, struct alarms *alarms) {
     pthread_mutex_lock(&server->lock);
-    bool raised = admin_audit_alarm(server->audit, ret_text);
+    admin_audit_alarms(server->audit, alarms);
     pthread_mutex_unlock(&server->lock);
-    return raised;
 }
 
 void server_close(struct server *server) {

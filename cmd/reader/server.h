@@ -14,8 +14,8 @@ struct server;
 
 int server_open(struct reader *reader, struct loop *loop, struct server **ret_server);
 
-/* admin_audit_alarm for this port. Any thread. */
-bool server_audit_alarm(struct server *server, char ret_text[ADMIN_ALARM_BYTES]);
+/* admin_audit_alarms for this port. Any thread. */
+void server_audit_alarms(struct server *server, struct alarms *alarms);
 
 /* Waits for all handlers, so reader_is_stopping must be true. Accepts NULL. */
 void server_close(struct server *server);

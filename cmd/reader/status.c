@@ -49,6 +49,24 @@ void status_readyz(struct reader *reader, struct request *request) {
         request_reply_error(request, why ? 503 : 200, "%s", why ? why : "ready");
 }
 
+static void collect_alarms(struct reader *reader, const struct reader_status *status,
+                           struct alarms *alarms) {
+    struct server *server = reader->server;
+    if (status->phase == READER_STOPPED)
+        ALARM_RAISE(alarms, reader_stopped, status->reason);
+    alarms_add_board(alarms, &reader->alarms);
+    if (server)
+        server_audit_alarms(server, alarms);
+    security_identity_alarms(reader->security, alarms);
+}
+
+static void reader_alarms(struct metric metric, struct reader *reader,
+                          const struct reader_status *status) {
+    struct alarms alarms = {0};
+    collect_alarms(reader, status, &alarms);
+    alarms_write(metric, IN_READER, &alarms);
+}
+
 void status_metrics(struct reader *reader, struct request *request) {
     struct reader_status status;
     struct nodes_view cluster;
@@ -95,18 +113,8 @@ static json_t *nodes_json(const struct nodes_view *cluster) {
 
 static json_t *alarms_json(struct reader *reader, const struct reader_status *status) {
     json_t *array = json_array();
-    struct server *server = reader->server;
-    char text[IDENTITY_ERROR_BYTES];
-    if (status->phase == READER_STOPPED)
-        (void)json_array_append_new(array, admin_text(status->reason));
-    for (int alarm = 0; alarm < READER_ALARM_COUNT; alarm++)
-        if (status->alarms[alarm][0])
-            (void)json_array_append_new(array, admin_text(status->alarms[alarm]));
-    if (server && server_audit_alarm(server, text))
-        (void)json_array_append_new(array, admin_text(text));
-    for (int alarm = 0; alarm < SECURITY_ALARM_COUNT; alarm++)
-        if (security_alarm(reader->security, (enum security_alarm)alarm, text))
-            (void)json_array_append_new(array, admin_text(text));
+    struct alarms alarms = admin_alarms_into(array);
+    collect_alarms(reader, status, &alarms);
     return array;
 }
 

@@ -92,7 +92,9 @@ static unsigned authorize(struct admin *admin, struct admin_request *request,
     unsigned status = admin_guard_refuses(config->security, &rules, &demand, &ours->tls, &caller,
                                           &request->proof, ret_why);
     request->caller = ours->tls.peer;
-    if (!status && route && config->security && !ours->tls.session && !demand.open_to_plain)
+    /* A handler that asks about a further role must not count the request again. */
+    const bool own_route = route && (!request->route || request->route == route);
+    if (!status && own_route && config->security && !ours->tls.session && !demand.open_to_plain)
         security_report_plain_http(security_report(config->security), ours->host, route->path);
     return status;
 }

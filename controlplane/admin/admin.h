@@ -28,6 +28,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "common/alarms.h"
 #include "common/loop.h"
 #include "common/mailbox.h"
 #include "controlplane/arbiter/arbiter.h"
@@ -85,7 +86,6 @@ void admin_published(struct admin *admin);
 /* The bodies, for admin itself and for tests. The caller frees the text; NULL without memory. */
 char *admin_status_json(const struct admin_setup *setup);
 char *admin_epochs_json(const struct admin_setup *setup, uint64_t from, uint32_t limit);
-json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts);
 json_t *admin_dumps_json(const struct admin_setup *setup);
 char *admin_settings_json(const struct admin_setup *setup);
 /* The setting `partitions`. */
@@ -104,10 +104,11 @@ bool admin_gateways_outdated(const struct admin_setup *setup,
                              char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]);
 json_t *admin_bootstrap_json(const struct admin_setup *setup);
 #define ADMIN_ALARM_BYTES 512
-/* Whether something stands in the way of dumps; in words. */
-bool admin_dumps_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
-bool admin_dumps_overdue_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
-bool admin_dumps_prune_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
+void admin_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
+                  struct alarms *alarms);
+/* A collection that appends each alarm's text to `array`, which remains the caller's. */
+struct alarms admin_alarms_into(json_t *array);
+void admin_dumps_alarms(const struct admin_setup *setup, struct alarms *alarms);
 void admin_dumps_metrics(const struct admin_setup *setup, FILE *out);
 void admin_bootstrap_metrics(const struct admin_setup *setup, FILE *out);
 /* A member that is a number, as a string: it may be above 2^53. */
@@ -122,8 +123,8 @@ bool admin_is_open(const struct control_config *config);
 const char *admin_role_name(enum mailbox_node_role role);
 /* Returns NULL when ready, otherwise why not. */
 const char *admin_not_ready(const struct mailbox_facts *facts);
-/* Appends the alarms about stopped commits and a stalled journal. */
+/* Raises the alarms about stopped commits and a stalled journal. */
 void admin_health_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                         json_t *array);
+                         struct alarms *alarms);
 
 #endif

@@ -319,15 +319,12 @@ void admin_audit_refusal(struct admin_audit *audit, struct admin_request *reques
     (void)emit(audit, record, 1, false);
 }
 
-bool admin_audit_alarm(struct admin_audit *audit, char ret_text[ADMIN_ALARM_BYTES]) {
+void admin_audit_alarms(struct admin_audit *audit, struct alarms *alarms) {
     if (!audit)
-        return false;
+        return;
     struct audit_file_status status = audit_file_status(audit->file);
     if (!status.error && status.busy_ms < STALLED_ALARM_MS && status.lost == audit->lost_reported)
-        return false;
-    snprintf(ret_text, ADMIN_ALARM_BYTES,
-             "the audit log cannot be written: requests are still served, and recorded only in the "
-             "node's log; check audit.log in data-dir and its disk: %s",
-             status.error ? strerror(status.error) : "writes failed or were too slow");
-    return true;
+        return;
+    ALARM_RAISE(alarms, audit_log_unwritable,
+                status.error ? strerror(status.error) : "writes failed or were too slow");
 }

@@ -27,7 +27,6 @@ void admin_audit_result(struct admin_audit *audit, struct admin_request *request
 void admin_audit_refusal(struct admin_audit *audit, struct admin_request *request,
                          const char *method, const char *path, unsigned status, const char *reason);
 
-/* Whether records cannot be written, and then a message with the fix. */
-bool admin_audit_alarm(struct admin_audit *audit, char ret_text[ADMIN_ALARM_BYTES]);
+void admin_audit_alarms(struct admin_audit *audit, struct alarms *alarms);
 
 #endif

@@ -137,7 +137,7 @@ void admin_calls_metrics(const struct admin_setup *setup, FILE *out) {
 
 /* ---- scheduled methods ---- */
 
-bool admin_calls_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
+void admin_calls_alarms(const struct admin_setup *setup, struct alarms *alarms) {
     const struct call_stats *stats = mailbox_call_stats(setup->mailbox);
     const struct method_stats *worst = NULL;
     uint64_t most_failures = 0;
@@ -151,17 +151,14 @@ bool admin_calls_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALAR
         }
     }
     if (worst == NULL)
-        return false;
+        return;
     char times[48] = "", others[48] = "";
     if (most_failures > 1)
         snprintf(times, sizeof times, ", %" PRIu64 " times in a row", most_failures);
     if (failing_count > 1)
         snprintf(others, sizeof others, ", and %" PRIu32 " more", failing_count - 1);
-    snprintf(ret_text, ADMIN_ALARM_BYTES,
-             "the last run of a scheduled method failed: %s (%s%s)%s; see maroonctl task list and "
-             "maroonctl app logs",
-             worst->name, mrn_code_text(atomic_load(&worst->schedule.code)), times, others);
-    return true;
+    ALARM_RAISE(alarms, scheduled_method_failed, worst->name,
+                mrn_code_text(atomic_load(&worst->schedule.code)), times, others);
 }
 
 static void add_failures(const struct call_stats *stats, const char *name, json_t *object) {

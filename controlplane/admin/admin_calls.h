@@ -16,8 +16,7 @@ unsigned admin_calls_logs(const struct admin_setup *setup, admin_argument argume
 
 void admin_calls_metrics(const struct admin_setup *setup, FILE *out);
 
-/* Whether the last run of some scheduled method failed; if so, the text of the alarm. */
-bool admin_calls_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
+void admin_calls_alarms(const struct admin_setup *setup, struct alarms *alarms);
 
 /* Adds "failures" to each scheduled method in the array and, unless that is 0, "failedCode" and
  * "failedCall". */

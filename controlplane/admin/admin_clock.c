@@ -86,31 +86,19 @@ static const char *remedy(const struct mailbox_facts *facts) {
                : "if the clocks are right, run maroonctl upgrade and maroonctl clock rewind";
 }
 
-void admin_clock_alarms(const struct mailbox_facts *facts, json_t *array) {
+void admin_clock_alarms(const struct mailbox_facts *facts, struct alarms *alarms) {
     const struct time_facts *time = &facts->time;
     long long by_s = llabs(time->logical_offset_us) / 1000000;
     if (time->jump_waits)
-        (void)json_array_append_new(
-            array, json_sprintf("a jump of logical time waits for confirmation: the voters' wall "
-                                "clocks are %lld days ahead; if they are right, run maroonctl "
-                                "clock confirm, and otherwise correct them",
-                                by_s / 86400));
+        ALARM_RAISE(alarms, clock_jump_waits, by_s / 86400);
     else if (time->wrong)
-        (void)json_array_append_new(
-            array,
-            json_sprintf("the cluster's logical time is wrong: it is %lld s %s the voters' wall "
-                         "clocks; %s",
-                         by_s, side(time->logical_offset_us), remedy(facts)));
+        ALARM_RAISE(alarms, logical_time_wrong, by_s, side(time->logical_offset_us), remedy(facts));
     /* Below this level only the leader has samples, so it reports for all nodes. */
     bool only_own = level_has(facts->level, FEATURE_GUARDED_TIME);
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         if (wire_nodes_have(time->wrong_clocks, i) && (i == facts->node_index || !only_own))
-            (void)json_array_append_new(
-                array,
-                json_sprintf("a node's wall clock is wrong: that of node %u is %lld s %s those of "
-                             "a majority of the voters; check its time synchronization",
-                             i, llabs(time->wall_offset_us[i]) / 1000000,
-                             side(time->wall_offset_us[i])));
+            ALARM_RAISE(alarms, wall_clock_wrong, i, llabs(time->wall_offset_us[i]) / 1000000,
+                        side(time->wall_offset_us[i]));
 }
 
 void admin_clock_metric(struct metric metric, int64_t offset_us) {

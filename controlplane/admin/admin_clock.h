@@ -19,7 +19,7 @@ void admin_clock_resume(const struct admin_setup *setup, uint64_t nonce);
 
 /* `clock` of /v1/status, owned by the caller: null if too few clocks are known. */
 json_t *admin_clock_json(const struct mailbox_facts *facts);
-void admin_clock_alarms(const struct mailbox_facts *facts, json_t *array);
+void admin_clock_alarms(const struct mailbox_facts *facts, struct alarms *alarms);
 void admin_clock_metric(struct metric metric, int64_t offset_us);
 
 #endif

@@ -4,9 +4,6 @@
 
 #include "common/log.h"
 
-#define RUNBOOK \
-    "keep every data directory, start all nodes, and see \"A disk is damaged\" in the runbooks"
-
 static json_t *lacking_text(const struct mailbox_facts *facts) {
     const uint64_t first_seq = facts->acknowledged_seq + 1, last_seq = facts->damage.bound_seq;
     if (!admin_is_under_repair(facts))
@@ -33,28 +30,24 @@ json_t *admin_damage_json(const struct mailbox_facts *facts) {
     return text ? text : json_null();
 }
 
-static void add(json_t *alarms, const char *title, json_t *cause, const char *fix) {
-    if (cause)
-        (void)json_array_append_new(
-            alarms, json_sprintf("%s: %s; %s", title, json_string_value(cause), fix));
-    json_decref(cause);
-}
-
 static bool is_unrepaired(const struct mailbox_damage *counts) {
     return atomic_load(&counts->found) > atomic_load(&counts->repaired);
 }
 
 void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                         json_t *alarms) {
+                         struct alarms *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     const bool in_journal = is_unrepaired(&status->storage.journal);
     if (!admin_is_under_repair(facts) && (in_journal || is_unrepaired(&status->storage.snapshots)))
-        add(alarms, "the disk has damaged data",
-            json_sprintf("the node is replacing a bad part of its %s from memory",
-                         in_journal ? "journal" : "snapshot"),
-            "check the disk of data-dir");
-    add(alarms, "this node is under repair", lacking_text(facts), "if this lasts, " RUNBOOK);
-    add(alarms, "a published epoch is missing", missing_text(facts), RUNBOOK);
+        ALARM_RAISE(alarms, disk_damaged, in_journal ? "journal" : "snapshot");
+
+    json_t *lacking = lacking_text(facts), *missing = missing_text(facts);
+    if (lacking)
+        ALARM_RAISE(alarms, node_under_repair, json_string_value(lacking));
+    if (missing)
+        ALARM_RAISE(alarms, published_epoch_missing, json_string_value(missing));
+    json_decref(lacking);
+    json_decref(missing);
 }
 
 /* A node that misses the published epoch knows it only after it has won an election. */

@@ -13,7 +13,7 @@ static inline bool admin_is_under_repair(const struct mailbox_facts *facts) {
 /* Returns a text that names what this node waits for, or null. */
 json_t *admin_damage_json(const struct mailbox_facts *facts);
 void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                         json_t *alarms);
+                         struct alarms *alarms);
 
 /* POST /v1/accept-loss */
 enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request);

@@ -78,14 +78,17 @@ static const char *code_name(uint32_t code) {
     return "unknown";
 }
 
-static json_t *outcome_json(const struct codes_outcome *outcome) {
+static json_t *outcome_json(const struct codes_outcome *outcome, bool with_errors) {
     json_t *object = json_object();
     admin_number(object, "nonce", outcome->nonce);
     admin_number(object, "epoch", outcome->seq);
     (void)json_object_set_new(object, "code", json_string(code_name(outcome->code)));
     struct reason_message reason;
-    (void)json_object_set_new(object, "message",
-                              admin_text(reason_text(outcome->code, outcome->text, &reason)));
+    const char *message =
+        with_errors || outcome->code == MRN_CODE_OK
+            ? reason_text(outcome->code, outcome->text, &reason)
+            : "the reason needs the role data, operate or deploy, or the admin token";
+    (void)json_object_set_new(object, "message", admin_text(message));
     return object;
 }
 
@@ -95,7 +98,7 @@ static uint64_t waits_ms(const struct admin_setup *setup) {
     return since_ms && now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
-unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
+unsigned admin_deploy_list(const struct admin_setup *setup, bool with_errors, char **ret_body) {
     struct mailbox_facts facts;
     struct wire_hash code;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
@@ -111,7 +114,7 @@ unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
     for (uint32_t i = 0; i < page->count; i++)
         (void)json_array_append_new(list, entry_json(&page->entries[i]));
     for (uint32_t i = 0; i < page->outcome_count; i++)
-        (void)json_array_append_new(orders, outcome_json(&page->outcomes[i]));
+        (void)json_array_append_new(orders, outcome_json(&page->outcomes[i], with_errors));
     codes_unlock(mailbox_codes(setup->mailbox));
     (void)json_object_set_new(root, "applications", list);
     (void)json_object_set_new(root, "orders", orders);
@@ -150,18 +153,15 @@ unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, 
     return MHD_HTTP_OK;
 }
 
-bool admin_deploy_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
+void admin_deploy_alarms(const struct admin_setup *setup, struct alarms *alarms) {
     if (waits_ms(setup) < WAITS_LONG_MS)
-        return false;
+        return;
     const struct codes_page *page = codes_lock(mailbox_codes(setup->mailbox));
     const char *why = "";
     for (uint32_t i = 0; i < page->count && !why[0]; i++)
         why = page->entries[i].error;
-    snprintf(ret_text, ADMIN_ALARM_BYTES,
-             "execution is stalled on this node: a deployed module is not compiled yet%s%.300s",
-             why[0] ? ": " : "", why);
+    ALARM_RAISE(alarms, execution_stalled, why[0] ? ": " : "", why);
     codes_unlock(mailbox_codes(setup->mailbox));
-    return true;
 }
 
 /* ---- orders ---- */

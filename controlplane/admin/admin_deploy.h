@@ -24,7 +24,7 @@
 typedef const char *(*admin_argument)(void *context, const char *name);
 
 /* Each returns the HTTP status and a body that the caller frees (NULL without memory). */
-unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body);
+unsigned admin_deploy_list(const struct admin_setup *setup, bool with_errors, char **ret_body);
 unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, char **ret_body);
 unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, const char *allow,
                            char **ret_body); /* admin_plan.c */
@@ -48,7 +48,6 @@ unsigned admin_orders_give(const struct admin_setup *setup, const void *bytes, s
 /* Builds a body with this message. Returns `status`. */
 unsigned admin_say(unsigned status, const char *message, char **ret_body);
 
-/* Whether execution has waited too long for a module to compile. If so, writes a message. */
-bool admin_deploy_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
+void admin_deploy_alarms(const struct admin_setup *setup, struct alarms *alarms);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include "common/clock.h"
 #include "common/metrics.h"
-#include "common/text.h"
 #include "controlplane/admin/admin.h"
 #include "controlplane/dump/dump_retention.h"
 #include "maroon/error.h"
@@ -56,54 +55,24 @@ void admin_dumps_metrics(const struct admin_setup *setup, FILE *out) {
 #include "common/metrics.def"
 }
 
-bool admin_dumps_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
+void admin_dumps_alarms(const struct admin_setup *setup, struct alarms *alarms) {
     struct dumper_status status;
     if (!setup->dumps)
-        return false;
+        return;
     dumper_status(setup->dumps->dumper, &status);
+    const uint64_t cut_seq = atomic_load(&mailbox_status(setup->mailbox)->log_cut_seq);
     if (status.error)
-        snprintf(
-            ret_text, ADMIN_ALARM_BYTES,
-            "dumps fail (%s): %.320s; this stops no commit, but the journal is retained longer",
-            mrn_error_name(status.error), status.text);
-    uint64_t cut_seq = atomic_load(&mailbox_status(setup->mailbox)->log_cut_seq);
-    bool hole = !status.error && status.latest_known && cut_seq > status.latest_seq;
-    if (hole)
-        snprintf(ret_text, ADMIN_ALARM_BYTES,
-                 "the journal was truncated past the newest dump (epoch %" PRIu64
-                 ") because it reached retain-bytes: this node cannot add the epochs up to %" PRIu64
-                 " to a dump",
-                 status.latest_seq, cut_seq);
-    bool lie = !status.error && !hole && status.last_lie;
-    if (lie)
-        snprintf(
-            ret_text, ADMIN_ALARM_BYTES,
-            "the object store lost or corrupted an object: %.300s; the last dump uploaded it again",
-            status.lie);
-    if (status.error || hole || lie)
-        text_clean_string(ret_text); /* JSON has no half characters */
-    return status.error || hole || lie;
-}
+        ALARM_RAISE(alarms, dumps_fail, mrn_error_name(status.error), status.text);
+    else if (status.latest_known && cut_seq > status.latest_seq)
+        ALARM_RAISE(alarms, journal_truncated, status.latest_seq, cut_seq);
+    else if (status.last_lie)
+        ALARM_RAISE(alarms, object_corrupted, status.lie);
 
-bool admin_dumps_overdue_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
-    uint64_t waited_s =
-        setup->dumps ? dump_retention_overdue_s(setup->retention, clock_read_ns(CLOCK_MONOTONIC))
-                     : 0;
+    const uint64_t waited_s =
+        dump_retention_overdue_s(setup->retention, clock_read_ns(CLOCK_MONOTONIC));
     if (waited_s)
-        snprintf(ret_text, ADMIN_ALARM_BYTES,
-                 "dumps are overdue: no dump has finished for %" PRIu64
-                 " min; run maroonctl dump now to see why",
-                 waited_s / 60);
-    return waited_s != 0;
-}
-
-bool admin_dumps_prune_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
-    if (!setup->dumps || !setup->retention->error)
-        return false;
-    snprintf(ret_text, ADMIN_ALARM_BYTES,
-             "old dumps cannot be pruned (%s): %.320s; fix the cause, or keep all dumps with "
-             "maroonctl set dump-keep 0",
-             mrn_error_name(setup->retention->error), setup->retention->text);
-    text_clean_string(ret_text);
-    return true;
+        ALARM_RAISE(alarms, dumps_overdue, waited_s / 60);
+    if (setup->retention->error)
+        ALARM_RAISE(alarms, dumps_not_pruned, mrn_error_name(setup->retention->error),
+                    setup->retention->text);
 }

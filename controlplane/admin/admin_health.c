@@ -29,21 +29,13 @@ const char *admin_not_ready(const struct mailbox_facts *facts) {
 }
 
 void admin_health_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                         json_t *array) {
+                         struct alarms *alarms) {
     if (facts->leader_wait_ns >= ALARM_WAIT_NS)
-        (void)json_array_append_new(
-            array, json_string("commits have stopped on this node: it hears no leader; check that "
-                               "it reaches a quorum of voters, and that they reach etcd"));
+        ALARM_RAISE(alarms, commits_stopped, "it hears no leader",
+                    "check that it reaches a quorum of voters, and that they reach etcd");
     else if (facts->commit_wait_ns >= ALARM_WAIT_NS)
-        (void)json_array_append_new(
-            array, json_string("commits have stopped on this node: the leader commits nothing; "
-                               "check the disks and alarms of the voters with maroonctl status"));
-    if (facts->journal_wait_ns >= ALARM_WAIT_NS) {
-        char text[ADMIN_ALARM_BYTES];
-        snprintf(text, sizeof text,
-                 "the journal is stalled: the disk of %.320s does not finish a write, so this node "
-                 "acknowledges nothing; repair the disk, or replace the node",
-                 setup->config->data_dir);
-        (void)json_array_append_new(array, admin_text(text));
-    }
+        ALARM_RAISE(alarms, commits_stopped, "the leader commits nothing",
+                    "check the disks and alarms of the voters with maroonctl status");
+    if (facts->journal_wait_ns >= ALARM_WAIT_NS)
+        ALARM_RAISE(alarms, journal_stalled, setup->config->data_dir);
 }

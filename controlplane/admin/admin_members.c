@@ -91,13 +91,8 @@ static bool has_lasted(uint64_t since_ms, uint64_t duration_ms) {
     return since_ms && clock_now_ms() - since_ms >= duration_ms;
 }
 
-/* `detail` identifies the nodes or gateways. */
-static void add(json_t *alarms, const char *text, const char *detail) {
-    (void)json_array_append_new(alarms, json_sprintf("%s: %s", text, detail));
-}
-
 void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                          json_t *alarms) {
+                          struct alarms *alarms) {
     const struct membership *membership = setup->membership;
     struct wire_members members = membership_newest(setup->arbiter, facts);
     char nodes[MEMBERSHIP_TEXT_BYTES], gateways[ADMIN_GATEWAYS_TEXT_BYTES];
@@ -108,27 +103,14 @@ void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_
     uint8_t crowded =
         membership_crowded(arbiter_members(setup->arbiter), members.voters, members.quorum);
     if (membership && has_lasted(membership->joint_since_ms, JOINT_ALARM_MS))
-        add(alarms,
-            "a change of voters has not finished: commits need a quorum of both the old and the "
-            "new voters; start those that are down",
-            membership_text(wire_members_voting(&members), nodes));
+        ALARM_RAISE(alarms, membership_joint,
+                    membership_text(wire_members_voting(&members), nodes));
     if (unstarted)
-        add(alarms, "a member has not been started: start it, or run maroonctl member remove",
-            membership_text(unstarted, nodes));
+        ALARM_RAISE(alarms, member_not_started, membership_text(unstarted, nodes));
     if (crowded)
-        add(alarms,
-            "one zone holds too many voters: losing it would stop the cluster; move some of them "
-            "to another zone with maroonctl member replace",
-            membership_text(crowded, nodes));
+        ALARM_RAISE(alarms, zone_placement, membership_text(crowded, nodes));
     if (membership_is_fragile(setup->config, members.voters, members.quorum))
-        add(alarms,
-            "one restart would stop the cluster permanently: durability is memory, and the quorum "
-            "is all voters; "
-            "add a voter or lower --quorum with maroonctl member promote",
-            membership_text(members.voters, nodes));
+        ALARM_RAISE(alarms, no_restart_tolerated, membership_text(members.voters, nodes));
     if (members.generation && admin_gateways_outdated(setup, gateways))
-        add(alarms,
-            "a gateway does not follow membership changes: its calls fail when the leader is not "
-            "in its node-urls; upgrade it",
-            gateways);
+        ALARM_RAISE(alarms, gateway_outdated, gateways);
 }

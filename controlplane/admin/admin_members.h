@@ -12,8 +12,7 @@ admin_handler admin_members_get;
 /* The body of GET /v1/members. The caller owns the reference; NULL without memory. */
 json_t *admin_members_json(const struct admin_setup *setup, const struct mailbox_facts *facts);
 
-/* Appends the texts of the raised alarms to an array. */
 void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
-                          json_t *alarms);
+                          struct alarms *alarms);
 
 #endif

@@ -56,20 +56,12 @@ static uint64_t find_highest(const struct mailbox_status *status, enum mailbox_q
     return read_name(status, highest, ret_name) ? figure_of(status, highest, figure) : 0;
 }
 
-void admin_queues_alarms(const struct mailbox_status *status, json_t *alarms) {
+void admin_queues_alarms(const struct mailbox_status *status, struct alarms *alarms) {
     char name[MAILBOX_SERVICE_BYTES];
     const uint64_t percent = find_highest(status, MAILBOX_BACKLOG_PERCENT, name);
     if (percent >= ALARM_PERCENT)
-        (void)json_array_append_new(
-            alarms, json_sprintf("a queue is filling up: %s uses %" PRIu64 "%% of a backlog, and a "
-                                 "full one refuses calls; see the SQL table maroon_queue_keys, and "
-                                 "deploy higher limits or cancel calls",
-                                 name, percent));
+        ALARM_RAISE(alarms, queue_filling, name, percent);
     const uint64_t age_s = find_highest(status, MAILBOX_OLDEST_S, name);
     if (age_s >= ALARM_AGE_S)
-        (void)json_array_append_new(
-            alarms, json_sprintf("queued calls wait too long: the oldest call of %s has waited for "
-                                 "%" PRIu64 " min; see what the running calls wait for with "
-                                 "maroonctl task list, or deploy higher limits",
-                                 name, age_s / 60));
+        ALARM_RAISE(alarms, queue_stalled, name, age_s / 60);
 }

@@ -7,12 +7,12 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "common/alarms.h"
 #include "common/mailbox.h"
 
 /* Returns a new array, which the caller owns. */
 json_t *admin_queues_json(const struct mailbox_status *status);
 void admin_queues_metrics(const struct mailbox_status *status, FILE *out);
-/* Appends the texts of the alarms that are raised. */
-void admin_queues_alarms(const struct mailbox_status *status, json_t *alarms);
+void admin_queues_alarms(const struct mailbox_status *status, struct alarms *alarms);
 
 #endif

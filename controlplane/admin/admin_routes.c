@@ -339,9 +339,19 @@ static enum MHD_Result metrics(struct admin *admin, struct admin_request *reques
 
 /* ---- applications ---- */
 
+static bool has_role(struct admin_request *request, enum identity_role role) {
+    struct admin_route route = *request->route;
+    route.role = role;
+    return admin_request_is_allowed(request, &route);
+}
+
 static enum MHD_Result get_applications(struct admin *admin, struct admin_request *request) {
+    /* A command's error can quote the keys of rows. Those who give commands need it, but monitors don't. */
+    const bool with_errors = has_role(request, IDENTITY_ROLE_DATA) ||
+                             has_role(request, IDENTITY_ROLE_OPERATE) ||
+                             has_role(request, IDENTITY_ROLE_DEPLOY);
     char *body;
-    unsigned code = admin_deploy_list(&admin->setup, &body);
+    unsigned code = admin_deploy_list(&admin->setup, with_errors, &body);
     return admin_reply(request->connection, code, "application/json", body);
 }
 

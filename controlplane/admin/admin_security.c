@@ -158,7 +158,8 @@ static char *security_json(const struct admin_setup *setup) {
     set(&page, root, "handshakesFailed", json_integer((json_int_t)counters->handshakes_failed));
     set(&page, root, "channels", json_integer(counters->channels));
     set_peers(&page, root, &snapshot);
-    admin_security_alarms(setup, alarms);
+    struct alarms raised = admin_alarms_into(alarms);
+    security_alarms(security, &raised);
     set(&page, root, "alarms", alarms);
     char *text = page.failed ? NULL : json_dumps(root, JSON_COMPACT);
     json_decref(root);
@@ -169,11 +170,4 @@ static char *security_json(const struct admin_setup *setup) {
 enum MHD_Result admin_security_get(struct admin *admin, struct admin_request *request) {
     return admin_reply(request->connection, MHD_HTTP_OK, "application/json",
                        security_json(&admin->setup));
-}
-
-void admin_security_alarms(const struct admin_setup *setup, json_t *alarms) {
-    struct security_summary summary;
-    security_summarize(setup->config->security, &summary);
-    for (uint32_t i = 0; i < summary.alarm_count; i++)
-        (void)json_array_append_new(alarms, admin_text(summary.alarms[i]));
 }

@@ -298,7 +298,10 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "etcd", etcd_json(setup));
     set(root, "dumps", admin_dumps_json(setup));
     set(root, "bootstrap", admin_bootstrap_json(setup));
-    set(root, "alarms", admin_alarms(setup, &facts));
+    json_t *texts = json_array();
+    struct alarms alarms = admin_alarms_into(texts);
+    admin_alarms(setup, &facts, &alarms);
+    set(root, "alarms", texts);
     set(root, "notes", notes_json(setup));
     char *text = json_dumps(root, JSON_COMPACT);
     json_decref(root);
@@ -408,12 +411,9 @@ static void by_file(struct metric metric, uint64_t journal, uint64_t snapshot) {
 
 static void node_alarms(struct metric metric, const struct admin_setup *setup,
                         const struct mailbox_facts *facts) {
-    json_t *texts = admin_alarms(setup, facts);
-    uint64_t raised = 0;
-    for (size_t i = 0; i < json_array_size(texts); i++)
-        raised |= alarm_bit(json_string_value(json_array_get(texts, i)));
-    json_decref(texts);
-    alarms_write(metric, ALARM_SOURCE_NODE, raised);
+    struct alarms alarms = {0};
+    admin_alarms(setup, facts, &alarms);
+    alarms_write(metric, IN_NODE, &alarms);
 }
 
 static void write_metrics(const struct admin_setup *setup, FILE *out) {

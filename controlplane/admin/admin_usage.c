@@ -95,10 +95,6 @@ void admin_usage_metrics(const struct admin_setup *setup, FILE *out) {
 
 /* ---- alarms ---- */
 
-static void add(json_t *alarms, const char *title, const char *cause, const char *fix) {
-    (void)json_array_append_new(alarms, json_sprintf("%s: %s; %s", title, cause, fix));
-}
-
 static bool is_low(struct limit limit, char ret_cause[ADMIN_ALARM_BYTES]) {
     if (!limit.max)
         return false;
@@ -114,23 +110,19 @@ static bool is_low(struct limit limit, char ret_cause[ADMIN_ALARM_BYTES]) {
     return full_soon || percent >= ALARM_PERCENT;
 }
 
-static void limit_alarms(const struct mailbox_status *status, json_t *alarms) {
+static void limit_alarms(const struct mailbox_status *status, struct alarms *alarms) {
     char cause[ADMIN_ALARM_BYTES];
     if (is_low(limit_of(status, WIRE_SETTING_state_bytes), cause))
-        add(alarms, "the state is filling up", cause,
-            "delete rows, or raise state-bytes with maroonctl set");
+        ALARM_RAISE(alarms, state_low, cause);
     if (is_low(limit_of(status, WIRE_SETTING_idempotency_bytes), cause) ||
         is_low(limit_of(status, WIRE_SETTING_idempotency_keys), cause))
-        add(alarms, "the store of idempotency keys is filling up", cause,
-            "raise that setting or lower idempotency-span-s with maroonctl set, or requests with a "
-            "new key will get HTTP 429");
+        ALARM_RAISE(alarms, idempotency_keys_low, cause);
     if (is_low(limit_of(status, WIRE_SETTING_ranges_max), cause) ||
         is_low(limit_of(status, WIRE_SETTING_ranges_retired_max), cause))
-        add(alarms, "key ranges are running out", cause,
-            "stop unused gateways, or raise that setting with maroonctl set");
+        ALARM_RAISE(alarms, key_ranges_low, cause);
 }
 
-static void table_alarm(const struct mailbox_status *status, json_t *alarms) {
+static void table_alarm(const struct mailbox_status *status, struct alarms *alarms) {
     char cause[ADMIN_ALARM_BYTES], table[MAILBOX_TABLE_NAME_BYTES], name[sizeof table + 24];
     struct limit limit;
     (void)read_limit(status, MAILBOX_USAGE_MAX_ROWS, &limit);
@@ -138,44 +130,36 @@ static void table_alarm(const struct mailbox_status *status, json_t *alarms) {
     snprintf(name, sizeof name, "max_rows of %s", table);
     limit.name = name;
     if (is_low(limit, cause))
-        add(alarms, "a table is filling up", cause, "delete rows, or deploy a larger max_rows");
+        ALARM_RAISE(alarms, table_low, cause);
 }
 
-static void parked_alarm(const struct mailbox_status *status, json_t *alarms) {
+static void parked_alarm(const struct mailbox_status *status, struct alarms *alarms) {
     uint64_t parked = atomic_load(&status->calls.parked);
-    char cause[ADMIN_ALARM_BYTES];
     if (!parked ||
         clock_now_ms() < atomic_load(&status->calls.parked_since_ns) / 1000000 + PARKED_ALARM_MS)
         return;
     const struct limit keys = limit_of(status, WIRE_SETTING_idempotency_bytes),
                        state = limit_of(status, WIRE_SETTING_state_bytes);
     const bool for_keys = keys.used > keys.max && state.used < state.max;
-    snprintf(cause, sizeof cause, "%s of %" PRIu64 " of them",
-             for_keys ? "the store of idempotency keys has no room for the results"
-                      : "the state has no room for the next step",
-             parked);
-    add(alarms, "durable calls are parked", cause,
-        for_keys ? "wait until keys expire, or raise idempotency-bytes with maroonctl set"
-                 : "delete rows, cancel calls, or raise state-bytes with maroonctl set");
+    ALARM_RAISE(alarms, durable_calls_parked,
+                for_keys ? "the store of idempotency keys has no room for the results"
+                         : "the state has no room for the next step",
+                parked,
+                for_keys ? "wait until keys expire, or raise idempotency-bytes with maroonctl set"
+                         : "delete rows, cancel calls, or raise state-bytes with maroonctl set");
 }
 
-static void memory_alarm(const struct admin_setup *setup, json_t *alarms) {
+static void memory_alarm(const struct admin_setup *setup, struct alarms *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     uint64_t limits_bytes = limit_of(status, WIRE_SETTING_state_bytes).max +
                             limit_of(status, WIRE_SETTING_idempotency_bytes).max;
     uint64_t needed_bytes = budget_memory_needed(limits_bytes), own_bytes = own_memory_bytes(setup);
-    char cause[ADMIN_ALARM_BYTES];
     if (!limits_bytes || !own_bytes || own_bytes >= needed_bytes)
         return;
-    snprintf(cause, sizeof cause,
-             "it has %" PRIu64 " MiB of memory, and needs %" PRIu64
-             " MiB once state-bytes and idempotency-bytes are full",
-             own_bytes >> 20, needed_bytes >> 20);
-    add(alarms, "this node is too small for the cluster's limits", cause,
-        "restart it with more memory, or run maroonctl set memory-budget auto");
+    ALARM_RAISE(alarms, node_too_small, own_bytes >> 20, needed_bytes >> 20);
 }
 
-void admin_usage_alarms(const struct admin_setup *setup, json_t *alarms) {
+void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     limit_alarms(status, alarms);
     table_alarm(status, alarms);

@@ -9,8 +9,7 @@
 /* Returns a new object with the members `limits` and `stateBytes`. */
 json_t *admin_usage_json(const struct admin_setup *setup);
 void admin_usage_metrics(const struct admin_setup *setup, FILE *out);
-/* Appends to the array `alarms`. */
-void admin_usage_alarms(const struct admin_setup *setup, json_t *alarms);
+void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms);
 
 /* The memory that a node needs for the current state and idempotency keys. */
 uint64_t admin_usage_memory_bytes(const struct admin_setup *setup);

@@ -236,11 +236,11 @@ bool revoker_backed_up(const struct revoker *revoker) {
            (revoker->uploader ? revocation_uploader_status(revoker->uploader, failure) : 0);
 }
 
-bool revoker_alarm(const struct revoker *revoker, char ret_text[REVOKER_TEXT_BYTES]) {
+void revoker_alarms(const struct revoker *revoker, struct alarms *alarms) {
     struct revocation_etcd_status keys = {0};
     char store[DUMP_TEXT_BYTES];
     if (!revoker)
-        return false;
+        return;
     if (revoker->keys)
         keys = revocation_etcd_status(revoker->keys);
     if (revoker->uploader)
@@ -248,20 +248,9 @@ bool revoker_alarm(const struct revoker *revoker, char ret_text[REVOKER_TEXT_BYT
     else
         memcpy(store, revoker->uploader_failure, sizeof store);
     if (keys.overflow)
-        snprintf(ret_text, REVOKER_TEXT_BYTES,
-                 "etcd has more revoked names than a node can hold (%d), and this node accepts the "
-                 "excess: rotate the CA",
-                 REVOCATIONS_MAX);
+        ALARM_RAISE(alarms, revocations_overflow, REVOCATIONS_MAX);
     else if (revoker->save_error)
-        snprintf(ret_text, REVOKER_TEXT_BYTES,
-                 "the revoked names cannot be saved in the data directory: see file_failed in the "
-                 "log");
+        ALARM_RAISE(alarms, revocations_not_saved);
     else if (store[0])
-        snprintf(ret_text, REVOKER_TEXT_BYTES,
-                 "the revoked names cannot be stored beside the dumps, so a restored cluster may "
-                 "accept them: %s",
-                 store);
-    else
-        return false;
-    return true;
+        ALARM_RAISE(alarms, revocations_not_stored, store);
 }

@@ -14,6 +14,7 @@
 #ifndef MAROON_REVOKER_H
 #define MAROON_REVOKER_H
 
+#include "common/alarms.h"
 #include "controlplane/control.h"
 #include "security/revocations.h"
 
@@ -47,7 +48,7 @@ typedef void (*revoker_done)(void *context, int error, const char *text);
 /* Calls `done` exactly once, within a few seconds, and possibly before it returns. */
 void revoker_revoke(struct revoker *revoker, const char *name, revoker_done done, void *context);
 
-/* Whether a copy of the list is incomplete, and then a message with the fix. */
-bool revoker_alarm(const struct revoker *revoker, char ret_text[REVOKER_TEXT_BYTES]);
+/* Raises an alarm if a copy of the list is incomplete. */
+void revoker_alarms(const struct revoker *revoker, struct alarms *alarms);
 
 #endif

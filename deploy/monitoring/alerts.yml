@@ -2,6 +2,7 @@
 # The names of the scrape jobs must begin with "maroon". If Prometheus scrapes several clusters, give their targets a label `cluster`.
 # Each `runbook` is a page of maroon's manual.
 groups:
+  # `make docs` generates this group from lib/common/alarms.def.
   - name: maroon-alarms
     rules:
       - alert: MaroonCommitsStopped
@@ -129,6 +130,13 @@ groups:
         annotations:
           summary: The state is 80% full, or will be full within a day
           runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonTableLow
+        expr: maroon_alarm{alarm="table_low"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A table has 80% of its max_rows, or will reach it within a day
+          runbook: docs/reference/alarms.md#capacity
       - alert: MaroonDurableCallsParked
         expr: maroon_alarm{alarm="durable_calls_parked"} == 1
         for: 1m
@@ -150,13 +158,6 @@ groups:
         annotations:
           summary: A queued call has waited 15 minutes for its start
           runbook: docs/how-to/queue-calls.md#watch-a-queue
-      - alert: MaroonTableLow
-        expr: maroon_alarm{alarm="table_low"} == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: A table has 80% of its max_rows, or will reach it within a day
-          runbook: docs/reference/alarms.md#capacity
       - alert: MaroonNodeTooSmall
         expr: maroon_alarm{alarm="node_too_small"} == 1
         for: 15m
@@ -251,27 +252,6 @@ groups:
         annotations:
           summary: External calls wait for an operator
           runbook: docs/how-to/manage-durable-calls.md#release-a-held-external-call
-      - alert: MaroonClockJumpWaits
-        expr: maroon_alarm{alarm="clock_jump_waits"} == 1
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: A jump of logical time waits for confirmation
-          runbook: docs/how-to/runbooks.md#the-time-is-wrong
-      - alert: MaroonLogicalTimeWrong
-        expr: maroon_alarm{alarm="logical_time_wrong"} == 1
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: Logical time differs from the wall clocks
-          runbook: docs/how-to/runbooks.md#the-time-is-wrong
-      - alert: MaroonWallClockWrong
-        expr: maroon_alarm{alarm="wall_clock_wrong"} == 1
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: A node's wall clock is wrong
-          runbook: docs/how-to/runbooks.md#the-time-is-wrong
       - alert: MaroonLinkDown
         expr: maroon_alarm{alarm="link_down"} == 1
         labels: {severity: critical}
@@ -297,6 +277,27 @@ groups:
         annotations:
           summary: The node's results differ from those of a quorum
           runbook: docs/how-to/runbooks.md#replace-or-rebuild-a-node
+      - alert: MaroonWallClockWrong
+        expr: maroon_alarm{alarm="wall_clock_wrong"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A node's wall clock is wrong
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
+      - alert: MaroonLogicalTimeWrong
+        expr: maroon_alarm{alarm="logical_time_wrong"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Logical time differs from the wall clocks
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
+      - alert: MaroonClockJumpWaits
+        expr: maroon_alarm{alarm="clock_jump_waits"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A jump of logical time waits for confirmation
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
       - alert: MaroonMembershipJoint
         expr: maroon_alarm{alarm="membership_joint"} == 1
         labels: {severity: critical}
@@ -310,19 +311,19 @@ groups:
         annotations:
           summary: A member has not been started
           runbook: docs/reference/alarms.md#membership
-      - alert: MaroonNoRestartTolerated
-        expr: maroon_alarm{alarm="no_restart_tolerated"} == 1
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: Restarting any voter would stop the cluster permanently
-          runbook: docs/reference/alarms.md#membership
       - alert: MaroonZonePlacement
         expr: maroon_alarm{alarm="zone_placement"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Losing one zone would stop the cluster
+          runbook: docs/reference/alarms.md#membership
+      - alert: MaroonNoRestartTolerated
+        expr: maroon_alarm{alarm="no_restart_tolerated"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Restarting any voter would stop the cluster permanently
           runbook: docs/reference/alarms.md#membership
       - alert: MaroonGatewayOutdated
         expr: maroon_alarm{alarm="gateway_outdated"} == 1
@@ -378,6 +379,25 @@ groups:
         annotations:
           summary: Handshakes with a node are refused
           runbook: docs/reference/alarms.md#security
+      - alert: MaroonReaderStopped
+        expr: maroon_alarm{alarm="reader_stopped"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The reader has stopped, and needs an operator
+          runbook: docs/reference/alarms.md#reader-alarms
+      - alert: MaroonReaderCheckpointsFail
+        expr: maroon_alarm{alarm="reader_checkpoints_fail"} == 1 or increase(maroon_reader_checkpoint_failures_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The reader cannot write checkpoints
+          runbook: docs/how-to/monitor.md#readers-and-sinks
+      - alert: MaroonReaderCompilerFails
+        expr: maroon_alarm{alarm="reader_compiler_fails"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The reader cannot compile a module
+          runbook: docs/reference/alarms.md#reader-alarms
 
   - name: maroon-availability
     rules:
@@ -594,12 +614,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The reader is {{ $value | humanizeDuration }} behind the cluster
-          runbook: docs/how-to/monitor.md#readers-and-sinks
-      - alert: MaroonReaderCheckpointsFail
-        expr: increase(maroon_reader_checkpoint_failures_total[15m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: The reader cannot write checkpoints
           runbook: docs/how-to/monitor.md#readers-and-sinks
       - alert: MaroonSinkLag
         expr: maroon_sink_lag_seconds > 60

@@ -127,6 +127,12 @@ static void rate_limited(struct metric metric, const struct auth_facts *f) {
     metric_series(metric, "limit", "share", f->limited_shares);
 }
 
+static void gateway_alarms(struct metric metric, const struct server *server) {
+    struct alarms alarms = {0};
+    security_alarms(net_security(server->net), &alarms);
+    alarms_write(metric, IN_GATEWAY, &alarms);
+}
+
 void server_metrics(struct request *r) {
     struct auth_facts auth;
     struct outside_facts outside;
@@ -161,26 +167,28 @@ void server_metrics(struct request *r) {
         free(text);
 }
 
+/* `context` points to the end of an open JSON array. */
+static void append_alarm(void *context, const char *text) {
+    char **end = context;
+    *end = stpcpy(*end, (*end)[-1] == '[' ? "\"" : ",\"");
+    *end += text_escape(*end, text, strlen(text));
+    *end = stpcpy(*end, "\"");
+}
+
 /* Writes the last members of the status, and its closing brace. Returns their length. */
-#define SECURITY_JSON_BYTES \
-    (128 + SUMMARY_ALARMS_MAX * (TEXT_ESCAPED_MAX(IDENTITY_ERROR_BYTES) + 3))
+#define SECURITY_JSON_BYTES (128 + SECURITY_ALARMS_MAX * (TEXT_ESCAPED_MAX(ALARM_TEXT_BYTES) + 3))
 static size_t security_json(const struct server *server, char *ret_text) {
-    struct security_summary summary;
-    security_summarize(net_security(server->net), &summary);
+    struct security *security = net_security(server->net);
     uint32_t refusal = gateway_refusal(server->gateway);
     char *end = stpcpy(ret_text, ",\"security\":\"");
-    end = stpcpy(end, security_mode_name(summary.mode));
+    end = stpcpy(end, security_mode_name(security_mode(security)));
     end = stpcpy(end, "\",\"refused\":");
     if (refusal == IDENTITY_ACCEPTED)
         end = stpcpy(end, "null");
     else
         end = stpcpy(stpcpy(stpcpy(end, "\""), identity_refusal_name(refusal)), "\"");
     end = stpcpy(end, ",\"alarms\":[");
-    for (uint32_t i = 0; i < summary.alarm_count; i++) {
-        end = stpcpy(end, i == 0 ? "\"" : ",\"");
-        end += text_escape(end, summary.alarms[i], strlen(summary.alarms[i]));
-        end = stpcpy(end, "\"");
-    }
+    security_alarms(security, &(struct alarms){.on_text = append_alarm, .context = &end});
     return (size_t)(stpcpy(end, "]}") - ret_text);
 }
 

@@ -1,28 +1,55 @@
 #include "common/alarms.h"
 
-#include <assert.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "common/text.h"
+
 static const struct {
-    const char *label, *prefix;
-    enum alarm_source source;
-} alarms[] = {
-#define ALARM(label, source, prefix) {#label, prefix, ALARM_SOURCE_##source},
+    const char *label;
+    unsigned programs;
+} table[] = {
+#define ALARM(label, programs, ...) {#label, programs},
 #include "common/alarms.def"
 };
 
-#define ALARM_COUNT (sizeof alarms / sizeof *alarms)
-static_assert(ALARM_COUNT <= 64, "each alarm has a bit");
+/* Boards are rarely used, so they share one lock. */
+static pthread_mutex_t board_lock = PTHREAD_MUTEX_INITIALIZER;
 
-uint64_t alarm_bit(const char *text) {
-    for (size_t i = 0; text != NULL && i < ALARM_COUNT; i++)
-        if (strncmp(text, alarms[i].prefix, strlen(alarms[i].prefix)) == 0)
-            return UINT64_C(1) << i;
-    return 0;
+void alarms_add(struct alarms *alarms, enum alarm alarm, const char *format, ...) {
+    alarms->raised[alarm] = true;
+    alarms->count++;
+    if (!alarms->on_text)
+        return;
+
+    char text[ALARM_TEXT_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    alarms->on_text(alarms->context, text_clean_string(text));
 }
 
-void alarms_write(struct metric metric, enum alarm_source source, uint64_t raised) {
-    for (size_t i = 0; i < ALARM_COUNT; i++)
-        if (alarms[i].source == ALARM_SOURCE_ANY || alarms[i].source == source)
-            metric_series(metric, "alarm", alarms[i].label, raised >> i & 1);
+void alarms_write(struct metric metric, enum alarm_program program, const struct alarms *alarms) {
+    for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
+        if (alarms->raised[alarm] || table[alarm].programs & program)
+            metric_series(metric, "alarm", table[alarm].label, alarms->raised[alarm]);
+}
+
+bool alarm_board_set(struct alarm_board *board, enum alarm alarm, const char *text) {
+    pthread_mutex_lock(&board_lock);
+    const bool changed = strncmp(board->texts[alarm], text, ALARM_TEXT_BYTES - 1) != 0;
+    snprintf(board->texts[alarm], ALARM_TEXT_BYTES, "%s", text);
+    pthread_mutex_unlock(&board_lock);
+    return changed;
+}
+
+void alarms_add_board(struct alarms *alarms, const struct alarm_board *board) {
+    pthread_mutex_lock(&board_lock);
+    for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
+        if (board->texts[alarm][0])
+            alarms_add(alarms, alarm, "%s", board->texts[alarm]);
+    pthread_mutex_unlock(&board_lock);
 }

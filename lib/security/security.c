@@ -12,6 +12,7 @@
 
 #include <maroon/error.h>
 
+#include "common/alarms.h"
 #include "common/log.h"
 #include "config/config.h"
 #include "security/certificate.h"
@@ -36,7 +37,7 @@ struct security {
     pthread_cond_t stop_signal;
     bool stopping;
     struct identity *identity;
-    char alarms[SECURITY_ALARM_COUNT][IDENTITY_ERROR_BYTES]; /* empty: not raised */
+    struct alarm_board alarms;
 };
 
 /* ---- checks ---- */
@@ -97,37 +98,36 @@ bool security_expiry_warning(const struct identity_facts *facts,
     int64_t now_s = time(NULL), expires_s = facts->own.expires_s;
     ret_text[0] = '\0';
     if (now_s < facts->starts_s)
-        snprintf(ret_text, IDENTITY_ERROR_BYTES,
-                 "certificate \"%s\" or its CA is not valid before %s: check this host's clock",
-                 facts->own.name, certificate_format_time(facts->starts_s, when));
+        snprintf(ret_text, IDENTITY_ERROR_BYTES, ALARM_TEXT_certificate_expires, facts->own.name,
+                 "is not valid before", certificate_format_time(facts->starts_s, when),
+                 "check this host's clock");
     else if (now_s > facts->renew_s)
-        snprintf(ret_text, IDENTITY_ERROR_BYTES,
-                 "certificate \"%s\" or its CA %s at %s: renew it and replace the identity-file",
-                 facts->own.name, now_s > expires_s ? "expired" : "expires",
-                 certificate_format_time(expires_s, when));
+        snprintf(ret_text, IDENTITY_ERROR_BYTES, ALARM_TEXT_certificate_expires, facts->own.name,
+                 now_s > expires_s ? "expired at" : "expires at",
+                 certificate_format_time(expires_s, when),
+                 "renew it and replace the identity-file");
     return ret_text[0] != '\0';
 }
 
 /* ---- reloading ---- */
 
 /* An empty text clears the alarm. */
-static void set_alarm(struct security *security, enum security_alarm alarm, const char *text) {
-    static const char *const events[] = {"identity_file_refused", "identity_expiry"};
-    pthread_mutex_lock(&security->lock);
-    bool changed = strcmp(security->alarms[alarm], text) != 0;
-    snprintf(security->alarms[alarm], IDENTITY_ERROR_BYTES, "%s", text);
-    pthread_mutex_unlock(&security->lock);
-    if (changed && *text)
-        mrn_log_warning(events[alarm], "why=%s", mrn_log_quote(text));
-    else if (changed)
-        mrn_log_info("identity_alarm_cleared", "alarm=%s", events[alarm]);
+static void set_alarm(struct security *security, enum alarm alarm, const char *text) {
+    const char *event =
+        alarm == ALARM_certificate_expires ? "identity_expiry" : "identity_file_refused";
+    if (!alarm_board_set(&security->alarms, alarm, text))
+        return;
+    if (*text)
+        mrn_log_warning(event, "why=%s", mrn_log_quote(text));
+    else
+        mrn_log_info("identity_alarm_cleared", "alarm=%s", event);
 }
 
 /* Only the thread that replaces the identity calls these two, so they read it without the lock. */
 static void check_expiry(struct security *security) {
     char text[IDENTITY_ERROR_BYTES];
     (void)security_expiry_warning(identity_facts(security->identity), text);
-    set_alarm(security, SECURITY_ALARM_EXPIRY, text);
+    set_alarm(security, ALARM_certificate_expires, text);
 }
 
 static void log_identity(const struct security *security, const char *event) {
@@ -186,10 +186,8 @@ static int check_successor(const struct security *security, const struct identit
 
 static void refuse_file(struct security *security, const char *cause) {
     char text[IDENTITY_ERROR_BYTES];
-    snprintf(text, sizeof text,
-             "the identity-file cannot be used, so the previous identity stays in use: %.430s",
-             cause);
-    set_alarm(security, SECURITY_ALARM_IDENTITY_FILE, text);
+    snprintf(text, sizeof text, ALARM_TEXT_identity_file_unusable, cause);
+    set_alarm(security, ALARM_identity_file_unusable, text);
 }
 
 /* Returns NULL, and raises the alarm, if the files hold no identity that fits this process. */
@@ -219,7 +217,7 @@ static bool adopt(struct security *security, struct identity *candidate) {
         identity_release(current);
         log_identity(security, "identity_reloaded");
     }
-    set_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "");
+    set_alarm(security, ALARM_identity_file_unusable, "");
     return true;
 }
 
@@ -452,13 +450,7 @@ enum identity_refusal security_recheck(struct security *security,
     return trusted && peer->ca_id != 0 ? IDENTITY_ACCEPTED : IDENTITY_WRONG_CA;
 }
 
-bool security_alarm(struct security *security, enum security_alarm alarm,
-                    char ret_text[IDENTITY_ERROR_BYTES]) {
-    ret_text[0] = '\0';
-    if (!security)
-        return false;
-    pthread_mutex_lock(&security->lock);
-    memcpy(ret_text, security->alarms[alarm], IDENTITY_ERROR_BYTES);
-    pthread_mutex_unlock(&security->lock);
-    return ret_text[0] != '\0';
+void security_identity_alarms(struct security *security, struct alarms *alarms) {
+    if (security)
+        alarms_add_board(alarms, &security->alarms);
 }

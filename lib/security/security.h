@@ -12,6 +12,7 @@
     "none of the identity's trusted CAs signed its certificate: add the missing CA or " \
     "intermediate CA"
 
+struct alarms; /* common/alarms.h */
 struct config;
 struct revocations; /* security/revocations.h */
 struct security;
@@ -44,7 +45,7 @@ int security_check_config(const struct config *config, struct identity **ret_ide
 int security_check_fit(const struct security_setup *setup, const struct identity_facts *facts,
                        char ret_error[IDENTITY_ERROR_BYTES]);
 
-/* Whether SECURITY_ALARM_EXPIRY applies to an identity now, and then its message. */
+/* Whether the alarm certificate_expires applies to an identity now, and then its message. */
 bool security_expiry_warning(const struct identity_facts *facts,
                              char ret_text[IDENTITY_ERROR_BYTES]);
 
@@ -71,14 +72,7 @@ enum identity_refusal security_verify(struct security *security, gnutls_session_
  * IDENTITY_EXPIRED, or IDENTITY_WRONG_CA once its CA has been dropped. */
 enum identity_refusal security_recheck(struct security *security, const struct peer_identity *peer);
 
-enum security_alarm {
-    SECURITY_ALARM_IDENTITY_FILE, /* the file changed and cannot be used */
-    SECURITY_ALARM_EXPIRY,        /* our chain is about to expire, or is not valid now */
-    SECURITY_ALARM_COUNT
-};
-
-/* Whether the alarm is raised, and then a message with the fix. The thread also logs each change. */
-bool security_alarm(struct security *security, enum security_alarm alarm,
-                    char ret_text[IDENTITY_ERROR_BYTES]);
+/* Raises the alarms about our own identity. The thread also logs each change. */
+void security_identity_alarms(struct security *security, struct alarms *alarms);
 
 #endif

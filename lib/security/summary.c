@@ -3,10 +3,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/alarms.h"
 #include "common/clock.h"
 #include "common/metrics.h"
 #include "security/revocations.h"
+
+struct security_summary {
+    enum security_mode mode;
+    int64_t expires_s; /* of our chain; IDENTITY_NEVER_EXPIRES also with security off */
+    struct report_counters counters;
+    uint32_t plaintext_peers; /* connected nodes and gateways without encryption */
+    uint32_t revoked_names;
+};
 
 /* The peers that one alarm is about. */
 struct affected {
@@ -33,23 +40,26 @@ static void add_peer(struct affected *affected, const struct report_peer *peer) 
         affected->first = peer;
 }
 
-static void add_alarm(struct security_summary *summary, const char *what,
-                      const struct affected *affected) {
+static void raise_for(struct alarms *alarms, const struct affected *affected, bool in_plaintext) {
     const struct report_peer *peer = affected->first;
-    char address[REPORT_ADDRESS_BYTES], others[32] = "";
+    char address[REPORT_ADDRESS_BYTES], others[32] = "", peers[sizeof address + sizeof others + 16];
     if (peer == NULL)
         return;
     if (affected->count > 1)
         snprintf(others, sizeof others, " and %" PRIu32 " more", affected->count - 1);
-    snprintf(summary->alarms[summary->alarm_count++], IDENTITY_ERROR_BYTES,
-             "%s (the %s at %s%s): %s (%s); find the certificate in the logs of both sides, and "
-             "replace that identity-file",
-             what, peer->role == WIRE_ROLE_NODE ? "node" : "gateway",
-             report_peer_address(peer, address), others, security_refusal_text(peer->refusal),
-             identity_refusal_name(peer->refusal));
+    snprintf(peers, sizeof peers, "the %s at %s%s",
+             peer->role == WIRE_ROLE_NODE ? "node" : "gateway", report_peer_address(peer, address),
+             others);
+
+    const char *reason = security_refusal_text(peer->refusal);
+    const char *name = identity_refusal_name(peer->refusal);
+    if (in_plaintext)
+        ALARM_RAISE(alarms, link_plaintext, peers, reason, name);
+    else
+        ALARM_RAISE(alarms, handshakes_refused, peers, reason, name);
 }
 
-static void summarize_peers(const struct report_snapshot *snapshot,
+static void summarize_peers(const struct report_snapshot *snapshot, struct alarms *alarms,
                             struct security_summary *summary) {
     struct affected plaintext = {0}, downgraded = {0}, refused = {0};
     for (size_t i = 0; i < snapshot->peer_count; i++) {
@@ -65,11 +75,12 @@ static void summarize_peers(const struct report_snapshot *snapshot,
             add_peer(&refused, peer);
     }
     summary->plaintext_peers = plaintext.count;
-    add_alarm(summary, "a link stays on plaintext because its handshake fails", &downgraded);
-    add_alarm(summary, "handshakes with a node are refused", &refused);
+    raise_for(alarms, &downgraded, true);
+    raise_for(alarms, &refused, false);
 }
 
-void security_summarize(struct security *security, struct security_summary *ret_summary) {
+static void summarize(struct security *security, struct alarms *alarms,
+                      struct security_summary *ret_summary) {
     *ret_summary = (struct security_summary){.mode = security_mode(security),
                                              .expires_s = IDENTITY_NEVER_EXPIRES};
     if (security == NULL)
@@ -78,14 +89,11 @@ void security_summarize(struct security *security, struct security_summary *ret_
     ret_summary->expires_s = identity_facts(identity)->own.expires_s;
     identity_release(identity);
     ret_summary->revoked_names = revocations_count(security_revocations(security));
-    for (int alarm = 0; alarm < SECURITY_ALARM_COUNT; alarm++)
-        if (security_alarm(security, (enum security_alarm)alarm,
-                           ret_summary->alarms[ret_summary->alarm_count]))
-            ret_summary->alarm_count++;
+    security_identity_alarms(security, alarms);
     struct report_snapshot snapshot;
     (void)security_report_read(security_report(security), &snapshot); /* else it is empty */
     ret_summary->counters = snapshot.counters;
-    summarize_peers(&snapshot, ret_summary);
+    summarize_peers(&snapshot, alarms, ret_summary);
     report_snapshot_free(&snapshot);
 }
 
@@ -99,16 +107,13 @@ static void expiry(struct metric metric, int64_t expires_s) {
 
 void security_write_metrics(struct security *security, FILE *out) {
     struct security_summary summary;
-    security_summarize(security, &summary);
+    struct alarms alarms = {0};
+    summarize(security, &alarms, &summary);
 #define METRICS_SECURITY
 #include "common/metrics.def"
 }
 
-void security_write_alarms(struct metric metric, struct security *security) {
+void security_alarms(struct security *security, struct alarms *alarms) {
     struct security_summary summary;
-    security_summarize(security, &summary);
-    uint64_t raised = 0;
-    for (uint32_t i = 0; i < summary.alarm_count; i++)
-        raised |= alarm_bit(summary.alarms[i]);
-    alarms_write(metric, ALARM_SOURCE_ANY, raised);
+    summarize(security, alarms, &summary);
 }

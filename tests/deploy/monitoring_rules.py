@@ -84,11 +84,12 @@ def read_rules():
 
 def check_alarms(rules):
     """Returns {alarm's label: its alert}."""
-    alarms = (ROOT / "lib/common/alarms.def").read_text()
-    labels = {text: label for label, text in re.findall(r'^ALARM\((\w+), \w+, "(.*)"\)', alarms, re.M)}
-    documented = {re.match(r" `([^`(]+)", row[0]).group(1).strip() for row in table_rows(section("docs/reference/alarms.md", "Alarms"))}
-    assert documented == set(labels), f"alarms.md and lib/common/alarms.def differ: {documented ^ set(labels)}"
-    alerts = {label: "Maroon" + label.title().replace("_", "") for label in labels.values()}
+    subprocess.run([sys.executable, ROOT / "deploy/monitoring/alarms.py", "--check"], check=True)
+    labels = re.findall(r"^ALARM\((\w+),", (ROOT / "lib/common/alarms.def").read_text(), re.M)
+    code = "".join(path.read_text() for folder in ("cmd", "controlplane", "gateway", "lib") for path in (ROOT / folder).rglob("*.c"))
+    unused = set(labels) - set(re.findall(r"ALARM_(?:RAISE\(\s*\w+,\s*|TEXT_)(\w+)", code))
+    assert not unused, f"no program raises {unused}"
+    alerts = {label: "Maroon" + label.title().replace("_", "") for label in labels}
     for label, alert in alerts.items():
         assert f'maroon_alarm{{alarm="{label}"}}' in rules.get(alert, ""), f"the alarm {label} has no rule {alert}"
     return alerts
@@ -113,7 +114,7 @@ def check_runbooks(rules):
 def check_with_promtool(rules, alarms):
     """Each case is a cluster of its own in one test, because promtool takes long to set a test up."""
     cases = {"Maroon" + name: case for name, case in CASES.items()}
-    cases.update({alert: gauge(f'maroon_alarm{{alarm="{label}"}}', 1) for label, alert in alarms.items()})
+    cases.update({alert: gauge(f'maroon_alarm{{alarm="{label}"}}', 1) for label, alert in alarms.items() if alert not in cases})
     assert set(cases) == set(rules), f"each rule needs a case: {set(cases) ^ set(rules)}"
     inputs = []
     for alert, case in cases.items():

@@ -147,34 +147,8 @@ def check_runtime_layers(texts):
         yield f"engine/runtime/{name}: no longer calls {function}; remove it from RUNTIME_UPWARD_CALLS in tests/style/check.py"
 
 
-def literals(text, call):
-    """The strings that `call` is given, each joined from its pieces."""
-    for found in re.finditer(call + r'((?:\s*(?:"[^"]*"|PRI\w+))+)', text):
-        yield re.sub(r'"\s*(?:PRI\w+)?\s*"', "", found.group(1)).strip().strip('"')
-
-
 def check_operations():
-    """Every alarm has a row that says what to do, every row an alarm; every metric a page names is there."""
-    page = (ROOT / "docs/reference/alarms.md").read_text()
-    rows = re.findall(r"^\| `([^`(]+)", re.search(r"^## Alarms$(.*?)^## ", page, re.M | re.S).group(1), re.M)
-    sources = {path: path.read_text() for room in ("controlplane", "gateway") for path in sorted((ROOT / room).rglob("*.c"))}
-    alarms = list(literals(sources[ROOT / "controlplane/admin/admin_epochs.c"], r"add\(array,"))
-    for file in ("admin_audit.c", "admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
-        alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
-    for file in ("admin_members.c", "admin_usage.c", "admin_damage.c"):
-        alarms += list(literals(sources[ROOT / "controlplane/admin" / file], r"add\(alarms,"))
-    alarms += list(literals(sources[ROOT / "controlplane/admin/admin_health.c"], r"(?:json_string\(|sizeof text,)"))
-    for file in ("admin_clock.c", "admin_queues.c"):
-        alarms += list(literals(sources[ROOT / "controlplane/admin" / file], r'json_sprintf\((?="[a-z])'))
-    alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
-    alarms += list(literals((ROOT / "lib/security/summary.c").read_text(), r"add_alarm\(summary,"))
-    alarms += list(literals((ROOT / "lib/security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))
-    for alarm in alarms:
-        if not any(row.strip() in alarm for row in rows):
-            yield f"docs/reference/alarms.md: no row for the alarm {alarm!r}"
-    for row in rows:
-        if not any(row.strip() in alarm for alarm in alarms):
-            yield f"docs/reference/alarms.md: nobody raises {row!r}"
+    """Every metric that a page names exists."""
     names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "lib/common/metrics.def").read_text(), re.M))
     names |= set(re.findall(r'\{"maroon_(\w+)"', (ROOT / "engine/sql/system_tables.c").read_text()))  # not metrics, but named like them
     for path in sorted((ROOT / "docs").rglob("*.md")):

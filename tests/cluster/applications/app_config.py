@@ -97,6 +97,19 @@ def commands(shop):
     assert shop.fee() == -1 and "no application" in shop.solo.ctl("app", "config", "show", "other", check=False).stderr
 
 
+def monitors_see_no_keys(shop):
+    """A refused deployment names the rows that are in its way."""
+    for _ in range(2):
+        shop.solo.call(SHOP, "Fill", {"number": 1})
+    unique = PROTO.replace('{key: "id"};', '{key: "id" index {name: "by_kind" fields: "kind" unique: true}}; uint32 kind = 3;')
+    project = shop.solo.write("shop", unique, f"#define VERSION 1\n{SOURCE}")
+    assert "id 0 and id 1" in shop.solo.ctl("app", "deploy", project, "--yes", check=False).stderr
+    for role in ("read", "data", "operate", "deploy"):
+        shop.cluster.identities.issue(f"only-{role}", role)
+        outcomes = http.request(shop.solo.admin, "/v1/applications", tls=shop.cluster.identities.client(f"only-{role}")).json()["orders"]
+        assert ("id 0 and id 1" in str(outcomes)) == (role != "read"), (role, outcomes)
+
+
 def only_deployers_write(shop):
     identities, path = shop.cluster.identities, "/v1/applications/config?name=shop"
     for name, roles in (("clerk", "data,operate"), ("ci", "deploy")):
@@ -183,7 +196,7 @@ def build_errors(shop):
 
 def run(cluster):
     shop = Shop(cluster)
-    for step in (commands, only_deployers_write, watches_and_readers, deployments, restore, full_state, build_errors):
+    for step in (commands, monitors_see_no_keys, only_deployers_write, watches_and_readers, deployments, restore, full_state, build_errors):
         print(step.__name__, flush=True)
         step(shop)
 

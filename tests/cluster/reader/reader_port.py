@@ -95,6 +95,7 @@ def wait_stopped(reader, words):
     status = wait_until(lambda: (now := reader.status())["state"] == "stopped" and now, 120, "the reader stops", alive=[reader.process])
     assert words in status["notReady"] and words in status["alarms"][0], status
     assert reader.request("/readyz").status == 503 and reader.metric("maroon_reader_serving") == 0
+    assert reader.metric('maroon_alarm{alarm="reader_stopped"}') == 1 and reader.metric('maroon_alarm{alarm="certificate_expires"}') == 0
     answer = reader.request(DATA)
     assert answer.status == 503 and words in answer.json()["message"], answer
 

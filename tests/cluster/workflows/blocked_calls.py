@@ -115,7 +115,8 @@ def waiting_calls(solo):
 
     wait_until(lambda: f"call={fixed}: call paused for an operator to repair" in solo.ctl("app", "logs").stdout, 120, "it is logged")
     for _ in range(2):
-        wait_until(lambda: f"call {fixed}: Row id 2005 has more in name than this version" in blocked_alarm(solo), 120, "the alarm")
+        wait_until(lambda: f"call {fixed}: " in blocked_alarm(solo), 120, "the alarm")
+        assert "Row id" not in blocked_alarm(solo), "the role read sees a key"
         wait_until(lambda: state(solo, canceled)["state"] == "paused", 120, "the other call is paused too")
         assert number(solo, "Total", 2000, 20) == 0, "their steps were undone"
         solo.restart()

@@ -200,12 +200,13 @@ static void test_alarms_wait_for_their_timers(void **state) {
                                 .membership = &membership,
                                 .mailbox = mailbox_create(64)};
     json_t *alarms = json_array();
+    struct alarms raised = admin_alarms_into(alarms);
     facts.members = (struct wire_members){.members = 0x7, .voters = 0x1, .next_voters = 0x2};
     membership.joint_since_ms = membership.unstarted_since_ms[2] = clock_now_ms();
-    admin_members_alarms(&setup, &facts, alarms);
+    admin_members_alarms(&setup, &facts, &raised);
     assert_int_equal(json_array_size(alarms), 0);
     membership.joint_since_ms = membership.unstarted_since_ms[2] = clock_now_ms() - 61000;
-    admin_members_alarms(&setup, &facts, alarms);
+    admin_members_alarms(&setup, &facts, &raised);
     assert_non_null(strstr(json_string_value(json_array_get(alarms, 0)), "that are down: 0,1"));
     assert_non_null(strstr(json_string_value(json_array_get(alarms, 1)), "member remove: 2"));
     json_decref(alarms);

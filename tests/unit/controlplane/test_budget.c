@@ -125,8 +125,9 @@ static void test_the_lowest_limit_names_the_cgroup(void **state) {
 static void expect_alarm(struct mailbox *mailbox, const char *text) {
     struct admin_setup setup = {.config = &config, .arbiter = &arbiter, .mailbox = mailbox};
     json_t *alarms = json_array();
-    admin_usage_alarms(&setup, alarms);
-    admin_queues_alarms(mailbox_status(mailbox), alarms);
+    struct alarms raised = admin_alarms_into(alarms);
+    admin_usage_alarms(&setup, &raised);
+    admin_queues_alarms(mailbox_status(mailbox), &raised);
     assert_int_equal(json_array_size(alarms), text != NULL);
     if (text)
         assert_non_null(strstr(json_string_value(json_array_get(alarms, 0)), text));

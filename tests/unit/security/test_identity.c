@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alarms.h"
 #include "security/issuer.h"
 #include "security/pem.h"
 #include "security/revocations.h"
@@ -167,8 +168,17 @@ static void publish(const char *version, const struct issuer *issuer,
     identity_release(identity);
 }
 
-static bool has_alarm(struct security *security, enum security_alarm alarm, const char *part) {
-    return security_alarm(security, alarm, error) && strstr(error, part);
+/* Sets the string that `context` points to to NULL if the text contains it. */
+static void find_part(void *context, const char *text) {
+    const char **part = context;
+    if (*part && strstr(text, *part))
+        *part = NULL;
+}
+
+static bool has_alarm(struct security *security, enum alarm alarm, const char *part) {
+    struct alarms alarms = {.on_text = find_part, .context = &part};
+    security_identity_alarms(security, &alarms);
+    return alarms.raised[alarm] && !part;
 }
 
 static bool warns(const struct issuer_request *request) {
@@ -198,28 +208,28 @@ static void changes_are_loaded_and_mistakes_raise_alarms(void **state) {
         .identity_path = ".", .mode = SECURITY_REQUIRED, .role = IDENTITY_ROLE_NODE};
     publish("v1", ours, REQUEST(NODE, .expires_s = time(NULL) + 31 * DAY_S));
     assert_int_equal(security_open(&setup, &security, error), 0);
-    assert_false(has_alarm(security, SECURITY_ALARM_EXPIRY, ""));
+    assert_false(has_alarm(security, ALARM_certificate_expires, ""));
     uint32_t version = security_identity_version(security);
     struct identity *first = security_identity(security);
     struct peer_identity known = identity_facts(first)->own;
 
     assert_int_equal(truncate("tls.crt", 100), 0);
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "tls.crt: line 1"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "tls.crt: line 1"));
     write_text("tls.crt", identity_facts(first)->chain_pem,
                strlen(identity_facts(first)->chain_pem));
-    WAIT_UNTIL(!has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, ""));
+    WAIT_UNTIL(!has_alarm(security, ALARM_identity_file_unusable, ""));
     publish("v2", ours, REQUEST(NODE, .cluster = "other"));
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "cluster other"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "cluster other"));
     assert_int_equal(security_identity_version(security), version);
     assert_int_equal(security_recheck(security, &known), IDENTITY_ACCEPTED);
 
     publish("expired", ours, REQUEST(NODE, .expires_s = 1000));
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "expired at 1970"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "expired at 1970"));
     assert_int_equal(revocations_add(security_revocations(security), "gone"), 0);
     publish("revoked", ours, REQUEST(.name = "gone", .roles = IDENTITY_ROLE_NODE));
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "\"gone\" is revoked"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "\"gone\" is revoked"));
     publish("early", ours, REQUEST(NODE, .starts_s = time(NULL) + DAY_S));
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "not valid before"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "not valid before"));
     assert_int_equal(security_identity_version(security), version);
     int64_t starts_s = time(NULL) + 2;
     publish("soon", ours,
@@ -229,11 +239,11 @@ static void changes_are_loaded_and_mistakes_raise_alarms(void **state) {
 
     /* An unrelated CA is accepted only once the current identity is of no use. */
     publish("v3", theirs, REQUEST(NODE, .expires_s = time(NULL) + 29 * DAY_S));
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "restart the process"));
+    WAIT_UNTIL(has_alarm(security, ALARM_identity_file_unusable, "restart the process"));
     assert_int_equal(security_recheck(security, &known), IDENTITY_ACCEPTED);
     assert_int_equal(revocations_add(security_revocations(security), "soon"), 0);
-    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_EXPIRY, "renew"));
-    assert_false(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, ""));
+    WAIT_UNTIL(has_alarm(security, ALARM_certificate_expires, "renew"));
+    assert_false(has_alarm(security, ALARM_identity_file_unusable, ""));
     assert_int_equal(security_identity_version(security), version + 2);
     assert_int_equal(security_recheck(security, &known), IDENTITY_WRONG_CA);
     known.expires_s = 1;

@@ -7,21 +7,9 @@ import { capitalize } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { notice } from "../../ui/widgets.js";
 import { isNonVoter, readyCount, voterSets } from "./members.js";
+import { REMEDIES } from "./remedies.js";
 import { isPrivate } from "./samples.js";
 import { nodeName } from "./topology.js";
-
-// Most alarms end with their remedy. These do not; docs/reference/alarms.md has the details.
-const REMEDIES = [
-  ["etcd does not answer", "Bring etcd back, or fix the cause above."],
-  ["etcd refuses this node", "Correct the node's etcd credentials or its role."],
-  ["dumps fail", "Fix the object store's error. The node retries every few seconds."],
-  ["the object store lost", "Run maroonctl dump verify --all to see which dumps are intact."],
-  ["the journal was truncated", "Bring the object store back, and raise retain-bytes."],
-  ["the audit log cannot", "Make the file writable, or free some space."],
-  ["execution is stalled", "Install gcc or tcc on the node, or free space in its data-dir."],
-  ["the last run of a scheduled", "The Logs screen has the message. A successful run clears the alarm."],
-  ["the interface has no link", "Check the cable and the switch port."],
-];
 
 /** @param {Sample} sample @returns {{tone: Tone, text: string, sources: string[]}[]} */
 export function findAlarms(sample) {
