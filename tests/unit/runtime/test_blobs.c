@@ -3,6 +3,7 @@
 #include "documents.h"
 #include "runtime/tables/row_values.h"
 #include "runtime/tasks/blocked.h"
+#include "tests/unit/seed.h"
 
 #define MIB (UINT32_C(1) << 20)
 
@@ -759,7 +760,7 @@ static void random_histories_agree_with_the_model(void **state) {
     const char *seeds = getenv("BLOBS_SEEDS");
     (void)state;
     for (uint64_t seed = 1; seed <= (seeds != NULL ? strtoull(seeds, NULL, 10) : 6); seed++)
-        random_history(seed);
+        random_history(seed_offset() + seed);
 }
 
 int main(int argc, char **argv) {

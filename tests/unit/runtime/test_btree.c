@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "runtime/tables/btree.h"
+#include "tests/unit/seed.h"
 
 #define KEYS 20000
 
@@ -162,7 +163,7 @@ static void test_random_changes(void **state) {
     const uint32_t words[] = {1, 2, 6, 7, 32, BTREE_KEY_WORDS_MAX};
     for (uint32_t w = 0; w < sizeof words / sizeof words[0]; w++) {
         struct model *model = calloc(1, sizeof *model);
-        uint64_t seed = 4711 + w;
+        uint64_t seed = seed_offset() + 4711 + w;
         assert_non_null(model);
         assert_int_equal(runtime_btree_open(&model->btree, words[w]), 0);
         for (uint32_t turn = 0; turn < 8; turn++) {

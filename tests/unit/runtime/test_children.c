@@ -5,6 +5,7 @@
 #include "family_cluster.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "tests/unit/seed.h"
 #include "wasm/wasm.h"
 
 #define STATE_BYTES (UINT64_C(16) << 20)
@@ -343,7 +344,7 @@ static void play(uint64_t seed) {
 static void test_random_trees(void **state) {
     (void)state;
     for (uint32_t seed = 1; seed <= random_rounds; seed++)
-        play(seed);
+        play(seed_offset() + seed);
 }
 
 int main(int argc, char **argv) {

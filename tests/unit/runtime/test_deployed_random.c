@@ -2,6 +2,7 @@
  * other is replaced by a snapshot now and then: answers and states are equal all the same. */
 #include "orders.h"
 #include "runtime/internal.h"
+#include "tests/unit/seed.h"
 
 #define ROWS 48
 #define VERSIONS_MAX 12
@@ -136,7 +137,7 @@ static void play_step(struct play *play) {
 
 static void test_nodes_stay_equal(void **state) {
     (void)state;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = seed_offset() + 1; seed <= seed_offset() + 12; seed++) {
         struct play play = {.random = seed};
         for (uint32_t i = 0; i < VERSIONS_MAX; i++)
             play.versions[i] = version_new(i % 2 ? "post" : "shop",

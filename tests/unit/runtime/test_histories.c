@@ -10,6 +10,7 @@
 
 #include "runtime/internal.h"
 #include "schema/descriptor.pb-c.h"
+#include "tests/unit/seed.h"
 
 #define HISTORIES 6
 #define STEPS 40
@@ -429,7 +430,7 @@ static struct feed *open_feed(struct version **versions) {
 static void test_histories(void **state) {
     (void)state;
     uint32_t misfits = 0, moving = 0;
-    for (uint64_t seed = 1; seed <= HISTORIES; seed++) {
+    for (uint64_t seed = seed_offset() + 1; seed <= seed_offset() + HISTORIES; seed++) {
         struct history *h = calloc(1, sizeof *h);
         assert_non_null(h);
         h->random = seed;
@@ -450,6 +451,8 @@ static void test_histories(void **state) {
             schema_close(schemas[i]);
         free(h);
     }
+    if (seed_offset())
+        return; /* the coverage below is that of the fixed seeds */
     assert_true(moving > 50);  /* steps that began while rows were on their way */
     assert_true(misfits > 20); /* calls that met a value too large for their version */
 }

@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "keys.h"
+#include "tests/unit/seed.h"
 
 #define ROWS_MAX 1200
 #define ROW_BYTES 1088
@@ -422,5 +423,6 @@ int main(void) {
         cmocka_unit_test(indexes_count_against_state_bytes_from_level_9),
         cmocka_unit_test(an_empty_cluster_keeps_its_state_bytes),
     };
+    seed += seed_offset();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The store of idempotency keys of level 9. */
 #include "orders.h"
 #include "runtime/internal.h"
+#include "tests/unit/seed.h"
 
 #define SECOND UINT64_C(1000000)
 
@@ -135,7 +136,7 @@ static void test_no_key_expires_early(void **state) {
     static uint32_t spans_s[MODEL_KEYS];
     static uint8_t results[RESULT_MOST_BYTES + MODEL_KEYS];
     struct feed *feed = begin(level_of(FEATURE_KEY_LOGS));
-    uint64_t seed = 1;
+    uint64_t seed = seed_offset() + 1;
     (void)state;
     for (size_t i = 0; i < sizeof results; i++)
         results[i] = (uint8_t)random_below(&seed, 256);

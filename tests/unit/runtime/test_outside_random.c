@@ -5,6 +5,7 @@
 
 #include "agency.h"
 #include "runtime/tasks/tasks.h"
+#include "tests/unit/seed.h"
 
 enum { NODES = 2, ASKS_MAX = 64, CALLS_MAX = 64 };
 
@@ -209,5 +210,6 @@ int main(int argc, char **argv) {
         epochs = strtoull(argv[2], NULL, 10);
     if (argc > 3)
         random_state = strtoull(argv[3], NULL, 10);
+    random_state += seed_offset();
     return cmocka_run_group_tests(tests, open_machine, close_machine);
 }

@@ -8,6 +8,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/internal.h"
 #include "schema/descriptor.pb-c.h"
+#include "tests/unit/seed.h"
 #include "things_rows.h"
 
 const uint32_t wire_level_newest = 6; /* whatever the program knows */
@@ -547,5 +548,6 @@ int main(int argument_count, char **arguments) {
                                        cmocka_unit_test(test_scans_over_rows),
                                        cmocka_unit_test(test_reads_never_write),
                                        cmocka_unit_test(test_indexes_are_in_the_memory_plan)};
+    seed += seed_offset();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

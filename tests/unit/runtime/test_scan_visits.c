@@ -1,5 +1,6 @@
 /* Several open scans among random writes, against a model of the rows that each may still return. */
 #include "keys.h"
+#include "tests/unit/seed.h"
 
 enum { PAGES = 24, SIZES = 4, SCANS = 3, BY_TEXT = 0, BY_KEY = 1 };
 
@@ -22,7 +23,9 @@ static struct {
 } model;
 
 static int below(int count) {
-    static uint64_t seed = 1;
+    static uint64_t seed;
+    if (!seed)
+        seed = seed_offset() + 1;
     seed = seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     return (int)((seed >> 33) % (uint64_t)count);
 }

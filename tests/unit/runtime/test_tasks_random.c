@@ -2,6 +2,7 @@
  * after any step, and replaced by a snapshot now and then: answers and states are equal all the same. */
 #include "proto/tasks.pb-c.h"
 #include "steps_cluster.h"
+#include "tests/unit/seed.h"
 
 static uint64_t seeds = 6;
 
@@ -130,7 +131,7 @@ static void play_epoch(struct play *play) {
 static void test_nodes_stay_equal(void **state) {
     uint64_t refused = 0, begun = 0, ended = 0, pauses = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    for (uint64_t seed = seed_offset() + 1; seed <= seed_offset() + seeds; seed++) {
         struct runtime_config config = small_config();
         config.idempotency_span_us = 100 * SECOND;
         bool full = seed % 3 == 0;
