@@ -365,12 +365,8 @@ static void check_not_lost(struct endpoint *endpoint, const struct packet *packe
                    world_name(endpoint), packet->sent);
     sent->arrived = true;
     if (!world.lossless_from_us || sent->at_us < world.lossless_from_us || packet->injected ||
-        !sent->data || !sent->keys || !receiving_keys(endpoint, packet))
+        !sent->data || sent->abandoned || !sent->keys || !receiving_keys(endpoint, packet))
         return; /* without keys, it was for an earlier process at this address */
-
-    /* The first copy of an old packet can make a node respond to a session that the gateway has given up. */
-    if (!endpoint->process->node && sent->to_session != endpoint->session)
-        return;
     if (!sent->accepted)
         world_fail("interrupted", "%s drops #%u: %s", world_name(endpoint), packet->sent,
                    wire_drop_label(drop));

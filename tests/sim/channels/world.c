@@ -152,6 +152,15 @@ static void transmit(struct endpoint *endpoint, struct packet *packet, uint32_t 
 
 /* ---- data ---- */
 
+/* The first copy of an old packet can make a node respond to a session that its gateway has given up.
+ * Either side may have dropped the keys by then. */
+static bool is_abandoned(const struct net_peer *peer) {
+    for (uint32_t p = world.config.nodes; p < world.process_count; p++)
+        if (world.processes[p].endpoints[0].session == peer->session)
+            return false;
+    return peer->role == WIRE_ROLE_GATEWAY;
+}
+
 /* A data packet that is begun but not ended. */
 struct draft {
     struct net_peer *peer; /* NULL: there is none */
@@ -170,7 +179,7 @@ static void draft_begin(struct endpoint *endpoint, struct net_peer *peer, struct
     draft->encrypted = net_channel_facts(endpoint->sessions, peer).identity != NULL;
     draft->id = check_new_id(endpoint);
     draft->packet.destination = peer->address;
-    world.sent[draft->id].to_session = peer->session;
+    world.sent[draft->id].abandoned = is_abandoned(peer);
 
     /* As in the outbox, a frame that is too long for the path gets a packet of its own. */
     uint32_t alone_bytes =
@@ -218,7 +227,8 @@ static void send_all_data(struct endpoint *endpoint) {
             continue;
         uint32_t id = world.sent_count;
         world_send_data(endpoint, peer);
-        if (world.lossless_from_us && (id == world.sent_count || !world.sent[id].data))
+        if (world.lossless_from_us && !is_abandoned(peer) &&
+            (id == world.sent_count || !world.sent[id].data))
             world_fail("interrupted", "%s cannot send to peer %u", world_name(endpoint), i);
     }
 }

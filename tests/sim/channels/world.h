@@ -93,8 +93,8 @@ struct sent {
     const struct process *process;
     uint64_t token, at_us, number;
     struct net_address source, destination;
-    struct keys *keys;   /* NULL: plaintext */
-    uint32_t to_session; /* of data: the session of its receiver, as the sender knew it */
+    struct keys *keys; /* NULL: plaintext */
+    bool abandoned;    /* it is for a session that its gateway has given up */
     bool data, arrived, accepted;
 };
 
