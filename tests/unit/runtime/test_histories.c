@@ -452,7 +452,7 @@ static void test_histories(void **state) {
         free(h);
     }
     if (seed_offset())
-        return; /* the coverage below is that of the fixed seeds */
+        return;                /* the coverage below is that of the fixed seeds */
     assert_true(moving > 50);  /* steps that began while rows were on their way */
     assert_true(misfits > 20); /* calls that met a value too large for their version */
 }
