@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/lines.h"
+#include "ctl/app/app_env.h"
 #include "ctl/app/app_process.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_signing_key.h"
@@ -24,8 +24,6 @@
 #define RELEASE_MS 2000 /* for a worker to close its port */
 #define AT_ONCE 256
 #define STARTED_MS 2000 /* a worker that exits earlier would only fail again */
-#define ENV_FILE ".env"
-#define ENV_FILE_MAX_BYTES 65536
 
 /* Returns the port if it is free, or 0. For port 0, the kernel picks one. */
 static uint16_t try_port(uint16_t port) {
@@ -101,30 +99,6 @@ static bool write_file(const struct app_worker *worker, const char *store,
     return has_actions;
 }
 
-/* Adds the variables of the project's .env file that the environment lacks. */
-static void load_environment(void) {
-    static char text[ENV_FILE_MAX_BYTES + 1];
-    char why[LINES_WHY_BYTES];
-    unsigned number = 0;
-    if (access(ENV_FILE, F_OK))
-        return;
-    if (lines_load(ENV_FILE, text, ENV_FILE_MAX_BYTES, why)) {
-        fprintf(stderr, "maroonctl: " ENV_FILE ": %s\n", why);
-        return;
-    }
-    for (char *rest = text, *line; (line = lines_next(&rest, &number));) {
-        char *value = strchr(line, '=');
-        if (value)
-            *value++ = '\0';
-        const char *wrong =
-            value ? lines_value(value = lines_trim(value), NULL) : "expected NAME=VALUE";
-        if (wrong)
-            fprintf(stderr, "maroonctl: " ENV_FILE ":%u: %s\n", number, wrong);
-        else
-            (void)setenv(lines_trim(line + (strncmp(line, "export ", 7) ? 0 : 7)), value, 0);
-    }
-}
-
 /* The key lasts as long as the tables do. Its public part is build/jwks.json. */
 static void make_signing_key(struct app_worker *worker, const char *directory,
                              const struct schema *schema) {
@@ -145,7 +119,7 @@ static _Noreturn void run(const struct app_worker *worker, const char *directory
         fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));
         _exit(1);
     }
-    load_environment();
+    app_env_load(".env");
     snprintf(address, sizeof address, "127.0.0.1:%u", worker->port);
     (void)setenv("MAROON_WORKER_LISTEN", address, 1);
     (void)setenv("MAROON_WORKER_SECRET", worker->secret, 1);

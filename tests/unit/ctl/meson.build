@@ -4,6 +4,7 @@ test('ctl_admin', find_program('python3'), suite: 'unit', timeout: 180, args: [f
   env: {'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.project_source_root() / 'tests/cluster'})
 test('ctl_task', find_program('python3'), suite: 'unit', timeout: 60, args: [files('test_task.py'), maroonctl_exe],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('ctl_app_env', executable('test_app_env', 'test_app_env.c', '../../../cmd/ctl/app/app_env.c', dependencies: [common_dep, cmocka_dep]), suite: 'unit')
 test('ctl_app_build', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,
   args: [files('test_app_build.py'), maroonctl_exe, meson.project_source_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 deployed_state = executable('deployed_state', 'deployed_state.c', dependencies: runtime_test_dep, link_with: deployed_test_lib)
