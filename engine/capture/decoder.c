@@ -158,9 +158,10 @@ static void write_operation(struct buffer *out, const struct capture_frame *fram
 }
 
 static bool write_row(struct buffer *out, const struct capture_frame *frame,
-                      const struct decoder_table *table, bool key_only) {
+                      const struct decoder_table *table, bool key_only,
+                      enum value_masking masking) {
     buffer_add_text(out, key_only ? ",\"key\":" : ",\"row\":");
-    return value_write(out, table->type, frame->payload, frame->payload_bytes, key_only);
+    return value_write(out, table->type, frame->payload, frame->payload_bytes, key_only, masking);
 }
 
 bool decoder_write_change(const struct decoder *decoder, const struct capture_frame *frame,
@@ -175,7 +176,7 @@ bool decoder_write_change(const struct decoder *decoder, const struct capture_fr
         value_write_number(out, ",\"n\":", frame->number, false);
     if (frame->call != 0)
         value_write_number(out, ",\"tx\":", frame->call, true);
-    bool good = write_row(out, frame, table, frame->kind == CAPTURE_DELETE);
+    bool good = write_row(out, frame, table, frame->kind == CAPTURE_DELETE, VALUE_MASK_NOTHING);
     buffer_add_text(out, "}");
     return good;
 }
@@ -215,7 +216,8 @@ static bool write_row_event(const struct decoder *decoder, const struct capture_
     write_operation(out, frame, table);
     if (is_long)
         value_write_number(out, ",\"rowBytes\":", frame->payload_bytes, false);
-    return write_row(out, frame, table, is_long || frame->kind == CAPTURE_DELETE);
+    return write_row(out, frame, table, is_long || frame->kind == CAPTURE_DELETE,
+                     VALUE_MASK_SECRETS);
 }
 
 /* `list` is "requests" or "responses". */
@@ -226,7 +228,7 @@ static void write_typed(const struct decoder *decoder, const char *list, const c
         index ? value_types_at(decoder->response_types, (size_t)json_integer_value(index)) : NULL;
     size_t before_bytes = out->length_bytes;
     buffer_add_text(out, before);
-    if (!type || !value_write(out, type, bytes.at, pb_length(bytes), false))
+    if (!type || !value_write(out, type, bytes.at, pb_length(bytes), false, VALUE_MASK_SECRETS))
         out->length_bytes = before_bytes; /* an older version gave the message another type */
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "capture/note.h"
 #include "runtime/observer.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/join.h"
@@ -23,6 +24,7 @@ struct type {
 struct describing {
     struct type *types; /* in the order of "messages"; a queue, because types may be recursive */
     json_t *requests, *responses;
+    bool marks_secrets; /* not for tables, whose description is part of the change feed */
     bool failed;
 };
 
@@ -163,6 +165,8 @@ static json_t *describe_field(struct describing *d, const struct type *type,
         : is_map   ? json_object()
                    : json_incref(zero));
     json_decref(zero);
+    if (d->marks_secrets && note_is_secret(type->stored, field))
+        set(d, to, "secret", json_true());
     if (kind <= SCHEMA_UINT64 && element->coding != SCHEMA_VARINT)
         set(d, to, "encoding", json_string(element->coding == SCHEMA_ZIGZAG ? "zigzag" : "fixed"));
     return to;
@@ -243,6 +247,7 @@ char *capture_describe(const struct runtime *runtime, const struct stored_table 
     for (uint32_t i = 0; i < table_count; i++)
         push(&d, list, describe_table(&d, &tables[i]));
     char *first = finish(&d, json_pack("{s:o}", "tables", list));
+    d.marks_secrets = true;
     runtime_visit_methods(runtime, describe_method, &d);
     char *second =
         finish(&d, json_pack("{s:o,s:o}", "responses", d.responses, "requests", d.requests));

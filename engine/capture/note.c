@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
+#include "common/secrets.h"
 #include "schema/build.h"
 #include "schema/http_options.h"
 #include "schema/join.h"
@@ -27,13 +28,16 @@ bool note_has_term(struct bytes terms, uint64_t term) {
 
 /* ---- requests ---- */
 
+/* The fields of a message that are secret because of where the message is. */
+enum inherited { INHERITED_NONE, INHERITED_MAP_VALUE, INHERITED_ALL };
+
 struct copying {
     struct buffer *out, *terms;
     uint32_t value_count;
 };
 
-static bool is_cookie(const struct schema_message *type, const struct schema_field *field) {
-    static const char PREFIX[] = "Cookie:";
+static bool binds_secret_header(const struct schema_message *type,
+                                const struct schema_field *field) {
     const Schema__Message *declared = type->declared;
     for (size_t i = 0; declared && i < declared->n_field; i++) {
         size_t length_bytes;
@@ -41,23 +45,25 @@ static bool is_cookie(const struct schema_message *type, const struct schema_fie
             continue;
         const uint8_t *header =
             build_option_bytes(declared->field[i]->options, HTTP_OPTION_HEADER, &length_bytes);
-        return length_bytes >= sizeof PREFIX &&
-               strncasecmp((const char *)header, PREFIX, sizeof PREFIX - 1) == 0;
+        if (!header)
+            return false;
+        const uint8_t *colon = memchr(header, ':', length_bytes); /* as in "Cookie:name" */
+        return secrets_is_name_bytes(header, colon ? (size_t)(colon - header) : length_bytes);
     }
     return false;
 }
 
-bool note_is_secret_name(const char *name) {
-    static const char *const WORDS[] = {"password",   "passphrase", "secret", "token",
-                                        "credential", "api_key",    "apikey", "cookie"};
-    for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++)
-        if (strcasestr(name, WORDS[i]))
-            return true;
-    return false;
+bool note_is_secret(const struct schema_message *type, const struct schema_field *field) {
+    return secrets_is_name(field->name) || binds_secret_header(type, field);
 }
 
-static bool is_secret(const struct schema_message *type, const struct schema_field *field) {
-    return note_is_secret_name(field->name) || is_cookie(type, field);
+bool note_has_secret_key(struct bytes entry) {
+    for (struct pb_reader item = {.rest = entry}; pb_next(&item);) {
+        const struct bytes key = pb_bytes(item.value);
+        if (item.number == 1 && secrets_is_name_bytes(key.at, pb_length(key)))
+            return true;
+    }
+    return false;
 }
 
 static void add_value(struct copying *c, const void *text, size_t length_bytes) {
@@ -96,15 +102,15 @@ static void add_integers(struct copying *c, const struct schema_field *element,
 /* NOLINTBEGIN(misc-no-recursion): at most DEPTH_MAX deep */
 
 static bool copy_message(struct copying *c, const struct schema_message *type, struct bytes bytes,
-                         uint32_t depth);
+                         enum inherited inherited, uint32_t depth);
 
-/* The length always takes two bytes. They suffice even if every string grows to NOTE_HIDDEN. */
+/* The length always takes two bytes. They suffice even if every string grows to SECRETS_HIDDEN. */
 static bool copy_nested(struct copying *c, const struct schema_message *type,
-                        const struct pb_reader *item, uint32_t depth) {
+                        const struct pb_reader *item, enum inherited inherited, uint32_t depth) {
     pb_put_tag(c->out, item->number, PB_DELIMITED);
     buffer_add(c->out, "\0", 2);
     size_t start_bytes = c->out->length_bytes;
-    if (!copy_message(c, type, pb_bytes(item->value), depth + 1) || c->out->failed)
+    if (!copy_message(c, type, pb_bytes(item->value), inherited, depth + 1) || c->out->failed)
         return false;
     size_t length_bytes = c->out->length_bytes - start_bytes;
     c->out->bytes[start_bytes - 2] = (uint8_t)(length_bytes | 128);
@@ -115,20 +121,32 @@ static bool copy_nested(struct copying *c, const struct schema_message *type,
 /* `item` starts at `start`, with its tag. */
 static bool copy_item(struct copying *c, const struct schema_message *type,
                       const struct schema_field *field, const uint8_t *start,
-                      const struct pb_reader *item, uint32_t depth) {
+                      const struct pb_reader *item, enum inherited inherited, uint32_t depth) {
     const struct schema_field *element = field->element ? field->element : field;
     enum schema_kind kind = join_value_kind(element);
     const struct bytes value = pb_bytes(item->value);
     bool has_length = kind == SCHEMA_TEXT || kind == SCHEMA_BYTES || kind == SCHEMA_MESSAGE;
     if (has_length && item->wire_type != PB_DELIMITED)
         return false;
-    if (has_length && pb_length(value) > 0 && is_secret(type, field)) {
+
+    const bool is_secret =
+        has_length && pb_length(value) > 0 &&
+        (inherited == INHERITED_ALL || (inherited == INHERITED_MAP_VALUE && field->number == 2) ||
+         note_is_secret(type, field));
+    if (field->span == SCHEMA_SPAN_MAP)
+        return copy_nested(
+            c, element->message, item,
+            is_secret || note_has_secret_key(value) ? INHERITED_MAP_VALUE : INHERITED_NONE, depth);
+    /* A well-known type may stand for a number or a time, which is no secret. */
+    if (is_secret && kind == SCHEMA_MESSAGE && strstr(element->message->name, "google.protobuf."))
+        return copy_nested(c, element->message, item, INHERITED_ALL, depth);
+    if (is_secret) {
         if (kind == SCHEMA_TEXT)
-            pb_put_bytes(c->out, item->number, bytes_of(NOTE_HIDDEN, sizeof NOTE_HIDDEN - 1));
+            pb_put_bytes(c->out, item->number, bytes_of(SECRETS_HIDDEN, sizeof SECRETS_HIDDEN - 1));
         return true;
     }
     if (kind == SCHEMA_MESSAGE)
-        return copy_nested(c, element->message, item, depth);
+        return copy_nested(c, element->message, item, INHERITED_NONE, depth);
     buffer_add(c->out, start, (size_t)(item->rest.at - start));
     if (kind == SCHEMA_TEXT)
         add_value(c, value.at, pb_length(value));
@@ -139,7 +157,7 @@ static bool copy_item(struct copying *c, const struct schema_message *type,
 
 /* Sorts the fields by number, and drops unknown ones. The last value of a single field counts. */
 static bool copy_message(struct copying *c, const struct schema_message *type, struct bytes bytes,
-                         uint32_t depth) {
+                         enum inherited inherited, uint32_t depth) {
     bool good = depth < DEPTH_MAX && pb_is_valid(bytes);
     for (uint32_t i = 0; good && i < type->field_count; i++) {
         const struct schema_field *field = &type->fields[type->by_number[i]];
@@ -147,14 +165,14 @@ static bool copy_message(struct copying *c, const struct schema_message *type, s
         const uint8_t *last_start = NULL;
         for (const uint8_t *start = bytes.at; good && pb_next(&item); start = item.rest.at) {
             if (item.number == field->number && join_is_repeated(field)) {
-                good = copy_item(c, type, field, start, &item, depth);
+                good = copy_item(c, type, field, start, &item, inherited, depth);
             } else if (item.number == field->number) {
                 last = item;
                 last_start = start;
             }
         }
         if (last_start)
-            good = copy_item(c, type, field, last_start, &last, depth);
+            good = copy_item(c, type, field, last_start, &last, inherited, depth);
     }
     return good;
 }
@@ -165,7 +183,8 @@ bool note_copy_request(const struct schema_message *type, struct bytes request, 
                        struct buffer *terms) {
     size_t out_bytes = out->length_bytes, term_bytes = terms ? terms->length_bytes : 0;
     if (pb_length(request) <= NOTE_REQUEST_MAX_BYTES &&
-        copy_message(&(struct copying){.out = out, .terms = terms}, type, request, 0))
+        copy_message(&(struct copying){.out = out, .terms = terms}, type, request, INHERITED_NONE,
+                     0))
         return true;
     out->length_bytes = out_bytes;
     if (terms)

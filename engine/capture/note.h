@@ -18,8 +18,8 @@
 #define NOTE_REQUEST_MAX_BYTES 4096 /* a longer request is not kept */
 #define NOTE_VALUES_MAX 16          /* terms for the values of one request */
 #define NOTE_KEY_BYTES 16           /* of wire_body_extension.idempotency_key */
-#define NOTE_HIDDEN "(hidden)"
 
+struct schema_field;
 struct schema_message;
 
 struct note {
@@ -49,12 +49,15 @@ static inline uint64_t note_term_at(struct bytes terms, size_t index) {
 
 bool note_has_term(struct bytes terms, uint64_t term);
 
-/* Whether a field's name, in either spelling, contains a word such as "password" or "token". */
-bool note_is_secret_name(const char *name);
+/* Whether the field's name, or that of the header that it binds, is a secret's (common/secrets.h). */
+bool note_is_secret(const struct schema_message *type, const struct schema_field *field);
+
+/* The same for the key of an encoded map entry. */
+bool note_has_secret_key(struct bytes entry);
 
 /* Appends the request in the form that capture/values.h reads, and without its secrets: strings in
- * fields with names such as "password" or "token", or bound to a cookie, become NOTE_HIDDEN. Bytes and
- * messages in such fields are left out. Appends the terms of its values to `terms`, unless that is NULL.
+ * secret fields and map entries become SECRETS_HIDDEN, and bytes and messages there are left out.
+ * Appends the terms of its values to `terms`, unless that is NULL.
  * False: the request is too long or malformed, and nothing is appended. */
 bool note_copy_request(const struct schema_message *type, struct bytes request, struct buffer *out,
                        struct buffer *terms);

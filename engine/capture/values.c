@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/secrets.h"
 #include "common/text.h"
 #include "transcode/known.h"
 #include "transcode/pb.h"
@@ -41,7 +42,7 @@ struct field {
     uint32_t number;
     enum kind kind;
     unsigned wire; /* of one value */
-    bool zigzag, repeated, optional, in_key;
+    bool zigzag, repeated, optional, in_key, secret;
     const char *name;
     size_t name_bytes;
     const json_t *values;
@@ -83,6 +84,8 @@ static bool load_field(const struct value_types *types, const json_t *from, cons
                          .name = string_of(from, "jsonName"),
                          .values = json_object_get(from, "values")};
     to->name_bytes = strlen(to->name);
+    to->secret =
+        json_is_true(json_object_get(from, "secret")) || secrets_is_name(string_of(from, "name"));
     if (kind == KIND_FLOAT || kind == KIND_DOUBLE || strcmp(encoding, "fixed") == 0)
         to->wire = kind < KIND_INT64 || kind == KIND_FLOAT ? PB_FIXED32 : PB_FIXED64;
     for (size_t i = 0; i < json_array_size(key); i++)
@@ -295,17 +298,28 @@ static bool write_time(struct buffer *out, enum kind kind, struct bytes bytes) {
     return !in.damaged;
 }
 
+/* Numbers and times are no secrets, also inside a wrapper or a Struct. */
+static bool can_be_hidden(const struct field *field) {
+    return field->kind == KIND_STRING || field->kind == KIND_BYTES ||
+           (field->kind == KIND_MESSAGE && field->message->form == FORM_OBJECT);
+}
+
 /* NOLINTBEGIN(misc-no-recursion): at most DEPTH_MAX deep */
 
 static bool write_message(struct buffer *out, const struct value_type *type, struct bytes bytes,
-                          bool key_only, uint32_t depth);
+                          bool key_only, enum value_masking masking, uint32_t depth);
 
 /* The key of a map is always `quoted`. */
 static bool write_item(struct buffer *out, const struct field *field, const struct pb_reader *item,
-                       bool quoted, uint32_t depth) {
+                       bool quoted, enum value_masking masking, uint32_t depth) {
     static const char *const BOOLS[][2] = {{"false", "true"}, {"\"false\"", "\"true\""}};
     uint64_t number = field->zigzag ? pb_unzigzag(item->value.bits) : item->value.bits;
     const struct bytes bytes = pb_bytes(item->value);
+    if (masking == VALUE_MASK_ALL && pb_length(bytes) > 0 && can_be_hidden(field)) {
+        buffer_add_text(out, "\"" SECRETS_HIDDEN "\"");
+        return true;
+    }
+
     float single;
     double wide;
     memcpy(&single, &number, sizeof single);
@@ -324,27 +338,32 @@ static bool write_item(struct buffer *out, const struct field *field, const stru
     case KIND_TIMESTAMP:
     case KIND_DURATION: return write_time(out, field->kind, bytes);
     case KIND_MESSAGE:
-    case KIND_MAP: return write_message(out, field->message, bytes, false, depth + 1);
+    case KIND_MAP: return write_message(out, field->message, bytes, false, masking, depth + 1);
     }
     return true;
 }
 
 static bool write_entry(struct buffer *out, const struct value_type *entry, struct bytes bytes,
-                        uint32_t depth) {
+                        enum value_masking masking, uint32_t depth) {
     struct input in = {bytes, false};
     struct pb_reader key, value;
     if (entry->field_count != 2)
         return false;
     (void)take_field(&in, 1, &key);
     (void)take_field(&in, 2, &value);
-    bool good = !in.damaged && write_item(out, &entry->fields[0], &key, true, depth);
+    bool good =
+        !in.damaged && write_item(out, &entry->fields[0], &key, true, VALUE_MASK_NOTHING, depth);
     buffer_add(out, ":", 1);
-    return good && write_item(out, &entry->fields[1], &value, false, depth);
+    const struct bytes name = pb_bytes(key.value);
+    if (masking == VALUE_MASK_SECRETS && secrets_is_name_bytes(name.at, pb_length(name)))
+        masking = VALUE_MASK_ALL;
+    return good && write_item(out, &entry->fields[1], &value, false, masking, depth);
 }
 
 /* A list or a map. `item` is its first value if `present`. */
 static bool write_collection(struct buffer *out, const struct field *field, struct input *in,
-                             struct pb_reader item, bool present, uint32_t depth) {
+                             struct pb_reader item, bool present, enum value_masking masking,
+                             uint32_t depth) {
     bool is_map = field->kind == KIND_MAP;
     size_t count = 0;
     buffer_add(out, is_map ? "{" : "[", 1);
@@ -359,8 +378,8 @@ static bool write_collection(struct buffer *out, const struct field *field, stru
                 return false;
             if (count++ > 0)
                 buffer_add(out, ",", 1);
-            if (is_map ? !write_entry(out, field->message, pb_bytes(item.value), depth)
-                       : !write_item(out, field, &item, false, depth))
+            if (is_map ? !write_entry(out, field->message, pb_bytes(item.value), masking, depth)
+                       : !write_item(out, field, &item, false, masking, depth))
                 return false;
         }
     }
@@ -369,7 +388,7 @@ static bool write_collection(struct buffer *out, const struct field *field, stru
 }
 
 static bool write_message(struct buffer *out, const struct value_type *type, struct bytes bytes,
-                          bool key_only, uint32_t depth) {
+                          bool key_only, enum value_masking masking, uint32_t depth) {
     struct input in = {bytes, false};
     size_t count = 0;
     bool good = depth < DEPTH_MAX;
@@ -389,11 +408,13 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
             value_write_string(out, field->name, field->name_bytes);
             buffer_add(out, ":", 1);
         }
+        const enum value_masking inner =
+            masking == VALUE_MASK_SECRETS && field->secret ? VALUE_MASK_ALL : masking;
         if (field->repeated || field->kind == KIND_MAP)
-            good = write_collection(out, field, &in, item, present, depth);
+            good = write_collection(out, field, &in, item, present, inner, depth);
         else
             good = (!present || item.wire_type == field->wire) &&
-                   write_item(out, field, &item, false, depth);
+                   write_item(out, field, &item, false, inner, depth);
     }
     /* A Value's whole number has no fraction, as at a gateway: PostgreSQL cannot cast "3.0" to integer. */
     if (type->form == FORM_VALUE && count > 0 && !out->failed && out->length_bytes > 2 &&
@@ -409,6 +430,7 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
 /* NOLINTEND(misc-no-recursion) */
 
 bool value_write(struct buffer *out, const struct value_type *type, const uint8_t *bytes,
-                 size_t length_bytes, bool key_only) {
-    return write_message(out, type, (struct bytes){bytes, bytes + length_bytes}, key_only, 0);
+                 size_t length_bytes, bool key_only, enum value_masking masking) {
+    return write_message(out, type, (struct bytes){bytes, bytes + length_bytes}, key_only, masking,
+                         0);
 }

@@ -24,11 +24,17 @@ void value_types_close(struct value_types *types); /* accepts NULL */
 /* NULL if there is no such type. */
 const struct value_type *value_types_at(const struct value_types *types, size_t index);
 
+enum value_masking {
+    VALUE_MASK_NOTHING,
+    VALUE_MASK_SECRETS, /* secret fields and map entries (common/secrets.h) */
+    VALUE_MASK_ALL      /* all strings, bytes and nested messages that are not empty */
+};
+
 /* The encoding must have its fields in the order of their numbers. Unknown fields are skipped. With
  * `key_only`, so are those outside a table's key. False: the bytes are not of this type, and `out` has
  * an incomplete value. */
 bool value_write(struct buffer *out, const struct value_type *type, const uint8_t *bytes,
-                 size_t length_bytes, bool key_only);
+                 size_t length_bytes, bool key_only, enum value_masking masking);
 
 /* False if no field, at any depth, is optional in `after` but not in `before`. */
 bool value_may_gain_presence(const struct value_type *before, const struct value_type *after);

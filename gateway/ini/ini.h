@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gateway/outside/secrets.h"
+#include "common/secrets.h"
 
 #define INI_TEXT_BYTES 512
 #define INI_PATH_BYTES 512

@@ -141,6 +141,7 @@ static void mask(struct outside_call *call, char *text) {
         &call->of->services->secrets};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         secrets_hide(all[i], text);
+    secrets_hide_credentials(text);
 }
 
 /* Whether the call spends its pause at this gateway, where it takes the place of another. */

@@ -18,9 +18,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/secrets.h"
 #include "gateway/ini/ini.h"
 #include "gateway/outside/policy.h"
-#include "gateway/outside/secrets.h"
 
 #define SERVICES_MAX 100
 #define SERVICES_AT_ONCE_MAX 10000

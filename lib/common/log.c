@@ -12,6 +12,7 @@
 
 #include "common/clock.h"
 #include "common/log_relay.h"
+#include "common/secrets.h"
 #include "common/text.h"
 #include "maroon/error.h"
 
@@ -126,5 +127,6 @@ const char *mrn_log_quote(const char *text) {
     if (!plain)
         buffer[used++] = '"';
     buffer[used] = '\0';
+    secrets_hide_credentials(buffer);
     return buffer;
 }

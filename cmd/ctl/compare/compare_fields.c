@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "capture/note.h"
+#include "common/secrets.h"
 #include "common/text.h"
 #include "schema/changes.h"
 
@@ -89,8 +91,10 @@ static void show_string(struct bytes value, struct bytes other,
 }
 
 static void show(const struct schema_field *field, struct pb_value value, struct pb_value other,
-                 char ret_text[COMPARE_VALUE_BYTES]) {
-    if (value.data || field->coding == SCHEMA_DELIMITED)
+                 bool is_secret, char ret_text[COMPARE_VALUE_BYTES]) {
+    if (is_secret && pb_length(pb_bytes(value)) > 0)
+        snprintf(ret_text, COMPARE_VALUE_BYTES, SECRETS_HIDDEN);
+    else if (value.data || field->coding == SCHEMA_DELIMITED)
         show_string(pb_bytes(value), pb_bytes(other), ret_text);
     else
         show_number(field, value.bits, ret_text);
@@ -107,8 +111,8 @@ static bool compare_values(const char *path, const struct schema_field *old,
                               (struct compare_message){next->message, pb_bytes(b)}, visitor);
     if (a.bits == b.bits && are_equal(pb_bytes(a), pb_bytes(b)))
         return false;
-    show(old, a, b, before);
-    show(next, b, a, after);
+    show(old, a, b, visitor->in_secret, before);
+    show(next, b, a, visitor->in_secret, after);
     visitor->differs(visitor->user, path, before, after);
     return true;
 }
@@ -116,13 +120,15 @@ static bool compare_values(const char *path, const struct schema_field *old,
 /* The elements of a repeated field, which may be packed. */
 struct elements {
     const struct schema_field *element;
+    bool is_map;
     struct bytes rest;
 };
 
 static struct elements elements_of(const struct schema_field *field, struct bytes bytes) {
+    const bool is_map = field->span == SCHEMA_SPAN_MAP;
     field = element_of(field);
     return (struct elements){
-        field, field->coding == SCHEMA_DELIMITED ? bytes : pb_bytes(next_value(&bytes))};
+        field, is_map, field->coding == SCHEMA_DELIMITED ? bytes : pb_bytes(next_value(&bytes))};
 }
 
 static bool next_element(struct elements *list, struct pb_value *ret_value) {
@@ -158,8 +164,12 @@ static bool compare_lists(const char *path, struct elements old, struct elements
         visitor->differs(visitor->user, path, before, after);
         return true;
     }
-    for (struct pb_value a, b; next_element(&old, &a) && next_element(&next, &b);)
-        differs |= compare_values(path, old.element, next.element, a, b, visitor);
+    for (struct pb_value a, b; next_element(&old, &a) && next_element(&next, &b);) {
+        struct compare_visitor inner = *visitor;
+        inner.in_secret |=
+            old.is_map && (note_has_secret_key(pb_bytes(a)) || note_has_secret_key(pb_bytes(b)));
+        differs |= compare_values(path, old.element, next.element, a, b, &inner);
+    }
     return differs;
 }
 
@@ -191,10 +201,13 @@ bool compare_fields(const char *root, struct compare_message before, struct comp
         if (are_equal(a.bytes, b.bytes) || (!a.field && !b.field))
             continue;
         snprintf(path, sizeof path, "%s.%s", root, (b.field ? b.field : a.field)->name);
+        struct compare_visitor inner = *visitor;
+        inner.in_secret |= (a.field && note_is_secret(before.type, a.field)) ||
+                           (b.field && note_is_secret(after.type, b.field));
         if (!a.field && visitor->added)
             visitor->added(visitor->user, path);
         else
-            differs |= compare_field(path, a, b, visitor);
+            differs |= compare_field(path, a, b, &inner);
     }
     return differs;
 }

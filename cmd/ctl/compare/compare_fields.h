@@ -23,6 +23,7 @@ struct compare_visitor {
     /* A field that `before` does not declare has a value. If this is NULL, that is a difference. */
     void (*added)(void *user, const char *path);
     void *user;
+    bool in_secret; /* set by compare_fields inside a secret field, whose strings it hides */
 };
 
 /* Returns whether any field differs. */

@@ -108,7 +108,7 @@ static bool judge_row(struct judging *judging, struct pair pair) {
         rows[i].bytes.at += table->stored[COMPARE_CANDIDATE].key_bytes;
     }
     return compare_fields(table->name, rows[0], rows[1],
-                          &(struct compare_visitor){differs, added, judging});
+                          &(struct compare_visitor){differs, added, judging, false});
 }
 
 /* A write without a counterpart is compared with the baseline's row, since it may change nothing. */
@@ -212,7 +212,7 @@ static void judge_outcome(struct judging *judging, struct pair pair) {
         if (any->value == MRN_CODE_OK)
             (void)compare_fields("response", message_of(any->method, pair, COMPARE_BASELINE, true),
                                  message_of(any->method, pair, COMPARE_CANDIDATE, true),
-                                 &(struct compare_visitor){differs, added, judging});
+                                 &(struct compare_visitor){differs, added, judging, false});
         return;
     }
     judging->difference.rank =
@@ -232,8 +232,9 @@ static bool judge_request(struct judging *judging, struct pair pair) {
     if (pair.effects[0] && pair.effects[1])
         return compare_fields(target->name, message_of(target, pair, COMPARE_BASELINE, false),
                               message_of(target, pair, COMPARE_CANDIDATE, false),
-                              &(struct compare_visitor){
-                                  differs, any->kind == EFFECT_REQUEST ? NULL : added, judging});
+                              &(struct compare_visitor){differs,
+                                                        any->kind == EFFECT_REQUEST ? NULL : added,
+                                                        judging, false});
     differs(judging, target->name, pair.effects[0] ? "called" : "not called",
             pair.effects[1] ? "called" : "not called");
     return true;

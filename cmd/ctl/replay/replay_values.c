@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "applications/applications.h"
-#include "capture/note.h"
+#include "common/secrets.h"
 #include "ctl/ctl.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
@@ -21,7 +21,7 @@ void replay_reveal_secrets(void) {
 }
 
 static bool hides(const char *name) {
-    return !reveals && note_is_secret_name(name);
+    return !reveals && secrets_is_name(name);
 }
 
 /* Counters and empty values are no secrets. */
@@ -41,14 +41,14 @@ static bool hide_members(json_t *json) {
         changed |= hide_members(json_array_get(json, i));
     json_object_foreach(json, name, value) {
         if (hides(name) && may_be_secret(value))
-            changed |= !json_object_set_new(json, name, json_string(NOTE_HIDDEN));
+            changed |= !json_object_set_new(json, name, json_string(SECRETS_HIDDEN));
         else
             changed |= hide_members(value);
     }
     return changed;
 }
 
-static bool hide_cookies(json_t *json, const ProtobufCMessageDescriptor *type) {
+static bool hide_fields(json_t *json, const ProtobufCMessageDescriptor *type) {
     bool changed = false;
     for (unsigned i = 0; type && !reveals && i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &type->fields[i];
@@ -57,8 +57,10 @@ static bool hide_cookies(json_t *json, const ProtobufCMessageDescriptor *type) {
         for (size_t at = 0; at < sizeof camel - 1 && (camel[at] = camel_next(&rest));)
             at++;
         const char *name = field->reserved2 ? field->reserved2 : camel; /* schema/descriptors.h */
-        if (header && strcasestr(header, "cookie") && may_be_secret(json_object_get(json, name)))
-            changed |= !json_object_set_new(json, name, json_string(NOTE_HIDDEN));
+        const bool is_secret = secrets_is_name(field->name) ||
+                               (header && secrets_is_name_bytes(header, strcspn(header, ":")));
+        if (is_secret && may_be_secret(json_object_get(json, name)))
+            changed |= !json_object_set_new(json, name, json_string(SECRETS_HIDDEN));
     }
     return changed;
 }
@@ -67,9 +69,9 @@ static bool hide_cookies(json_t *json, const ProtobufCMessageDescriptor *type) {
 static void write_json(struct buffer *out, const char *text,
                        const ProtobufCMessageDescriptor *type) {
     json_t *json = json_loads(text, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
-    const bool has_cookies = hide_cookies(json, type);
+    const bool has_secrets = hide_fields(json, type);
     char *hidden =
-        hide_members(json) || has_cookies ? ctl_must(json_dumps(json, JSON_COMPACT)) : NULL;
+        hide_members(json) || has_secrets ? ctl_must(json_dumps(json, JSON_COMPACT)) : NULL;
     buffer_add_text(out, hidden ? hidden : json || reveals ? text : "(--all shows this value)");
     free(hidden);
     json_decref(json);
@@ -81,7 +83,7 @@ void replay_write_row(struct buffer *out, const char *json) {
 
 void replay_write_key(struct buffer *out, const struct schema_table *table, const char *text) {
     for (uint32_t i = 0; i < table->key_count; i++)
-        text = hides(table->key[i]->name) ? NOTE_HIDDEN : text;
+        text = hides(table->key[i]->name) ? SECRETS_HIDDEN : text;
     buffer_add_text(out, text);
 }
 
@@ -146,7 +148,7 @@ void replay_write_caller(struct buffer *out, const char *caller, size_t length_b
     for (at++; at < end; at += strlen(at) + 1) {
         const char *name = at;
         at += strlen(at) + 1;
-        buffer_printf(out, "; %s=%s", name, hides(name) ? NOTE_HIDDEN : at);
+        buffer_printf(out, "; %s=%s", name, hides(name) ? SECRETS_HIDDEN : at);
     }
 }
 
@@ -199,7 +201,7 @@ static void write_part(struct buffer *out, const struct schema_part *part, const
         return;
     }
     if (hides(field->name)) {
-        buffer_add_text(out, NOTE_HIDDEN);
+        buffer_add_text(out, SECRETS_HIDDEN);
         return;
     }
     switch (field->kind) {
@@ -239,7 +241,7 @@ static void write_member(struct buffer *out, const char *name, json_t *value) {
     (void)hide_members(value);
     char *text = value ? ctl_must(json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY)) : NULL;
     buffer_add_text(out, !text                                 ? "unset"
-                         : hides(name) && may_be_secret(value) ? NOTE_HIDDEN
+                         : hides(name) && may_be_secret(value) ? SECRETS_HIDDEN
                                                                : text);
     free(text);
 }

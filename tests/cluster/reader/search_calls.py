@@ -27,9 +27,14 @@ message Seat {
 }
 message Login { string name = 1; string password = 2; bytes api_token = 3; repeated sint64 numbers = 4; }
 message Job { uint64 id = 1; string text = 2; repeated Login logins = 3; string visit = 4 [(maroon.header) = "Cookie:visit"]; }
+message Session {
+  string visit = 1 [(maroon.header) = "X-Api-Key"]; map<string, string> headers = 2; Login credentials = 3; uint64 tokens = 4;
+}
+message User { option (maroon.table) = {key: "id"}; uint64 id = 1; string password_hash = 2; }
 message None {}
 service Desk {
   rpc Put(Job) returns (None) { ANYONE }
+  rpc Open(Session) returns (Session) { ANYONE }
   rpc Drop(Job) returns (None) { ANYONE }
   rpc Book(Seat) returns (None) { ANYONE }
   rpc Fail(Job) returns (None) { ANYONE }
@@ -51,6 +56,11 @@ enum mrn_code desk_put(ARGUMENTS) {
         ticket.text = job->text;
         desk_ticket_save(&ticket);
     }
+    return MRN_CODE_OK;
+}
+enum mrn_code desk_open(const struct desk_session *request, struct desk_session *response) {
+    desk_user_save(&(struct desk_user){.id = 1, .password_hash = request->visit});
+    *response = *request;
     return MRN_CODE_OK;
 }
 enum mrn_code desk_drop(ARGUMENTS) { desk_ticket_delete(job->id); return MRN_CODE_OK; }
@@ -168,6 +178,12 @@ def check_secrets(desk):
     answer = http.request(desk.solo.address, f"/{DESK}/Put", "POST", unordered, {"content-type": "application/proto"})
     assert desk.history(answer.headers["maroon-tx-id"])[0]["request"] == {"id": "21", "text": "b", "logins": [], "visit": ""}
     assert "request" not in desk.history(desk.call("Put", {"id": 20, "text": "x" * 5000}))[0]
+
+    session = {"visit": SECRET, "headers": {"Accept": "*/*", "Authorization": SECRET}, "credentials": {"name": SECRET}, "tokens": "7"}
+    step, row, end = desk.history(desk.call("Open", session))
+    shown = {"visit": "(hidden)", "headers": {"Accept": "*/*", "Authorization": "(hidden)"}, "tokens": "7"}
+    assert step["request"] == shown and end["response"] == {**shown, "credentials": "(hidden)"}, (step, end)
+    assert row["row"] == {"id": "1", "passwordHash": "(hidden)"}, row
 
 
 def check_failing(desk):
