@@ -2,8 +2,10 @@
 // Compiles test/**/*.test.ts into build/test, and runs the result with `node --test`.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
-import { BuildError, esbuildErrors, listFiles, loadEsbuild, readManifest } from "./project.mjs";
+import { pathToFileURL } from "node:url";
+import { BuildError, esbuildErrors, listFiles, loadEsbuild, readManifest, WORKER } from "./project.mjs";
 import { checkTypes } from "./types.mjs";
+import { commonJsNames } from "./worker.mjs";
 
 const CONFIG = "test/tsconfig.json";
 const OUTPUT = "build/test";
@@ -42,6 +44,7 @@ export async function runTests(pattern) {
       platform: "node",
       format: "esm",
       target: "node18",
+      ...commonJsNames(JSON.stringify(pathToFileURL(WORKER))),
       sourcemap: "inline",
       logLevel: "silent",
     })

@@ -18,6 +18,19 @@ if (import.meta.url.endsWith("?mapped")) {
 }`;
 
 /**
+ * Returns the esbuild options that provide `require`, `__dirname` and `__filename`. The types of Node.js declare them,
+ * but an ES module has none. A source that declares one of these names keeps its own.
+ * @param {string} url an expression for the URL of the worker's file
+ */
+export function commonJsNames(url) {
+  const js = `import { createRequire as $createRequire } from "node:module";
+import { dirname as $dirname } from "node:path";
+import { fileURLToPath as $fileURLToPath } from "node:url";
+const $workerFile = $fileURLToPath(${url}), $workerDirectory = $dirname($workerFile), require = $createRequire($workerFile);`;
+  return { banner: { js }, define: { __filename: "$workerFile", __dirname: "$workerDirectory" } };
+}
+
+/**
  * Returns the worker's code, or undefined if the schema has no actions.
  * @param {import("./project.mjs").Manifest} manifest
  */
@@ -35,6 +48,7 @@ export async function bundleWorker(manifest) {
       platform: "node",
       format: "esm",
       target: "node18",
+      ...commonJsNames("import.meta.url"),
       sourcemap: "inline",
       sourcesContent: false,
       plugins: [refuseImports("gen/index.ts", ONLY_IN_NODES)],

@@ -5,6 +5,7 @@ import { Code, Failure } from "./common";
 import type { Layout, Method } from "./layout";
 import { receivePatch } from "./patches";
 import { encodeMessage } from "./protobuf";
+import { convertResult } from "./results";
 
 /** From the least to the most safe to repeat. */
 export const IDEMPOTENCY_LEVELS = ["NONE", "IDEMPOTENT", "NO_SIDE_EFFECTS"] as const;
@@ -45,7 +46,8 @@ export async function attempt(layout: Layout, { method, run }: Action, request: 
   }
   try {
     const { form, fields } = layout.messages[method.response]!;
-    return { outcome: "done", response: encodeMessage(layout, method.response, form === "plain" && fields.length === 0 ? {} : value) };
+    const result = form === "plain" && fields.length === 0 ? {} : convertResult(layout, method.response, value);
+    return { outcome: "done", response: encodeMessage(layout, method.response, result) };
   } catch (error) {
     return { outcome: "unusable", error };
   }

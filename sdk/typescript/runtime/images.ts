@@ -119,7 +119,7 @@ export function check(condition: boolean, path: string, wanted: string, value: u
   if (!condition) throw new TypeError(`${path}: expected ${wanted}, got ${inspect(value, { depth: 0, maxStringLength: 40 })}`);
 }
 
-function isObject(value: unknown): value is Properties {
+export function isObject(value: unknown): value is Properties {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 

@@ -5,6 +5,8 @@ import type { Init } from "./common";
 import type { Caller } from "./identity";
 import type { Method } from "./layout";
 
+export type { JsonObject, JsonValue } from "./common";
+
 export interface CallOptions {
   /** The call's idempotency key, of up to 64 bytes. */
   key?: string;

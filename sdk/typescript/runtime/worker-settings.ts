@@ -3,13 +3,17 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { inspect } from "node:util";
+import { maskSecrets } from "./secrets";
 
 const POLL_MS = 1000;
-const SECRET_NAME = /KEY|SECRET|TOKEN|PASSWORD/i;
-const MASKED_LEAST_LENGTH = 8;
+/** Control characters, except for the line break before a stack frame. */
+const UNPRINTABLE = /(?!\n {4,}at )[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
+/** An error may quote a client's text, which must not start an entry or control a terminal. */
 export function log(text: string, error?: unknown): void {
-  process.stderr.write(`worker: ${text}${error === undefined ? "" : `: ${inspect(error)}`}\n`);
+  const escape = (character: string) => (character === "\n" ? "\\n" : `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  const entry = error === undefined ? text : `${text}: ${inspect(error)}`;
+  process.stderr.write(`worker: ${maskSecrets(entry).replace(UNPRINTABLE, escape)}\n`);
 }
 
 export function listenAddress(): { host: string | undefined; port: number } {
@@ -73,12 +77,4 @@ export function followCertificate(use: (certificate: { cert: string; key: string
   const paths = [process.env["MAROON_WORKER_TLS_CERT"], process.env["MAROON_WORKER_TLS_KEY"]].flatMap((path) => path || []);
   if (paths.length === 1) throw new Error("set both MAROON_WORKER_TLS_CERT and MAROON_WORKER_TLS_KEY, or neither");
   if (paths.length === 2) follow(paths, (cert, key) => use({ cert, key }));
-}
-
-/** Nodes store error messages, and libraries may quote a credential in one. */
-export function maskSecrets(text: string): string {
-  for (const [name, value = ""] of Object.entries(process.env)) {
-    if (SECRET_NAME.test(name) && value.length >= MASKED_LEAST_LENGTH) text = text.replaceAll(value, "***");
-  }
-  return text;
 }

@@ -2,6 +2,7 @@
 //
 // A gateway sends a request's body only after 100 Continue, and an action starts only after the whole body.
 // Until then, a worker may close a connection or exit without leaving any call in doubt.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { Buffer } from "node:buffer";
 import * as http from "node:http";
 import * as https from "node:https";
@@ -15,9 +16,11 @@ import { type Action, attempt, IDEMPOTENCY_LEVELS, type Project, type Result } f
 import { Code } from "./common";
 import { Caller } from "./identity";
 import { decodeMessage } from "./protobuf";
+import { toJsonValue } from "./results";
 import type { RouteContextOf } from "./route-actions";
+import { knownSecretsMasker, maskSecrets } from "./secrets";
 import { connectApp, nameOfCode } from "./worker-app";
-import { followCertificate, followSecrets, listenAddress, log, maskSecrets } from "./worker-settings";
+import { followCertificate, followSecrets, listenAddress, log } from "./worker-settings";
 import { inTrace, traceFetches, traceOf } from "./worker-tracing";
 
 /** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
@@ -27,6 +30,8 @@ const MESSAGE_MAX_LENGTH = 500;
 /** As for a method, because a route action may pass a method's failure on. */
 const ROUTE_MESSAGE_MAX_LENGTH = 1024;
 const TIMEOUT_MAX_MS = 600_000;
+/** After an uncaught exception, attempts get this long to end normally. */
+const GRACE_MS = 5000;
 const LISTEN_BACKLOG = 4096;
 /** The status that the Connect protocol gives to each code. */
 const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
@@ -55,6 +60,17 @@ function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code
   return { code: Code.Internal, message: `the action ${result.outcome === "unusable" ? "returned an invalid result:" : "threw"} ${summary}` };
 }
 
+/** A body may give its client a link with a token on purpose, so only the worker's own secrets are masked. */
+function bodyText(body: unknown): string {
+  const mask = knownSecretsMasker();
+  try {
+    return JSON.stringify(body, (key, value) => (typeof value === "string" ? mask(value) : toJsonValue(key, value))) ?? "";
+  } catch (error) {
+    log("leaves out the body of a Failure", error);
+    return "";
+  }
+}
+
 class Worker {
   private readonly actions: Map<string, Action>;
   private readonly isAuthorized = followSecrets();
@@ -63,7 +79,10 @@ class Worker {
   private readonly firstUseMs = new WeakMap<Socket, number>();
   /** Requests whose gateways wait for a response. */
   private openCount = 0;
-  private draining = false;
+  private accepting = true;
+  private exitsWhenIdle = false;
+  /** Gives up the attempt that started the running callback. */
+  private readonly abandon = new AsyncLocalStorage<(error: unknown) => void>();
 
   constructor(private readonly project: Project) {
     this.actions = new Map(project.actions.map((action) => [action.name, action]));
@@ -89,13 +108,33 @@ class Worker {
   /** Stops listening, and exits when the attempts in flight have ended. */
   drain(): void {
     if (this.openCount > 0) log(`waits for ${this.openCount} attempts to end`);
-    this.draining = true;
+    this.accepting = false;
+    this.exitsWhenIdle = true;
     this.server.close();
     this.exitIfDrained();
   }
 
+  /**
+   * An uncaught exception may have broken shared state, such as a connection, so the worker exits to be restarted.
+   * Exiting at once would put all attempts in doubt, and draining would let one long attempt stop all actions.
+   */
+  restartAfter(error: unknown): void {
+    const abandon = this.abandon.getStore();
+    setTimeout(() => abandon?.(error), GRACE_MS);
+    if (this.exitsWhenIdle) return;
+
+    this.accepting = false;
+    this.exitsWhenIdle = true;
+    setTimeout(() => (this.accepting = this.server.listening), GRACE_MS);
+    setTimeout(() => this.drain(), TIMEOUT_MAX_MS); // A busy worker may never be idle.
+    this.exitIfDrained();
+  }
+
   private exitIfDrained(): void {
-    if (this.draining && this.openCount === 0) process.stderr.write("", () => process.exit());
+    if (!this.exitsWhenIdle || this.openCount > 0) return;
+    this.accepting = false;
+    this.server.close();
+    process.stderr.write("", () => process.exit());
   }
 
   /** Decides by the headers alone. The URL may have a prefix. */
@@ -105,7 +144,7 @@ class Worker {
     if (!this.isAuthorized(headers.authorization ?? "")) {
       return notStarted(Code.Unauthenticated, "the worker does not accept the secret; check `header = Authorization: Bearer ...`");
     }
-    if (this.draining) return notStarted(Code.Unavailable, "the worker is stopping");
+    if (!this.accepting) return notStarted(Code.Unavailable, "the worker is stopping");
     const [version, idempotency] = String(headers["maroon-action"]).split(" ");
     const level = IDEMPOTENCY_LEVELS.findIndex((name) => name === idempotency);
     const isRoute = idempotency === "ROUTE";
@@ -139,7 +178,15 @@ class Worker {
     });
     if (request.headers.expect !== undefined) response.writeContinue();
     const body = await readBody(request);
-    if (body !== undefined) this.respond(response, await this.run(admitted, body, this.contextOf(admitted, request, abort.signal)));
+    if (body === undefined) return;
+
+    const abandon = (error: unknown) => {
+      if (response.writableEnded) return;
+      this.respond(response, { outcome: "unknown", error });
+      abort.abort();
+    };
+    const result = await this.abandon.run(abandon, () => this.run(admitted, body, this.contextOf(admitted, request, abort.signal)));
+    if (!response.writableEnded) this.respond(response, result);
   }
 
   private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context | RouteContextOf<object> {
@@ -168,13 +215,13 @@ class Worker {
   private respond(response: http.ServerResponse, result: Result | Refusal): void {
     const ageMs = performance.now() - this.firstUseMs.get(response.req.socket)!;
     const send = (status: number, type: string, body: Buffer) => {
-      const closing = this.draining || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
+      const closing = !this.accepting || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
       response.writeHead(status, { "Content-Type": type, "Content-Length": body.length, "Maroon-Outcome": result.outcome, ...closing });
       response.end(body);
     };
     if (result.outcome === "done") return send(200, "application/proto", result.response);
     const { code, message, status, body } = errorOf(result);
-    const own = status === undefined && body === undefined ? {} : { http: { status: status ?? 0, body: JSON.stringify(body) ?? "" } };
+    const own = status === undefined && body === undefined ? {} : { http: { status: status ?? 0, body: bodyText(body) } };
     const maxLength = String(response.req.headers["maroon-action"]).endsWith(" ROUTE") ? ROUTE_MESSAGE_MAX_LENGTH : MESSAGE_MAX_LENGTH;
     // Passing through UTF-8 replaces half a surrogate pair, which is not valid in JSON.
     const text = Buffer.from(maskSecrets(String(message)).slice(0, maxLength)).toString();
@@ -204,8 +251,8 @@ export function serve(project: Project): void {
   process.stderr.on("error", () => undefined); // Logging that error would cause another.
   process.on("unhandledRejection", (error) => log("unhandled rejection", error));
   process.on("uncaughtException", (error) => {
-    log("stops after an uncaught exception", error);
+    log("exits when idle, after an uncaught exception", error);
     process.exitCode = 1;
-    worker.drain();
+    worker.restartAfter(error);
   });
 }

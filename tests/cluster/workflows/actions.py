@@ -110,7 +110,9 @@ def follows_the_table(site):
     site.expect(names, [cell for cells in TABLE.values() for cell in cells])
     reason = site.held()["once ('throw', 'ok')"]
     assert "not IDEMPOTENT" in reason and "threw Error: throw with ***" in reason, reason
-    assert re.search(r"src/actions\.ts:\d+", site.worker.log_path.read_text()), "stacks name the source"
+    log = site.worker.log_path.read_text()
+    assert re.search(r"src/actions\.ts:\d+", log), "stacks name the source"
+    assert r"***\nworker: forged \u001b[2J" in log and payout.TOKEN not in log, log
 
 
 def an_operator_retries(site):
@@ -172,6 +174,20 @@ def survives_an_uncaught_exception(site):
     site.start_worker()
 
 
+def serves_until_it_can_restart(site):
+    """The attempt whose callback threw never ends by itself, and a long one is in flight."""
+    site.begin("bystander", "once", "slow")
+    site.wait_requested(["bystander"])
+    site.begin("stuck", "once", "stuck")
+    site.expect(["stuck"], [("held", 1, 0)])
+    assert "ENOENT" in site.held()["stuck"] and "dist/missing" in site.worker.log_path.read_text()
+    site.expect(site.begin_each("after stuck"), [("ok", 1, 1)] * 3)
+    site.provider.release()
+    site.expect(["bystander"], [("ok", 1, 1)])
+    assert site.worker.popen.wait(60) == 1
+    site.start_worker()
+
+
 def is_killed(site, victim):
     names = site.begin_each(f"{victim.name} before", "hang", "ok") + site.begin_each(f"{victim.name} after", "commit hang", "ok")
     site.wait_requested(names)
@@ -198,7 +214,7 @@ def is_restored(site):
 def table(cluster):
     site = Site(cluster)
     for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out, dies_while_blocked,
-                  survives_an_uncaught_exception):
+                  survives_an_uncaught_exception, serves_until_it_can_restart):
         check(site)
     is_killed(site, site.worker)
     is_killed(site, site.solo.gateway)

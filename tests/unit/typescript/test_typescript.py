@@ -66,10 +66,12 @@ class Case(unittest.TestCase):
 
 
 class Sdk(Case):
-    def run_project(self, name):
+    def run_project(self, name, *fixtures):
         project = self.create(name)
         (project / f"test/{name}.test.ts").unlink()
         shutil.copytree(HERE / name, project, dirs_exist_ok=True)
+        for fixture in fixtures:
+            shutil.copy(fixture, project / "test")
         self.assertRegex(self.check(project, CTL, "app", "test"), r"pass [1-9]")
         return project
 
@@ -103,7 +105,7 @@ class Sdk(Case):
             self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
 
     def test_actions(self):
-        self.run_project("acting")
+        self.run_project("acting", HERE.parent / "common/secrets.tsv")
 
     def test_libraries(self):
         self.run_project("libraries")

@@ -1,4 +1,5 @@
-import { Code, type Context, Failure, type Script } from "../gen/actions";
+/* eslint-disable @typescript-eslint/no-require-imports -- actions may use require */
+import { Code, type Context, Failure, type JsonObject, type JsonValue, type Receipt, type Script } from "../gen/actions";
 
 const attemptsByKey = new Map<string, number>();
 
@@ -12,3 +13,10 @@ function act({ steps }: Script, { key }: Context) {
 }
 
 export { act as plainAct, act as read, act as safeAct };
+
+export const charge = (reply: JsonValue) => reply as unknown as Receipt;
+
+export function inspect() {
+  const file = require("node:path").relative(`${__dirname}/..`, __filename);
+  return { file, cut: "\u{1f914}".slice(0, 1), time: new Date(0), big: 1n, ratio: NaN } as unknown as JsonObject;
+}

@@ -35,3 +35,25 @@ test("actions run only on request", async (t) => {
   const call = await app.run.begin({ action: "plain", steps: ["ok"] });
   assert.equal(await call.waits(), true);
 });
+
+test("an action may return a provider's JSON", async (t) => {
+  const { app } = await start(t, { actions: true });
+  const empty = { cents: 0n, reports: [], rates: new Map() };
+  assert.deepEqual(await app.buy({ detail: null, cents: null, reports: null, rates: null, time: null, extra: null }), { ...empty, extra: null });
+  assert.deepEqual(
+    await app.buy({ cents: 5, reports: [{ attempts: "2", other: 1 }], rates: { 1: "0.5", 2: null }, time: "1970-01-01T01:00:01+01:00", other: 1 }),
+    { cents: 5n, reports: [{ attempts: 2 }], rates: new Map([[1, 0.5]]), time: new Date(1000) },
+  );
+});
+
+for (const reply of [{ cents: 2 ** 53 }, { cents: 1.5 }, { cents: "" }, { time: "2030-01-01T00:00:00" }, { reports: [null] }, null]) {
+  test(`the result ${JSON.stringify(reply)} is invalid`, async (t) => {
+    const { app } = await start(t, { actions: true });
+    await assert.rejects(app.buy(reply), /would hold/);
+  });
+}
+
+test("actions have the names of CommonJS, and a Struct takes what JSON does", async (t) => {
+  const { app } = await start(t, { actions: true });
+  assert.deepEqual(await app.locate({}), { file: "dist/worker.mjs", cut: "\ufffd", time: "1970-01-01T00:00:00.000Z", big: "1", ratio: null });
+});
