@@ -93,6 +93,11 @@ def transactions(site, changed):
     private = site.call("Buy", sku="tea", count=1, password="sesame")
     assert (text := site.replay(private)).count('"password":"(hidden)"') == 3 and "sesame" not in text, text
     assert site.replay(private, "--all").count("sesame") == 3
+    garbling = version(site.solo.cluster, "garbling")
+    save = "stall_order_insert(response);"
+    (garbling / "stall.c").write_text((garbling / "stall.c").read_text().replace(save, f"response->password[0] &= ~32; {save}"))
+    text = maroonctl.output("app", "replay", garbling, admin=site.solo.admin, status=1)
+    assert f"first {private}: (hidden) -> (hidden)" in text, text
     expect(site.replay(site.call("Audit", sku="tea", id=7)), 'scan stall.Order by_sku, sku "tea", from id 7, descending', '{*(hidden)',
            '{"id":"1"', "no more rows", 'scan stall.Order by_sku, sku "tea"', "counts or skips 2 rows", 'end ok {"id":"2",*"count":3')
     expect(site.replay(site.call("Audit", sku="mate")), "scan", "no rows")
