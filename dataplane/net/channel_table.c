@@ -311,9 +311,13 @@ void channel_hello_taken(struct net_sessions *s, struct net_peer *peer, uint8_t 
         all->due_us = 0;
     binding->securable = securable;
     binding->plaintext_us = all->now_us;
-    if (!renewed)
+
+    /* A process without an identity cannot have made our channel: the handshake was relayed from another. */
+    const bool lacks_keys = !securable && binding->encrypts;
+    if (!renewed && !lacks_keys)
         return;
-    /* A restart in permissive mode. If the HELLO was forged or late, the next encrypted HELLO of the real
+
+    /* Return to plaintext. If the HELLO was forged or late, the next encrypted HELLO of the real
      * process attaches its channel again. */
     detach(s, peer);
     binding->encrypts = false;

@@ -79,7 +79,7 @@ executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, n
 test('sim_channels', sim_channels, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--all-faults'])
 # Seeds that have failed.
 foreach name, seed : {'rollback_in_handshake': '553000555', 'abandoned_session': '552000969', 'narrow_path': '551000078',
-    'abandoned_channel': '771007196'}
+    'abandoned_channel': '771007196', 'reflected_handshake': '771023451'}
   test('sim_channels_' + name, sim_channels, suite: 'sim', timeout: 60, args: ['--seed', seed])
 endforeach
 
