@@ -63,8 +63,9 @@ struct snapshot {
     uint64_t store_reads;                    /* of the key, before */
     struct dump_show show;
     uint8_t peer;
-    uint8_t giver;    /* peer whose snapshot was restored last; WIRE_NODES_MAX: none */
-    bool peer_chosen; /* for this round of the sources */
+    uint8_t giver; /* peer whose snapshot was restored last; WIRE_NODES_MAX: none */
+    uint8_t first_peer;
+    uint32_t asked[FETCH_SOURCE_COUNT]; /* in this round, a bit for each peer */
     uint32_t attempts;
     int fd;
     char fetch_path[PATH_BYTES];
@@ -325,7 +326,7 @@ static void fetch_file_drop(struct snapshot *snapshot) {
 static void fetch_again(struct snapshot *snapshot) {
     fetch_file_drop(snapshot);
     memset(snapshot->tried, 0, sizeof snapshot->tried);
-    snapshot->peer_chosen = false;
+    memset(snapshot->asked, 0, sizeof snapshot->asked);
     uint32_t shift = snapshot->attempts < 8 ? snapshot->attempts : 8;
     uint64_t delay_ms = (uint64_t)BACKOFF_FIRST_MS << shift;
     snapshot->attempts++;
@@ -368,7 +369,7 @@ static void fetch_done(void *context, const struct http_answer *answer) {
         mrn_log_warning("snapshot_not_fetched", "peer=%u status=%ld error=%s message=%s",
                         snapshot->peer, answer->status, mrn_error_name(answer->error),
                         mrn_log_quote(answer->text));
-        fetch_again(snapshot);
+        fetch_begin(snapshot);
         return;
     }
     close(snapshot->fd);
@@ -383,17 +384,21 @@ static bool speaks(const struct snapshot *snapshot, uint8_t node) {
     return !setup->speaks || setup->speaks(setup->context, node);
 }
 
-/* Moves on to the next peer that has an admin address; false when there is none. At first to one
- * that speaks: one that stands still takes the call, and lets it wait. */
-static bool next_peer(struct snapshot *snapshot) {
+/* Chooses a peer that this round has not asked for `source`; false if none is left. A stalled peer
+ * accepts a request and lets it wait, so silent peers come last. The first round asks one only if it has
+ * asked no other. */
+static bool next_peer(struct snapshot *snapshot, enum fetch_source source) {
     const struct control_config *config = snapshot->setup.config;
     const struct arbiter_member *members = arbiter_members(snapshot->setup.arbiter);
-    for (uint32_t turn = snapshot->attempts > 0; turn < 2; turn++)
-        for (uint8_t i = 1; i <= WIRE_NODES_MAX; i++) {
-            uint8_t peer = (uint8_t)((snapshot->peer + i) % WIRE_NODES_MAX);
+    uint32_t *asked = &snapshot->asked[source];
+    const uint32_t turns = snapshot->attempts > 0 || !*asked ? 2 : 1;
+    for (uint32_t turn = 0; turn < turns; turn++)
+        for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
+            uint8_t peer = (uint8_t)((snapshot->first_peer + i) % WIRE_NODES_MAX);
             if (peer == config->node_index || !members[peer].admin[0] || members[peer].removed ||
-                (turn == 0 && !speaks(snapshot, peer)))
+                (*asked >> peer & 1) || (turn == 0 && !speaks(snapshot, peer)))
                 continue;
+            *asked |= 1u << peer;
             snapshot->peer = peer;
             return true;
         }
@@ -515,10 +520,9 @@ static void stretch_done(void *context, const struct http_answer *answer) {
             mrn_log_warning("log_range_not_fetched", "peer=%u status=%ld error=%s", snapshot->peer,
                             answer->status, mrn_error_name(answer->error));
         }
-        if (answer->error)
-            fetch_again(snapshot); /* from another peer */
-        else
-            fetch_begin(snapshot); /* the next source */
+        if (answer->error) /* don't wait for an unreachable peer twice in a round */
+            snapshot->asked[FETCH_PEER] |= 1u << snapshot->peer;
+        fetch_begin(snapshot);
         return;
     }
     snapshot->bootstrap.stage = SNAPSHOT_LEARNING;
@@ -554,16 +558,11 @@ void snapshot_learned(struct snapshot *snapshot, const struct mailbox_up *messag
 
 /* ---- which source ---- */
 
-/* GET from the next peer, into a file. */
+/* GET from the chosen peer, into a file. */
 static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     const struct arbiter_member *members = arbiter_members(snapshot->setup.arbiter);
     char path[64];
     bool stretch = source == FETCH_STRETCH;
-    if (!snapshot->peer_chosen && !(snapshot->peer_chosen = next_peer(snapshot))) {
-        mrn_log_warning("snapshot_no_peer", "needed_seq=%" PRIu64, snapshot->bootstrap.needed_seq);
-        fetch_again(snapshot);
-        return;
-    }
     snprintf(path, sizeof path, "/v1/%s=%" PRIu64,
              stretch ? "stretch?after" : "snapshot?poll=1&newer_than",
              snapshot->bootstrap.needed_seq);
@@ -586,7 +585,7 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
                            members[snapshot->peer].admin, path, &options)) {
         mrn_log_warning("snapshot_not_fetched", "peer=%u path=%s", snapshot->peer,
                         mrn_log_quote(snapshot->fetch_path));
-        fetch_again(snapshot);
+        fetch_begin(snapshot);
         return;
     }
     snapshot->bootstrap.stage = stretch ? SNAPSHOT_STRETCH : SNAPSHOT_PEER;
@@ -610,15 +609,25 @@ static void fetch_begin(void *context) {
     struct snapshot *snapshot = context;
     const enum fetch_source *order = snapshot->bootstrap.needed_seq ? with_state : without;
     fetch_file_drop(snapshot);
-    for (uint32_t i = 0; i < FETCH_SOURCE_COUNT; i++)
-        if (!snapshot->tried[order[i]] && may_try(snapshot, order[i])) {
-            snapshot->tried[order[i]] = true;
-            if (order[i] == FETCH_STORE)
-                store_begin(snapshot);
-            else
-                peer_begin(snapshot, order[i]);
+    for (uint32_t i = 0; i < FETCH_SOURCE_COUNT; i++) {
+        const enum fetch_source source = order[i];
+        if (snapshot->tried[source] || !may_try(snapshot, source))
+            continue;
+        if (source == FETCH_STORE) {
+            snapshot->tried[source] = true;
+            store_begin(snapshot);
             return;
         }
+        if (next_peer(snapshot, source)) {
+            /* Without journals, only the peer that gave the snapshot has kept what follows it. */
+            snapshot->tried[source] = source == FETCH_STRETCH && !snapshot->setup.config->durable;
+            peer_begin(snapshot, source);
+            return;
+        }
+    }
+
+    if (!snapshot->asked[FETCH_PEER])
+        mrn_log_warning("snapshot_no_peer", "needed_seq=%" PRIu64, snapshot->bootstrap.needed_seq);
     fetch_again(snapshot);
 }
 
@@ -633,13 +642,12 @@ void snapshot_needed(struct snapshot *snapshot, const struct mailbox_up *message
     /* A stretch was taken and nothing of it executed: no more of the same. */
     if (snapshot->bootstrap.stretches && snapshot->stretched_seq == message->seq)
         snapshot->tried[FETCH_STRETCH] = true;
-    snapshot->peer_chosen = false;
+    memset(snapshot->asked, 0, sizeof snapshot->asked);
     snapshot->bootstrap.since_ns = loop_now_ns(snapshot->setup.loop);
-    /* next_peer goes one further, so start one before the peer that was named. */
     uint8_t first = message->peer < WIRE_NODES_MAX ? message->peer : 0;
     if (may_try(snapshot, FETCH_STRETCH) && !config->durable)
         first = snapshot->giver;
-    snapshot->peer = (uint8_t)((first + WIRE_NODES_MAX - 1) % WIRE_NODES_MAX);
+    snapshot->peer = snapshot->first_peer = first;
     mrn_log_info("snapshot_needed", "newer_than=%" PRIu64 " peer=%d", message->seq,
                  message->peer < WIRE_NODES_MAX ? (int)message->peer : -1);
     fetch_begin(snapshot);
@@ -657,7 +665,7 @@ void snapshot_restored(struct snapshot *snapshot, const struct mailbox_up *messa
         mrn_log_warning("snapshot_refused", "from=%s error=%s", mrn_log_quote(from),
                         mrn_error_name(message->error));
         snapshot->bootstrap.failures++;
-        fetch_again(snapshot);
+        fetch_begin(snapshot);
         return;
     }
     if (of_store)

@@ -15,8 +15,8 @@
  * that source over. A peer that does not answer is passed over at once.
  *
  * A node that has nothing begins with the store, which costs the peers nothing; what came after the
- * dump lies in their journals. After the last source it begins anew, with the next peer, after a
- * while.
+ * dump lies in their journals. Every peer is asked before the next source is tried. After the last
+ * source, the node backs off and starts over.
  *
  * What a file holds is the dataplane's affair: it writes, checks and loads it.
  * Threads: the loop's. */

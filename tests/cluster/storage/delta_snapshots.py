@@ -204,6 +204,25 @@ def check_truncated_journal(node, store):
     assert "snapshot_damaged" not in node.last_run(), node.last_run()
 
 
+def check_dump_replaces_delta(node):
+    """With an intact full file, the node has some state, so it looks for a peer before it tries the store."""
+    last_segments = {}  # when each full file was first seen
+
+    def journal_starts_after_full_file():
+        fill(node.address, 300000)
+        node.ctl("dump", "now")
+        full, segments = node.files()[0], sorted(node.data.glob("journal/segment-*"))
+        return segments[0] > last_segments.setdefault(full, segments[-1])
+    fill(node.address, 2 * FILL_BYTES)
+    wait_until(journal_starts_after_full_file, 240, "only deltas and dumps have some epochs", alive=[node.node])
+    node.deposit()
+    node.node.kill()
+    with open(node.files()[1], "r+b") as delta:
+        delta.write(bytes(HEAD_BYTES))
+    node.start()
+    assert "dump_fetched" in node.last_run() and re.search("snapshot_needed newer_than=[1-9]", node.last_run()), node.last_run()
+
+
 def repair_from_peer(cluster):
     """The damaged node keeps its journal, so it forms a quorum with one other node, which a rebuilt node cannot."""
     cluster.start(etcd=1, node_keys={**c.CALM, "durability": "disk", **SHORT_JOURNAL})
@@ -273,6 +292,7 @@ def delta_snapshots(cluster):
     store.mkdir()
     node = Node(cluster, "truncated", "--store-url", f"dir:{store}", "--dump-interval-s", 0, *c.flags(SHORT_JOURNAL))
     check_truncated_journal(node, store)
+    check_dump_replaces_delta(node)
 
 
 if __name__ == "__main__":

@@ -157,9 +157,14 @@ static void test_a_stretch_that_cannot_be_taken_is_followed_by_the_next_source(v
     need(10, 2);
     expect(MAILBOX_DOWN_LEARN, 2);
     learned(MRN_ERR_MISMATCH, 10);
-    expect(MAILBOX_DOWN_SNAPSHOT_RESTORE, 2); /* without being asked again */
+    expect(MAILBOX_DOWN_LEARN, 1); /* without being asked again */
+    learned(MRN_ERR_MISMATCH, 10);
+    expect(MAILBOX_DOWN_SNAPSHOT_RESTORE, 2);
     restored(MRN_ERR_CORRUPT, 0);
-    expect(MAILBOX_DOWN_LEARN, 1); /* another peer, all its sources */
+    expect(MAILBOX_DOWN_SNAPSHOT_RESTORE, 1);
+    restored(MRN_ERR_CORRUPT, 0);
+    assert_int_equal(stage(), SNAPSHOT_WAITING);
+    expect(MAILBOX_DOWN_LEARN, 2); /* the next round */
     learned(MRN_ERR_CORRUPT, 15);  /* torn, but some of it was good */
     assert_int_equal(stage(), SNAPSHOT_IDLE);
     need(15, 2);
