@@ -82,14 +82,21 @@ static void look_memory(const struct system *system, const char *dir, bool two,
                         struct groups *ret) {
     static char text[8192];
     uint64_t most = number(system, dir, two ? "memory.max" : "memory.limit_in_bytes"), used = 0;
+    /* Version 2 throttles a group above memory.high. Version 1 reports the lowest limit of all
+     * ancestors, including those that a container cannot see. */
+    uint64_t other_limit = two ? number(system, dir, "memory.high") : GROUPS_NO_LIMIT;
+    if (!system_read(system, text, sizeof text, "%s/memory.stat", dir)) {
+        (void)system_field(text, two ? "anon " : "total_rss ", &used);
+        (void)system_field(text, "hierarchical_memory_limit ", &other_limit);
+    }
+    most = other_limit < most ? other_limit : most;
+
     if (most >= UINT64_C(1) << 60) /* version 1 writes no limit as a very large one */
         return;
     if (most <= ret->limit_bytes) { /* of equal limits, the outer one is shared by more processes */
         ret->limit_bytes = most;
         ret->limit_inode = inode_of(system, dir);
     }
-    if (!system_read(system, text, sizeof text, "%s/memory.stat", dir))
-        (void)system_field(text, two ? "anon " : "total_rss ", &used);
     uint64_t left = most > used ? most - used : 0;
     if (left >= ret->memory_bytes)
         return;

@@ -118,6 +118,17 @@ static void test_the_lowest_limit_names_the_cgroup(void **state) {
     run_in(root, "echo 4000 >g/pod/b/memory.max");
     groups_read_memory(&(struct system){root}, &second);
     assert_true(second.group_bytes == 4000 && second.group_id != first.group_id);
+
+    run_in(root, "echo 3000 >g/pod/memory.high && echo max >g/pod/b/memory.high");
+    groups_read_memory(&(struct system){root}, &second);
+    assert_true(second.group_bytes == 3000 && second.group_id == first.group_id);
+
+    run_in(root, "echo '1 0 0:1 /pod/a /g rw - cgroup none rw,memory' >proc/self/mountinfo && "
+                 "echo 9:memory:/pod/a >proc/self/cgroup && "
+                 "echo 9223372036854771712 >g/memory.limit_in_bytes && "
+                 "printf 'rss 1\\nhierarchical_memory_limit 2000\\n' >g/memory.stat");
+    groups_read_memory(&(struct system){root}, &second);
+    assert_int_equal(second.group_bytes, 2000);
     fixture_remove_dir(root);
 }
 
