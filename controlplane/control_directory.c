@@ -55,6 +55,12 @@ int control_directory_read_dump_key(struct control_config *config) {
         return 0;
     snprintf(path, sizeof path, "%s/dump.key", config->data_dir);
     int error = dump_signer_load(path, &signer);
+    if (error == MRN_ERR_CORRUPT && unlink(path) == 0) {
+        mrn_log_warning("file_damaged",
+                        "dir=%s file=dump.key using=\"a new key\" do=\"check the disk\"",
+                        mrn_log_quote(config->data_dir));
+        error = dump_signer_load(path, &signer);
+    }
     const char *why = error == MRN_ERR_IO ? strerror(errno) : "it is damaged";
     if (error)
         mrn_log_error("dump_key",

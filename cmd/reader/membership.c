@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/files.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/json_file.h"
 #include "maroon/error.h"
 
 #define MEMBERS_FILE "members.json"
@@ -59,7 +59,7 @@ bool membership_equal(const struct membership *a, const struct membership *b) {
 
 bool membership_load(const struct config *config, struct membership *ret_membership) {
     char *text;
-    if (files_read(config->data_dir, MEMBERS_FILE, FILE_MAX_BYTES, &text))
+    if (json_file_read(config->data_dir, MEMBERS_FILE, FILE_MAX_BYTES, &text))
         return false;
     json_t *json = json_loads(text, 0, NULL);
     const char *configured = json_string_value(json_object_get(json, "configured"));
@@ -91,8 +91,7 @@ int membership_save(const struct config *config, const struct membership *member
                   arbiter_json_number(membership->lineage.founding), "committedGeneration",
                   arbiter_json_number(membership->generation), "members", members);
     char *text = failed ? NULL : json_dumps(json, JSON_INDENT(1));
-    int error = text ? files_replace(config->data_dir, MEMBERS_FILE, text, strlen(text))
-                     : MRN_ERR_NO_MEMORY;
+    int error = text ? json_file_write(config->data_dir, MEMBERS_FILE, text) : MRN_ERR_NO_MEMORY;
     free(text);
     json_decref(json);
     return error;

@@ -15,9 +15,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/files.h"
 #include "common/log.h"
 #include "controlplane/arbiter/budget.h"
+#include "controlplane/arbiter/json_file.h"
 #include "maroon/error.h"
 #include "proto/retired.h"
 
@@ -69,9 +69,8 @@ static int save(const struct embedded *embedded) {
                   genesis ? json_loads(genesis, 0, NULL) : NULL, "config",
                   config ? json_loads(config, 0, NULL) : NULL, "ranges", ranges_json(embedded));
     char *text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
-    int error =
-        text ? files_replace(embedded->base.setup.config->data_dir, STATE_FILE, text, strlen(text))
-             : MRN_ERR_NO_MEMORY;
+    int error = text ? json_file_write(embedded->base.setup.config->data_dir, STATE_FILE, text)
+                     : MRN_ERR_NO_MEMORY;
     free(text);
     free(genesis);
     free(config);
@@ -129,7 +128,7 @@ static int load_root(struct embedded *embedded, const json_t *root) {
 
 static int load(struct embedded *embedded, const char *name) {
     char *text;
-    int error = files_read(embedded->base.setup.config->data_dir, name, STATE_MAX_BYTES, &text);
+    int error = json_file_read(embedded->base.setup.config->data_dir, name, STATE_MAX_BYTES, &text);
     if (error)
         return error;
     json_t *root = json_loads(text, JSON_REJECT_DUPLICATES, NULL);

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/files.h"
 #include "common/log.h"
 #include "controlplane/arbiter/arbiter_etcd.h"
+#include "controlplane/arbiter/json_file.h"
 #include "maroon/error.h"
 
 #define POLL_MS 200
@@ -51,7 +51,7 @@ void arbiter_note_removal(const struct arbiter *arbiter) {
     char *text =
         config->durable ? arbiter_encode_number("incarnation", arbiter->incarnation) : NULL;
     if (text)
-        (void)files_replace(config->data_dir, REMOVED_FILE, text, strlen(text)); /* logs errors */
+        (void)json_file_write(config->data_dir, REMOVED_FILE, text); /* logs errors */
     free(text);
 }
 
@@ -60,7 +60,7 @@ static bool removal_is_noted(const struct arbiter *arbiter) {
     uint64_t incarnation = 0;
     char *text;
     if (!config->durable ||
-        files_read(config->data_dir, REMOVED_FILE, REMOVED_FILE_MAX_BYTES, &text))
+        json_file_read(config->data_dir, REMOVED_FILE, REMOVED_FILE_MAX_BYTES, &text))
         return false;
     (void)arbiter_decode_number(text, "incarnation", &incarnation);
     free(text);

@@ -11,6 +11,7 @@
 
 #include "common/files.h"
 #include "common/log.h"
+#include "common/mirrored_file.h"
 #include "controlplane/arbiter/arbiter_embedded.h"
 #include "controlplane/arbiter/arbiter_etcd.h"
 #include "maroon/error.h"
@@ -327,6 +328,7 @@ static int import_directory(struct import *import, bool resumes) {
         error = arbiter_store_sign(import->config);
     if (error)
         return error;
+    (void)unlinkat(import->directory_fd, ARBITER_EMBEDDED_FILE MIRRORED_FILE_SUFFIX, 0);
     if (unlinkat(import->directory_fd, IMPORTING_FILE, 0) || fsync(import->directory_fd))
         return files_failed(import->config->data_dir, "remove " IMPORTING_FILE);
     mrn_log_info("arbiter_imported", "cluster_id=%" PRIx64 " term_base=%" PRIu64 " ranges=%" PRIu32,

@@ -6,40 +6,57 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/files.h"
 #include "common/log.h"
+#include "common/mirrored_file.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/json_file.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
 
 #define OWNER_FILE "owner.json"
 #define OWNER_FORMAT "maroon owner 1"
+#define NUMBER_BYTES 128
 
 /* ---- the store's number ---- */
 
+/* Releases up to 0.3.0 write and read only the first line. */
+static void format_number(uint64_t incarnation, uint64_t token, char ret_text[NUMBER_BYTES]) {
+    snprintf(ret_text, NUMBER_BYTES,
+             "incarnation %" PRIu64 " token %" PRIu64 "\ncheck %" PRIu64 "\n", incarnation, token,
+             incarnation ^ token);
+}
+
+static bool parse_number(const char *text, uint64_t *ret_incarnation, uint64_t *ret_token) {
+    return sscanf(text, "incarnation %" SCNu64 " token %" SCNu64, ret_incarnation, ret_token) ==
+               2 &&
+           *ret_incarnation && *ret_token;
+}
+
+static bool number_is_intact(const char *text) {
+    char expected[NUMBER_BYTES];
+    uint64_t incarnation, token;
+    if (!parse_number(text, &incarnation, &token))
+        return false;
+    format_number(incarnation, token, expected);
+    const size_t length = strlen(text);
+    return text[length - 1] == '\n' && !strncmp(text, expected, length);
+}
+
 int arbiter_store_load(const char *data_dir, uint64_t *ret_incarnation, uint64_t *ret_store_token) {
     char *text;
-    int error = files_read(data_dir, "incarnation", 4096, &text);
+    int error = mirrored_file_read(data_dir, "incarnation", 4096, number_is_intact, &text);
     if (error)
         return error;
-    uint64_t incarnation, token;
-    char end;
-    int fields =
-        sscanf(text, "incarnation %" SCNu64 " token %" SCNu64 "%c", &incarnation, &token, &end);
+    (void)parse_number(text, ret_incarnation, ret_store_token);
     free(text);
-    if (fields != 3 || end != '\n' || incarnation == 0 || token == 0)
-        return MRN_ERR_CORRUPT;
-    *ret_incarnation = incarnation;
-    *ret_store_token = token;
     return 0;
 }
 
 int arbiter_store_save(const char *data_dir, uint64_t incarnation, uint64_t store_token) {
-    char text[96];
-    int length = snprintf(text, sizeof text, "incarnation %" PRIu64 " token %" PRIu64 "\n",
-                          incarnation, store_token);
-    return files_replace(data_dir, "incarnation", text, (size_t)length);
+    char text[NUMBER_BYTES];
+    format_number(incarnation, store_token, text);
+    return mirrored_file_write(data_dir, "incarnation", text);
 }
 
 /* ---- owner.json ---- */
@@ -55,7 +72,7 @@ static int text_of(const json_t *root, const char *name, char *ret_text, size_t 
 static int owner_load(const char *data_dir, struct arbiter_owner *ret_owner) {
     char *text;
     uint64_t node = 0;
-    int error = files_read(data_dir, OWNER_FILE, 4096, &text);
+    int error = json_file_read(data_dir, OWNER_FILE, 4096, &text);
     if (error)
         return error;
     json_t *root = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
@@ -87,7 +104,7 @@ static int owner_save(const char *data_dir, const struct arbiter_owner *owner) {
         arbiter_json_number(owner->token), "journal", arbiter_json_number(owner->journal),
         "applications", owner->applications);
     char *text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
-    int error = text ? files_replace(data_dir, OWNER_FILE, text, strlen(text)) : MRN_ERR_NO_MEMORY;
+    int error = text ? json_file_write(data_dir, OWNER_FILE, text) : MRN_ERR_NO_MEMORY;
     free(text);
     json_decref(root);
     if (error)
@@ -305,5 +322,10 @@ int arbiter_store_sign(const struct control_config *config) {
                 before.journal == owner.journal && !strcmp(before.cluster, owner.cluster) &&
                 !strcmp(before.address, owner.address) &&
                 !strcmp(before.applications, owner.applications);
-    return same ? 0 : owner_save(config->data_dir, &owner);
+
+    /* Saving unchanged values only repairs the files, so a full disk must not stop the node then. */
+    if (!owner.single)
+        (void)arbiter_store_save(config->data_dir, owner.incarnation, owner.token);
+    error = owner_save(config->data_dir, &owner);
+    return same ? 0 : error;
 }

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/files.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/json_file.h"
 #include "maroon/error.h"
 
 #define FORMAT "maroon cluster 1"
@@ -32,11 +32,9 @@ static char *encode(const struct config *config, const struct control_identity *
 }
 
 void dump_cluster_file_save(const struct config *config, const struct control_identity *identity) {
-    char *text = encode(config, identity), *stored = NULL;
-    if (text && (files_read(config->data_dir, DUMP_CLUSTER_FILE, FILE_MAX_BYTES, &stored) ||
-                 strcmp(stored, text) != 0))
-        (void)files_replace(config->data_dir, DUMP_CLUSTER_FILE, text, strlen(text));
-    free(stored);
+    char *text = encode(config, identity);
+    if (text)
+        (void)json_file_write(config->data_dir, DUMP_CLUSTER_FILE, text);
     free(text);
 }
 
@@ -65,7 +63,7 @@ static bool decode(json_t *root, struct dump_cluster_file *file) {
 
 int dump_cluster_file_load(const char *data_dir, struct dump_cluster_file *ret_file) {
     char *text;
-    const int error = files_read(data_dir, DUMP_CLUSTER_FILE, FILE_MAX_BYTES, &text);
+    const int error = json_file_read(data_dir, DUMP_CLUSTER_FILE, FILE_MAX_BYTES, &text);
     if (error)
         return error;
     json_t *root = json_loads(text, JSON_REJECT_DUPLICATES, NULL);

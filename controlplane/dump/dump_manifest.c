@@ -30,7 +30,13 @@ int dump_signer_load(const char *path, struct dump_signer *ret_signer) {
         close(fd);
         if (got != sizeof signer.secret_key)
             return MRN_ERR_CORRUPT;
-        crypto_sign_ed25519_sk_to_pk(signer.public_key, signer.secret_key);
+        /* The file holds a seed and its public key, so each checks the other. */
+        uint8_t derived[sizeof signer.secret_key];
+        crypto_sign_seed_keypair(signer.public_key, derived, signer.secret_key);
+        const bool is_intact = !sodium_memcmp(derived, signer.secret_key, sizeof derived);
+        sodium_memzero(derived, sizeof derived);
+        if (!is_intact)
+            return MRN_ERR_CORRUPT;
     } else {
         if (errno != ENOENT)
             return MRN_ERR_IO;

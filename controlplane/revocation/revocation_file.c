@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/files.h"
+#include "common/mirrored_file.h"
 #include "maroon/error.h"
 #include "proto/wire_hash.h"
 
@@ -42,14 +42,22 @@ char *revocation_text_encode(const struct revocations *names, uint32_t count) {
     return text;
 }
 
-int revocation_text_decode(const char *text, size_t bytes, struct revocations *names) {
+static bool has_checksum(const char *text, size_t bytes) {
     char trailer[TRAILER_BYTES + 1];
     if (bytes < HEADER_BYTES + TRAILER_BYTES || memcmp(text, HEADER, HEADER_BYTES) != 0)
+        return false;
+    make_trailer(text, bytes - TRAILER_BYTES, trailer);
+    return memcmp(text + bytes - TRAILER_BYTES, trailer, TRAILER_BYTES) == 0;
+}
+
+static bool is_intact(const char *text) {
+    return has_checksum(text, strlen(text));
+}
+
+int revocation_text_decode(const char *text, size_t bytes, struct revocations *names) {
+    if (!has_checksum(text, bytes))
         return MRN_ERR_CORRUPT;
     const char *end = text + bytes - TRAILER_BYTES;
-    make_trailer(text, bytes - TRAILER_BYTES, trailer);
-    if (memcmp(end, trailer, TRAILER_BYTES) != 0)
-        return MRN_ERR_CORRUPT;
     for (const char *line = text + HEADER_BYTES; line < end;) {
         char name[IDENTITY_NAME_BYTES] = "";
         const char *newline = memchr(line, '\n', (size_t)(end - line));
@@ -66,7 +74,8 @@ int revocation_text_decode(const char *text, size_t bytes, struct revocations *n
 
 int revocation_file_load(const char *data_dir, struct revocations *names) {
     char *text;
-    int error = files_read(data_dir, REVOCATION_FILE, REVOCATION_TEXT_MAX_BYTES, &text);
+    int error =
+        mirrored_file_read(data_dir, REVOCATION_FILE, REVOCATION_TEXT_MAX_BYTES, is_intact, &text);
     if (error)
         return error;
     error = revocation_text_decode(text, strlen(text), names);
@@ -76,8 +85,7 @@ int revocation_file_load(const char *data_dir, struct revocations *names) {
 
 int revocation_file_save(const char *data_dir, const struct revocations *names) {
     char *text = revocation_text_encode(names, revocations_count(names));
-    int error =
-        text ? files_replace(data_dir, REVOCATION_FILE, text, strlen(text)) : MRN_ERR_NO_MEMORY;
+    int error = text ? mirrored_file_write(data_dir, REVOCATION_FILE, text) : MRN_ERR_NO_MEMORY;
     free(text);
     return error;
 }

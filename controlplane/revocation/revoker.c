@@ -175,6 +175,8 @@ int revoker_open(const struct control_config *config, struct loop *loop,
         revoker_close(revoker);
         return config->security ? error : 0;
     }
+    if (!error) /* repairs a damaged copy */
+        (void)revocation_file_save(config->data_dir, revoker->names);
     revoker->saved_count = revocations_count(revoker->names);
     *ret_revoker = revoker;
     return 0;

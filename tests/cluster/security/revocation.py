@@ -177,6 +177,12 @@ class Test:
         assert "2 of 3 nodes" in output and f"node 2 at {self.admins[2]} has not confirmed" in output, output
         file = self.workdir / "n2/revoked"
         file.write_text(file.read_text().replace("\nci\n", "\n"))
+        damaged = file.read_text()
+        self.expect_locked_out(self.nodes[2].start(), 2)
+        self.nodes[2].kill()
+        assert "\nci\n" in file.read_text()
+        for path in (file, file.with_suffix(".copy")):
+            path.write_text(damaged)
         assert self.nodes[2].start().popen.wait(120) == 1 and "revocations_unreadable" in self.nodes[2].tail()
         shutil.rmtree(self.workdir / "n2")
         self.expect_locked_out(self.nodes[2].start(), 2)

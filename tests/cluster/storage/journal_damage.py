@@ -234,6 +234,18 @@ def damaged_identity(bank):
         bank.start(2)
         bank.check()
 
+    bank.kill(2)
+    intact, key = {}, bank.data(2) / "dump.key"
+    for name, before in (("incarnation", b"token "), ("owner.json", b'"cluster": "'), ("cluster.json", b'"clusterId": "')):
+        path = bank.data(2) / name
+        intact[path] = path.read_bytes()
+        damage.flip(path, intact[path].index(before) + len(before) + 1, 0)  # the file still parses
+    damage.flip(key, 5)
+    damaged_key = key.read_bytes()
+    bank.start(2)
+    bank.check()
+    assert {path: path.read_bytes() for path in intact} == intact and key.read_bytes() != damaged_key
+
 
 def journal_damage(cluster):
     store = cluster.workdir / "store"

@@ -16,6 +16,7 @@
 #include "arbiter_node.h"
 #include "common/files.h"
 #include "common/log.h"
+#include "controlplane/arbiter/json_file.h"
 #include "maroon/error.h"
 
 static struct loop *loop;
@@ -75,10 +76,39 @@ static void test_damaged_file_is_refused(void **state) {
     size_t length = strlen(good);
     for (size_t cut = 0; cut < length - 1; cut += 13) {
         assert_int_equal(files_replace(dir, "embedded.json", good, cut), 0);
+        assert_int_equal(files_replace(dir, "embedded.json.copy", good, cut), 0);
         open_node(&node, true);
         assert_int_equal(node.error, MRN_ERR_CORRUPT);
         arbiter_node_close(&node);
     }
+    free(good);
+}
+
+static void test_no_flipped_bit_is_believed(void **state) {
+    (void)state;
+    static struct arbiter_node node;
+    open_node(&node, true);
+    arbiter_node_close(&node);
+    char path[96], *good, *text;
+    assert_int_equal(files_read(dir, "embedded.json", 1 << 20, &good), 0);
+    snprintf(path, sizeof path, "%s/embedded.json", dir);
+    const int fd = open(path, O_WRONLY);
+
+    for (off_t at = 0; good[at]; at++) {
+        for (int bit = 0; bit < 8; bit++) {
+            assert_int_equal(pwrite(fd, &(char){(char)(good[at] ^ 1 << bit)}, 1, at), 1);
+            assert_int_equal(json_file_read(dir, "embedded.json", 1 << 20, &text), 0);
+            assert_string_equal(strchr(text, '\n'), strchr(good, '\n')); /* after the checksum */
+            free(text);
+        }
+        assert_int_equal(pwrite(fd, good + at, 1, at), 1);
+    }
+
+    assert_int_equal(ftruncate(fd, 0), 0);
+    open_node(&node, true);
+    assert_int_equal(node.error, 0);
+    arbiter_node_close(&node);
+    close(fd);
     free(good);
 }
 
@@ -122,6 +152,7 @@ static void test_limits_are_those_of_the_cluster(void **state) {
     assert_int_equal(files_read(dir, "embedded.json", 1 << 20, &stored), 0);
     char *name = strstr(stored, "idempotencyKeys");
     assert_non_null(name);
+    stored[2] = '_'; /* that version wrote no checksum either */
     memcpy(name, "unknownToItThen", strlen("idempotencyKeys"));
     assert_int_equal(files_replace(dir, "embedded.json", stored, strlen(stored)), 0);
     free(stored);
@@ -301,6 +332,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_disk_cluster_outlives_the_process, start, stop),
         cmocka_unit_test_setup_teardown(test_memory_cluster_is_a_new_one_each_time, start, stop),
         cmocka_unit_test_setup_teardown(test_damaged_file_is_refused, start, stop),
+        cmocka_unit_test_setup_teardown(test_no_flipped_bit_is_believed, start, stop),
         cmocka_unit_test_setup_teardown(test_limits_are_those_of_the_cluster, start, stop),
         cmocka_unit_test_setup_teardown(test_a_fence_outlives_the_process, start, stop),
         cmocka_unit_test_setup_teardown(test_ranges, start, stop),

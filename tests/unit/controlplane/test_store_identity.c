@@ -401,6 +401,7 @@ static void test_memory_leaves_no_cluster(void **state) {
     assert_true(durable && id);
     for (int i = 0; i < 15; i++)
         durable[i] = "\"durable\":false"[i];
+    text[2] = '_'; /* the releases that did this wrote no checksum */
     id[15] = id[15] == '1' ? '2' : '1';
     assert_int_equal(files_replace(dirs[0], "embedded.json", text, strlen(text)), 0);
     free(text);
