@@ -123,8 +123,9 @@ def upgrade(cluster, old_node, old_gateway):
     cluster.start_network()
     payroll = Payroll(cluster) if OLD_LEVEL >= 8 else None
     billing = lockers.Billing(cluster)
+    drain = {"drain-s": 1} if OLD_LEVEL >= 9 else {}  # billing responds only at the end, and a stopping gateway would wait for it
     cluster.start_rest(nodes=3, gateways=2, etcd=1, node_keys={"durability": arguments.durability},
-                       gateway_keys={"outside-file": billing.file} if arguments.release != "0744753" else {})
+                       gateway_keys={"outside-file": billing.file, **drain} if arguments.release != "0744753" else {})
     calls = Calls(cluster, billing, payroll)
     loads = Loads(cluster)
     loads.begin(0)
