@@ -79,7 +79,8 @@ components = [
   ['cmd/ctl', ['proto', 'lib', 'engine', 'dataplane/journal', 'hugepages', 'gateway', 'controlplane']],
   ['cmd/reader', ['proto', 'lib', 'engine', 'dataplane/stages', 'controlplane']],
   ['cmd/sink', ['lib/common', 'lib/common/http', 'lib/security', 'lib/transcode']],
-  ['cmd/node', ['lib/common', 'lib/config', 'lib/security', 'engine/applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'controlplane']],
+  ['cmd/node', ['lib/common', 'lib/config', 'lib/security', 'engine/applications', 'engine/runtime', 'dataplane/net', 'dataplane/stages',
+    'hugepages', 'controlplane']],
 ]
 foreach component : components
   subdir(component[0])

@@ -22,6 +22,7 @@
 #include "proto/reasons.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_trace.h"
+#include "runtime/names.h"
 #include "transcode/transcode.h"
 
 struct cat {
@@ -83,29 +84,6 @@ static const char *setting_name(const struct wire_control *control) {
     return spec ? spec->name : NULL;
 }
 
-/* What an operator ordered; NULL: it is no order. */
-static const char *order_name(const void *epoch) {
-    struct wire_order_head head;
-    uint32_t length_bytes;
-    const uint8_t *order = wire_epoch_order(epoch, &length_bytes);
-    if (!order)
-        return NULL;
-    memcpy(&head, order, sizeof head);
-    switch ((enum wire_order_kind)head.kind) {
-    case WIRE_ORDER_OFFER: return "offer";
-    case WIRE_ORDER_PIECE: return "piece";
-    case WIRE_ORDER_ACTIVATE: return "activate";
-    case WIRE_ORDER_PRUNE: return "prune";
-    case WIRE_ORDER_CALL: return "call";
-    case WIRE_ORDER_REMOVE: return "remove";
-    case WIRE_ORDER_CONFIGURE: return "configure";
-    case WIRE_ORDER_SECRET: return "secret";
-    case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
-    case WIRE_ORDER_REWIND: return "rewind";
-    }
-    return "unknown";
-}
-
 static void print_members(const struct wire_members *record) {
     char members[CTL_NODES_TEXT_BYTES], voters[CTL_NODES_TEXT_BYTES];
     printf("  membership generation %" PRIu64 "; members: %s; voters: %s; quorum: %u",
@@ -131,7 +109,8 @@ static void on_epoch(void *context, const struct wire_record *record) {
     const struct wire_epoch_head *head = (const void *)record->epoch;
     const struct wire_control *controls = wire_epoch_controls(record->epoch);
     const char *setting = setting_name(wire_epoch_of_cluster(record->epoch));
-    const char *order = order_name(record->epoch);
+    uint32_t order_bytes;
+    const char *order = runtime_order_name(wire_epoch_order(record->epoch, &order_bytes));
     const struct wire_members *members = wire_epoch_members(record->epoch);
     char when[48], hash[65];
     cat->record = record->seq >= cat->from ? record : NULL;

@@ -849,7 +849,9 @@ const struct ctl_command ctl_commands[] = {
                {"--from-dir", "Take all that this data directory of a stopped node holds. The "
                               "directory is not modified."},
                {.name = "--yes"},
-               {"--to-epoch", "Restore exactly this epoch from dumps. The default is the newest."},
+               {"--to-epoch",
+                "Restore exactly this epoch, and execute no later one. With `--from-dir`, list "
+                "what the later ones held. The default is the newest."},
                {"--quorum", "The quorum of the new cluster. The default is a majority."},
                {"--replace", "Permanently replace a stopped cluster of the same name in etcd."},
                {"--force", "Continue if the revoked names cannot be read, or if the journal in "

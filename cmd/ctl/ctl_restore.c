@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/from_config.h"
 #include "controlplane/restore/restore_cluster.h"
 #include "controlplane/restore/restore_revocations.h"
@@ -16,6 +17,7 @@
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_restore_source.h"
 #include "maroon/error.h"
+#include "runtime/names.h"
 
 struct restoring {
     struct dump_command *c;
@@ -29,6 +31,7 @@ struct restoring {
     const char *const *dirs;
     uint64_t end; /* the store leads to here */
     uint64_t epochs, epochs_total;
+    json_t *dropped; /* with --json and a source: what the epochs after --to-epoch held */
 };
 
 static void configure(struct restoring *r) {
@@ -90,7 +93,7 @@ static int check(struct restoring *r, const char *old_cluster) {
     if (c->options->to_epoch == 0)
         return say(r, MRN_ERR_INVALID,
                    "--to-epoch must be at least 1; epoch 0 is an empty cluster");
-    if (c->options->to_epoch != RESTORE_NEWEST && c->options->to_epoch > r->end) {
+    if (!r->source && c->options->to_epoch != RESTORE_NEWEST && c->options->to_epoch > r->end) {
         snprintf(c->text, sizeof c->text,
                  "the store reaches only epoch %" PRIu64 " (from the dump of epoch %" PRIu64 ")",
                  r->end, r->state.base ? r->state.base->head.seq : 0);
@@ -274,6 +277,8 @@ static void print_json(const struct restoring *r, const char *state_hash) {
         snprintf(last, sizeof last, "%" PRIu64, r->look.latest_seq);
         json_object_set_new(object, "lost", json_pack("{s:s, s:s}", "first", first, "last", last));
     }
+    if (r->dropped)
+        json_object_set(object, "dropped", r->dropped);
     json_object_set_new(object, "lostKnown", json_boolean(r->look.latest_known));
     json_object_set_new(object, "revokedNames", json_integer(revocations_count(r->revoked)));
     json_dumpf(object, stdout, JSON_INDENT(2));
@@ -305,8 +310,8 @@ static void print(const struct restoring *r) {
         printf("revoked names copied: %u; they also apply to certificates of a new CA\n",
                revocations_count(r->revoked));
     if (r->end > s->seq)
-        printf("left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the store\n",
-               s->seq + 1, r->end);
+        printf("left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the %s\n", s->seq + 1,
+               r->end, r->source ? "journal" : "store");
     if (!r->look.latest_known)
         printf("lost: every epoch after %" PRIu64 "; their number is unknown, because etcd has no "
                "record of the last epoch of cluster %s\n",
@@ -350,13 +355,65 @@ int ctl_restore(struct dump_command *c) {
     return error ? ctl_dump_failed(c, "restore", error) : 0;
 }
 
+/* `id` is 0 for an admin command. */
+static void list_dropped(const struct restoring *r, uint64_t seq, uint64_t id, const char *name) {
+    if (r->dropped)
+        json_array_append_new(
+            r->dropped, ctl_must(json_pack("{s:o, s:o*, s:s}", "epoch", arbiter_json_number(seq),
+                                           "id", id ? arbiter_json_number(id) : NULL,
+                                           id ? "method" : "command", name)));
+    else if (id)
+        printf("dropped: epoch %" PRIu64 ", transaction %" PRIu64 ", %s\n", seq, id, name);
+    else
+        printf("dropped: epoch %" PRIu64 ", admin command %s\n", seq, name);
+}
+
+static const char *command_name(const void *epoch) {
+    uint32_t order_bytes;
+    const struct wire_control *control = wire_epoch_of_cluster(epoch);
+    if (wire_epoch_level(epoch))
+        return "upgrade";
+    if (wire_epoch_members(epoch))
+        return "member";
+    if (control && control->kind == WIRE_CONTROL_SETTING)
+        return "set";
+    return runtime_order_name(wire_epoch_order(epoch, &order_bytes));
+}
+
+/* Reads only headers, because decoding a request may be what crashed the nodes. */
+static void list_dropped_epoch(void *context, const struct wire_record *record) {
+    const struct restoring *r = context;
+    const char *command = command_name(record->epoch);
+    if (command)
+        list_dropped(r, record->seq, 0, command);
+
+    const uint8_t *at = record->bodies;
+    struct wire_body_header header = {0};
+    for (uint32_t i = 0; i < record->body_count; i++) {
+        struct wire_record_body body;
+        char method[RUNTIME_METHOD_NAME_BYTES];
+        const uint8_t *bytes = wire_record_body_next(&at, &body);
+        const bool is_first_part = header.parts_following == 0;
+        if (body.length_bytes < sizeof header)
+            continue;
+        memcpy(&header, bytes, sizeof header);
+        if (!is_first_part)
+            continue;
+        runtime_method_name(r->state.runtime, 0, header.service, header.method, method);
+        list_dropped(r, record->seq, body.id, method);
+    }
+}
+
 static int make_from_source(struct restoring *r, struct ctl_restore_source *source) {
     static struct restore_hooks hooks;
     char scratch[600];
     const struct restore_directory *directory = &source->directory;
-    hooks = (struct restore_hooks){.executed = count_epoch, .context = r};
-    if (directory->last_seq > directory->origin.head.seq)
-        r->epochs_total = directory->last_seq - directory->origin.head.seq;
+    hooks = (struct restore_hooks){
+        .executed = count_epoch, .dropped = list_dropped_epoch, .context = r};
+    const uint64_t to_seq = r->c->options->to_epoch;
+    const uint64_t last_seq = to_seq < directory->last_seq ? to_seq : directory->last_seq;
+    if (last_seq > directory->origin.head.seq)
+        r->epochs_total = last_seq - directory->origin.head.seq;
     size_t length = strlen(r->dirs[0]);
     while (length > 1 && r->dirs[0][length - 1] == '/') /* the directory must stay empty */
         length--;
@@ -365,7 +422,13 @@ static int make_from_source(struct restoring *r, struct ctl_restore_source *sour
     int error = ctl_restore_source_load(source, &r->state, scratch, &hooks, r->c->text);
     if (error)
         return error;
-    r->end = r->state.seq;
+    if (to_seq != RESTORE_NEWEST && r->state.seq < to_seq) {
+        snprintf(r->c->text, sizeof r->c->text,
+                 "the directory reaches only epoch %" PRIu64 "; use that of another node",
+                 r->state.seq);
+        return MRN_ERR_NOT_FOUND;
+    }
+    r->end = to_seq < directory->last_seq ? directory->last_seq : r->state.seq;
     if (directory->last_seq > r->end)
         fprintf(stderr,
                 "maroonctl: warning: epochs %" PRIu64 " to %" PRIu64
@@ -380,8 +443,10 @@ static const char *check_source_flags(const struct ctl_options *options) {
     if ((options->from_node && options->from_dir) ||
         config_source_of(options->config, "store-url") == CONFIG_SOURCE_FLAG)
         return "give only one of --from-node, --from-dir and --store-url";
-    if (options->to_epoch != UINT64_MAX || options->cluster_id != UINT64_MAX)
-        return "--to-epoch and --cluster-id apply only to a restore from dumps";
+    if (options->cluster_id != UINT64_MAX)
+        return "--cluster-id applies only to a restore from dumps";
+    if (options->from_node && options->to_epoch != RESTORE_NEWEST)
+        return "--to-epoch does not apply to --from-node; stop the node, and use --from-dir";
     if (options->from_node && (strchr(options->from_node, ',') ||
                                !config_text_take(&scratch, "admin", options->from_node)))
         return "--from-node takes one admin address of the form HOST:PORT";
@@ -399,6 +464,7 @@ int ctl_restore_from_source(const struct ctl_options *options) {
     r.c = &c;
     r.dirs = options->words + 1;
     r.source = &source;
+    r.dropped = options->config->json == CONFIG_ON ? ctl_must(json_array()) : NULL;
     r.revoked = ctl_must(revocations_create());
     configure(&r);
     int error = ctl_restore_source_open(options, &source, r.revoked, c.text);
@@ -411,6 +477,7 @@ int ctl_restore_from_source(const struct ctl_options *options) {
         error = make_from_source(&r, &source);
     if (is_confirmed && !error)
         print(&r);
+    json_decref(r.dropped);
     revocations_destroy(r.revoked);
     restore_state_close(&r.state);
     return error ? ctl_dump_failed(&c, "restore", error) : !is_confirmed;

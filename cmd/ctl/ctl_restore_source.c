@@ -69,9 +69,10 @@ int ctl_restore_source_open(const struct ctl_options *options,
     if (options->from_dir)
         snprintf(ret_source->name, sizeof ret_source->name, "the directory %.200s",
                  options->from_dir);
-    int error = options->from_dir ? restore_directory_open(options->from_dir, options->force,
-                                                           &ret_source->directory, text)
-                                  : identify_node(ret_source, text);
+    int error = options->from_dir
+                    ? restore_directory_open(options->from_dir, options->to_epoch, options->force,
+                                             &ret_source->directory, text)
+                    : identify_node(ret_source, text);
     if (error)
         return error;
     error = options->from_dir ? revocation_file_load(options->from_dir, revoked)
@@ -92,6 +93,8 @@ bool ctl_restore_source_confirm(const struct ctl_restore_source *source) {
             "The old cluster's nodes are not stopped. If they are only cut off, both clusters will "
             "accept writes.\n",
             source->name, origin->cluster, origin->cluster_id);
+    if (source->options->to_epoch != RESTORE_NEWEST)
+        fprintf(stderr, "All epochs after %" PRIu64 " are dropped.\n", source->options->to_epoch);
     if (source->has_leader)
         fprintf(stderr, "WARNING: the node reports a leader, so the old cluster may be running.\n");
     return ctl_agreed(source->options, "Create the new cluster?");

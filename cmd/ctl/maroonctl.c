@@ -13,6 +13,7 @@
 #include "ctl/ctl_partitions.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_terminal.h"
+#include "runtime/crash.h"
 #include "transcode/names.h"
 
 /* Returns false after reporting an invalid command line. */
@@ -39,6 +40,7 @@ int main(int argc, char **argv) {
     struct ctl_options options;
     char text[CONFIG_ERROR_BYTES];
     thread_stacks_init(main, argc, argv);
+    crash_handler_install(NULL);
     buffer_set_allocator(reallocate_or_exit);
     if (config_load(&config, CONFIG_CTL, argc, argv, environ, text)) {
         fprintf(stderr, "maroonctl: %s\n", text);

@@ -1,4 +1,6 @@
 /* maroon-node: what it is asked to do. The node itself: node.h. */
+#include <inttypes.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -15,6 +17,7 @@
 #include "hugepages/preflight/preflight.h"
 #include "node/admin_look.h"
 #include "node/node.h"
+#include "runtime/crash.h"
 #include "security/security.h"
 #include <rte_log.h>
 
@@ -32,6 +35,24 @@ static void tell_missing_cpus(const struct config *g) {
                                           "CPU; maroon-node --preflight says which it has"));
     }
     (void)sched_setaffinity(0, sizeof before, &before);
+}
+
+static const char *data_dir;
+
+static void advise_after_crash(uint64_t epoch, char ret_advice[CRASH_ADVICE_BYTES]) {
+    char journal[PATH_MAX], source[320] = "--store-url URL";
+    /* A node may take its durability from the cluster, so the configuration does not tell. */
+    snprintf(journal, sizeof journal, "%s/journal", data_dir);
+    if (access(journal, F_OK) == 0)
+        snprintf(source, sizeof source, "--from-dir %.255s --to-epoch %" PRIu64, data_dir,
+                 epoch - 1);
+
+    snprintf(
+        ret_advice, CRASH_ADVICE_BYTES,
+        "if every node crashes in this epoch, stop the nodes and gateways, keep their data, and "
+        "run `maroonctl restore %s NEW-DIR...`; see "
+        "docs/how-to/runbooks.md#every-node-crashes-in-the-same-epoch",
+        source);
 }
 
 int main(int argc, char **argv) {
@@ -80,6 +101,8 @@ int main(int argc, char **argv) {
     (void)rte_openlog_stream(stderr); /* DPDK's words: not to syslog, which may do so, too */
     mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)g.log_level));
     log_from_config(&g);
+    data_dir = g.data_dir;
+    crash_handler_install(advise_after_crash);
     static struct security *security;
     char identity_error[IDENTITY_ERROR_BYTES];
     if (security_open_from_config(&g, IDENTITY_ROLE_NODE, &security, identity_error)) {

@@ -26,6 +26,7 @@
 #include "reader/recorder.h"
 #include "reader/server.h"
 #include "reader/tracing.h"
+#include "runtime/crash.h"
 #include "security/security.h"
 
 #define TICK_MS 100
@@ -168,6 +169,7 @@ int main(int argc, char **argv) {
         return 0;
     }
     (void)log_relay_start();
+    crash_handler_install(NULL);
     mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)config.log_level));
     log_from_config(&config);
     handle_signals();

@@ -9,6 +9,7 @@
 
 #include "applications/applications.h"
 #include "controlplane/arbiter/arbiter_store.h"
+#include "controlplane/arbiter/json_file.h"
 #include "controlplane/dump/dump_cluster_file.h"
 #include "controlplane/dump/dump_journal.h"
 #include "dataplane/journal/journal.h"
@@ -17,6 +18,7 @@
 
 #define PATH_BYTES 512
 #define RESULT_HEADROOM_BYTES 4096 /* as in stage_runtime_limits */
+#define TOO_EARLY "it no longer holds the state of that epoch; restore it from dumps"
 
 static int fail(const struct restore_directory *directory, int error, const char *problem,
                 char *text) {
@@ -66,22 +68,25 @@ static int find_snapshot(struct restore_directory *directory, char *text) {
     char path[PATH_BYTES];
     uint64_t seq;
     snprintf(path, sizeof path, "%.490s/snapshots", directory->path);
-    if (snapshot_path_newest(path, UINT64_MAX, directory->snapshot, &seq) == MRN_ERR_IO)
+    const uint64_t below_seq = directory->to_seq + (directory->to_seq != RESTORE_NEWEST);
+    if (snapshot_path_newest(path, below_seq, directory->snapshot, &seq) == MRN_ERR_IO)
         return fail(directory, MRN_ERR_IO, strerror(errno), text);
     return 0;
 }
 
 /* Without a snapshot, only owner.json shows which applications executed the journal. */
 static int check_applications(const struct restore_directory *directory, char *text) {
-    char path[PATH_BYTES], ours[ARBITER_APPLICATIONS_BYTES] = "";
+    char *stored = NULL, ours[ARBITER_APPLICATIONS_BYTES] = "";
     uint32_t count;
     const struct mrn_application *const *applications = applications_list(&count);
     size_t length = 0;
     for (uint32_t i = 0; i < count && length < sizeof ours; i++)
         length += (size_t)snprintf(ours + length, sizeof ours - length, "%s%s:%" PRIu32,
                                    i ? "," : "", applications[i]->name, applications[i]->version);
-    snprintf(path, sizeof path, "%.490s/owner.json", directory->path);
-    json_t *owner = json_load_file(path, 0, NULL);
+    json_t *owner = json_file_read(directory->path, "owner.json", 4096, &stored)
+                        ? NULL
+                        : json_loads(stored, 0, NULL);
+    free(stored);
     const char *theirs = json_string_value(json_object_get(owner, "applications"));
     int error = theirs ? 0 : fail(directory, MRN_ERR_CORRUPT, "cannot read owner.json", text);
     if (theirs && strcmp(theirs, ours) != 0) {
@@ -128,17 +133,20 @@ static int read_origin(struct restore_directory *directory, const struct dump_cl
             return error;
         return fail(directory, MRN_ERR_MISMATCH, "its snapshot is from another cluster", text);
     }
+    if (directory->to_seq < file->restored_seq)
+        return fail(directory, MRN_ERR_NOT_FOUND, TOO_EARLY, text);
     if (file->restored_seq || !directory->last_seq)
         return fail(directory, MRN_ERR_NOT_FOUND, "the node had not received the state yet", text);
     origin->head = head_of_empty_state(file);
     return check_applications(directory, text);
 }
 
-int restore_directory_open(const char *path, bool accept_damage,
+int restore_directory_open(const char *path, uint64_t to_seq, bool accept_damage,
                            struct restore_directory *ret_directory, char *text) {
     struct journal_identity journal;
     struct dump_cluster_file file;
-    *ret_directory = (struct restore_directory){.path = path, .accept_damage = accept_damage};
+    *ret_directory =
+        (struct restore_directory){.path = path, .to_seq = to_seq, .accept_damage = accept_damage};
     int error = scan_journal(ret_directory, accept_damage, &journal, text);
     if (error)
         return error;
@@ -157,14 +165,24 @@ int restore_directory_open(const char *path, bool accept_damage,
     return error ? error : read_origin(ret_directory, &file, text);
 }
 
+struct replay {
+    struct restore_state *state;
+    uint64_t to_seq;
+};
+
 static int execute_record(void *context, uint64_t seq, const struct wire_hash *hash,
                           const void *bytes, size_t length_bytes) {
     struct wire_record record;
-    (void)seq;
+    const struct replay *replay = context;
+    const struct restore_hooks *hooks = replay->state->hooks;
     if (wire_record_next(bytes, length_bytes, &record) < 0)
         return MRN_ERR_CORRUPT;
     record.hash = *hash;
-    return restore_state_execute(context, &record);
+    if (seq <= replay->to_seq)
+        return restore_state_execute(replay->state, &record);
+    if (hooks->dropped)
+        hooks->dropped(hooks->context, &record);
+    return 0;
 }
 
 int restore_directory_replay(const struct restore_directory *directory, struct restore_state *state,
@@ -181,7 +199,11 @@ int restore_directory_replay(const struct restore_directory *directory, struct r
                                            .to_hash = directory->last_hash,
                                            .digest_key = directory->origin.digest_key};
     snprintf(journal.directory, sizeof journal.directory, "%.490s/journal", directory->path);
-    error = dump_journal_read(&journal, &span, execute_record, state, text);
+    struct replay replay = {state, directory->to_seq};
+    error = dump_journal_read(&journal, &span, execute_record, &replay, text);
+    if (error == MRN_ERR_NOT_FOUND && !journal.met_hole && directory->to_seq != RESTORE_NEWEST &&
+        state->seq == span.after_seq)
+        return fail(directory, error, TOO_EARLY, text);
     const bool ends_at_hole = error == MRN_ERR_NOT_FOUND && journal.met_hole && state->seq;
     if (ends_at_hole && !directory->accept_damage)
         return fail(directory, MRN_ERR_CORRUPT,

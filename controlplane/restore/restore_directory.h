@@ -18,12 +18,13 @@ struct restore_directory {
     char snapshot[600];          /* "": the replay starts with the cluster's first epoch */
     uint64_t last_seq;           /* of the journal's last epoch; 0: it has none */
     struct wire_hash last_hash;
+    uint64_t to_seq; /* no later epoch is executed; may be RESTORE_NEWEST */
     bool accept_damage;
 };
 
 /* Checks the directory and its journal. If the journal is damaged and `accept_damage` is set, the replay
  * stops at the damage. `path` must outlive the result. */
-int restore_directory_open(const char *path, bool accept_damage,
+int restore_directory_open(const char *path, uint64_t to_seq, bool accept_damage,
                            struct restore_directory *ret_directory, char *text);
 
 /* `scratch` and `hooks` are as for restore_state_load. Call restore_state_close in any case. */

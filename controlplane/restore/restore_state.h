@@ -23,6 +23,8 @@ struct restore_hooks { /* each may be NULL */
     void (*epoch)(void *context, const struct wire_record *record);
     void (*result)(void *context, const struct runtime_result *result);
     void (*executed)(void *context, uint64_t seq);
+    /* For each epoch of a directory's journal that follows the requested one. */
+    void (*dropped)(void *context, const struct wire_record *record);
     void *context;
 };
 

@@ -18,7 +18,8 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
 snapshot_chain_lib = static_library('snapshot_chain', 'snapshot/chain.c', 'snapshot/cursor.c', 'snapshot/hashes.c',
   include_directories: root_inc, dependencies: proto_dep)
 runtime_lib = static_library('runtime',
-  'capacity.c', 'derive.c', 'leases.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_queues.c', 'stored_rows.c',
+  'capacity.c', 'crash.c',
+  'derive.c', 'leases.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_queues.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
   'deploy/collection.c', 'deploy/engines.c', 'deploy/loaded_versions.c', 'deploy/prune_job.c',
   'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c', 'deploy/waste.c',

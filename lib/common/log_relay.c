@@ -165,7 +165,7 @@ int log_relay_start(void) {
     }
     atomic_store(&relay.started, true);
     struct sigaction action = {.sa_sigaction = on_crash,
-                               .sa_flags = SA_SIGINFO | (int)SA_RESETHAND};
+                               .sa_flags = SA_SIGINFO | SA_ONSTACK | (int)SA_RESETHAND};
     for (size_t i = 0; i < sizeof crashes / sizeof *crashes; i++)
         sigaction(crashes[i], &action, NULL);
     atexit(wait_written);

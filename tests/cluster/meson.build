@@ -16,6 +16,11 @@ cluster_programs += executable('cluster-node-parts', 'helpers/parts.c', objects:
   include_directories: root_inc, dependencies: node_deps, link_args: '-Wl,--wrap=parts_start')
 cluster_programs += executable('cluster-node-fast-clock', 'helpers/fast_clock.c', objects: node_objects, include_directories: root_inc,
   dependencies: node_deps, link_args: export_api + ['-Wl,--wrap=replica_clock_read', '-Wl,--wrap=replica_clock_look'])
+planted_crashes = export_api + ['-Wl,--wrap=runtime_context_begin', '-Wl,--wrap=runtime_order']
+cluster_programs += executable('cluster-node-crashing', 'helpers/planted_crashes.c', objects: node_objects, include_directories: root_inc,
+  dependencies: node_deps, link_args: planted_crashes)
+cluster_programs += executable('cluster-ctl-crashing', 'helpers/planted_crashes.c', objects: maroonctl_exe.extract_all_objects(recursive: false),
+  include_directories: root_inc, dependencies: [version_dep, restore_dep, sql_dep, transcode_dep, capture_dep, csv_dep], link_args: planted_crashes)
 # A node and maroonctl with the planted bugs that revocation.py must find. `make sim-mutants` builds them.
 revocation_mutant_sources = files('helpers/revocation_mutant.c', '../../controlplane/revocation/revocation_etcd.c')
 executable('cluster-node-mutant', revocation_mutant_sources, objects: node_objects,
@@ -71,6 +76,7 @@ foreach name, scenario : {
   'diverge': ['consensus/diverge.py', 180, []],
   'failover': ['consensus/failover.py', 180, ['--rounds', '3']],
   'journal_damage': ['storage/journal_damage.py', 400, []],
+  'crash_loop': ['storage/crash_loop.py', 600, []],
   'random_damage': ['storage/random_damage.py', 400, []],
   'exactly_once': ['consensus/exactly_once.py', 180, []],
   'callers': ['security/callers.py', 900, []],
@@ -245,8 +251,10 @@ foreach name, scenario : {
   'released_cluster': ['upgrades/released_cluster.py', 120, []],
   'released_lockers': ['upgrades/released_lockers.py', 300, []],
   'released_claims': ['upgrades/released_claims.py', 900, []],
+  'released_parcels': ['upgrades/released_parcels.py', 900, []],
   'upgrade': ['upgrades/upgrade.py', 900, []],
   'upgrade_6cfbd354': ['upgrades/upgrade.py', 900, ['--release', '6cfbd354']],
+  'upgrade_4dc02d02': ['upgrades/upgrade.py', 1200, ['--release', '4dc02d02']],
   'upgrade_ec82abc2': ['upgrades/upgrade.py', 1200, ['--release', 'ec82abc2']],
   'secure_migration': ['security/secure_migration.py', 900, []],
   'secure_rotation': ['security/secure_rotation.py', 400, []],

@@ -4,6 +4,7 @@
 
 #include "common/cache.h"
 #include "common/mutant.h"
+#include "runtime/crash.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/idempotency.h"
 #include "runtime/exec/import.h"
@@ -376,6 +377,7 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
     if (count > 1)
         runtime_lookahead_prefetch_key(runtime, &bodies[1]);
     request_make(runtime, bodies, count, flags_known(runtime), &request);
+    crash_note_method(CRASH_TRANSACTION, request.header.service, request.header.method);
     if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
         runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);
     enum mrn_code code = execute_request(execution, bodies->id, &request);
@@ -420,6 +422,7 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
     if (bodies->length_bytes < sizeof first)
         return 0;
     memcpy(&first, bodies->bytes, sizeof first);
+    crash_note_method(CRASH_TRANSACTION, first.service, first.method);
     const struct method_entry *method = plain_method(runtime, &first);
     const uint32_t method_key = wire_method_key(first.service, first.method);
     struct method_stats *stats =
@@ -501,6 +504,7 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
             took = execute_any(execution, &interval, &bodies[done], left);
         if (runtime->state.failed)
             return MRN_ERR_NO_MEMORY;
+        crash_site.activity = CRASH_UPKEEP;
         done += took;
     }
     runtime_digests_finish(&runtime->digests, &runtime->digest_key, &execution->progress.digest);
@@ -510,7 +514,9 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
 /* What became of it is part of the results. */
 static int execute_order(struct execution *execution) {
     struct runtime_order_outcome outcome;
+    crash_site.activity = CRASH_COMMAND;
     int error = runtime_order(execution->runtime, execution->epoch, &outcome);
+    crash_site.activity = CRASH_UPKEEP;
     if (error == 0)
         execution->progress.digest = wire_digest_add(
             execution->progress.digest, wire_hash_body(&execution->runtime->digest_key,
@@ -663,8 +669,8 @@ void runtime_pause(struct runtime *runtime) {
     runtime->pause = true;
 }
 
-int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *epoch,
-                          runtime_result_callback callback, void *user) {
+static int execute_epoch(struct runtime *runtime, const struct runtime_epoch *epoch,
+                         runtime_result_callback callback, void *user) {
     struct execution execution = {
         .runtime = runtime, .epoch = epoch, .callback = callback, .user = user};
     if (runtime->stopped)
@@ -692,4 +698,12 @@ int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *e
         error = epoch_end(&execution);
     runtime->stopped = error != 0;
     return error;
+}
+
+int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *epoch,
+                          runtime_result_callback callback, void *user) {
+    crash_note_epoch(runtime, epoch);
+    const int result = execute_epoch(runtime, epoch, callback, user);
+    crash_site.epoch = NULL;
+    return result;
 }

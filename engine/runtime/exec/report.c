@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "proto/reasons.h"
+#include "proto/wire_orders.h"
 #include "runtime/exec/import.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
+#include "runtime/names.h"
 #include "runtime/upcalls.h"
 
 #define THROTTLE_US UINT64_C(10000000) /* between two lines of one method in the node's own log */
@@ -81,6 +83,33 @@ static bool find_names(const struct runtime *runtime, uint32_t version, uint64_t
     }
     *ret_names = (struct names){"", "unknown"};
     return false;
+}
+
+void runtime_method_name(const struct runtime *runtime, uint32_t version, uint32_t service,
+                         uint32_t method, char ret_name[RUNTIME_METHOD_NAME_BYTES]) {
+    struct names names;
+    (void)find_names(runtime, version, (uint64_t)service << 32 | method, &names);
+    snprintf(ret_name, RUNTIME_METHOD_NAME_BYTES, "%s", names.method);
+}
+
+const char *runtime_order_name(const void *order) {
+    struct wire_order_head head;
+    if (!order)
+        return NULL;
+    memcpy(&head, order, sizeof head);
+    switch ((enum wire_order_kind)head.kind) {
+    case WIRE_ORDER_OFFER: return "offer";
+    case WIRE_ORDER_PIECE: return "piece";
+    case WIRE_ORDER_ACTIVATE: return "activate";
+    case WIRE_ORDER_PRUNE: return "prune";
+    case WIRE_ORDER_CALL: return "call";
+    case WIRE_ORDER_REMOVE: return "remove";
+    case WIRE_ORDER_CONFIGURE: return "configure";
+    case WIRE_ORDER_SECRET: return "secret";
+    case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
+    case WIRE_ORDER_REWIND: return "rewind";
+    }
+    return "unknown";
 }
 
 static uint64_t ids_of(const struct maroon_task *task) {

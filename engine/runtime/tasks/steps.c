@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/choice.h"
+#include "runtime/crash.h"
 #include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
@@ -669,12 +670,15 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_trace_begin_turn(runtime, &step->task);
     if (step->task.cluster != tasks_cluster(runtime) || tasks_is_unreconciled(&step->task))
         step->origin = tasks_origin(runtime, &step->task);
+    crash_note_step(id, step->task.code, step->task.service, step->task.method);
     /* Timers run before woken calls, so a change may still be queued behind a pause or a backlog. */
     if (step->task.watches > 0 && woken == MRN_WAIT_OVER &&
         runtime_has(runtime, FEATURE_TIMELY_WAKES))
         woken = tasks_first_change(runtime, &step->task, UINT64_MAX, MRN_WAIT_OVER);
-    if (step_other(execution, &step->task, woken))
+    if (step_other(execution, &step->task, woken)) {
+        crash_site.activity = CRASH_UPKEEP;
         return;
+    }
     context->response_bytes = 0;
     context->returned = MRN_CODE_OK;
     step->parks = 0;
@@ -720,6 +724,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_tell(execution, id);
     report_time(runtime,
                 report_stats(runtime, step->task.code, ret_step->service, ret_step->method), 1);
+    crash_site.activity = CRASH_UPKEEP;
 }
 
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user) {
