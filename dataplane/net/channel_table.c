@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "common/poison.h"
 
 /* ---- memory ---- */
 
@@ -66,6 +67,7 @@ void net_channels_wipe(struct net_sessions *s) {
     struct net_channels *all = s->channels;
     if (!all)
         return;
+    unpoison(all->pool, all->pool_used * sizeof *all->pool);
     sodium_memzero(all->pool, all->pool_used * sizeof *all->pool);
     sodium_memzero(all->config.seed, sizeof all->config.seed);
     sodium_memzero(all->cookie_secrets, sizeof all->cookie_secrets);
@@ -138,6 +140,7 @@ static struct channel *allocate(struct net_sessions *s) {
         channel_close(all, least_needed(s));
     struct channel *channel = &all->pool[all->first_free];
     all->first_free = channel->next_free;
+    unpoison(channel, sizeof *channel);
     return channel;
 }
 
@@ -177,6 +180,7 @@ void channel_close(struct net_channels *all, struct channel *channel) {
     all->keys[channel->own_key & all->key_mask] = 0;
     sodium_memzero(channel, sizeof *channel);
     channel->next_free = all->first_free;
+    POISON_FROM(channel, identity);
     all->first_free = (uint32_t)(channel - all->pool);
     all->counters.channels--;
     all->due_us = 0;

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/poison.h"
 #include "dataplane/net/internal.h"
+#include "dataplane/net/pool_poison.h"
 #include <maroon/error.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
@@ -21,11 +23,12 @@ static struct rte_mempool *pool_make(const struct net_memory *m, enum net_fabric
     snprintf(name, sizeof name, "maroon-%u", number++);
     uint32_t size = (uint32_t)sizeof(struct rte_mbuf) + m->data_bytes;
     struct rte_pktmbuf_pool_private facts = {.mbuf_data_room_size = (uint16_t)m->data_bytes};
-    struct rte_mempool *pool = rte_mempool_create_empty(
-        name, m->mbuf_count, size, 256, sizeof facts, SOCKET_ID_ANY, net_pool_flags(fabric));
+    struct rte_mempool *pool =
+        rte_mempool_create_empty(name, m->mbuf_count, size, POISON_ENABLED ? 0 : 256, sizeof facts,
+                                 SOCKET_ID_ANY, net_pool_flags(fabric));
     if (!pool)
         return NULL;
-    if (rte_mempool_set_ops_byname(pool, "ring_mp_mc", NULL)) {
+    if (rte_mempool_set_ops_byname(pool, "ring_mp_mc", NULL) || net_pool_poison(pool)) {
         rte_mempool_free(pool);
         return NULL;
     }
@@ -163,6 +166,7 @@ uint32_t net_stop(struct net *net) {
     net_carrier_close(net);
     net_ports_close(net);
     uint32_t held = net->pool ? rte_mempool_in_use_count(net->pool) : 0;
+    net_pool_unpoison(net->pool);
     rte_mempool_free(net->pool);
     free(net);
     return held;

@@ -1,5 +1,7 @@
 #include "dataplane/replica/internal.h"
 
+#include "common/poison.h"
+
 /* ---- chunks: open addressing as in ranges.c ---- */
 
 static uint32_t chunk_home(const struct replica *r, uint64_t key) {
@@ -38,6 +40,7 @@ static struct chunk *chunk_get(struct replica *r, struct range *g, uint32_t offs
     c = &r->chunks[place];
     assert(c->key == UINT64_MAX);
     r->chunk_free = c->next_free;
+    unpoison(c, sizeof *c);
     c->key = wire_tx_id(g->range, offset) >> CHUNK_SHIFT;
     c->used = c->alone = 0;
     for (uint32_t i = 0; i < CHUNK_BODIES; i++)
@@ -64,6 +67,7 @@ static void chunk_drop(struct replica *r, struct range *g, struct chunk *c) {
     c->key = UINT64_MAX;
     c->next_free = r->chunk_free;
     r->chunk_free = place;
+    POISON_FROM(c, alone);
     if (g->hot_chunk == place)
         g->hot_chunk = INDEX_NONE;
 }
@@ -75,6 +79,7 @@ void replica_chunks_reset(struct replica *r) {
 void replica_chunks_move(struct replica *r, const struct chunk *from, uint32_t count) {
     assert(count <= r->chunk_count);
     r->run.left = 0;
+    unpoison(from, count * sizeof *from);
     if (count)
         memcpy(r->chunks, from, count * sizeof *from);
     else

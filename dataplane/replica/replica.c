@@ -1,5 +1,7 @@
 #include "dataplane/replica/internal.h"
 
+#include "common/poison.h"
+
 /* ---- actions ---- */
 
 struct replica_action *replica_action_new(struct replica *r, enum replica_action_kind kind) {
@@ -86,6 +88,7 @@ size_t replica_size(const struct replica_config *config) {
 struct replica *replica_init(void *memory, const struct replica_config *config, uint64_t now_ns) {
     assert(config_allowed(config) && ((uintptr_t)memory & 63) == 0);
     struct replica *r = memory;
+    unpoison(memory, replica_size(config)); /* an earlier replica may have used it */
     memset(r, 0, sizeof *r);
     r->config = *config;
     layout(r, memory, config);

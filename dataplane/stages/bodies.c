@@ -54,6 +54,7 @@ int stage_bodies_open(struct bodies *b, uint32_t count) {
 }
 
 void stage_bodies_close(struct bodies *b) {
+    unpoison_mapping(b->slots, b->count * sizeof *b->slots);
     if (b->slots)
         munmap(b->slots, b->count * sizeof *b->slots);
     free(b->free);
@@ -77,6 +78,7 @@ void stage_bodies_give(struct bodies *b, const uint32_t *slots, uint32_t count) 
         uint32_t slot = slots[i];
         assert(slot < all.count && !all.is_free[slot]);
         all.is_free[slot] = 1;
+        poison(&all.slots[slot], sizeof(struct body));
         all.positions[slot] = BODIES_NO_POSITION;
         all.free[all.free_count++] = slot;
     }

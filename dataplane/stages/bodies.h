@@ -15,6 +15,7 @@
 
 #include "common/cache.h"
 #include "common/copy.h"
+#include "common/poison.h"
 #include "proto/wire.h"
 
 #define BODIES_SLOT_NONE UINT32_MAX
@@ -51,6 +52,7 @@ static inline uint32_t stage_bodies_next(struct bodies *bodies, uint32_t length_
         cache_fetch_lines(&bodies->slots[bodies->free[left - BODIES_AHEAD]],
                           offsetof(struct body, bytes) + length_bytes);
     bodies->is_free[slot] = 0;
+    unpoison(&bodies->slots[slot], sizeof(struct body));
     return slot;
 }
 

@@ -131,6 +131,7 @@ static void queue_piece(struct stage *s, struct ingress *to, struct answer *answ
         while (!take_piece(s, &answer->result.piece))
             if (!wait_for_ingress(s))
                 return;
+        unpoison(answer->result.piece, length);
         memcpy(answer->result.piece, bytes, length);
     }
     while (!queue_put(&to->results, answer))

@@ -327,6 +327,7 @@ static void send_result(struct ingress *in, const struct answer *a) {
     bool long_piece = a->length_bytes > RESULT_INLINE_BYTES;
     send_piece(in, a, long_piece ? a->result.piece : a->result.bytes);
     if (long_piece) {
+        poison(a->result.piece, RESULT_PIECE_BYTES);
         bool given = queue_put(&in->free_pieces, &a->result.piece);
         assert(given); /* room for all there are */
         (void)given;

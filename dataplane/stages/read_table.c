@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "common/poison.h"
 #include <maroon/error.h>
 
 #define YOUNG_US (WIRE_READ_REPORT_US / 2) /* most reads end before they need a report */
@@ -40,6 +41,7 @@ struct read *read_table_open(struct read_table *t, uint64_t now_us, uint32_t gat
     struct read *read = take_slot(t);
     if (!read)
         return NULL;
+    unpoison(read, sizeof *read);
     read->gateway = gateway;
     read->length_bytes = (uint16_t)(frame->length_bytes - sizeof read->head);
     read->prefix_bytes = 0;
@@ -68,6 +70,7 @@ void read_table_close(struct read_table *t, struct read *read) {
     read->is_open = read->is_kept = false;
     TAILQ_REMOVE(&t->open, read, link);
     TAILQ_INSERT_HEAD(&t->free, read, link);
+    POISON_FROM(read, bytes);
 }
 
 static void cancel(struct read_table *t, struct read *read) {

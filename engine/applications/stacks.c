@@ -5,15 +5,10 @@
 #include <sys/mman.h>
 #include <ucontext.h>
 
+#include "common/poison.h"
 #include "schema/spans.h"
 #include "wasm/imports.h"
 #include "wasm/wasm.h"
-
-#ifdef __SANITIZE_ADDRESS__
-#    include <sanitizer/asan_interface.h>
-#else
-#    define ASAN_UNPOISON_MEMORY_REGION(from, length_bytes) ((void)(from), (void)(length_bytes))
-#endif
 
 #define GUARD_BYTES 65536 /* a stack that overflows ends the process, not another call */
 #define STACK_BYTES (UINT32_C(1) << 20)
@@ -81,6 +76,10 @@ static uint32_t go_on(struct stacks *stacks, void *response) {
     return held->code;
 }
 
+static void release_memory(struct held *held) {
+    poison(held->request, (size_t)(held->free - held->request));
+}
+
 static void begin(void *machine, uint32_t method) {
     struct stacks *stacks = machine;
     struct held *held = stacks->held;
@@ -88,10 +87,12 @@ static void begin(void *machine, uint32_t method) {
     running = NULL; /* a call before may have been stopped */
     if (!called->durable)
         return;
-    ASAN_UNPOISON_MEMORY_REGION(stacks->stack, STACK_BYTES);
+    unpoison(stacks->stack, STACK_BYTES);
+    release_memory(held);
     *held = (struct held){.method = called, .request = aligned((uint8_t *)(held + 1))};
     held->response = aligned(held->request + called->request->bytes);
     held->free = aligned(held->response + called->response->bytes);
+    unpoison(held, (size_t)(held->free - (uint8_t *)held));
 }
 
 static uint32_t start(void *machine, uint32_t method, const void *request, void *response) {
@@ -120,6 +121,7 @@ static void *allocate(void *machine, uint64_t length_bytes) {
     if (length_bytes > (uint64_t)((uint8_t *)held + MEMORY_BYTES - memory) - 16)
         return NULL;
     held->free = aligned(memory + length_bytes);
+    unpoison(memory, (size_t)(held->free - memory));
     return memset(memory, 0, length_bytes);
 }
 
@@ -139,7 +141,7 @@ static uint32_t save(void *machine, void *buffer, uint32_t room_bytes) {
     struct copy *copy = malloc(sizeof *copy + length_bytes);
     if (!copy)
         abort();
-    ASAN_UNPOISON_MEMORY_REGION(stacks->stack, STACK_BYTES);
+    unpoison(stacks->stack, STACK_BYTES);
     copy->from = low;
     copy->length_bytes = length_bytes;
     memcpy(copy->bytes, low, length_bytes);
@@ -157,7 +159,9 @@ static uint32_t resume(void *machine, uint32_t method, const void *saved, uint32
     if (number >= stacks->copy_count)
         mrn_call_stop(MRN_CODE_INTERNAL, "the call waited in another process");
     const struct copy *copy = stacks->copies[number];
-    ASAN_UNPOISON_MEMORY_REGION(stacks->stack, STACK_BYTES);
+    unpoison(stacks->stack, STACK_BYTES);
+    release_memory(stacks->held);
+    unpoison(copy->from, copy->length_bytes);
     memcpy((uint8_t *)(uintptr_t)copy->from, copy->bytes, copy->length_bytes);
     if (stacks->held->method != &stacks->schema->methods[method])
         mrn_call_stop(MRN_CODE_INTERNAL, "what was saved is of another method");

@@ -7,6 +7,7 @@
 #ifndef MAROON_RUNTIME_INTERNAL_H
 #define MAROON_RUNTIME_INTERNAL_H
 
+#include "common/poison.h"
 #include "proto/reasons.h"
 #include "proto/retired.h"
 #include "proto/wire_settings.h"
@@ -137,6 +138,7 @@ struct mrn_context {
     uint32_t response_bytes, response_max_bytes;
     uint32_t transaction_max_bytes; /* as the buffers are made for */
     bool local_read;                /* runtime_read, which sees the durable calls of every caller */
+    bool reads_released_scratch;    /* it must not be poisoned */
     bool traced;                    /* `trace` is valid; false between calls */
     uint32_t caller_bytes;          /* runtime/exec/callers.h */
     char caller[MRN_CALLER_MAX_BYTES];
@@ -379,7 +381,19 @@ static inline void *runtime_context_alloc(struct mrn_context *context, size_t le
     }
     void *place = context->arena + context->arena_used_bytes;
     context->arena_used_bytes += taken_bytes;
+    unpoison(place, length_bytes);
     return place;
+}
+
+/* These free all that was allocated since the arena or the scratch memory had `mark` bytes in use. */
+static inline void runtime_arena_release(struct mrn_context *context, uint64_t mark) {
+    poison_arena(context->arena, mark, context->arena_used_bytes);
+    context->arena_used_bytes = mark;
+}
+static inline void runtime_scratch_release(struct mrn_context *context, uint64_t mark) {
+    if (!context->reads_released_scratch)
+        poison_arena(context->scratch, mark, context->scratch_used_bytes);
+    context->scratch_used_bytes = mark;
 }
 
 /* Buffers for the largest transaction by the rules of the state as it is. NO_MEMORY: then they are

@@ -85,7 +85,8 @@ void runtime_context_begin(struct mrn_context *context, const struct method_entr
     context->id = id;
     context->logical_time_us = logical_time_us;
     context->random = seed + id * UINT64_C(0x9e3779b97f4a7c15);
-    context->arena_used_bytes = context->scratch_used_bytes = 0;
+    runtime_arena_release(context, 0);
+    runtime_scratch_release(context, 0);
     context->response_bytes = 0;
 }
 

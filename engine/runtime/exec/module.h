@@ -92,8 +92,12 @@ static inline uint64_t module_scratch_mark(void) {
 }
 /* Frees all that was allocated since the mark. */
 static inline void module_scratch_release(uint64_t mark) {
-    module_current->context->scratch_used_bytes = mark;
+    runtime_scratch_release(module_current->context, mark);
 }
+/* Replaces all that was allocated since the mark by one allocation: `head_bytes` for the caller, and then
+ * a copy of these bytes, which may be in the freed memory. */
+void *module_scratch_keep(uint64_t mark, uint64_t head_bytes, const void *bytes,
+                          uint64_t length_bytes);
 /* For spans that only the runtime reads. */
 extern const struct schema_memory module_scratch_memory;
 

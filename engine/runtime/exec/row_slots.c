@@ -52,15 +52,6 @@ _Noreturn static void stop_too_large(const struct schema_value *value) {
                        SCHEMA_VALUE_MAX_BYTES, value->message->name, value->code->name);
 }
 
-/* Keeps only these bytes of the scratch memory that was allocated since the mark. */
-static struct schema_bytes keep_only(uint64_t mark, struct schema_bytes bytes) {
-    module_scratch_release(mark);
-    uint8_t *kept = module_scratch(bytes.length_bytes);
-    if (kept != bytes.at)
-        memmove(kept, bytes.at, bytes.length_bytes);
-    return (struct schema_bytes){kept, bytes.length_bytes};
-}
-
 /* Returns the bytes to store for a field of the version's struct. */
 static struct schema_bytes encode_field(const struct row_reader *reader,
                                         const struct schema_value *value, const uint8_t *from) {
@@ -127,7 +118,7 @@ static void take_value(void *user, const struct schema_value *value, const uint8
     struct schema_slot slot = {.length_bytes = (uint32_t)bytes.length_bytes, .bytes = bytes.at};
     if (changed && bytes.length_bytes > schema_slot_room_bytes(value->stored)) {
         slot.flags = SCHEMA_SLOT_PENDING;
-        slot.reference = (uintptr_t)keep_only(mark, bytes).at;
+        slot.reference = (uintptr_t)module_scratch_keep(mark, 0, bytes.at, bytes.length_bytes);
     }
     if (changed)
         schema_slot_write(value->stored, at, slot);

@@ -19,7 +19,22 @@ void *module_scratch(uint64_t length_bytes) {
         module_stop(MRN_CODE_INTERNAL, "no memory");
     }
     context->scratch_used_bytes += (length_bytes + ARENA_ALIGN - 1) / ARENA_ALIGN * ARENA_ALIGN;
+    unpoison(context->scratch + at, length_bytes);
     return context->scratch + at;
+}
+
+void *module_scratch_keep(uint64_t mark, uint64_t head_bytes, const void *bytes,
+                          uint64_t length_bytes) {
+    struct mrn_context *context = module_current->context;
+    const uint64_t end = context->scratch_used_bytes;
+    context->scratch_used_bytes = mark;
+    uint8_t *kept = module_scratch(head_bytes + length_bytes);
+    if (kept + head_bytes != bytes)
+        memmove(kept + head_bytes, bytes, length_bytes);
+
+    if (!context->reads_released_scratch)
+        poison_arena(context->scratch, context->scratch_used_bytes, end);
+    return kept;
 }
 
 static void *scratch_alloc(void *user, uint64_t length_bytes, uint64_t *ret_address) {
@@ -64,10 +79,8 @@ const uint8_t *module_encode_spans(const struct schema_message *type, const void
     if (length_bytes == SIZE_MAX)
         module_stop_reason(REASON_MESSAGE_LIMIT, "a request is too large", "%u|%.300s", room_bytes,
                            type->name);
-    memmove(buffer, buffer + room_bytes - length_bytes, length_bytes);
-    module_scratch_release(mark);
     *ret_length_bytes = (uint32_t)length_bytes;
-    return module_scratch(length_bytes);
+    return module_scratch_keep(mark, 0, buffer + room_bytes - length_bytes, length_bytes);
 }
 
 bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint32_t length_bytes,

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/poison.h"
 #include <maroon/error.h>
 
 static uint64_t whole_pages(uint64_t length_bytes) {
@@ -50,6 +51,7 @@ int runtime_span_open(struct span *span, uint64_t length_bytes, uint64_t reserve
 
 void runtime_span_close(struct span *span) {
     if (span->at != NULL) {
+        unpoison_mapping(span->at, span->length_bytes);
         int failed = munmap(span->at, span->reserved_bytes);
         assert(!failed); /* only for arguments that are not a mapping */
         (void)failed;
@@ -76,6 +78,7 @@ bool runtime_span_cut(struct span *span, uint64_t length_bytes) {
         return false;
     }
     uint64_t left_bytes = span->length_bytes - length_bytes;
+    unpoison_mapping((uint8_t *)span->at + left_bytes, length_bytes);
     int failed = munmap((uint8_t *)span->at + left_bytes, span->reserved_bytes - left_bytes);
     assert(!failed); /* the end of a mapping */
     (void)failed;
@@ -114,6 +117,7 @@ int runtime_span_reserve(struct span *span, uint64_t reserve_bytes) {
     void *at = map(reserve_bytes, PROT_NONE);
     if (at == NULL)
         return MRN_ERR_NO_MEMORY;
+    unpoison_mapping(span->at, span->length_bytes);
     if (!move(span->at, at, span->length_bytes)) {
         (void)munmap(at, reserve_bytes);
         return MRN_ERR_NO_MEMORY;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "common/poison.h"
 #include <maroon/error.h>
 
 #define STATE_HASH_PAGES 8 /* at once: as many as the hash has lanes */
@@ -17,6 +18,7 @@ void *runtime_state_reserve(uint64_t length_bytes) {
 
 void runtime_state_release(void *memory, uint64_t length_bytes) {
     if (memory != NULL) {
+        unpoison_mapping(memory, length_bytes);
         int failed = munmap(memory, length_bytes);
         assert(!failed); /* only for arguments that are not a mapping */
         (void)failed;

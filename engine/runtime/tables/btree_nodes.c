@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "common/poison.h"
+
 #define NODE_MOST_BYTES 4096
 #define NODE_KEYS 32       /* wanted of a node */
 #define NODE_LEAST_KEYS 16 /* long keys get larger nodes, so that BTREE_LEVELS_MAX is enough */
@@ -62,6 +64,7 @@ uint32_t runtime_btree_node_take(struct btree *btree, uint32_t level) {
         number = btree->node_count++;
         assert((uint64_t)btree->node_count * btree->node_bytes <= btree->nodes.length_bytes);
     }
+    unpoison(node_at(btree, number), btree->node_bytes);
     *node_at(btree, number) = (struct node){.level = (uint16_t)level};
     return number;
 }
@@ -71,12 +74,19 @@ static uint32_t *previous_free(const struct btree *btree, uint32_t number) {
     return child_at(btree, node_at(btree, number), 0);
 }
 
+/* Cached positions still read the header. */
+static void poison_node(const struct btree *btree, uint32_t number) {
+    poison(node_at(btree, number) + 1, btree->node_bytes - sizeof(struct node));
+    unpoison(previous_free(btree, number), sizeof(uint32_t));
+}
+
 void runtime_btree_node_give(struct btree *btree, uint32_t number) {
     *node_at(btree, number) = (struct node){.next = btree->free}; /* and nothing is met there */
     if (btree->free != 0)
         *previous_free(btree, btree->free) = number;
     btree->free = number;
     btree->free_count++;
+    poison_node(btree, number);
 }
 
 int runtime_btree_open(struct btree *btree, uint32_t key_words) {
@@ -139,6 +149,7 @@ static void node_move(struct btree *btree, uint32_t number) {
     *link = runtime_btree_node_take(btree, 0);
     memcpy(node_at(btree, *link), node, btree->node_bytes);
     *node = (struct node){0}; /* so that no cached position matches it */
+    poison_node(btree, number);
 }
 
 bool runtime_btree_shrink(struct btree *btree) {

@@ -660,7 +660,7 @@ static void check_response(const struct maroon_outside *ask, struct answer answe
     const struct schema_method *method = outside_method(&task, ask);
     uint64_t used_bytes = context->arena_used_bytes;
     if (method == NULL || fit(method, &answer, error)) {
-        context->arena_used_bytes = used_bytes; /* keep_answer needs it again */
+        runtime_arena_release(context, used_bytes); /* keep_answer needs it again */
         return;
     }
     if (error[0] == '\0')
@@ -699,6 +699,6 @@ static void settle_recorded(void *user) {
 
 void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,
                             uint32_t length_bytes) {
-    runtime->context.scratch_used_bytes = 0;
+    runtime_scratch_release(&runtime->context, 0);
     (void)tasks_try(runtime, settle_recorded, &(struct recorded){id, {code, bytes, length_bytes}});
 }

@@ -52,11 +52,9 @@ static struct deferred_call *encode_in_scratch(struct task_step *step,
     step->deferred_bytes += *ret_request_bytes;
     if (step->deferred_bytes > STEP_REQUESTS_MAX_BYTES)
         module_stop_reason(REASON_STEP_REQUESTS_LIMIT, NULL, "%" PRIu32, STEP_REQUESTS_MAX_BYTES);
-    module_scratch_release(mark);
     struct deferred_call *deferred =
-        module_scratch(sizeof *deferred + before_bytes + *ret_request_bytes);
-    memmove(deferred->bytes + before_bytes, bytes, *ret_request_bytes);
-    context->arena_used_bytes = arena_mark;
+        module_scratch_keep(mark, sizeof *deferred + before_bytes, bytes, *ret_request_bytes);
+    runtime_arena_release(context, arena_mark);
     return deferred;
 }
 

@@ -50,8 +50,8 @@ bool tasks_step_inline(struct task_step *step) {
     report_step(runtime, step->made);
     runtime_state_transaction_begin(&runtime->state);
     tasks_lend(runtime, &step->task);
-    context->arena_used_bytes =
-        module_current->arena_bytes; /* the method's own memory is elsewhere */
+    /* The method's own memory is elsewhere. */
+    runtime_arena_release(context, module_current->arena_bytes);
     step->task.steps += step->task.steps < UINT32_MAX;
     step->watch_count = 0;
     step->in_turn++;

@@ -730,7 +730,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user) {
     assert(module_current == NULL); /* a running method would lose its arena and its undo log */
     runtime_state_transaction_begin(&runtime->state);
-    runtime->context.arena_used_bytes = 0;
+    runtime_arena_release(&runtime->context, 0);
     enum mrn_code code = module_system(&runtime->context, function, user);
     runtime_transaction_end(runtime, code);
     if (code == MRN_CODE_OK)

@@ -3,6 +3,7 @@
 
 #include <sodium.h>
 
+#include "common/poison.h"
 #include "dataplane/net/channel_private.h"
 
 static struct side *a, *b; /* the client and the server */
@@ -27,6 +28,7 @@ static uint64_t state_of(const struct side *side) {
     digest = wire_hash_packet(digest, all->bindings, s->peer_max * sizeof *all->bindings);
     digest = wire_hash_packet(digest, all->links, sizeof all->links);
     digest = wire_hash_packet(digest, all->handshakes, sizeof all->handshakes);
+    unpoison(all->pool, all->pool_used * sizeof *all->pool);
     return wire_hash_packet(digest, all->pool, all->pool_used * sizeof *all->pool);
 }
 
