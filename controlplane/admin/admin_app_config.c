@@ -9,6 +9,7 @@
 #include "common/codes.h"
 #include "common/decimal.h"
 #include "common/log.h"
+#include "controlplane/admin/admin_app_config_legacy.h"
 #include "proto/reasons.h"
 #include "runtime/exec/app_config.h"
 #include "schema/app_config.h"
@@ -200,45 +201,60 @@ static bool encode_change(struct config *config, json_t *change, struct buffer *
     return !order->failed || refuse_memory(config);
 }
 
-static void give_order(struct config *config, const struct admin_setup *setup, uint64_t nonce,
-                       const char *text) {
+static bool encode_order(struct config *config, uint64_t nonce, const char *text,
+                         struct buffer *order) {
     char error[TRANSCODE_TEXT_BYTES];
-    struct buffer order = {0};
     json_t *change = json_read(text, strlen(text), error, sizeof error);
     const struct wire_order_configure head = {
         {WIRE_ORDER_CONFIGURE, nonce}, config->code, (uint16_t)json_object_size(change)};
-    buffer_add(&order, &head, sizeof head);
+    buffer_add(order, &head, sizeof head);
     bool valid = head.field_count > 0
-                     ? encode_change(config, change, &order)
+                     ? encode_change(config, change, order)
                      : refuse(config, MHD_HTTP_BAD_REQUEST,
                               "values must be a JSON object that names each of its fields once");
-    if (valid && (strlen(text) > VALUES_MAX_BYTES || order.length_bytes > WIRE_ORDER_MAX_BYTES))
-        (void)refuse(config, MHD_HTTP_BAD_REQUEST,
-                     "nothing was changed: one command can carry about 900 bytes; set fewer fields "
-                     "at once, and keep larger values in a table");
-    else if (valid) {
-        mrn_log_warning("config_change_asked", "application=%s values=%s", config->schema->name,
-                        mrn_log_quote(text));
-        config->status = admin_orders_give(setup, order.bytes, order.length_bytes, &config->body);
-    }
-    buffer_free(&order);
     json_decref(change);
+    if (valid && (strlen(text) > VALUES_MAX_BYTES || order->length_bytes > WIRE_ORDER_MAX_BYTES))
+        return refuse(
+            config, MHD_HTTP_BAD_REQUEST,
+            "nothing was changed: one command can carry about 900 bytes; set fewer fields "
+            "at once, and keep larger values in a table");
+    return valid;
 }
 
-unsigned admin_app_config_set(const struct admin_setup *setup, admin_argument argument,
-                              void *context, char **ret_body) {
+static bool read_request(struct config *config, const struct admin_setup *setup,
+                         admin_argument argument, void *context, struct buffer *order) {
     const char *nonce_text = argument(context, "nonce"), *values = argument(context, "values");
-    struct config config = {0};
     uint64_t nonce = 0;
-    const char *why = admin_orders_refused(setup, &config.status);
+    const char *why = admin_orders_refused(setup, &config->status);
     if (why)
-        return admin_say(config.status, why, ret_body);
+        return refuse(config, config->status, "%s", why);
     if (!values || !nonce_text || !decimal_read(nonce_text, &nonce) || !nonce)
-        return admin_say(MHD_HTTP_BAD_REQUEST, "the request needs values, and a nonce above 0",
-                         ret_body);
-    if (open_config(&config, setup, argument(context, "name")))
-        give_order(&config, setup, nonce, values);
+        return refuse(config, MHD_HTTP_BAD_REQUEST,
+                      "the request needs values, and a nonce above 0");
+    if (!open_config(config, setup, argument(context, "name")) ||
+        !encode_order(config, nonce, values, order))
+        return false;
+
+    mrn_log_warning("config_change_asked", "application=%s values=%s", config->schema->name,
+                    mrn_log_quote(values));
+    return true;
+}
+
+void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *reads,
+                          admin_argument argument, void *context, admin_tasks_done done) {
+    struct config config = {0};
+    struct buffer order = {0};
+    struct mailbox_facts facts;
+    const bool valid = read_request(&config, setup, argument, context, &order);
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+
+    if (valid && !level_has(facts.level, FEATURE_PARTIAL_CONFIG)) {
+        admin_app_config_complete(setup, reads, order.bytes, order.length_bytes, done, context);
+    } else {
+        if (valid)
+            config.status = admin_orders_give(setup, order.bytes, order.length_bytes, &config.body);
+        done(context, config.status, config.body);
+    }
+    buffer_free(&order);
     close_config(&config);
-    *ret_body = config.body;
-    return config.status;
 }

@@ -14,9 +14,7 @@
 /* `done` is called once, perhaps at once. */
 void admin_app_config_show(const struct admin_setup *setup, struct admin_reads *reads,
                            admin_argument argument, void *context, admin_tasks_done done);
-
-/* Returns the HTTP status and a body that the caller frees (NULL without memory). */
-unsigned admin_app_config_set(const struct admin_setup *setup, admin_argument argument,
-                              void *context, char **ret_body);
+void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *reads,
+                          admin_argument argument, void *context, admin_tasks_done done);
 
 #endif

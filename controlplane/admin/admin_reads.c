@@ -60,6 +60,7 @@ static void ask_next(struct admin_reads *reads) {
 static void look(void *context) {
     struct admin_reads *reads = context;
     if ((reads->asked || reads->given_up) && question_answered(reads->question)) {
+        reads->given_up = true; /* a query that the callback adds must wait for question_take */
         if (reads->asked)
             end_first(reads, reads->question);
         reads->given_up = false;
@@ -94,6 +95,13 @@ void admin_reads_ask(struct admin_reads *reads, const char *method, const void *
     *last = read;
     ask_next(reads);
     loop_timer_set(reads->loop, &reads->timer, LOOK_MS, look, reads);
+}
+
+bool admin_reads_pending(const struct admin_reads *reads, const char *method) {
+    const struct read *read = reads->first;
+    while (read && read->method != wire_name_id(method, strlen(method)))
+        read = read->next;
+    return read != NULL;
 }
 
 void admin_reads_close(struct admin_reads *reads) {

@@ -24,4 +24,7 @@ void admin_reads_close(struct admin_reads *reads);
 void admin_reads_ask(struct admin_reads *reads, const char *method, const void *request,
                      size_t request_bytes, admin_reads_done done, void *context);
 
+/* Whether a query of this method is running or queued. */
+bool admin_reads_pending(const struct admin_reads *reads, const char *method);
+
 #endif

@@ -456,9 +456,7 @@ static enum MHD_Result show_config(struct admin *admin, struct admin_request *re
 }
 
 static enum MHD_Result set_config(struct admin *admin, struct admin_request *request) {
-    char *body;
-    unsigned code = admin_app_config_set(&admin->setup, admin_request_argument, request, &body);
-    return admin_reply(request->connection, code, "application/json", body);
+    return ask_state(admin, request, admin_app_config_set);
 }
 
 /* ---- the table ---- */

@@ -19,8 +19,8 @@ static void put_bytes(struct out *out, const void *bytes, size_t length_bytes) {
         return;
     }
     out->at -= length_bytes;
-    if (length_bytes > 0)
-        memcpy(out->at, bytes, length_bytes);
+    if (length_bytes > 0) /* they can overlap in level 9's WIRE_ORDER_CONFIGURE */
+        memmove(out->at, bytes, length_bytes);
 }
 
 static void put_long_number(struct out *out, uint64_t number) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "runtime/exec/app_config_legacy.h"
 #include "runtime/exec/import.h"
 #include "runtime/exec/module.h"
 #include "runtime/upcalls.h"
@@ -13,10 +14,11 @@
 static const uint64_t ZEROS[ROW_WORDS];
 
 struct access {
-    struct wire_hash code;
-    const uint8_t *numbers, *values; /* of a change */
-    uint32_t field_count, value_bytes;
+    struct wire_order_configure order; /* a read has only the code */
+    const uint8_t *numbers, *values;   /* of a change */
+    uint32_t value_bytes;
     uint32_t table;
+    struct legacy_config_memory legacy;
 };
 
 static void copy_field(const struct schema_field *field, void *to, const void *from) {
@@ -35,7 +37,7 @@ static void copy_field(const struct schema_field *field, void *to, const void *f
 
 static void copy_named_fields(const struct access *access, const struct schema_table *layout,
                               void *to, const void *from) {
-    for (uint32_t i = 0, number; i < access->field_count; i++) {
+    for (uint32_t i = 0, number; i < access->order.field_count; i++) {
         memcpy(&number, access->numbers + i * sizeof number, sizeof number);
         const struct schema_field *field = join_find(layout->message, number);
         if (field == NULL || field->offset < layout->key_bytes)
@@ -44,23 +46,68 @@ static void copy_named_fields(const struct access *access, const struct schema_t
     }
 }
 
-/* The old values of the named fields are never converted, so one that is too wide for the active version
- * can be replaced. */
-static void write_row(void *user) {
-    const struct access *access = user;
+/* Reads the row without the named fields. Their old values are never converted, so one that is too wide
+ * for the active version can be replaced. */
+static void read_other_fields(const struct access *access, uint64_t ret_row[ROW_WORDS]) {
     const struct row_table *table = module_table(access->table);
-    char error[SCHEMA_ERROR_BYTES];
-    uint64_t values[ROW_WORDS] = {0}, stored[ROW_WORDS], converted[ROW_WORDS];
-    if (!schema_decode_spans(table->code->message, access->values, access->value_bytes, values,
-                             &module_scratch_memory, error))
-        module_stop(MRN_CODE_INVALID_ARGUMENT, error);
+    uint64_t buffer[ROW_WORDS], *stored = table->to_code != NULL ? buffer : ret_row;
     (void)module_read_stored(table, ZEROS, stored);
     copy_named_fields(access, table->schema, stored, ZEROS);
-    uint64_t *row = table->to_code != NULL ? converted : stored;
     if (table->to_code != NULL)
-        module_give_row(table, stored, row);
+        module_give_row(table, stored, ret_row);
+}
+
+static void write_row(void *user) {
+    struct access *access = user;
+    const struct row_table *table = module_table(access->table);
+    char error[SCHEMA_ERROR_BYTES];
+    uint64_t values[ROW_WORDS] = {0}, row[ROW_WORDS];
+    if (!schema_decode_spans(table->code->message, access->values, access->value_bytes, values,
+                             module_memory(), error))
+        module_stop(MRN_CODE_INVALID_ARGUMENT, error);
+
+    read_other_fields(access, row);
     copy_named_fields(access, table->code, row, values);
+    access->legacy.is_decoded = true;
     mrn_row_save(access->table, row);
+}
+
+static void complete_order(void *user) {
+    const struct access *access = user;
+    const struct schema_message *message = module_table(access->table)->code->message;
+    struct wire_order_configure order = access->order;
+    uint8_t bytes[WIRE_ORDER_MAX_BYTES], values[WIRE_ORDER_MAX_BYTES];
+    uint8_t *end =
+        mempcpy(bytes + sizeof order, access->numbers, order.field_count * sizeof(uint32_t));
+    size_t value_bytes = access->value_bytes;
+    uint64_t row[ROW_WORDS];
+    memcpy(values, access->values, value_bytes);
+    read_other_fields(access, row);
+
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        if (field->kind != SCHEMA_SPAN && !(field->kind == SCHEMA_MESSAGE && field->message->spans))
+            continue;
+        uint64_t alone[ROW_WORDS] = {0};
+        uint32_t length_bytes;
+        copy_field(field, alone, row);
+        const uint8_t *value = module_encode_spans(message, alone, module_memory(), &length_bytes);
+        if (length_bytes == 0)
+            continue;
+        if ((size_t)(end - bytes) + sizeof(uint32_t) + value_bytes + length_bytes > sizeof bytes)
+            module_stop(MRN_CODE_FAILED_PRECONDITION,
+                        "nothing was changed: below level 10, a command must also carry the "
+                        "strings, lists and maps that it keeps, and has only about 900 bytes; run "
+                        "`maroonctl upgrade` first");
+        end = mempcpy(end, &field->number, sizeof(uint32_t));
+        memcpy(values + value_bytes, value, length_bytes);
+        value_bytes += length_bytes;
+        order.field_count++;
+    }
+
+    memcpy(bytes, &order, sizeof order);
+    end = mempcpy(end, values, value_bytes);
+    (void)mrn_respond_bytes(module_current->context, bytes, (size_t)(end - bytes));
 }
 
 static void read_row(void *user) {
@@ -78,7 +125,7 @@ static void read_row(void *user) {
 static enum mrn_code run(struct mrn_context *context, void (*function)(void *user),
                          struct access *access) {
     const struct row_application *application =
-        runtime_active_application(context->runtime, &access->code);
+        runtime_active_application(context->runtime, &access->order.code);
     if (application == NULL)
         return runtime_fail(context, MRN_CODE_ABORTED,
                             "another version has become active; repeat the command");
@@ -86,38 +133,62 @@ static enum mrn_code run(struct mrn_context *context, void (*function)(void *use
     if (table == NULL)
         return runtime_fail(context, MRN_CODE_INVALID_ARGUMENT, MALFORMED);
     access->table = (uint32_t)(table - application->schema->tables);
-    return runtime_edit_rows(context, application, function, access);
+
+    const bool is_legacy =
+        function == write_row && !runtime_has(context->runtime, FEATURE_PARTIAL_CONFIG);
+    legacy_config_memory_init(&access->legacy);
+    context->reads_released_scratch = is_legacy;
+    const enum mrn_code code = runtime_edit_rows(
+        context, application, is_legacy ? &access->legacy.memory : &module_scratch_memory, function,
+        access);
+    context->reads_released_scratch = false;
+    return code;
 }
 
 static enum mrn_code handle_read(struct mrn_context *context, const void *bytes,
                                  size_t length_bytes) {
     struct access access = {0};
-    if (length_bytes == sizeof access.code)
-        memcpy(&access.code, bytes, sizeof access.code);
+    if (length_bytes == sizeof access.order.code)
+        memcpy(&access.order.code, bytes, length_bytes);
     return run(context, read_row, &access);
 }
 
-static enum mrn_code handle_order(struct mrn_context *context, const void *bytes,
-                                  size_t length_bytes) {
+static enum mrn_code run_order(struct mrn_context *context, void (*function)(void *user),
+                               const uint8_t *bytes, size_t length_bytes) {
     struct wire_order_configure order;
     memcpy(&order, bytes, sizeof order);
     const size_t values_at = sizeof order + order.field_count * sizeof(uint32_t);
     if (values_at > length_bytes)
         return runtime_fail(context, MRN_CODE_INVALID_ARGUMENT, MALFORMED);
-    struct access access = {.code = order.code,
-                            .numbers = (const uint8_t *)bytes + sizeof order,
-                            .values = (const uint8_t *)bytes + values_at,
-                            .field_count = order.field_count,
+    struct access access = {.order = order,
+                            .numbers = bytes + sizeof order,
+                            .values = bytes + values_at,
                             .value_bytes = (uint32_t)(length_bytes - values_at)};
-    return run(context, write_row, &access);
+    return run(context, function, &access);
+}
+
+static enum mrn_code handle_order(struct mrn_context *context, const void *bytes,
+                                  size_t length_bytes) {
+    return run_order(context, write_row, bytes, length_bytes);
+}
+
+static enum mrn_code handle_complete(struct mrn_context *context, const void *bytes,
+                                     size_t length_bytes) {
+    if (length_bytes < sizeof(struct wire_order_configure) || length_bytes > WIRE_ORDER_MAX_BYTES)
+        return runtime_fail(context, MRN_CODE_INVALID_ARGUMENT, MALFORMED);
+    return run_order(context, complete_order, bytes, length_bytes);
 }
 
 const struct method_entry *runtime_app_config_reader(uint32_t method) {
     static const struct schema_method SCHEMA = {
         .service = "maroon", .name = "Configuration", .every = "", .reads = true};
-    static const struct method_entry ENTRY = {.handler = handle_read, .schema = &SCHEMA};
-    return method == wire_name_id(RUNTIME_APP_CONFIG_READ, strlen(RUNTIME_APP_CONFIG_READ)) ? &ENTRY
-                                                                                            : NULL;
+    static const char *const NAMES[] = {RUNTIME_APP_CONFIG_READ, RUNTIME_APP_CONFIG_COMPLETE};
+    static const struct method_entry ENTRIES[] = {{.handler = handle_read, .schema = &SCHEMA},
+                                                  {.handler = handle_complete, .schema = &SCHEMA}};
+    for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
+        if (method == wire_name_id(NAMES[i], strlen(NAMES[i])))
+            return &ENTRIES[i];
+    return NULL;
 }
 
 void runtime_app_config_order(struct runtime *runtime, const struct runtime_epoch *epoch,

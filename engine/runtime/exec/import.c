@@ -113,16 +113,17 @@ struct batch {
     uint32_t position;                        /* of the current row */
 };
 
-static const struct schema_memory *scratch_memory(void *instance) {
-    (void)instance;
-    return &module_scratch_memory;
-}
-
 struct edit {
-    struct row_application application; /* a copy whose spans lie in scratch memory */
+    struct row_application application; /* a copy whose spans lie in `memory`; it comes first */
+    const struct schema_memory *memory;
     void (*function)(void *user);
     void *user;
 };
+
+static const struct schema_memory *edit_memory(void *instance) {
+    (void)instance;
+    return ((const struct edit *)module_current->context->method->application)->memory;
+}
 
 static void enter_and_edit(void *user) {
     const struct edit *edit = user;
@@ -132,9 +133,10 @@ static void enter_and_edit(void *user) {
 
 enum mrn_code runtime_edit_rows(struct mrn_context *context,
                                 const struct row_application *application,
-                                void (*function)(void *user), void *user) {
-    static const struct schema_span_calls SPAN_CALLS = {.memory = scratch_memory};
-    struct edit edit = {*application, function, user};
+                                const struct schema_memory *memory, void (*function)(void *user),
+                                void *user) {
+    static const struct schema_span_calls SPAN_CALLS = {.memory = edit_memory};
+    struct edit edit = {*application, memory, function, user};
     edit.application.machine.span_calls = &SPAN_CALLS;
     const struct method_entry *entry = context->method;
     struct method_entry bound = *entry; /* module_memory looks at the method's application */
@@ -259,7 +261,8 @@ static enum mrn_code write_rows(struct mrn_context *context, const void *bytes,
     if (application->schema->semantics >= 2)
         batch.partition_key =
             schema_partition_key(application->schema->tables[batch.head.table].message);
-    enum mrn_code code = runtime_edit_rows(context, application, import_rows, &batch);
+    enum mrn_code code =
+        runtime_edit_rows(context, application, &module_scratch_memory, import_rows, &batch);
     return code == MRN_CODE_OK ? mrn_respond_bytes(context, &batch.counts, sizeof batch.counts)
                                : fail_at_row(context, code, batch.position);
 }

@@ -14,6 +14,7 @@
 struct method_entry;
 struct mrn_context;
 struct row_application;
+struct schema_memory;
 struct runtime;
 struct wire_hash;
 
@@ -26,10 +27,11 @@ const struct method_entry *runtime_import_method(const struct runtime *runtime, 
 const struct row_application *runtime_active_application(const struct runtime *runtime,
                                                          const struct wire_hash *code);
 
-/* Like module_system, but `function` has this application's tables, with spans in scratch memory. */
+/* Like module_system, but `function` has this application's tables, with spans in `memory`. */
 enum mrn_code runtime_edit_rows(struct mrn_context *context,
                                 const struct row_application *application,
-                                void (*function)(void *user), void *user);
+                                const struct schema_memory *memory, void (*function)(void *user),
+                                void *user);
 
 /* Gateways must not use the ranges below this number. */
 uint32_t runtime_import_ranges(const struct runtime *runtime);

@@ -39,7 +39,10 @@ const struct schema_field *module_slots_give(const struct row_table *table, cons
     uint64_t mark = module_scratch_mark();
     const struct schema_field *narrow =
         runtime_row_values_read(&reader, table->to_code, stored, row);
-    module_scratch_release(mark);
+    const bool row_uses_scratch =
+        table->code->message->spans && reader.memory == &module_scratch_memory;
+    if (!row_uses_scratch)
+        module_scratch_release(mark);
     if (narrow == NULL)
         memcpy(ret_row, row, table->code->message->bytes);
     return narrow;

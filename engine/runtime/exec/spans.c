@@ -42,6 +42,8 @@ static void *scratch_alloc(void *user, uint64_t length_bytes, uint64_t *ret_addr
     /* Half of it stays free for encoding what was decoded. */
     if (module_scratch_mark() + length_bytes > CONTEXT_SCRATCH_BYTES / 2)
         return NULL;
+    /* The padding is cleared too, because a damaged span can reach it (app_config_legacy.h). */
+    length_bytes = (length_bytes + ARENA_ALIGN - 1) / ARENA_ALIGN * ARENA_ALIGN;
     void *memory = memset(module_scratch(length_bytes), 0, length_bytes);
     *ret_address = (uintptr_t)memory;
     return memory;
