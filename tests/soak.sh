@@ -105,6 +105,7 @@ soak lost_all_directory lost_all --directory
 soak languages languages --all-compilers --rounds 3
 try sql env SEED="$seed" python3 "$here/cluster" sql --plain --queries 10000
 soak one_meaning one_meaning --seed "$seed" --seeds 40 --steps 12
+soak random_commands random_commands --seed "$seed" --rounds 30
 soak module_sizes module_sizes --all
 soak sink_three_nodes sink --nodes 3 --rounds 10
 soak epochs_ec82abc2 epochs 20 1 ec82abc2

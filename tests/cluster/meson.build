@@ -42,7 +42,8 @@ python = find_program('python3')
 cluster_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.current_source_dir()}
 alone = ['hugepages'] # the pool is the machine's: other nodes would take pages out of it
 # These run under ASan and UBSan instead of in the release build.
-sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk', 'sink', 'reader_port', 'row_counts_sanitized']
+sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk', 'sink', 'reader_port', 'row_counts_sanitized',
+  'random_commands']
 product_programs = [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon, get_variable('maroon_sink', [])]
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
@@ -306,6 +307,8 @@ foreach name, scenario : {
   'year': ['operations/year.py', 900, '--days 2 --month-days 2 --orders 40 --deployments 1 --memory-budget 128M'.split()],
   'monitoring': ['operations/monitoring.py', 300, []],
   'filesystems': ['storage/filesystems.py', 120, []],
+  'config_upgrade': ['upgrades/config_upgrade.py', 600, []],
+  'random_commands': ['operations/random_commands.py', 900, []],
   'row_counts_sanitized': ['applications/row_counts.py', 400, ['1', '150000']],
 }
   suites = name in short ? ['cluster'] : ['cluster', 'long']

@@ -47,14 +47,6 @@ def parse(text):
     return json.loads(text, parse_int=lambda digits: -0.0 if digits == "-0" else int(digits))
 
 
-def differences(got, wanted, path):
-    if isinstance(got, list) and isinstance(wanted, list):
-        got, wanted = dict(enumerate(got)), dict(enumerate(wanted))
-    if isinstance(got, dict) and isinstance(wanted, dict):
-        return [line for key in {**got, **wanted} for line in differences(got.get(key), wanted.get(key), f"{path}/{key}")]
-    return [] if got == wanted else [f"{path}: {got!r:.200} instead of {wanted!r:.200}"]
-
-
 def where(ids):
     return f"where id in ({', '.join(map(str, [0, *ids]))})"
 
@@ -155,7 +147,7 @@ class Run:
     def compare(self, route, documents, ids):
         got = {int(document["id"]): self.version.meaning(document) for document in documents}
         wanted = {number: self.version.meaning(self.version.to_json(self.rows[number])) for number in ids}
-        assert len(got) == len(documents) and got == wanted, "\n".join(differences(got, wanted, route)[:8])
+        assert len(got) == len(documents) and got == wanted, "\n".join(model.differences(got, wanted, route)[:8])
 
     def check_methods(self):
         answers = {number: self.call("Get", self.key(number)) for number in self.ids(model.NOT_GATEWAY)}

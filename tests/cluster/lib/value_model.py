@@ -45,6 +45,14 @@ NESTED = {"Row": [("single", "Part"), ("oneof", "Flat"), ("repeated", "Flat"), (
 KEYS = (1, 2)
 
 
+def differences(got, wanted, path):
+    if isinstance(got, list) and isinstance(wanted, list):
+        got, wanted = dict(enumerate(got)), dict(enumerate(wanted))
+    if isinstance(got, dict) and isinstance(wanted, dict):
+        return [line for key in {**got, **wanted} for line in differences(got.get(key), wanted.get(key), f"{path}/{key}")]
+    return [] if got == wanted else [f"{path}: {got!r:.200} instead of {wanted!r:.200}"]
+
+
 @dataclasses.dataclass
 class Field:
     name: str
