@@ -209,6 +209,8 @@ class Worker {
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
     if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);
+    const hasBody = (result.outcome === "failed" || result.outcome === "failed-final") && result.error.body !== undefined;
+    if (hasBody && !action.method.allow) log(`leaves out the body of a Failure, because ${action.name} is not a route action`);
     return result;
   }
 
