@@ -49,7 +49,8 @@ def load(build: pathlib.Path, directory: pathlib.Path) -> None:
         made = options.pop("applications", None)
         if isinstance(made, tuple):
             place = pathlib.Path(tempfile.mkdtemp(dir=directory))
-            options |= apps.probe_options(made[0], place, made[1]) | {"key1": f"--state-bytes={apps.ORDERS_STATE_BYTES}"}
+            options |= apps.probe_options(made[0], place, made[1])
+            options["key1" if "key0" in options else "key0"] = f"--state-bytes={apps.ORDERS_STATE_BYTES}"
         run(build / PROBE, "inproc", f"--count={count}", *(f"--{key}={value}" for key, value in options.items()))
 
 
