@@ -259,6 +259,7 @@ def interruptions(etcd: Etcd, node: Node, template: pathlib.Path) -> None:
     # The limit of 128 operations per transaction splits these ranges over two.
     state["ranges"] += [{"range": str(100 + i), "pinned": True, "owner": "5", "asker": "6", "nonce": "7", "start": 0, "sealedAt": i}
                         for i in range(150)]
+    del state["checksum"]  # or the edit would count as damage
     (template / EMBEDDED).write_text(json.dumps(state))
 
     def begin() -> None:
