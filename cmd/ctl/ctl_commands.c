@@ -223,10 +223,16 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("show|set|unset NAME [FIELD[=VALUE]...]", 2, ANY),
      .summary = "Show or change an application's configuration",
      .description = "Shows the message with the option `(maroon.config)` as JSON, or changes the "
-                    "named fields together. Write a list, a map or a message as JSON.",
+                    "named fields together. Values are read as `import` reads cells. Write a list, "
+                    "a map or a message as JSON.",
      .examples = {"app config set shop fee=30 open=true", "app config unset shop fee",
                   "app config show shop"},
      .choices = "show set unset",
+     .flags = {{.name = "--bytes"},
+               {.name = "--decimal"},
+               {.name = "--date-order"},
+               {.name = "--time-zone"},
+               {.name = "--enums"}},
      ON_MEMBERS(READY),
      .run = ctl_app_config},
     {.name = "app logs",

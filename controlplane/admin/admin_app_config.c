@@ -84,6 +84,29 @@ static void close_config(struct config *config) {
 
 /* ---- showing ---- */
 
+unsigned admin_app_config_schema(const struct admin_setup *setup, const char *name,
+                                 char **ret_body) {
+    struct config config = {0};
+    if (open_config(&config, setup, name)) {
+        const struct codes_entry *entry =
+            codes_find(codes_lock(mailbox_codes(setup->mailbox)), &config.code);
+        json_t *root =
+            entry ? admin_descriptor_set_json(entry->schema.bytes, entry->schema.length_bytes)
+                  : NULL;
+        codes_unlock(mailbox_codes(setup->mailbox));
+
+        config.status = MHD_HTTP_OK;
+        if (json_object_set_new(root, "type", json_string(config.type->name)) == 0)
+            config.body = json_dumps(root, JSON_COMPACT);
+        else
+            (void)refuse_memory(&config);
+        json_decref(root);
+    }
+    close_config(&config);
+    *ret_body = config.body;
+    return config.status;
+}
+
 /* Lists every field under its name in the .proto file. An unset one is null. */
 static bool describe(struct config *config, const struct question *answer) {
     const struct plan_type *type = plan_of(config->type)->types;

@@ -374,6 +374,13 @@ static enum MHD_Result get_contents(struct admin *admin, struct admin_request *r
     return admin_reply(request->connection, code, "application/json", body);
 }
 
+static enum MHD_Result get_config_schema(struct admin *admin, struct admin_request *request) {
+    char *body;
+    unsigned code =
+        admin_app_config_schema(&admin->setup, admin_request_argument(request, "name"), &body);
+    return admin_reply(request->connection, code, "application/json", body);
+}
+
 static enum MHD_Result get_schema(struct admin *admin, struct admin_request *request) {
     char *body;
     unsigned code =
@@ -500,6 +507,7 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/applications/prune", IDENTITY_ROLE_DEPLOY, prune},
     {ADMIN_POST, "/v1/applications/remove", IDENTITY_ROLE_DEPLOY, remove_application},
     {ADMIN_GET, "/v1/applications/config", IDENTITY_ROLE_READ, show_config},
+    {ADMIN_GET, "/v1/applications/config/schema", IDENTITY_ROLE_DEPLOY, get_config_schema},
     {ADMIN_POST, "/v1/applications/config", IDENTITY_ROLE_DEPLOY, set_config},
     {ADMIN_GET, "/v1/logs", IDENTITY_ROLE_DATA, get_logs},
     {ADMIN_GET, "/v1/tasks", IDENTITY_ROLE_DATA, list_tasks},

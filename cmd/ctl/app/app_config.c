@@ -1,13 +1,16 @@
-/* `maroonctl app config`. The nodes parse the values, because only they have the schema. */
+/* `maroonctl app config`. */
 #include <curl/curl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/buffer.h"
+#include "ctl/app/app_config_values.h"
+#include "ctl/ctl_admin.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
 
 #define FIRST_FIELD 4 /* app config set NAME FIELD=VALUE */
@@ -54,23 +57,81 @@ static const char *read_fields(const struct ctl_options *options, bool sets, jso
     return json_object_size(values) > 0 ? NULL : "name at least one field";
 }
 
-static int change(const struct ctl_options *options, const char *path, bool sets) {
-    json_t *values = ctl_must(json_object());
-    const char *problem = read_fields(options, sets, values);
-    char *text = ctl_must(json_dumps(values, JSON_COMPACT));
+struct schema_request {
+    char path[600];
+    json_t *schema; /* stays NULL if the leader has none */
+};
+
+static enum ctl_admin_state fetch_schema(void *context, struct ctl_admin_attempt *attempt) {
+    struct schema_request *request = context;
+    char *body = NULL;
+    const long status =
+        ctl_http_wait(attempt->address, "GET", request->path, CTL_STALL_TIMEOUT_MS, &body);
+    request->schema = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+
+    enum ctl_admin_state state = CTL_ADMIN_WAIT;
+    if (request->schema || status == 404) {
+        state = CTL_ADMIN_DONE;
+    } else if (status / 100 == 4) {
+        fprintf(stderr, "maroonctl: %s: %s\n", attempt->address, ctl_message(body));
+        state = CTL_ADMIN_FAILED;
+    }
+    free(body);
+    return state;
+}
+
+/* Without a schema, the leader gets the texts: it either refuses the application's name, or is a node of
+ * 0.3.0, which parses them itself. `rules` is NULL for unset. */
+static bool write_values(const struct ctl_options *options, const char *path,
+                         const struct import_rules *rules, json_t *values, struct buffer *out) {
+    struct schema_request request = {0};
+    snprintf(request.path, sizeof request.path, "/v1/applications/config/schema%s",
+             path + strcspn(path, "?"));
+    const struct ctl_admin_command fetch = {
+        .path = request.path, .check = fetch_schema, .context = &request};
+    if (rules && !ctl_admin_run(options, &fetch))
+        return false;
+
+    if (!request.schema) {
+        char *text = ctl_must(json_dumps(values, JSON_COMPACT));
+        buffer_add_text(out, text);
+        free(text);
+        return true;
+    }
+    const bool valid = app_config_values_write(request.schema, rules, values, out);
+    json_decref(request.schema);
+    return valid;
+}
+
+static bool send_values(const struct ctl_options *options, const char *path, const char *text) {
     char *escaped = ctl_must(curl_easy_escape(NULL, text, 0));
     const uint64_t nonce = ctl_nonce();
     struct buffer whole = {0};
     buffer_printf(&whole, "%s&nonce=%" PRIu64 "&values=%s", path, nonce, escaped);
-    const int status = problem ? misused(options, problem)
-                               : ctl_order(options, buffer_text(&whole), nonce) != CTL_DONE;
-    if (status == 0)
+    const bool done = ctl_order(options, buffer_text(&whole), nonce) == CTL_DONE;
+    if (done)
         printf("the configuration of %s is changed\n", options->words[3]);
     buffer_free(&whole);
     curl_free(escaped);
-    free(text);
+    return done;
+}
+
+static int change(const struct ctl_options *options, const char *path, bool sets) {
+    char error[IMPORT_MESSAGE_BYTES];
+    struct import_rules rules;
+    if (!import_rules_read(options, &rules, error))
+        return misused(options, error);
+    rules.exponents = true; /* no spreadsheet has written these values */
+
+    json_t *values = ctl_must(json_object());
+    struct buffer text = {0};
+    const char *problem = read_fields(options, sets, values);
+    const bool done = !problem &&
+                      write_values(options, path, sets ? &rules : NULL, values, &text) &&
+                      send_values(options, path, buffer_text(&text));
+    buffer_free(&text);
     json_decref(values);
-    return status;
+    return problem ? misused(options, problem) : !done;
 }
 
 int ctl_app_config(const struct ctl_options *options) {

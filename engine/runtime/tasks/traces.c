@@ -140,7 +140,7 @@ void tasks_trace_begin_turn(struct runtime *runtime, const struct maroon_task *t
 void tasks_trace_end_turn(struct runtime *runtime) {
     const struct maroon_task *before = &runtime->deployment->step->before;
     struct maroon_task task;
-    struct runtime_trace trace;
+    struct runtime_trace trace = {0};
     char name[200];
     runtime->context.traced = false;
     if (runtime->on_span == NULL || before->stage == MAROON_STAGE_ENDED ||

@@ -8,6 +8,7 @@ from lib.solo import Solo
 
 SHOP = "shop.v1.Shop"
 PROTO = """import "google/protobuf/duration.proto";
+import "google/protobuf/struct.proto";
 option (maroon.semantics) = 2;
 enum Mode { MODE_UNSPECIFIED = 0; MODE_LIVE = 1; }
 message Limits { uint32 items = 1; uint32 cents = 2; }
@@ -21,6 +22,10 @@ message Config {
   optional Mode mode = 6;
   google.protobuf.Duration grace = 7;
   optional string label = 8 [(maroon.max_bytes) = 16];
+  optional bytes salt = 20;
+  repeated bytes hashes = 21;
+  google.protobuf.Struct extra = 22;
+  google.protobuf.Value any = 23;
 }
 message Blob { option (maroon.table) = {key: "id"}; uint64 id = 1; bytes data = 2; }
 message In { uint32 number = 1; }
@@ -55,7 +60,8 @@ enum mrn_code shop_fill(const struct shop_in *in, struct shop_out *out) {
     return MRN_CODE_OK;
 }
 """
-UNSET = {"fee": None, "is_open": None, "banner": None, "admins": [], "limits": None, "mode": None, "grace": None, "label": None}
+UNSET = {"fee": None, "is_open": None, "banner": None, "admins": [], "limits": None, "mode": None, "grace": None, "label": None,
+         "salt": None, "hashes": [], "extra": None, "any": None}
 
 
 class Shop:
@@ -82,10 +88,10 @@ def commands(shop):
     assert shop.values() == UNSET and shop.fee() == -1
     shop.config("set", "fee=0", "isOpen=true", "banner=true & 100%=é", 'admins=["ann","bo"]', 'limits={"items":3,"cents":4}',
                 "mode=MODE_LIVE", "grace=90s", "label=" + "x" * 16)
-    full = {"fee": 0, "is_open": True, "banner": "true & 100%=é", "admins": ["ann", "bo"], "limits": {"items": 3, "cents": 4},
+    full = {**UNSET, "fee": 0, "is_open": True, "banner": "true & 100%=é", "admins": ["ann", "bo"], "limits": {"items": 3, "cents": 4},
             "mode": "MODE_LIVE", "grace": "90s", "label": "x" * 16}
     assert shop.values() == full and shop.fee() == 0
-    for bad, why in (("fee=-1", "fee"), ("fee=null", "fee"), ("fee=", "fee"), ("fee=4294967296", "fee"), ("mode=LIVE", "mode"),
+    for bad, why in (("fee=-1", "fee"), ("fee=null", "fee"), ("fee=", "fee"), ("fee=4294967296", "fee"), ("mode=DEAD", "mode"),
                      ("label=" + "x" * 17, "label"), ("fees=1", 'no field "fees"'), ("singleton=true", "no field"),
                      ("isOpen=true", "twice"), ("banner=" + "x" * 1000, "900 bytes"), ("fee", "FIELD=VALUE")):
         refused = shop.config("set", "is_open=false", bad, check=False)
@@ -108,6 +114,19 @@ def monitors_see_no_keys(shop):
         shop.cluster.identities.issue(f"only-{role}", role)
         outcomes = http.request(shop.solo.admin, "/v1/applications", tls=shop.cluster.identities.client(f"only-{role}")).json()["orders"]
         assert ("id 0 and id 1" in str(outcomes)) == (role != "read"), (role, outcomes)
+
+
+def values_as_in_import(shop):
+    for bad, why in (("salt=deadbeef", "--bytes"), ('hashes=["deadbeef"]', "--bytes"), ('extra={"id":9007199254740993}', "round")):
+        refused = shop.config("set", bad, check=False)
+        assert refused.returncode and why in refused.stderr, refused
+    for words, expected in ((("salt=12345678", 'hashes=["deadbeef"]', "--bytes", "hex"), {"salt": "EjRWeA==", "hashes": ["3q2+7w=="]}),
+                            (("salt=AQ==", "mode=live", "is_open=no"), {"salt": "AQ==", "mode": "MODE_LIVE", "is_open": False}),
+                            (("salt=", "label=", 'banner="a"', "any=text"), {"salt": "", "label": "", "banner": '"a"', "any": "text"}),
+                            (('grace="5s"', "label=12345678", "any=[1]"), {"grace": "5s", "label": "12345678", "any": [1]}),
+                            (('extra={"id":9007199254740991}',), {"extra": {"id": 9007199254740991}})):
+        shop.config("set", *words)
+        assert expected.items() <= (values := shop.values()).items(), (words, values)
 
 
 def only_deployers_write(shop):
@@ -196,7 +215,8 @@ def build_errors(shop):
 
 def run(cluster):
     shop = Shop(cluster)
-    for step in (commands, monitors_see_no_keys, only_deployers_write, watches_and_readers, deployments, restore, full_state, build_errors):
+    for step in (commands, values_as_in_import, monitors_see_no_keys, only_deployers_write, watches_and_readers, deployments,
+                 restore, full_state, build_errors):
         print(step.__name__, flush=True)
         step(shop)
 

@@ -111,7 +111,7 @@ class Data:
         return next((value for value in candidates if len(json.dumps(self.argument(number, value))) < VALUE_MAX_BYTES), None)
 
     def configure(self, verb, arguments, changes):
-        done = self.site.ctl("app", "config", verb, "lab", *arguments, status=None)
+        done = self.site.ctl("app", "config", verb, "lab", *arguments, "--bytes", "base64", status=None)
         config = {number: value for number, value in {**self.model.config, **changes}.items() if value is not None}
         if not self.version.fits(config, "Config"):  # after a rollback
             assert done.returncode, done
