@@ -695,6 +695,7 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
     may_write();
     may_write_table(t);
     stored_key(t, key, copy);
+    module_rows()->shrunk_tables |= runtime_table_bit(t);
     if (delete_seen(t, copy)) {
         tell_row(t, key);
         return 1;

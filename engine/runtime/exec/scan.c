@@ -40,6 +40,15 @@ static inline bool may_revisit(const struct row_table *table) {
     return (module_rows()->grown_tables & runtime_table_bit(table)) != 0 && scans_are_stable();
 }
 
+/* A scan without a tag counts as older than all changes of its transaction. It would take a row that was
+ * deleted before it began, and inserted again, for one that has moved. */
+static inline void track_after_deletes(const struct row_table *table) {
+    struct rows *rows = module_rows();
+    if (rows->shrunk_tables != 0 &&
+        runtime_has(module_current->runtime, FEATURE_SCANS_AFTER_DELETES))
+        rows->grown_tables |= rows->shrunk_tables & runtime_table_bit(table);
+}
+
 static const struct schema_index *index_at(const struct row_table *table, uint32_t number) {
     if (number >= table->code->index_count)
         module_stop(MRN_CODE_INTERNAL, "an index that the schema does not have");
@@ -83,6 +92,7 @@ void mrn_scan_begin(uint32_t table, uint32_t index, uint32_t given, uint32_t fix
         module_stop(MRN_CODE_INTERNAL, "more fields than the index has");
     (over && !copies ? schema_index_key_over : schema_index_key)(i, row, given, rest, scan->key);
     flags = (flags & (MRN_SCAN_DOWN | MRN_SCAN_BEHIND)) | given << SCAN_GIVEN_SHIFT;
+    track_after_deletes(of);
     if (may_revisit(of))
         flags |= tag_to_flags(scan_visits_begin());
     scan->head = (struct mrn_scan){table, index, schema_index_bytes(i, fixed), flags};

@@ -78,6 +78,7 @@ struct rows {
     uint8_t *undo;               /* changes of btrees in this transaction */
     uint64_t undo_used_bytes, undo_room_bytes;
     uint64_t grown_tables;      /* runtime_table_bit of those with index entries added in it */
+    uint64_t shrunk_tables;     /* the same for deleted rows */
     struct scan_visits *visits; /* of its scans (runtime/exec/scan_visits.h), or NULL */
     struct prefetch prefetch;   /* for the current scan */
     struct readahead readahead;
@@ -170,7 +171,7 @@ void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *ke
 /* Rolls back the indexes. Every transaction ends with this or with runtime_index_keep. */
 void runtime_index_undo(struct rows *rows);
 static inline void runtime_index_keep(struct rows *rows) {
-    rows->undo_used_bytes = rows->grown_tables = 0;
+    rows->undo_used_bytes = rows->grown_tables = rows->shrunk_tables = 0;
     rows->visits = NULL;
 }
 

@@ -133,19 +133,21 @@ static uint32_t scan_and_write(void *user) {
     return MRN_CODE_OK;
 }
 
-static void open_at_level_9(void) {
+static void open_at(enum level_feature feature) {
     memset(&model, 0, sizeof model);
     keys_open(KEYS_FULL, 64 << 20);
-    keys_feed->controls[keys_feed->control_count++] =
-        (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, level_of(FEATURE_STABLE_SCANS)};
-    feed_run(keys_feed);
+    for (uint32_t level = level_of(FEATURE_STABLE_SCANS); level <= level_of(feature); level++) {
+        keys_feed->controls[keys_feed->control_count++] =
+            (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, level};
+        feed_run(keys_feed);
+    }
 }
 
 /* The narrow version's positions are converted for the stored index. */
 static void scans_return_each_row_once_in_a_step(void **state) {
     (void)state;
     for (int narrow = 0; narrow < 2; narrow++) {
-        open_at_level_9();
+        open_at(FEATURE_SCANS_AFTER_DELETES);
         if (narrow)
             keys_deploy(KEYS_NARROW);
         assert_int_equal(keys_try(scan_and_write, NULL)->code, WIRE_CODE_BEGUN);
@@ -171,14 +173,36 @@ static uint32_t advance_many_copies(void *user) {
 
 static void the_work_of_tracking_is_limited(void **state) {
     (void)state;
-    open_at_level_9();
+    open_at(FEATURE_STABLE_SCANS);
     assert_int_equal(keys_try(advance_many_copies, NULL)->code, MRN_CODE_RESOURCE_EXHAUSTED);
     keys_close();
+}
+
+static uint32_t replace_during_scan(void *user) {
+    uint64_t row[ROW_WORDS] = {'a'};
+    (void)mrn_row_delete(KEYS_PAGE, row);
+    mrn_scan_begin(KEYS_PAGE, BY_KEY, 0, 0, 0, row, model.scans->cursor);
+    mrn_row_insert(KEYS_PAGE, row);
+    *(uint32_t *)user += mrn_scan_next(model.scans->cursor, row);
+    return MRN_CODE_OK;
+}
+
+static void a_row_that_is_inserted_again_is_new_from_level_10_on(void **state) {
+    (void)state;
+    for (int is_legacy = 0; is_legacy < 2; is_legacy++) {
+        uint32_t found = 0;
+        open_at(is_legacy ? FEATURE_STABLE_SCANS : FEATURE_SCANS_AFTER_DELETES);
+        for (int i = 0; i < 2; i++)
+            assert_int_equal(keys_try(replace_during_scan, &found)->code, MRN_CODE_OK);
+        assert_int_equal(found, is_legacy);
+        keys_close();
+    }
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scans_return_each_row_once_in_a_step),
+        cmocka_unit_test(a_row_that_is_inserted_again_is_new_from_level_10_on),
         cmocka_unit_test(the_work_of_tracking_is_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
