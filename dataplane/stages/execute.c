@@ -35,7 +35,6 @@ static bool stays_untaken(struct execute *x, bool untaken) {
 }
 
 static void tell_calls(struct stage *s) {
-    _Static_assert(RUNTIME_BLOCKED_BYTES == MAILBOX_BLOCKED_BYTES, "a reason fits");
     _Static_assert(sizeof((struct runtime_calls_facts){0}.untaken) == MAILBOX_SERVICE_BYTES,
                    "a name fits");
     struct runtime_calls_facts calls;
@@ -67,7 +66,6 @@ static void tell_calls(struct stage *s) {
         memset(calls.untaken, 0, sizeof calls.untaken);
     mailbox_text_store(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
-    mailbox_text_store(s->status->calls.blocked, calls.blocked, sizeof calls.blocked);
 }
 
 void stage_settings_tell(struct stage *s) {

@@ -250,10 +250,6 @@ bool mailbox_text_load(const _Atomic uint64_t *words, char *ret_text, size_t tex
     return *ret_text != '\0';
 }
 
-bool mailbox_blocked(const struct mailbox_status *status, char ret_reason[MAILBOX_BLOCKED_BYTES]) {
-    return mailbox_text_load(status->calls.blocked, ret_reason, MAILBOX_BLOCKED_BYTES);
-}
-
 bool mailbox_untaken(const struct mailbox_status *status, char ret_service[MAILBOX_SERVICE_BYTES]) {
     return mailbox_text_load(status->calls.untaken, ret_service, MAILBOX_SERVICE_BYTES);
 }

@@ -354,7 +354,6 @@ struct mailbox_gateway {
 };
 #define MAILBOX_GATEWAYS_MAX 16384 /* by the number that its ingress has for it */
 
-#define MAILBOX_BLOCKED_BYTES 448
 #define MAILBOX_SERVICE_BYTES 200 /* with its zero */
 
 #define MAILBOX_QUEUES 64 /* if there are more, the last entry combines the rest */
@@ -420,8 +419,8 @@ struct mailbox_status {
         /* Name of a service outside that no gateway may call, though some wait for it; "": none. What is read
          * while it changes may be of two names. */
         _Atomic uint64_t untaken[MAILBOX_SERVICE_BYTES / 8];
-        /* The first call that is paused because of a deployment, and its stored reason. Likewise. */
-        _Atomic uint64_t blocked_id, blocked[MAILBOX_BLOCKED_BYTES / 8];
+        /* The first call that is paused by a bug or a deployment. */
+        _Atomic uint64_t blocked_id;
         struct mailbox_wait waits[MAILBOX_WAITS];
     } calls;
     _Atomic uint64_t rx_packets[WIRE_STAGE_COUNT], tx_packets[WIRE_STAGE_COUNT];
@@ -495,8 +494,6 @@ uint32_t mailbox_directory_read(const struct mailbox_status *status,
 /* Control plane: the newest epoch for which this node may have sent results. The facts lag by 10 ms
  * or more, so use this for anything that must include an acknowledged write. */
 uint64_t mailbox_executing_seq(const struct mailbox_status *status);
-/* Control plane: copies calls.blocked; false: no call is blocked. */
-bool mailbox_blocked(const struct mailbox_status *status, char ret_reason[MAILBOX_BLOCKED_BYTES]);
 
 /* Texts of the status page. `text_bytes` is a multiple of 8. A reader may see a mix of two texts.
  * Loading returns false if the text is empty. */
