@@ -64,8 +64,8 @@ class Calls:
         return call
 
     @step("task resolve")
-    def pay(self, call=None):
-        call, receipt = call or self.waiting(), {"notes": self.notes()}
+    def pay(self):
+        call, receipt = self.waiting(), {"notes": self.notes()}
         self.respond(call, "--response", json.dumps(receipt))
         call.stage = "ended"
         call.events.append(("paid", receipt["notes"]))
@@ -125,9 +125,10 @@ class Calls:
     def reconcile(self):
         """After a restore, every open request is in doubt. The operator finds that the service has done all of them."""
         self.site.ctl("task", "resume", "--all", "--reconciled", "--yes")
-        for call in self.model:
-            if call.stage in ("waiting", "paused"):
-                self.pay(call)
+        while self.find(stage="paused"):  # that command ends only the restore's pause
+            self.resume()
+        while self.find(stage="waiting"):
+            self.pay()
         while call := self.find(stage="undoing"):
             self.respond(call, "--response", "{}")
             self.compensate(call)

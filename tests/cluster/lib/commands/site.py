@@ -1,4 +1,5 @@
 """A secured cluster with its level, settings, members and restarts. The last release creates it, so its level can be raised."""
+import itertools
 import json
 import shutil
 import types
@@ -21,6 +22,7 @@ class Site:
                      "dump-interval-s": 0}
         self.model = types.SimpleNamespace(is_upgraded=False, settings={"max-transaction-bytes": None})
         self.roles, self.revoked = dict.fromkeys(range(3), "voter"), set()  # a restore does not take these back
+        self.turns = itertools.count()
         (cluster.workdir / "store").mkdir()
 
         cluster.node_programs = dict.fromkeys(self.roles, released.programs("4dc02d02")[0])
@@ -32,7 +34,9 @@ class Site:
         cluster.restart()
 
     def ctl(self, *words, status=0):
-        return maroonctl.run(*words, admin=[self.cluster.admin(index) for index in self.roles], status=status)
+        """Gives each command the address of the next member."""
+        index = list(self.roles)[next(self.turns) % len(self.roles)]
+        return maroonctl.run(*words, admin=self.cluster.admin(index), status=status)
 
     def query(self, statement):
         return [json.loads(line) for line in self.ctl("sql", "--format", "jsonl", statement).stdout.split("\n") if line]
@@ -141,5 +145,6 @@ class Site:
         assert members.roles(self.cluster) == self.roles
         assert self.cluster.status(min(self.roles))["level"] == (c.LEVEL if self.model.is_upgraded else released.LEVELS["4dc02d02"])
         assert set(self.ctl("cert", "revoked").stdout.split()) == self.revoked
-        shown = {line["name"]: int(line["value"]) for line in http.request(self.cluster.admin(min(self.roles)), "/v1/settings").json()["settings"]}
+        settings = http.request(self.cluster.admin(min(self.roles)), "/v1/settings").json()["settings"]
+        shown = {line["name"]: int(line["value"]) for line in settings}
         assert all(value in (None, shown[name]) for name, value in self.model.settings.items()), (shown, self.model)
