@@ -200,11 +200,11 @@ mrn_fail_http(enum mrn_code code, const char *message, uint32_t status, const ch
     for (uint32_t unit = 100; unit > 0; unit /= 10) /* the node refuses 999 */
         text[at++] = (char)('0' + (status < 999 ? status : 999) / unit % 10);
     for (text[at++] = ' '; *body != '\0' && !is_long; body++)
-        text[at++] = *body == '\n' ? ' ' : *body;
+        text[at++] = (char)(*body == '\n' ? ' ' : *body);
     for (text[at++] = '\n'; *message != '\0' && at < sizeof small - 1; message++)
         text[at++] = *message;
     if (is_long)
-        memcpy(text + at + 1, body, body_bytes);
+        memcpy(text + at + 1, body, body_bytes + 1);
 
     mrn_call_fail((uint32_t)code | MRN_MARKED, text);
     return code;
