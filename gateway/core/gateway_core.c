@@ -88,6 +88,7 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
                       const struct wire_trace_context *trace, const uint8_t *payload,
                       uint32_t bytes) {
     header.flags |= key ? WIRE_BODY_EXTENDED : 0;
+    unpoison(p->bytes, WIRE_BODY_SENT_BYTES);
     memcpy(p->bytes, &header, sizeof header);
     uint32_t at = sizeof header;
     if (key) {

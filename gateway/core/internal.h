@@ -6,6 +6,7 @@
 #ifndef MAROON_GATEWAY_CORE_INTERNAL_H
 #define MAROON_GATEWAY_CORE_INTERNAL_H
 
+#include "common/poison.h"
 #include "gateway/core/gateway_core.h"
 #include "proto/retired.h"
 #include "proto/wire_members.h"
@@ -147,6 +148,7 @@ static inline struct part *part_at(const struct gateway_core *c, uint64_t number
  * the cache, and that of all parts would not fit there. */
 static inline void parts_retire(struct gateway_core *c) {
     for (; c->low < c->sent && part_at(c, c->low)->answered; c->low++) {
+        poison(part_at(c, c->low)->bytes, WIRE_BODY_SENT_BYTES);
         c->warm = c->warm > c->end ? c->warm : c->end;
         if (c->warm - c->end >= WARM_PARTS_MAX)
             continue;

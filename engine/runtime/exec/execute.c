@@ -147,6 +147,7 @@ static const char *part_wrong(const struct request *request, const struct runtim
 static const char *request_join(struct runtime *runtime, const struct runtime_body *bodies,
                                 uint32_t first_at, struct request *request) {
     uint64_t length_bytes = bodies[0].length_bytes - first_at;
+    unpoison(runtime->parts, runtime->context.transaction_max_bytes);
     if (length_bytes <= runtime->rules.max_transaction_bytes)
         memcpy(runtime->parts, (const uint8_t *)bodies[0].bytes + first_at, length_bytes);
     for (uint32_t i = 1; i < request->part_count; i++) {
@@ -393,6 +394,8 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
            request.malformed ? 0 : wire_method_key(request.header.service, request.header.method),
            code, runtime->context.caller_bytes > 0);
     report_time(runtime, stats, 1);
+    if (request.bytes == runtime->parts)
+        poison_arena(runtime->parts, 0, request.length_bytes);
     interval->range->executed += request.part_count;
     return request.part_count;
 }
