@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/secrets.h"
 #include "common/text.h"
 #include "controlplane/admin/audit_file.h"
 
@@ -72,8 +73,7 @@ static json_t *new_record(const char *event) {
 
 /* `response` and `request` are messages of an application. */
 static bool is_secret(const char *name) {
-    return !strcasecmp(name, "response") || !strcasecmp(name, "request") ||
-           strcasestr(name, "token") || strcasestr(name, "secret") || strcasestr(name, "password");
+    return !strcasecmp(name, "response") || !strcasecmp(name, "request") || secrets_is_name(name);
 }
 
 struct arguments {

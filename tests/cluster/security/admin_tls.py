@@ -242,9 +242,10 @@ def check_crowd(node):
 
 
 def check_audit(node):
-    path = "/v1/term-base?to%00=1&to%E2%82=3&to=x%0A%22y%FF&to=2&response=c0ffee&request=c0ffee&Token=c0ffee"
+    path = "/v1/term-base?to%00=1&to%E2%82=3&to=x%0A%22y%FF&to=2&response=c0ffee&request=c0ffee&Token=c0ffee&apiKey=c0ffee"
     status = node.ask("operate", path, "POST", b"c0ffee", BEARER).status
-    arguments = {"to?": "1", "to??": "3", "to": 'x?"y?', "response": "(omitted)", "request": "(omitted)", "Token": "(omitted)"}
+    arguments = {"to?": "1", "to??": "3", "to": 'x?"y?', "response": "(omitted)", "request": "(omitted)", "Token": "(omitted)",
+                 "apiKey": "(omitted)"}
     result = node.record(event="result", arguments=arguments)
     start, = node.records(event="start", change=result["change"])
     assert status == result["status"] == 400 and start["time"] <= result["time"] and start["serial"], (start, result)
