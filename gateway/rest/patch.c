@@ -8,21 +8,20 @@
 struct walk {
     const struct http_rule *rule;
     const ProtobufCFieldDescriptor *mask_field; /* NULL: there is no mask to fill */
-    struct buffer names, numbers;               /* the path to the current field */
+    const ProtobufCFieldDescriptor *mask_root;
+    struct buffer names, numbers; /* the path to the current field */
     struct buffer mask, given;
 };
 
-/* A mask is relative to the body. It leaves out the path's variables, which only select what changes. */
+/* A mask leaves out the path's variables, which only select what changes. */
 static void add_to_mask(struct walk *walk) {
-    const struct http_rule *rule = walk->rule;
     const char *path = buffer_text(&walk->names);
-    for (uint32_t i = 0; i < rule->variable_count; i++)
-        if (!strcmp(path, rule->variables[i].name))
-            return;
+    if (patch_is_variable(walk->rule, path))
+        return;
 
-    if (rule->body) {
-        const size_t name_bytes = strlen(rule->body->name);
-        if (strncmp(path, rule->body->name, name_bytes) != 0 || path[name_bytes] != '.')
+    if (walk->mask_root) {
+        const size_t name_bytes = strlen(walk->mask_root->name);
+        if (strncmp(path, walk->mask_root->name, name_bytes) != 0 || path[name_bytes] != '.')
             return;
         path += name_bytes + 1;
     }
@@ -65,7 +64,9 @@ void rest_patch_derive(const struct rest_route *route, const struct plan *plan,
     if (!patch_is_route(route->rule) || plan->types->kind != PLAN_MESSAGE)
         return;
 
-    struct walk walk = {.rule = route->rule, .mask_field = patch_mask_field(type)};
+    struct walk walk = {.rule = route->rule,
+                        .mask_field = patch_mask_field(type),
+                        .mask_root = patch_mask_root(route->rule, type)};
     buffer_add_text(&walk.given, ",");
     if (walk.mask_field || patch_has_copy(type))
         walk_object(&walk, plan->types, request);

@@ -7,6 +7,7 @@
 #include "gateway/server/server.h"
 #include "proto/caller.h"
 #include "proto/reasons.h"
+#include "schema/patch.h"
 
 bool failures_are_visible(const struct request *r) {
     return r->server->config.auth_dev_tokens == CONFIG_ON ||
@@ -26,6 +27,23 @@ static const char *generic_message(uint32_t code, bool may_retry) {
     }
 }
 
+/* A node's error about a field starts with the request's type. Clients know only the declared one. */
+static void name_declared_type(struct failure_view *view) {
+    const char *text = (const char *)view->message.at;
+    const size_t length_bytes = pb_length(view->message);
+    if (view->code != MRN_CODE_INVALID_ARGUMENT || length_bytes >= sizeof view->text)
+        return;
+    const char *suffix =
+        memmem(text, length_bytes, PATCH_COPY_SUFFIX ".", sizeof PATCH_COPY_SUFFIX);
+    if (!suffix || memchr(text, ' ', (size_t)(suffix - text)))
+        return;
+
+    const char *rest = suffix + strlen(PATCH_COPY_SUFFIX);
+    snprintf(view->text, sizeof view->text, "%.*s%.*s", (int)(suffix - text), text,
+             (int)(text + length_bytes - rest), rest);
+    view->message = pb_text(view->text);
+}
+
 void failure_view(const struct request *r, const struct mrn_gateway_answer *answer,
                   struct failure_view *ret_view) {
     struct bytes message = bytes_of(answer->bytes, answer->length_bytes);
@@ -40,6 +58,7 @@ void failure_view(const struct request *r, const struct mrn_gateway_answer *answ
                               .message = message,
                               .status = mark.status,
                               .body = bytes_of(mark.body, mark.body_bytes)};
+    name_declared_type(ret_view);
     if (mark.kind == REASON_UNMARKED || mark.kind == REASON_HTTP || failures_are_visible(r))
         return;
     const char *generic = generic_message(ret_view->code, answer->no_room);

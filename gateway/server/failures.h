@@ -17,7 +17,7 @@ struct failure_view {
     struct bytes message;
     unsigned status;   /* the failure's own, for REST; 0: none */
     struct bytes body; /* likewise */
-    char text[128];
+    char text[512];
 };
 
 /* `answer` has a code other than OK. */

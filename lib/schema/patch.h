@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "schema/http_rule.h"
+#include "schema/descriptors.h"
 
 #define PATCH_COPY_SUFFIX "__Patch" /* of the copy's name */
 /* The additional field, a string. It has the paths of the given fields by their numbers, which
@@ -45,6 +45,34 @@ patch_mask_field(const ProtobufCMessageDescriptor *request) {
         return NULL;
     const ProtobufCMessageDescriptor *type = field->descriptor;
     return strcmp(type->name, "google.protobuf.FieldMask") == 0 ? field : NULL;
+}
+
+static inline bool patch_is_variable(const struct http_rule *rule, const char *path) {
+    for (uint32_t i = 0; i < rule->variable_count; i++)
+        if (!strcmp(path, rule->variables[i].name))
+            return true;
+    return false;
+}
+
+/* Returns the field that the mask's paths start in, or NULL for the request itself. By convention, a mask
+ * beside a single message names the fields of that message, even if the body is the whole request. */
+static inline const ProtobufCFieldDescriptor *
+patch_mask_root(const struct http_rule *rule, const ProtobufCMessageDescriptor *request) {
+    if (rule->body)
+        return rule->body;
+
+    const ProtobufCFieldDescriptor *mask = patch_mask_field(request), *root = NULL;
+    for (unsigned i = 0; i < request->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &request->fields[i];
+        if (field == mask || descriptors_header(field) || patch_is_variable(rule, field->name))
+            continue;
+        const ProtobufCMessageDescriptor *type = field->descriptor;
+        if (root || field->type != PROTOBUF_C_TYPE_MESSAGE ||
+            field->label == PROTOBUF_C_LABEL_REPEATED || strstr(type->name, "google.protobuf."))
+            return NULL;
+        root = field;
+    }
+    return root;
 }
 
 #endif

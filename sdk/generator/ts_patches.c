@@ -161,9 +161,10 @@ void ts_write_patch(struct ts *ts, const struct schema_method *method) {
 
     const ProtobufCMessageDescriptor *request =
         descriptors_method(ts->descriptors, method->service, method->name, NULL)->input;
+    const ProtobufCFieldDescriptor *root = patch_mask_root(rule, request);
     ts_print(ts, ", patch: { hasMask: %s, bodyPrefix: \"%s%s\", outsideBody: [",
-             patch_mask_field(request) != NULL ? "true" : "false",
-             rule->body != NULL ? rule->body->name : "", rule->body != NULL ? "." : "");
+             patch_mask_field(request) != NULL ? "true" : "false", root != NULL ? root->name : "",
+             root != NULL ? "." : "");
     for (uint32_t i = 0; i < rule->variable_count; i++)
         ts_print(ts, "\"%s\", ", rule->variables[i].name);
     for (unsigned i = 0; i < request->n_fields; i++)

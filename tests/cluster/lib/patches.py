@@ -9,7 +9,7 @@ message Item {
   message Place { string zip_code = 1; repeated string lines = 2; }
   uint32 id = 1; string title = 2; optional string phone = 3; repeated string tags = 4; Place place = 5; map<string, bool> flags = 6;
 }
-message Rename { uint32 id = 1; optional string title = 2; }
+message Rename { uint32 id = 1; optional string title = 2 [(maroon.max_bytes) = 8]; }
 message Masked { google.protobuf.FieldMask update_mask = 1; Item item = 2; }
 service Store {
   rpc Update(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/update/{id}" body: "*"}; }
@@ -17,6 +17,7 @@ service Store {
     ANYONE option (maroon.durable) = true; option (google.api.http) = {patch: "/retitle/{id}" body: "*"};
   }
   rpc Mask(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/mask/{item.id}" body: "item"}; }
+  rpc Wrap(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/wrap/{item.id}" body: "*"}; }
 }
 """
 
@@ -32,6 +33,7 @@ STEPS = [  # the method, the body, and fields of the response
     ("update", {"title": "Sale"}, {"tags": ["sale"]}),
     ("update", {"tags": None}, {"title": "Sale", "tags": []}),
     ("mask", {"phone": None, "place": {"zipCode": ""}, "tags": []}, {"tags": ["phone", "place.zip_code", "tags"]}),
+    ("wrap", {"item": {"phone": None, "title": "a"}}, {"tags": ["phone", "title"]}),
     ("inspect", {"phone": None, "title": ""}, {"tags": ["id", "phone", "title"]}),
 ]
 
@@ -49,6 +51,7 @@ export async function retitle(patch: Rename) {
   return items.save({ ...items.getOrDefault(patch.id), ...patch });
 }
 export const mask = ({ updateMask }: Masked) => ({ tags: updateMask });
+export const wrap = mask;
 """, "src/actions.ts": """export const inspect = (patch: object) => ({ tags: Object.keys(patch).sort() });
 """, "test/risk.test.ts": """
 test("patches", async (t) => {
@@ -69,13 +72,16 @@ def add_code(project):
 
 
 def check(solo):
-    def send(path, verb, body, **headers):
+    def send(path, verb, body, status=200, **headers):
         headers["content-type"] = "application/json"
-        return http.request(solo.address, path, verb, json.dumps(body).encode(), headers, 300).expect(200).json()
+        return http.request(solo.address, path, verb, json.dumps(body).encode(), headers, 300).expect(status).json()
 
     for method, body, wanted in STEPS:
         response = send(f"/{method}/0", "PATCH", body)
         assert {name: response.get(name) for name in wanted} == wanted, (method, body, response)
+
+    error = send("/retitle/0", "PATCH", {"title": "much too long"}, 400)
+    assert error["message"].startswith("risk.v1.Rename.title has 13 bytes"), error
 
     # Over Connect, the request has the bytes that a gateway of 0.3.0 makes of the PATCH request.
     key = {"idempotency-key": "patch"}
