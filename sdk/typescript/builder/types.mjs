@@ -51,7 +51,12 @@ function relocate(error, manifest) {
 function commandFor(config) {
   const { version } = JSON.parse(readFileSync(join(packagePath("typescript"), "package.json"), "utf8"));
   if (/^(5\.[4-9]|6)\./.test(version)) return [fileURLToPath(new URL("check.mjs", import.meta.url)), config];
-  console.error(`package.json: warning: the build cannot find misspelled fields with TypeScript ${version}; use 5.9`);
+
+  // The file may have comments, and only that API parses them.
+  const isRequired = /"unknownFields"\s*:\s*"error"/.test(readFileSync("tsconfig.json", "utf8"));
+  const problem = `the build cannot find misspelled fields with TypeScript ${version}; use 5.9`;
+  if (isRequired) throw new BuildError([`package.json: error: ${problem}, or set maroon.unknownFields to "warning" in tsconfig.json`]);
+  console.error(`package.json: warning: ${problem}`);
   return [join(packagePath("typescript"), "bin/tsc"), "--project", config, "--noEmit", "--pretty", "false", "--listFiles"];
 }
 

@@ -285,6 +285,13 @@ class Errors(Case):
                                 for message, names in wrong.items() for name in names.split()))
             shutil.copy(typescript.ROOT / "tests/released/ec82abc2/claims/tsconfig.json", project)
 
+    def test_a_new_project_requires_the_check_of_fields(self):
+        project = self.create("app")
+        (project / "src/index.ts").write_text("")  # This ends the rest of the build early.
+        (project / "node_modules/typescript").mkdir(parents=True)
+        (project / "node_modules/typescript/package.json").write_text('{"version": "7.0.0"}')
+        self.assertIn("error: the build cannot find misspelled fields", self.check(project, CTL, "app", "build", status=1))
+
     def test_missing_globals(self):
         service = "message M { string text = 1 [(maroon.max_bytes) = 99]; } service App { rpc Run(M) returns (M); }"
         project = self.project(service, '''import { needy } from "needy";
