@@ -1,4 +1,5 @@
 /* layout.ts: the offsets of all structs, in the form of sdk/typescript/runtime/layout.ts. */
+#include "schema/descriptor.pb-c.h"
 #include "schema/patch.h"
 #include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
@@ -31,6 +32,13 @@ static void write_number(struct ts *ts, const char *name, uint32_t value, uint32
         ts_print(ts, ", %s: %u", name, value);
 }
 
+static void write_enum_values(struct ts *ts, const Schema__Enum *declared) {
+    ts_print(ts, ", values: {");
+    for (size_t i = 0; i < declared->n_value; i++)
+        ts_print(ts, " %s: %d,", declared->value[i]->name, declared->value[i]->number);
+    ts_print(ts, " }");
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): an element has no elements */
 static void write_field(struct ts *ts, const struct schema_field *field) {
     struct schema_field single = *field;
@@ -48,9 +56,9 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
     write_number(ts, "limit", is_array ? field->max_count : field->max_bytes + field->limit, 0);
     write_number(ts, "oneof", field->choice, 0);
     const bool has_patches = ts->deployed != ts->schema;
-    if (has_patches && strcmp(field->name, ts_field_name(ts, field)) != 0)
-        ts_print(ts, ", protoName: \"%s\"", field->name);
     if (ts->actions.count > 0 || has_patches) { /* nothing else reads them */
+        if (strcmp(field->name, ts_field_name(ts, field)) != 0)
+            ts_print(ts, ", protoName: \"%s\"", field->name);
         write_number(ts, "number", field->number, 0);
         if (field->coding == SCHEMA_ZIGZAG || field->coding == SCHEMA_FIXED)
             ts_print(ts, ", coding: \"%s\"", field->coding == SCHEMA_FIXED ? "fixed" : "zigzag");
@@ -60,6 +68,8 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
         write_field(ts, element);
     } else if (field->kind == SCHEMA_MESSAGE) {
         ts_print(ts, ", message: %u", position_of(ts, field->message));
+    } else if (field->kind == SCHEMA_ENUM && ts->actions.count > 0) {
+        write_enum_values(ts, field->values->declared);
     }
     ts_print(ts, " }");
 }

@@ -2,11 +2,13 @@
 //
 // A result often comes from JSON or a database driver, which the type check does not see. The action has already had its
 // effect, so refusing the result would hold the call. Other values stay as they are, for the encoder to report.
-import { isObject, type Properties, SPAN_DEPTH_MAX } from "./images";
+import { encodeImage, isObject, type Properties, SPAN_DEPTH_MAX } from "./images";
 import type { Field, Layout } from "./layout";
 
 /** Ends the recursion for a value that contains itself. */
 const DEPTH_MAX = 8 * SPAN_DEPTH_MAX;
+/** The end of the year 9999. A time in milliseconds is larger. */
+const UNIX_TIME_MAX_S = 253_402_300_799;
 const INTEGER = /^-?\d+$/;
 const DECIMAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
 const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
@@ -20,10 +22,17 @@ export function toJsonValue(_key: string, value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
 }
 
+/** An unknown name leaves the field unset, unless the method would then read a real value such as PAID. */
+function convertEnum(values: Record<string, number>, name: string): unknown {
+  if (Object.hasOwn(values, name)) return values[name];
+  return Object.keys(values).some((known) => values[known] === 0 && /UNSPECIFIED$/i.test(known)) ? undefined : name;
+}
+
 function convertField(layout: Layout, field: Field, value: unknown, depth: number): unknown {
   if (field.kind === "boxed") return convertField(layout, field.element!, value, depth);
   if (field.kind === "message") return convertResult(layout, field.message!, value, depth + 1);
   if (value === null) return undefined;
+  if (field.values && typeof value === "string" && !INTEGER.test(value)) return convertEnum(field.values, value);
 
   switch (field.kind) {
     case "int32":
@@ -35,12 +44,16 @@ function convertField(layout: Layout, field: Field, value: unknown, depth: numbe
     case "float":
     case "double":
       return matches(DECIMAL, value) ? Number(value) : value;
+    case "inlineString":
+    case "string":
+      return Number.isSafeInteger(value) || typeof value === "bigint" ? String(value) : value;
     case "inlineBytes":
     case "bytes":
       return value instanceof ArrayBuffer ? new Uint8Array(value) : value;
     case "inlineList":
     case "list":
-      return Array.isArray(value) ? value.map((item) => convertField(layout, field.element!, item, depth) ?? item) : value;
+      if (!Array.isArray(value)) return value;
+      return Array.from(value, (item) => convertField(layout, field.element!, item ?? null, depth)).filter((item) => item !== undefined);
     case "map": {
       const [keyField, valueField] = layout.messages[field.element!.message!]!.fields as [Field, Field];
       const entries = value instanceof Map ? [...value] : isObject(value) ? Object.entries(value) : undefined;
@@ -48,13 +61,25 @@ function convertField(layout: Layout, field: Field, value: unknown, depth: numbe
       const converted = new Map<unknown, unknown>();
       for (const [key, item] of entries) {
         const content = convertField(layout, valueField, item, depth);
-        const isUnset = item === null && content === undefined;
+        const isUnset = item !== undefined && content === undefined;
         if (!isUnset) converted.set(convertField(layout, keyField, key, depth), content);
       }
       return converted;
     }
     default:
       return value;
+  }
+}
+
+/** Reads `paid_at` for a missing `paidAt`. A value that does not fit is dropped, like any undeclared property. */
+function convertByProtoName(layout: Layout, position: number, field: Field, message: Properties, depth: number): unknown {
+  if (field.protoName === undefined || !Object.hasOwn(message, field.protoName)) return undefined;
+  try {
+    const value = convertField(layout, field, message[field.protoName], depth);
+    encodeImage(layout, position, { [field.name]: value });
+    return value;
+  } catch {
+    return undefined;
   }
 }
 
@@ -66,6 +91,7 @@ export function convertResult(layout: Layout, position: number, value: unknown, 
 
   switch (form) {
     case "timestamp":
+      if (typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= UNIX_TIME_MAX_S) return new Date(value * 1000);
       return matches(TIME_WITH_ZONE, value) ? new Date(value) : value;
     case "duration":
       return value;
@@ -79,7 +105,8 @@ export function convertResult(layout: Layout, position: number, value: unknown, 
       const converted: Properties = {};
       for (const field of fields) {
         const isBuiltIn = field.name in Object.prototype && !Object.hasOwn(value, field.name);
-        if (!isBuiltIn) converted[field.name] = convertField(layout, field, value[field.name], depth);
+        if (!(field.name in value)) converted[field.name] = convertByProtoName(layout, position, field, value, depth);
+        else if (!isBuiltIn) converted[field.name] = convertField(layout, field, value[field.name], depth);
       }
       return converted;
     }

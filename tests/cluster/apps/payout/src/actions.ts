@@ -10,7 +10,7 @@ async function pay(order: Order, key: string | undefined, signal: AbortSignal) {
   signal.addEventListener("abort", () => void post("/aborted", order));
   const step = await post("/pay", { ...order, key });
   if (step === "fail" || step === "final") throw new Failure(Code.FailedPrecondition, "declined", { final: step === "final" });
-  if (step === "invalid") return { text: 1 as unknown as string };
+  if (step === "invalid") return { text: true as unknown as string };
   if (step === "long") return { text: "x".repeat(33) };
   if (step === "stray") void Promise.reject(new Error("nobody awaits this"));
   else if (step === "uncaught") await throwLater();
