@@ -19,7 +19,7 @@ static json_t *ask(const struct ctl_options *options, const char *path, uint32_t
         json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
         if (!answer)
             fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i],
-                    status == 0 && body ? body : "no list of epochs");
+                    status == 200 ? "no list of epochs" : ctl_message(body));
         free(body);
         if (answer)
             return answer;

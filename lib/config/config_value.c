@@ -104,7 +104,7 @@ const char *config_value_hint(const struct config_key *key, const char *text) {
         return "";
     if (unit->kind == 'b' && strlen(suffix) == 2 && toupper((unsigned char)suffix[1]) == 'B')
         return " (write KiB, MiB, GiB or TiB, powers of 1024)";
-    return strcasecmp(suffix, "m") == 0 ? " (write ms or min)" : "";
+    return unit->kind != 'b' && strcasecmp(suffix, "m") == 0 ? " (write ms or min)" : "";
 }
 
 static const struct config_key *number_key(const char *name) {
