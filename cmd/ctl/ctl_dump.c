@@ -58,8 +58,23 @@ static int named_by_etcd(struct dump_command *c, char ret_path[DUMP_NAME_MAX], u
     return error == MRN_ERR_NOT_FOUND ? 0 : error;
 }
 
-/* The newest that is not above c->options->epoch. What etcd names comes first: the store says so too, or it
- * was pruned. */
+/* etcd learns of a dump after the store does, so the store may have a later one of the same cluster. */
+static void prefer_later(struct dump_command *c, uint64_t cluster_id, char path[DUMP_NAME_MAX],
+                         uint64_t *seq) {
+    char latest[DUMP_NAME_MAX];
+    uint64_t latest_seq;
+    struct dump_manifest manifest;
+    if (dump_latest(&c->store, latest, &latest_seq, c->text) || latest_seq <= *seq ||
+        dump_manifest_get(&c->store, &c->key, latest, &manifest, c->text))
+        return;
+    if (manifest.cluster_id == cluster_id) {
+        snprintf(path, DUMP_NAME_MAX, "%s", latest);
+        *seq = latest_seq;
+    }
+    dump_manifest_free(&manifest);
+}
+
+/* Finds the newest dump that is not above c->options->epoch. */
 static int choose(struct dump_command *c, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq) {
     struct dump_listed *list = NULL;
     uint32_t count = 0;
@@ -67,6 +82,7 @@ static int choose(struct dump_command *c, char ret_path[DUMP_NAME_MAX], uint64_t
         struct dump_manifest manifest;
         if (!named_by_etcd(c, ret_path, ret_seq) && ret_path[0] &&
             !dump_manifest_get(&c->store, &c->key, ret_path, &manifest, c->text)) {
+            prefer_later(c, manifest.cluster_id, ret_path, ret_seq);
             dump_manifest_free(&manifest);
             return 0;
         }
@@ -220,7 +236,9 @@ static int compare_signer(struct dump_command *c, const struct dump_manifest *ma
     return error;
 }
 
-static int verify_one(struct dump_command *c, const char *path) {
+enum verdict { VERIFIED, DAMAGED, SIGNER_UNKNOWN };
+
+static enum verdict verify_one(struct dump_command *c, const char *path) {
     struct dump_manifest manifest = {0};
     int error = read_dump(c, path, "", &manifest);
     if (!error) {
@@ -229,7 +247,8 @@ static int verify_one(struct dump_command *c, const char *path) {
     }
     if (error) {
         dump_manifest_free(&manifest);
-        return ctl_dump_failed(c, "dump verify", error);
+        (void)ctl_dump_failed(c, "dump verify", error);
+        return DAMAGED;
     }
     if (manifest.stretch_count)
         printf("epochs %" PRIu64 " to %" PRIu64 ": every epoch and body checked, one chain\n",
@@ -243,7 +262,9 @@ static int verify_one(struct dump_command *c, const char *path) {
            manifest.cluster_id, hash, signer);
     error = compare_signer(c, &manifest);
     dump_manifest_free(&manifest);
-    return error ? ctl_dump_failed(c, "dump verify", error) : 0;
+    if (error)
+        (void)ctl_dump_failed(c, "dump verify", error);
+    return error ? SIGNER_UNKNOWN : VERIFIED;
 }
 
 /* Each dump by itself: one that is damaged is said, and the next one is looked at. */
@@ -258,11 +279,14 @@ static int verify_all(struct dump_command *c) {
         snprintf(c->text, sizeof c->text, "the store holds no dump");
         return ctl_dump_failed(c, "dump verify", MRN_ERR_NOT_FOUND);
     }
-    for (uint32_t i = 0; i < count; i++)
-        if (verify_one(c, all[i].path)) {
-            printf("damaged: %s\n", all[i].path);
+    for (uint32_t i = 0; i < count; i++) {
+        const enum verdict verdict = verify_one(c, all[i].path);
+        if (verdict != VERIFIED) {
+            printf("%s: %s\n", verdict == DAMAGED ? "damaged" : "intact, but its signer is unknown",
+                   all[i].path);
             bad++;
         }
+    }
     free(all);
     printf("%u of %u dumps are sound\n", count - bad, count);
     return bad > 0;
@@ -274,7 +298,7 @@ static int verify(struct dump_command *c) {
     if (c->options->all)
         return verify_all(c);
     int error = choose(c, path, &seq);
-    return error ? ctl_dump_failed(c, "dump verify", error) : verify_one(c, path);
+    return error ? ctl_dump_failed(c, "dump verify", error) : verify_one(c, path) != VERIFIED;
 }
 
 static int fetch(struct dump_command *c) {
