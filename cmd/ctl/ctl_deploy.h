@@ -21,7 +21,7 @@ bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64
 /* ---- shared by these commands ---- */
 
 /* Each node's /v1/applications, in the order of the options, and then the leader's if they lack it.
- * NULL: no response. */
+ * NULL: no response, or the node is cut off from the leader. */
 struct ctl_listed {
     json_t *nodes[CTL_NODES_MAX];
     const char *addresses[CTL_NODES_MAX]; /* stay valid */

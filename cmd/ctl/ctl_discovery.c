@@ -270,6 +270,17 @@ const char *ctl_discovery_leader_address(const struct ctl_options *options) {
     return address;
 }
 
+bool ctl_discovery_is_cut_off(const json_t *leader_status, const json_t *response) {
+    const json_t *members =
+        json_object_get(json_object_get(leader_status, "membership"), "members");
+    for (size_t i = 0; response && i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        if (ctl_number(member, "index") == ctl_number(response, "node"))
+            return !strcmp(ctl_text(member, "state"), "silent");
+    }
+    return false;
+}
+
 /* Visits every node once, and returns those that responded. */
 static uint8_t survey(struct ctl_discovery *discovery, bool *ret_has_leader) {
     uint8_t responded = 0;

@@ -56,6 +56,10 @@ bool ctl_discovery_is_one_cluster(const struct ctl_options *options);
 /* Searches once. Returns NULL, or an address that stays valid. */
 const char *ctl_discovery_leader_address(const struct ctl_options *options);
 
+/* Whether the leader has lost contact with the node that sent `response`, which has a field `node`. Such a
+ * node may still serve admin requests, but it learns of no change, so commands must not wait for it. */
+bool ctl_discovery_is_cut_off(const json_t *leader_status, const json_t *response);
+
 /* Appends the members that the options lack and that respond, as the command's `follows` asks. For a
  * command that changes the cluster, it also drops the addresses of removed nodes, and returns
  * ctl_discovery_is_one_cluster. The addresses stay valid. */

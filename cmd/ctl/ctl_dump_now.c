@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -20,6 +21,7 @@
 
 struct watch {
     const struct ctl_options *options;
+    struct ctl_discovery discovery;
     const char *node;
     uint64_t target_seq;                  /* the dump must reach this epoch */
     uint64_t failures, snapshot_failures; /* the node's counters before the request */
@@ -33,6 +35,23 @@ static bool ask(struct watch *w) {
         ctl_admin_run(w->options, &(struct ctl_admin_command){.path = "/v1/dump", .node = w->node});
     w->asked_ms = clock_now_ms();
     return accepted;
+}
+
+static bool start(struct watch *w, const char *node, const json_t *status) {
+    const json_t *dumps = json_object_get(status, "dumps");
+    w->node = node;
+    w->failures = ctl_number(dumps, "failures");
+    w->snapshot_failures = ctl_number(dumps, "snapshotFailures");
+    return ask(w);
+}
+
+/* A node that is cut off would never reach the target, so the leader takes its place. */
+static void ask_again(struct watch *w, const json_t *status) {
+    struct ctl_discovery *discovery = &w->discovery;
+    if (ctl_discovery_find_leader(discovery) && ctl_discovery_is_cut_off(discovery->status, status))
+        (void)start(w, discovery->address, discovery->status);
+    else
+        (void)ask(w);
 }
 
 static enum progress fail(const struct watch *w, const char *what, const json_t *why) {
@@ -74,7 +93,7 @@ static enum progress judge(struct watch *w, const json_t *status) {
         return fail(w, "the node has not started the dump; see maroonctl status",
                     json_object_get(status, "notReady"));
     if (!pending && now_ms - w->asked_ms >= ASK_AGAIN_MS) /* it lagged, or has restarted */
-        (void)ask(w);
+        ask_again(w, status);
     return RUNNING;
 }
 
@@ -96,25 +115,35 @@ static int wait_for_dump(struct watch *w) {
     return progress == STORED ? 0 : 1;
 }
 
+/* commitSeq is refreshed periodically, so it may lack a write that was just acknowledged. */
+static void raise_target(struct watch *w, const json_t *status) {
+    w->target_seq = MAX(w->target_seq, ctl_number(status, "commitSeq"));
+    w->target_seq = MAX(w->target_seq, ctl_number(status, "executingSeq"));
+}
+
 int ctl_dump_now(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
     struct watch w = {.options = options, .target_seq = 1};
+    if (!ctl_statuses(options, statuses))
+        return 1;
+
+    ctl_discovery_open(&w.discovery, options);
+    if (!ctl_discovery_find_leader(&w.discovery))
+        fprintf(stderr, "maroonctl: warning: the dump may lack the newest epochs: %s\n",
+                w.discovery.problem);
+    raise_target(&w, w.discovery.status);
+
     bool accepted = false;
-    (void)ctl_statuses(options, statuses);
-    for (int i = 0; i < options->node_count; i++)
-        if (ctl_number(statuses[i], "commitSeq") > w.target_seq)
-            w.target_seq = ctl_number(statuses[i], "commitSeq");
-    for (int i = 0; i < options->node_count && !accepted; i++) {
-        const json_t *dumps = json_object_get(statuses[i], "dumps");
-        w.node = options->nodes[i];
-        w.failures = ctl_number(dumps, "failures");
-        w.snapshot_failures = ctl_number(dumps, "snapshotFailures");
-        accepted = statuses[i] && ask(&w);
+    for (int i = 0; i < options->node_count; i++) {
+        raise_target(&w, statuses[i]);
+        accepted = accepted || (statuses[i] && start(&w, options->nodes[i], statuses[i]));
     }
     ctl_statuses_free(statuses);
-    if (!accepted)
-        return 1;
-    printf("%s: asked for a dump of epoch %" PRIu64 " or later\n", w.node, w.target_seq);
+    if (accepted)
+        printf("%s: asked for a dump of epoch %" PRIu64 " or later\n", w.node, w.target_seq);
     (void)fflush(stdout);
-    return wait_for_dump(&w);
+
+    const int exit_status = accepted ? wait_for_dump(&w) : 1;
+    ctl_discovery_close(&w.discovery);
+    return exit_status;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/clock.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_progress.h"
 
@@ -14,6 +15,8 @@
 #define SMALL_BODY_BYTES 1024
 #define SERVERS_MAX 128 /* the members of all partitions */
 #define SEND_TIMEOUT_MS 60000
+#define SKIP_AFTER_TIMEOUTS 2
+#define SKIP_MS 10000
 
 static char admin_token[TOKEN_MAX_BYTES + 1];
 
@@ -21,23 +24,11 @@ void ctl_http_authorize(const char *token) {
     snprintf(admin_token, sizeof admin_token, "%s", token ? token : "");
 }
 
-long ctl_http(const char *address, const char *method, const char *path, char **ret_body) {
-    /* Wait out a stall, but only once: commands poll, and the server may be gone. */
-    const uint32_t timeout_ms =
-        ctl_http_timed_out(address) ? CTL_PROBE_TIMEOUT_MS : CTL_STALL_TIMEOUT_MS;
-    return ctl_http_wait(address, method, path, timeout_ms, ret_body);
-}
-
-json_t *ctl_http_json(const char *address, const char *path) {
-    char *body = NULL;
-    json_t *json = ctl_http(address, "GET", path, &body) == 200 ? json_loads(body, 0, NULL) : NULL;
-    free(body);
-    return json;
-}
-
 static struct server {
     char address[208];
-    bool is_node, was_node, timed_out, reported;
+    bool is_node, was_node, reported;
+    uint32_t timeout_count; /* in a row */
+    uint64_t tried_ms;      /* when the last request ended */
     enum ctl_obstacle obstacle;
     char failure[CTL_TLS_MESSAGE_BYTES]; /* the last one that was reported */
 } servers[SERVERS_MAX];
@@ -51,6 +42,35 @@ static struct server *server_at(const char *address) {
         snprintf(server->address, sizeof server->address, "%s", address);
     }
     return server;
+}
+
+/* A command makes many requests to each node, so one that drops packets must not delay them all. */
+static bool is_skipped(const struct server *server) {
+    if (server->timeout_count < SKIP_AFTER_TIMEOUTS || clock_now_ms() - server->tried_ms >= SKIP_MS)
+        return false;
+    for (size_t i = 0; i < SERVERS_MAX; i++)
+        if (servers[i].is_node && servers[i].timeout_count == 0)
+            return true;
+    return false;
+}
+
+long ctl_http(const char *address, const char *method, const char *path, char **ret_body) {
+    if (is_skipped(server_at(address))) {
+        *ret_body = strdup("requests have timed out");
+        return 0;
+    }
+
+    /* Wait out a stall, but only once: commands poll, and the server may be gone. */
+    const uint32_t timeout_ms =
+        ctl_http_timed_out(address) ? CTL_PROBE_TIMEOUT_MS : CTL_STALL_TIMEOUT_MS;
+    return ctl_http_wait(address, method, path, timeout_ms, ret_body);
+}
+
+json_t *ctl_http_json(const char *address, const char *path) {
+    char *body = NULL;
+    json_t *json = ctl_http(address, "GET", path, &body) == 200 ? json_loads(body, 0, NULL) : NULL;
+    free(body);
+    return json;
 }
 
 /* ---- transfers ---- */
@@ -67,7 +87,7 @@ enum ctl_obstacle ctl_http_obstacle(const char *address) {
 }
 
 bool ctl_http_timed_out(const char *address) {
-    return server_at(address)->timed_out;
+    return server_at(address)->timeout_count > 0;
 }
 
 bool ctl_http_was_node(const char *address) {
@@ -131,8 +151,10 @@ static long transfer(const char *address, const char *path, char **ret_body) {
     const long status = code ? 0 : http_handle_status(&handle);
     const char *why = http_handle_error(&handle, code);
     enum ctl_obstacle handshake = ctl_tls_explain(code, why, message);
-    server_at(address)->obstacle = code ? handshake : obstacle_of(status);
-    server_at(address)->timed_out = code == CURLE_OPERATION_TIMEDOUT;
+    struct server *server = server_at(address);
+    server->obstacle = code ? handshake : obstacle_of(status);
+    server->timeout_count = code == CURLE_OPERATION_TIMEDOUT ? server->timeout_count + 1 : 0;
+    server->tried_ms = clock_now_ms();
     if (handshake != CTL_OBSTACLE_NONE) {
         report_failure(address, message);
         *ret_body = strdup("no TLS connection");

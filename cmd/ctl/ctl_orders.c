@@ -25,20 +25,40 @@ static void list_node(struct ctl_listed *listed, const char *address) {
         listed->best = listed->leader = index;
 }
 
-void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed) {
-    *ret_listed = (struct ctl_listed){.leader = -1};
-    for (int i = 0; i < options->node_count; i++)
-        list_node(ret_listed, options->nodes[i]);
-    if (ret_listed->leader >= 0 || !ret_listed->answered || ret_listed->count == CTL_NODES_MAX)
-        return;
-
-    /* The leader may have been down or stalled when the command started. */
+/* The leader may have been down or stalled when the command started. */
+static void list_leader(const struct ctl_options *options, struct ctl_listed *listed) {
     const char *leader = ctl_discovery_leader_address(options);
     for (int i = 0; leader && i < options->node_count; i++)
         if (!strcmp(leader, options->nodes[i]))
             return;
     if (leader)
-        list_node(ret_listed, leader);
+        list_node(listed, leader);
+}
+
+static void drop_cut_off_nodes(struct ctl_listed *listed) {
+    const uint64_t leader_seq = ctl_number(listed->nodes[listed->leader], "execSeq");
+    json_t *status = NULL;
+    for (int i = 0; i < listed->count; i++) {
+        if (!listed->nodes[i] || ctl_number(listed->nodes[i], "execSeq") >= leader_seq)
+            continue;
+        status = status ? status : ctl_http_json(listed->addresses[listed->leader], "/v1/status");
+        if (ctl_discovery_is_cut_off(status, listed->nodes[i])) {
+            json_decref(listed->nodes[i]);
+            listed->nodes[i] = NULL;
+            listed->answered--;
+        }
+    }
+    json_decref(status);
+}
+
+void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed) {
+    *ret_listed = (struct ctl_listed){.leader = -1};
+    for (int i = 0; i < options->node_count; i++)
+        list_node(ret_listed, options->nodes[i]);
+    if (ret_listed->leader < 0 && ret_listed->answered && ret_listed->count < CTL_NODES_MAX)
+        list_leader(options, ret_listed);
+    if (ret_listed->leader >= 0)
+        drop_cut_off_nodes(ret_listed);
 }
 
 void ctl_list_free(struct ctl_listed *listed) {

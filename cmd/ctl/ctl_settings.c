@@ -82,9 +82,14 @@ void ctl_usage_print(const json_t *answer) {
 }
 
 int ctl_settings(const struct ctl_options *options) {
+    const char *leader =
+        options->node_count > 1 && !options->json ? ctl_discovery_leader_address(options) : NULL;
     json_t *answers = json_array();
+    const json_t *shown = NULL; /* the leader's if possible, because another node may lag */
     for (int i = 0; i < options->node_count; i++) {
         json_t *answer = settings_of(options->nodes[i]);
+        if (answer && (!shown || (leader && !strcmp(leader, options->nodes[i]))))
+            shown = answer;
         if (answer)
             (void)json_array_append_new(answers, answer);
     }
@@ -94,9 +99,9 @@ int ctl_settings(const struct ctl_options *options) {
         (void)json_dumpf(answers, stdout, JSON_INDENT(2));
         printf("\n");
     } else if (count) {
-        table_print(json_array_get(answers, 0));
-        kinds_print(json_array_get(answers, 0));
-        ctl_usage_print(json_array_get(answers, 0));
+        table_print(shown);
+        kinds_print(shown);
+        ctl_usage_print(shown);
         json_array_foreach(answers, place, answer) others_print(answer);
     }
     json_decref(answers);
@@ -144,11 +149,14 @@ struct change {
     bool is_applied; /* by the leader */
 };
 
-/* Returns `if_silent` if the node does not respond. */
-static bool has_value(const char *node, const struct change *change, bool if_silent) {
+/* Returns `if_silent` if the node does not respond, or is cut off from the leader. */
+static bool has_value(const char *node, const json_t *leader_status, const struct change *change,
+                      bool if_silent) {
     json_t *answer = ctl_http_json(node, "/v1/settings");
     const json_t *setting = find_setting(answer, change->name);
-    const bool has = answer ? setting && ctl_number(setting, "value") == change->value : if_silent;
+    const bool is_silent = !answer || ctl_discovery_is_cut_off(leader_status, answer);
+    const bool has =
+        is_silent ? if_silent : setting && ctl_number(setting, "value") == change->value;
     json_decref(answer);
     return has;
 }
@@ -158,12 +166,12 @@ static bool has_value(const char *node, const struct change *change, bool if_sil
 static enum ctl_admin_state check_change(void *context, struct ctl_admin_attempt *attempt) {
     struct change *change = context;
     if (attempt->may_have_arrived && !change->is_applied)
-        change->is_applied = has_value(attempt->address, change, false);
+        change->is_applied = has_value(attempt->address, NULL, change, false);
     if (!change->is_applied)
         return attempt->is_accepted ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
 
     for (int i = 0; i < attempt->options->node_count; i++)
-        if (!has_value(attempt->options->nodes[i], change, true))
+        if (!has_value(attempt->options->nodes[i], attempt->status, change, true))
             return CTL_ADMIN_WAIT;
     return CTL_ADMIN_DONE;
 }

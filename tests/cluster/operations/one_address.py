@@ -1,4 +1,5 @@
-"""Every maroonctl command that takes --admin, given only a follower of a secured cluster; then with a stalled and a dead leader."""
+"""Every maroonctl command that takes --admin, given only a follower of a secured cluster; then with a node that is cut off, and a
+stalled and a dead leader."""
 import json
 import re
 
@@ -116,6 +117,26 @@ def check_cluster_changes(ctl):
     ctl("term-base", "--raise", shows="term_base is")
 
 
+def check_cut_off_node(cluster, module):
+    """The only listed node serves admin requests, but cannot reach its peers."""
+    cluster.wait_equal()
+    leader = cluster.leader()
+    node = (leader + 1) % 3
+    admin = cluster.admin(node)
+    cluster.network.isolate(f"n{node}", "udp")
+    assert "is served by" in maroonctl.deploy(module, admin=admin)
+    maroonctl.run("set", "dump-keep", 77, admin=admin)
+    assert re.search(r"dump-keep +77 ", maroonctl.output("settings", admin=admin))
+    committed = cluster.status(cluster.leader())["commitSeq"]
+    assert int(maroonctl.run("dump", "now", admin=admin).stdout.split()[-1]) >= committed > cluster.status(node)["commitSeq"]
+    fetched = maroonctl.run("dump", "fetch", cluster.workdir / "fetched", "--store-url", f"dir:{cluster.workdir}/store",
+                            "--etcd-endpoints", cluster.etcd.endpoints, "--cluster", "test").stdout
+    assert int(re.match(r"epoch (\d+)", fetched)[1]) >= committed, fetched
+    maroonctl.run("app", "remove", "shop", "--yes", admin=admin)
+    cluster.network.heal()
+    cluster.wait_equal()
+
+
 def check_failovers(cluster, module):
     leader = cluster.leader()
     cluster.nodes[leader].pause()
@@ -140,6 +161,7 @@ def run(cluster):
     check_application(cluster, ctl, module)
     check_cluster_changes(ctl)
     assert not ctl.untried, f"add these commands to this test: {ctl.untried}"
+    check_cut_off_node(cluster, module)
     check_failovers(cluster, module)
 
 

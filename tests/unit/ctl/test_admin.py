@@ -1,4 +1,6 @@
 """How maroonctl retries an admin command, against two scripted nodes. It is given only the first one's address."""
+import select
+import socket
 import subprocess
 import sys
 import time
@@ -38,10 +40,11 @@ class Nodes:
         self.seq += 1
         self.orders.append({"nonce": nonce, "epoch": str(self.seq), "code": "ok", "message": ""})
 
-    def check(self, words, receivers, error=None):
+    def check(self, words, receivers, error=None, also_listed=()):
         with mock.Server(self.respond) as first, mock.Server(self.respond) as second:
             self.servers = [first, second]
-            done = subprocess.run([sys.argv[1], "--admin", first.address, *words], capture_output=True, text=True, timeout=120, check=False)
+            listed = ",".join((first.address, *also_listed))
+            done = subprocess.run([sys.argv[1], "--admin", listed, *words], capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == bool(error) and (error or "") in done.stderr, done
         assert self.posts == [(node, self.posts[0][1]) for node in receivers], self.posts
 
@@ -77,6 +80,17 @@ def refuse(status, message, **more):
     return lambda _: (status, {"message": message, **more})
 
 
+def check_silent_address():
+    """After two timeouts, an address is tried at most once in 10 s."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        started, requests = time.monotonic(), 0
+        Nodes(apply).check(CONFIG, [1], also_listed=[f"127.0.0.1:{silent.getsockname()[1]}"])
+        while select.select([silent], [], [], 0)[0]:
+            silent.accept()[0].close()
+            requests += 1
+    assert requests <= 2 + (time.monotonic() - started) // 10, requests
+
+
 def main():
     for words in (CONFIG, ("set", "results-kept", "8192")):
         Nodes(refuse(503, "too many orders wait: ask again"), refuse(409, "this node does not lead"), apply).check(words, [1, 1, 1])
@@ -88,6 +102,7 @@ def main():
     Nodes(fail_over).check(("leader", "--handover"), [1])
     Nodes(apply_and_forget).check(CONFIG, [1], error="the outcome is unknown")
     Nodes(apply, stall_s=STALL_S).check(CONFIG, [1])
+    check_silent_address()
 
 
 if __name__ == "__main__":
