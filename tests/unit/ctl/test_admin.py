@@ -8,7 +8,7 @@ import urllib.parse
 
 from lib import mock
 
-CONFIG = ("app", "config", "set", "shop", "fee=1")
+CONFIG = ("app", "config", "unset", "shop", "fee")
 STALL_S = 4
 
 
