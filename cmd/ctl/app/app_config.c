@@ -12,11 +12,30 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
+#include "transcode/json_write.h"
 
 #define FIRST_FIELD 4 /* app config set NAME FIELD=VALUE */
 
 static int misused(const struct ctl_options *options, const char *problem) {
     return ctl_command_misused(ctl_command_find(options->words, options->word_count), problem);
+}
+
+/* Jansson has one precision for all doubles, which either rounds some or prints 0.1 with 17 digits. */
+static void print_json(const json_t *json) {
+    char *text = ctl_must(json_dumps(json, JSON_INDENT(2))), *rest = NULL;
+    struct buffer out = {0};
+    for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+        const char *word = strrchr(line, ' '); /* a number is the last word of its line */
+        if (word && strpbrk(word, ".e") && !word[strspn(word, " +-.0123456789e,")]) {
+            buffer_add(&out, line, (size_t)(word + 1 - line));
+            json_write_double(&out, strtod(word, &line));
+        }
+        buffer_printf(&out, "%s\n", line);
+    }
+
+    fputs(buffer_text(&out), stdout);
+    buffer_free(&out);
+    free(text);
 }
 
 /* Prefers the leader, because another node may not have executed the last change yet. */
@@ -32,10 +51,7 @@ static int show(const struct ctl_options *options, const char *path) {
     json_t *response = ctl_task_ask(&leader_first, path, true);
     if (!response)
         return 1;
-    char *text = ctl_must(
-        json_dumps(json_object_get(response, "values"), JSON_INDENT(2) | JSON_REAL_PRECISION(15)));
-    puts(text);
-    free(text);
+    print_json(json_object_get(response, "values"));
     json_decref(response);
     return 0;
 }

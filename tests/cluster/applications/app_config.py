@@ -128,6 +128,10 @@ def values_as_in_import(shop):
         shop.config("set", *words)
         assert expected.items() <= (values := shop.values()).items(), (words, values)
 
+    exact = {"list": [0.1, 0.1 + 0.2, -1 / 3, 2.0 ** 60, 1.7976931348623157e308, 5e-324, True], "a 1.50": "\0 1.50"}
+    shop.config("set", f"extra={json.dumps(exact)}")
+    assert json.loads(shown := shop.config("show").stdout)["extra"] == exact and " 0.1,\n" in shown, shown
+
 
 def only_deployers_write(shop):
     identities, path = shop.cluster.identities, "/v1/applications/config?name=shop"
