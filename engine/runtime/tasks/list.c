@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/secrets.h"
 #include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
@@ -52,8 +53,8 @@ static void time_text(uint64_t time_us, char text[64]) {
 
 /* ---- on what it waits ---- */
 
-static void watch_text(const struct maroon_task *task, const struct maroon_watch *watch, char *text,
-                       size_t room_bytes) {
+static void watch_text(const struct maroon_task *task, const struct maroon_watch *watch,
+                       bool hides_secrets, char *text, size_t room_bytes) {
     struct method_entry method;
     uint64_t key[KEY_WORDS];
     char name[100];
@@ -66,12 +67,15 @@ static void watch_text(const struct maroon_task *task, const struct maroon_watch
         schema_key_text(table, key, name, sizeof name);
     else /* a longer key is stored as text */
         (void)tasks_copy_message(name, sizeof name, watch->key, watch->key_bytes);
+    for (uint32_t i = 0; hides_secrets && i < table->key_count; i++)
+        if (secrets_is_name(table->key[i]->name))
+            snprintf(name, sizeof name, SECRETS_HIDDEN);
     snprintf(text, room_bytes, "%.50s %s", schema_table_name(method.application->schema, table),
              name);
 }
 
 void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
-                      char text[200]) {
+                      bool hides_secrets, char text[200]) {
     char until[64] = "";
     struct maroon_watch watch;
     enum turn_kind kind = turn_kind(turn);
@@ -88,7 +92,7 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
         snprintf(text, 200, "its turn");
     tasks_queue_text(runtime, task->id, text);
     if (task->watches > 0 && maroon_watch_get(task->first_watch, &watch))
-        watch_text(task, &watch, text, 160);
+        watch_text(task, &watch, hides_secrets, text, 160);
     else if (task->asks > 0 || tasks_is_compensating(task))
         tasks_externals_text(runtime, task, text);
     if (*text == '\0')
@@ -106,8 +110,13 @@ static uint64_t version_of(const struct runtime *runtime, uint32_t code) {
     return code != 0 ? runtime_code_record(runtime, code - 1)->version : 0;
 }
 
-void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
-                   struct maroon_task_line *line) {
+/* A transaction has an id. Its result is hashed, so masking must not change it. */
+static bool is_client_read(void) {
+    return module_current->context->id == 0 && !module_current->context->local_read;
+}
+
+static void write_line(const struct runtime *runtime, const struct maroon_task *task,
+                       bool hides_secrets, struct maroon_task_line *line) {
     struct maroon_held held = {.turn = task->turn};
     if (task->stage == MAROON_STAGE_PAUSED)
         (void)maroon_held_get(task->id, &held);
@@ -125,7 +134,7 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
         return;
     }
     char text[200]; /* keys in it may be cut */
-    tasks_waits_text(runtime, task, held.turn, text);
+    tasks_waits_text(runtime, task, held.turn, hides_secrets, text);
     line->repair = tasks_repair_verdict(runtime, task);
     line->blocked = task->turn == TURN_BLOCKED && line->repair != MAROON_REPAIR_NONE;
     if (line->blocked) {
@@ -133,6 +142,11 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
         text[sizeof text - 1] = '\0';
     }
     (void)tasks_copy_message(line->waits_for, sizeof line->waits_for, text, strlen(text));
+}
+
+void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
+                   struct maroon_task_line *line) {
+    write_line(runtime, task, false, line);
 }
 
 void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
@@ -263,7 +277,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
         return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND,
                         "there is no such call, or its end is no longer remembered");
     response->has_line = true;
-    tasks_line_of(runtime_here(), &task, &response->line);
+    write_line(runtime_here(), &task, is_client_read(), &response->line);
     response->saved_bytes = task.saved_bytes;
     if (tasks_caller_bytes(&task) > 0)
         tasks_caller_id(runtime_here(), &task, response->caller);
@@ -296,7 +310,7 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
             break;
         }
         if (tasks_fits(runtime, request, &task) && tasks_is_visible(runtime, &task))
-            tasks_line_of(runtime, &task, &response->tasks[response->tasks_count++]);
+            write_line(runtime, &task, is_client_read(), &response->tasks[response->tasks_count++]);
     }
     return MRN_CODE_OK;
 }

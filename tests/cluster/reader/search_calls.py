@@ -31,6 +31,7 @@ message Session {
   string visit = 1 [(maroon.header) = "X-Api-Key"]; map<string, string> headers = 2; Login credentials = 3; uint64 tokens = 4;
 }
 message User { option (maroon.table) = {key: "id"}; uint64 id = 1; string password_hash = 2; }
+message Invite { option (maroon.table) = {key: "token"}; string token = 1; }
 message None {}
 service Desk {
   rpc Put(Job) returns (None) { ANYONE }
@@ -39,6 +40,7 @@ service Desk {
   rpc Book(Seat) returns (None) { ANYONE }
   rpc Fail(Job) returns (None) { ANYONE }
   rpc Await(Job) returns (None) { ANYONE option (maroon.durable) = true; }
+  rpc Join(Invite) returns (None) { ANYONE option (maroon.durable) = true; }
   rpc Queued(Job) returns (None) { ANYONE option (maroon.durable) = true; option (maroon.queue) = {concurrency: 1}; }
   rpc Charge(Job) returns (None) { ANYONE option (maroon.durable) = true; }
   rpc Parent(Job) returns (None) { ANYONE option (maroon.durable) = true; }
@@ -70,6 +72,12 @@ enum mrn_code desk_await(struct mrn_task *task, ARGUMENTS) {
     struct desk_ticket ticket;
     desk_ticket_get(job->id, &ticket);
     desk_ticket_wait(task, &ticket, MRN_FOREVER);
+    return MRN_CODE_OK;
+}
+enum mrn_code desk_join(struct mrn_task *task, const struct desk_invite *request, struct desk_none *none) {
+    struct desk_invite invite;
+    desk_invite_get(request->token, &invite);
+    desk_invite_wait(task, &invite, MRN_FOREVER);
     return MRN_CODE_OK;
 }
 enum mrn_code desk_queued(struct mrn_task *task, ARGUMENTS) { mrn_sleep(task, 3600 * MRN_SECOND); return MRN_CODE_OK; }
@@ -184,6 +192,14 @@ def check_secrets(desk):
     shown = {"visit": "(hidden)", "headers": {"Accept": "*/*", "Authorization": "(hidden)"}, "tokens": "7"}
     assert step["request"] == shown and end["response"] == {**shown, "credentials": "(hidden)"}, (step, end)
     assert row["row"] == {"id": "1", "passwordHash": "(hidden)"}, row
+
+    joining = desk.call("Join", {"token": SECRET}, "ada")
+    assert "Invite (hidden)" in (text := str(desk.history(joining))) and SECRET not in text, text
+    ada = {"authorization": f"Bearer {KEYS['ada']}"}
+    waits_for = wait_until(lambda: http.request(desk.solo.address, f"/v1/tx/{joining}", headers=ada).expect(200).json().get("waitsFor"),
+                           60, "the call waits")
+    assert waits_for == "Invite (hidden)", waits_for
+    desk.solo.ctl("task", "cancel", joining)
 
 
 def check_failing(desk):
