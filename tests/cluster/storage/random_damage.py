@@ -27,7 +27,8 @@ def one_round(cluster, chance, first_account):
     stopped = chance.choice((victims, NODES))
     is_clean = chance.random() < 0.25
     print(f"{'stopping' if is_clean else 'killing'} {list(stopped)}", flush=True)
-    for index in stopped:
+    # If the intact node stopped first, two victims could elect a leader and commit an epoch that only they have.
+    for index in sorted(stopped, key=lambda index: index not in victims):
         cluster.nodes[index].stop() if is_clean else cluster.nodes[index].kill()
     for index in victims:
         print(f"n{index},", damage.anywhere(cluster.workdir / f"n{index}.data", chance), flush=True)
