@@ -356,14 +356,16 @@ int ctl_restore(struct dump_command *c) {
 }
 
 /* `id` is 0 for an admin command. */
-static void list_dropped(const struct restoring *r, uint64_t seq, uint64_t id, const char *name) {
+/* An admin command has no `id`. */
+static void list_dropped(const struct restoring *r, uint64_t seq, const uint64_t *id,
+                         const char *name) {
     if (r->dropped)
         json_array_append_new(
             r->dropped, ctl_must(json_pack("{s:o, s:o*, s:s}", "epoch", arbiter_json_number(seq),
-                                           "id", id ? arbiter_json_number(id) : NULL,
+                                           "id", id ? arbiter_json_number(*id) : NULL,
                                            id ? "method" : "command", name)));
     else if (id)
-        printf("dropped: epoch %" PRIu64 ", transaction %" PRIu64 ", %s\n", seq, id, name);
+        printf("dropped: epoch %" PRIu64 ", transaction %" PRIu64 ", %s\n", seq, *id, name);
     else
         printf("dropped: epoch %" PRIu64 ", admin command %s\n", seq, name);
 }
@@ -385,7 +387,7 @@ static void list_dropped_epoch(void *context, const struct wire_record *record) 
     const struct restoring *r = context;
     const char *command = command_name(record->epoch);
     if (command)
-        list_dropped(r, record->seq, 0, command);
+        list_dropped(r, record->seq, NULL, command);
 
     const uint8_t *at = record->bodies;
     struct wire_body_header header = {0};
@@ -400,7 +402,7 @@ static void list_dropped_epoch(void *context, const struct wire_record *record) 
         if (!is_first_part)
             continue;
         runtime_method_name(r->state.runtime, 0, header.service, header.method, method);
-        list_dropped(r, record->seq, body.id, method);
+        list_dropped(r, record->seq, &(uint64_t){body.id}, method);
     }
 }
 

@@ -45,9 +45,8 @@ static void durable_call_alarms(const struct mailbox_status *status, uint32_t le
         ALARM_RAISE(alarms, durable_calls_late);
 
     /* The reason can quote a request or a row, so the alarm has only the ID. */
-    const uint64_t blocked_id = atomic_load(&status->calls.blocked_id);
-    if (blocked_id)
-        ALARM_RAISE(alarms, durable_call_blocked, blocked_id);
+    if (atomic_load(&status->calls.has_blocked))
+        ALARM_RAISE(alarms, durable_call_blocked, atomic_load(&status->calls.blocked_id));
     if (atomic_load(&status->calls.held))
         ALARM_RAISE(alarms, external_calls_held);
     if (atomic_load(&status->calls.tables_short) && level_has(level, FEATURE_SYSTEM_TABLES))

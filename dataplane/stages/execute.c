@@ -66,6 +66,8 @@ static void tell_calls(struct stage *s) {
         memset(calls.untaken, 0, sizeof calls.untaken);
     mailbox_text_store(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.has_blocked, calls.blocked[0] != '\0',
+                          memory_order_release);
 }
 
 void stage_settings_tell(struct stage *s) {

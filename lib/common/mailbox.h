@@ -421,6 +421,7 @@ struct mailbox_status {
         _Atomic uint64_t untaken[MAILBOX_SERVICE_BYTES / 8];
         /* The first call that is paused by a bug or a deployment. */
         _Atomic uint64_t blocked_id;
+        _Atomic bool has_blocked; /* 0 is a valid id */
         struct mailbox_wait waits[MAILBOX_WAITS];
     } calls;
     _Atomic uint64_t rx_packets[WIRE_STAGE_COUNT], tx_packets[WIRE_STAGE_COUNT];

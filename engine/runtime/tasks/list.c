@@ -110,9 +110,9 @@ static uint64_t version_of(const struct runtime *runtime, uint32_t code) {
     return code != 0 ? runtime_code_record(runtime, code - 1)->version : 0;
 }
 
-/* A transaction has an id. Its result is hashed, so masking must not change it. */
+/* A transaction keeps an undo log. Its result is hashed, so masking must not change it. */
 static bool is_client_read(void) {
-    return module_current->context->id == 0 && !module_current->context->local_read;
+    return !module_current->runtime->state.undo_on && !module_current->context->local_read;
 }
 
 static void write_line(const struct runtime *runtime, const struct maroon_task *task,
