@@ -35,7 +35,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->traces += pieces_room(tasks_trace_bytes(runtime, task)) / pieces_room(1);
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
-    sums->finished_bytes += tasks_finished_bytes(task);
+    sums->finished_bytes += tasks_finished_bytes(runtime, task);
     sums->held += task->stage == MAROON_STAGE_PAUSED;
     sums->blocked += task->turn == TURN_BLOCKED;
     sums->reserved_bytes += task->reserved_bytes;

@@ -21,19 +21,19 @@ uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_ta
                      (task->children & TASKS_KEY_STORED ? TURN_KEYED : 0) + TURN_ENDED + now_us);
 }
 
-uint32_t tasks_finished_bytes(const struct maroon_task *task) {
+uint32_t tasks_finished_bytes(const struct runtime *runtime, const struct maroon_task *task) {
     if (!(task->children & TASKS_FINISHED))
         return 0;
     return (uint32_t)sizeof *task + pieces_room(task->saved_bytes) +
            pieces_room(tasks_caller_stored_bytes(task)) +
-           (tasks_is_traced(task) ? pieces_room(1) : 0);
+           pieces_room(tasks_trace_bytes(runtime, task));
 }
 
 void tasks_count_finished(struct runtime *runtime, struct maroon_task *task) {
     if (!runtime_has(runtime, FEATURE_KEY_LOGS))
         return;
     task->children |= TASKS_FINISHED;
-    tasks_head_write(runtime)->finished_bytes += tasks_finished_bytes(task);
+    tasks_head_write(runtime)->finished_bytes += tasks_finished_bytes(runtime, task);
 }
 
 void tasks_finished_message(const struct runtime *runtime, const struct maroon_task *task,
@@ -95,7 +95,8 @@ static void forget(void *user) {
     struct maroon_task task;
     (void)maroon_task_get(*(const uint64_t *)user, &task);
     if (task.children & TASKS_FINISHED)
-        tasks_head_write(module_current->runtime)->finished_bytes -= tasks_finished_bytes(&task);
+        tasks_head_write(module_current->runtime)->finished_bytes -=
+            tasks_finished_bytes(module_current->runtime, &task);
     pieces_cut(task.id, PIECE_TASK, task.saved_bytes, 0);
     if (tasks_caller_bytes(&task) > 0)
         pieces_cut(task.id, PIECE_CALLER, tasks_caller_stored_bytes(&task), 0);

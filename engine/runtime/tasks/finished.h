@@ -16,7 +16,7 @@ uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_ta
 /* Within module_system: the call has ended. Counts it in tasks_head.finished_bytes. */
 void tasks_count_finished(struct runtime *runtime, struct maroon_task *task);
 /* Returns what the call counts there. */
-uint32_t tasks_finished_bytes(const struct maroon_task *task);
+uint32_t tasks_finished_bytes(const struct runtime *runtime, const struct maroon_task *task);
 
 /* After the transaction that ended the call: moves its key, if it has one, to the key store. */
 void tasks_store_key(struct runtime *runtime, struct maroon_task *task, const void *result);
