@@ -9,6 +9,7 @@
 #include "common/codes.h"
 #include "common/decimal.h"
 #include "common/log.h"
+#include "common/secrets.h"
 #include "controlplane/admin/admin_app_config_legacy.h"
 #include "proto/reasons.h"
 #include "runtime/exec/app_config.h"
@@ -244,6 +245,31 @@ static bool encode_order(struct config *config, uint64_t nonce, const char *text
     return valid;
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): Jansson limits the depth */
+static bool hide_secrets(json_t *json) {
+    bool has_hidden = false;
+    for (size_t i = 0; i < json_array_size(json); i++)
+        has_hidden |= hide_secrets(json_array_get(json, i));
+    for (void *at = json_object_iter(json); at; at = json_object_iter_next(json, at)) {
+        json_t *value = json_object_iter_value(at);
+        const bool is_secret = secrets_is_name(json_object_iter_key(at)) && !json_is_null(value);
+        if (is_secret)
+            (void)json_object_iter_set_new(json, at, json_string(SECRETS_HIDDEN));
+        has_hidden |= is_secret || hide_secrets(value);
+    }
+    return has_hidden;
+}
+
+void admin_app_config_mask(const char *values, char *ret_text, size_t text_bytes) {
+    json_t *json = json_loads(values, JSON_ALLOW_NUL, NULL);
+    const bool is_plain = json && !hide_secrets(json);
+    char *masked = json && !is_plain ? json_dumps(json, JSON_COMPACT) : NULL;
+    snprintf(ret_text, text_bytes, "%s", is_plain ? values : masked ? masked : SECRETS_HIDDEN);
+    secrets_hide_credentials(ret_text);
+    free(masked);
+    json_decref(json);
+}
+
 static bool read_request(struct config *config, const struct admin_setup *setup,
                          admin_argument argument, void *context, struct buffer *order) {
     const char *nonce_text = argument(context, "nonce"), *values = argument(context, "values");
@@ -258,8 +284,10 @@ static bool read_request(struct config *config, const struct admin_setup *setup,
         !encode_order(config, nonce, values, order))
         return false;
 
+    char masked[VALUES_MAX_BYTES + 1];
+    admin_app_config_mask(values, masked, sizeof masked);
     mrn_log_warning("config_change_asked", "application=%s values=%s", config->schema->name,
-                    mrn_log_quote(values));
+                    mrn_log_quote(masked));
     return true;
 }
 

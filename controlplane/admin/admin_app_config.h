@@ -22,4 +22,7 @@ void admin_app_config_show(const struct admin_setup *setup, struct admin_reads *
 void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *reads,
                           admin_argument argument, void *context, admin_tasks_done done);
 
+/* Copies J for a log, without the values whose names mark a secret. A long copy is cut. */
+void admin_app_config_mask(const char *values, char *ret_text, size_t text_bytes);
+
 #endif

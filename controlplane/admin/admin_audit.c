@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "common/secrets.h"
 #include "common/text.h"
+#include "controlplane/admin/admin_app_config.h"
 #include "controlplane/admin/audit_file.h"
 
 /* The sustained rate is low, so that a flood needs days to push older records out of the files. */
@@ -87,8 +88,12 @@ static enum MHD_Result add_argument(void *context, enum MHD_ValueKind kind, cons
                                     size_t name_bytes, const char *value, size_t value_bytes) {
     (void)kind, (void)value_bytes;
     const struct arguments *arguments = context;
-    char key[TEXT_BYTES], text[TEXT_BYTES];
+    char key[TEXT_BYTES], text[TEXT_BYTES], masked[TEXT_BYTES];
     value = is_secret(name) ? "(omitted)" : value ? value : "";
+    if (!strcasecmp(name, "values")) {
+        admin_app_config_mask(value, masked, sizeof masked);
+        value = masked;
+    }
     if (!json_object_get(arguments->object,
                          clean_bytes(name, name_bytes, arguments->text_bytes, key)))
         set(arguments->object, key, json_string(clean(value, arguments->text_bytes, text)));

@@ -145,6 +145,8 @@ def only_deployers_write(shop):
     wait_until(lambda: shop.fee() == 21, 60, "the fee has changed")
     records = map(json.loads, (shop.solo.workdir / "data/audit.log").read_text().splitlines())
     assert any((one["event"], one.get("name")) == ("start", "ci") and one["arguments"]["values"] == '{"fee":21}' for one in records)
+    shop.config("set", 'extra={"mail": [{"apiKey": "hunter2-a"}]}', "banner=https://ann:hunter2-b@shop.example/")
+    assert "hunter2" not in (shop.solo.workdir / "data/audit.log").read_text() + shop.solo.node.tail(1000)
     shop.config("set", "fee=22")
     assert post("ci") == 202  # a late retry
     shop.config("set", "is_open=true")
