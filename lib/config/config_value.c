@@ -127,7 +127,8 @@ int config_number_read(const char *name, const char *text, uint64_t *ret_number,
         *ret_number <= key->greatest)
         return 0;
     if (key == NULL)
-        snprintf(ret_error, CONFIG_ERROR_BYTES, "%.64s is no key with a number", name);
+        snprintf(ret_error, CONFIG_ERROR_BYTES,
+                 "unknown setting \"%.64s\"; see `maroonctl settings`", name);
     else
         snprintf(ret_error, CONFIG_ERROR_BYTES, "%s = \"%.80s\" is not allowed%s; allowed: %.200s",
                  name, text, config_value_hint(key, text), config_value_allowed(key, allowed));
