@@ -19,11 +19,12 @@ struct ctl_command_flag {
 
 /* Which members a command uses in addition to --admin (ctl_discovery_follow_members). */
 enum ctl_follows {
-    CTL_FOLLOWS_NONE,  /* any node can serve it, or it finds the nodes itself */
-    CTL_FOLLOWS_READY, /* a change: those that are not catching up */
-    CTL_FOLLOWS_ALL,   /* a change: all */
-    CTL_FOLLOWS_VIEW,  /* a report: all */
-    CTL_FOLLOWS_TABLE  /* the same, but none with --json, which has one entry per listed address */
+    CTL_FOLLOWS_NONE,    /* any node can serve it, or it finds the nodes itself */
+    CTL_FOLLOWS_CURRENT, /* a read of the state: the leader, if the first node lags */
+    CTL_FOLLOWS_READY,   /* a change: those that are not catching up */
+    CTL_FOLLOWS_ALL,     /* a change: all */
+    CTL_FOLLOWS_VIEW,    /* a report: all */
+    CTL_FOLLOWS_TABLE /* the same, but none with --json, which has one entry per listed address */
 };
 
 struct ctl_command {

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "controlplane/arbiter/arbiter_values.h"
@@ -13,6 +14,8 @@
 #include "proto/wire_members.h"
 
 #define ETCD_VALUE_BYTES 8192
+#define CATCH_UP_MS 2000
+#define CATCH_UP_POLL_US 10000
 
 static void add_candidate(struct ctl_discovery *discovery, const char *address, int node) {
     struct ctl_candidate *slot = NULL;
@@ -270,6 +273,37 @@ const char *ctl_discovery_leader_address(const struct ctl_options *options) {
     return address;
 }
 
+bool ctl_discovery_wait_executed(const char *address, uint64_t seq) {
+    const uint64_t deadline_ms = clock_now_ms() + CATCH_UP_MS;
+    while (!ctl_http_timed_out(address) && clock_now_ms() < deadline_ms) {
+        json_t *node = ctl_http_json(address, "/v1/applications");
+        const bool responds = node != NULL, has_executed = ctl_number(node, "execSeq") >= seq;
+        json_decref(node);
+        if (!responds || has_executed)
+            return responds;
+        (void)usleep(CATCH_UP_POLL_US);
+    }
+    return false;
+}
+
+void ctl_discovery_prefer_current(struct ctl_options *options) {
+    struct ctl_discovery discovery;
+    ctl_discovery_open(&discovery, options);
+    const bool has_leader = ctl_discovery_find_leader(&discovery);
+    /* commitSeq is published only periodically. */
+    const uint64_t committed = ctl_number(discovery.status, "commitSeq");
+    const uint64_t executing = ctl_number(discovery.status, "executingSeq");
+
+    if (!has_leader && discovery.status)
+        fprintf(stderr, "maroonctl: warning: the data may be stale, because %s\n",
+                discovery.problem);
+    else if (has_leader && strcmp(discovery.address, options->nodes[0]) != 0 &&
+             !ctl_discovery_wait_executed(options->nodes[0],
+                                          committed > executing ? committed : executing))
+        options->nodes[0] = intern(discovery.address);
+    ctl_discovery_close(&discovery);
+}
+
 bool ctl_discovery_is_cut_off(const json_t *leader_status, const json_t *response) {
     const json_t *members =
         json_object_get(json_object_get(leader_status, "membership"), "members");
@@ -304,6 +338,10 @@ static uint8_t survey(struct ctl_discovery *discovery, bool *ret_has_leader) {
 bool ctl_discovery_follow_members(struct ctl_options *options) {
     const enum ctl_follows follows = options->command->follows;
     const bool is_change = follows == CTL_FOLLOWS_READY || follows == CTL_FOLLOWS_ALL;
+    if (follows == CTL_FOLLOWS_CURRENT) {
+        ctl_discovery_prefer_current(options);
+        return true;
+    }
     if (follows == CTL_FOLLOWS_NONE || (follows == CTL_FOLLOWS_TABLE && options->json) ||
         (uses_etcd(options) && !options->given_nodes))
         return true;

@@ -56,6 +56,13 @@ bool ctl_discovery_is_one_cluster(const struct ctl_options *options);
 /* Searches once. Returns NULL, or an address that stays valid. */
 const char *ctl_discovery_leader_address(const struct ctl_options *options);
 
+/* Waits briefly for the node to execute this epoch, and returns whether it has. */
+bool ctl_discovery_wait_executed(const char *address, uint64_t seq);
+
+/* For commands that read the state from the first node that responds. Puts the leader first, unless the first
+ * node has everything that the leader has committed. Without a leader, it warns on stderr. */
+void ctl_discovery_prefer_current(struct ctl_options *options);
+
 /* Whether the leader has lost contact with the node that sent `response`, which has a field `node`. Such a
  * node may still serve admin requests, but it learns of no change, so commands must not wait for it. */
 bool ctl_discovery_is_cut_off(const json_t *leader_status, const json_t *response);

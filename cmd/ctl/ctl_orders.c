@@ -11,9 +11,6 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
 
-#define CATCH_UP_MS 2000
-#define CATCH_UP_POLL_US 10000
-
 static void list_node(struct ctl_listed *listed, const char *address) {
     const int index = listed->count++;
     json_t *node = ctl_http_json(address, "/v1/applications");
@@ -161,7 +158,7 @@ static enum ctl_admin_state check_order(void *context, struct ctl_admin_attempt 
     if (order->outcome) {
         state = CTL_ADMIN_DONE;
     } else if (!attempt->may_have_arrived) {
-        order->sent_seq = ctl_number(node, "execSeq");
+        order->sent_seq = ctl_number(node ? node : attempt->status, "execSeq");
         state = CTL_ADMIN_SEND;
     } else if (may_be_forgotten(order, node)) {
         fputs("maroonctl: the outcome is unknown, because too many other commands ran meanwhile; "
@@ -171,19 +168,6 @@ static enum ctl_admin_state check_order(void *context, struct ctl_admin_attempt 
     }
     ctl_list_free(&listed);
     return state;
-}
-
-/* The operator's next command reads from the first address, and should see this one's effect. */
-static void wait_for_first_node(const struct ctl_options *options, uint64_t seq) {
-    const uint64_t deadline_ms = clock_now_ms() + CATCH_UP_MS;
-    while (!ctl_http_timed_out(options->nodes[0]) && clock_now_ms() < deadline_ms) {
-        json_t *node = ctl_http_json(options->nodes[0], "/v1/applications");
-        const bool lags = node && ctl_number(node, "execSeq") < seq;
-        json_decref(node);
-        if (!lags)
-            return;
-        (void)usleep(CATCH_UP_POLL_US);
-    }
 }
 
 enum ctl_ordered ctl_order(const struct ctl_options *options, const char *path, uint64_t nonce) {
@@ -201,8 +185,8 @@ enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *p
     json_t *outcome = order.outcome;
     const bool done = !strcmp(ctl_said(outcome, "code"), "ok");
     const bool later = !strcmp(ctl_said(outcome, "code"), "unavailable");
-    if (done)
-        wait_for_first_node(options, ctl_number(outcome, "epoch"));
+    if (done) /* the operator's next request to that node should see the effect */
+        (void)ctl_discovery_wait_executed(options->nodes[0], ctl_number(outcome, "epoch"));
     else if (!later)
         fprintf(stderr, "maroonctl: refused: %s\n", ctl_said(outcome, "message"));
     if (done && ret_message)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "controlplane/restore/restore_state.h"
+#include "ctl/ctl_discovery.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_progress.h"
@@ -100,7 +101,10 @@ int ctl_state_from_node(const struct ctl_options *options, ctl_state_user *use, 
     if (!make_temporary_file(file))
         return 1;
     restore_code_open(&state.code, file);
-    const bool is_loaded = download_from_any(options, file) && !load(&state, options->config, file);
+    struct ctl_options current = *options;
+    ctl_discovery_prefer_current(&current);
+    const bool is_loaded =
+        download_from_any(&current, file) && !load(&state, options->config, file);
     (void)unlink(file); /* now, because a closed pipe or Ctrl-C may end the command */
     const int status = is_loaded ? use(state.runtime, context) : 1;
     runtime_close(state.runtime);

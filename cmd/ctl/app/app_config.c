@@ -38,17 +38,10 @@ static void print_json(const json_t *json) {
     free(text);
 }
 
-/* Prefers the leader, because another node may not have executed the last change yet. */
 static int show(const struct ctl_options *options, const char *path) {
-    struct ctl_options leader_first = *options;
-    struct ctl_listed listed;
-    ctl_list(options, &listed);
-    if (listed.leader > 0) {
-        leader_first.nodes[0] = listed.addresses[listed.leader];
-        leader_first.nodes[listed.leader] = options->nodes[0];
-    }
-    ctl_list_free(&listed);
-    json_t *response = ctl_task_ask(&leader_first, path, true);
+    struct ctl_options current = *options;
+    ctl_discovery_prefer_current(&current);
+    json_t *response = ctl_task_ask(&current, path, true);
     if (!response)
         return 1;
     print_json(json_object_get(response, "values"));

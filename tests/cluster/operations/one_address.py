@@ -125,6 +125,10 @@ def check_cut_off_node(cluster, module):
     admin = cluster.admin(node)
     cluster.network.isolate(f"n{node}", "udp")
     assert "is served by" in maroonctl.deploy(module, admin=admin)
+    maroonctl.run("app", "config", "set", "shop", "fee=4711", admin=admin)
+    for words in (("sql", "select fee from shop_config"), ("app", "rows", "shop"), ("app", "config", "show", "shop")):
+        assert "4711" in maroonctl.output(*words, admin=admin), words
+    maroonctl.run("task", "list", "shop.v1.Shop", admin=admin)  # the node itself does not know this service
     maroonctl.run("set", "dump-keep", 77, admin=admin)
     assert re.search(r"dump-keep +77 ", maroonctl.output("settings", admin=admin))
     committed = cluster.status(cluster.leader())["commitSeq"]
