@@ -67,6 +67,7 @@ struct reason_mark {
     uint32_t body_bytes;
     const char *body; /* in the message */
     uint64_t call;    /* 0: none */
+    bool is_fault;    /* REASON_HIDDEN with MRN_MARK_FAULT_START; `call` is the external call */
 };
 
 /* Reads the mark at the start of a stored message. Accepts any bytes. */

@@ -36,9 +36,12 @@ struct mrn_module {
         __attribute__((import_module("maroon"), import_name(MRN_TEXT(name)))) name
 #    define MRN_NODE_3(name) \
         __attribute__((import_module("maroon_v3"), import_name(MRN_TEXT(name)))) name
+#    define MRN_NODE_4(name) \
+        __attribute__((import_module("maroon_v4"), import_name(MRN_TEXT(name)))) name
 #else
 #    define MRN_NODE(name) name
 #    define MRN_NODE_3(name) name
+#    define MRN_NODE_4(name) name
 #endif
 
 uint64_t MRN_NODE(mrn_call_id)(void);
@@ -226,5 +229,21 @@ static inline uint32_t mrn_task_list_inherited(uint32_t method, uint32_t *ret_pl
             ret_places[count++] = place;
     return count;
 }
+
+/* ---- ABI 4, which needs cluster level 10 (docs/internals/abi.md) ---- */
+
+/* Starts the mark of an error that is nobody's decision, such as that of a read that has crashed. A method that
+ * fails with it pauses its call. */
+#define MRN_MARK_FAULT_START "[maroon:0 FAULT"
+
+/* Says that no code awaits the call at this place, so that it may make room at the limit of open calls. Returns
+ * its outcome as mrn_task_answer does, but without collecting it, or MRN_WAIT_OVER if the call is still open or
+ * has made room. With a `ret_response` of NULL, it returns only the code. */
+uint32_t MRN_NODE_4(mrn_task_peek)(uint32_t place, void *ret_response);
+
+/* Attaches the compensation that the method has just registered to the call that this step has started at `place`.
+ * It then runs only if that call has succeeded. `fields` names the fields of its request that the node copies from
+ * the call's response, as in the .proto file: "payment_id=charge.id,cents=amount". It may be empty. */
+void MRN_NODE_4(mrn_task_attach)(uint32_t place, const char *fields, uint32_t fields_bytes);
 
 #endif
