@@ -19,7 +19,6 @@ enum { TASK_BY_ID = 1, CHILD_BY_PARENT = 0, OUTSIDE_BY_TASK = 1, WATCH_BY_ROW = 
 
 #define PROBLEM_EXAMINED_MAX 1000
 #define PROBLEM_DEPTH_MAX 8
-#define EXTERNAL_CALL_DISCARDED 3 /* in Outside.answered */
 
 static_assert(STORED_CALL_TEXT_BYTES >= REASON_TEXT_BYTES &&
                   sizeof(struct stored_external_call){0}.method >= RUNTIME_OUTSIDE_NAME_BYTES,
@@ -125,7 +124,7 @@ bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_ca
     const struct maroon_task *task;
     do
         scan->row = task = scan_next(scan);
-    while (task != NULL && task->stage == TASKS_SCHEDULE);
+    while (task != NULL && call_state_of(task) == CALL_SCHEDULE);
     if (task == NULL)
         return false;
     *ret_call = (struct stored_call){.id = task->id,
@@ -140,8 +139,8 @@ bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_ca
                                      .compensations = task->undos,
                                      .watched_rows = task->watches,
                                      .saved_bytes = task->saved_bytes,
-                                     .ended = task->stage == MAROON_STAGE_ENDED,
-                                     .blocked = task->turn == TURN_BLOCKED};
+                                     .ended = call_has_ended(task),
+                                     .blocked = call_state_of(task) == CALL_BLOCKED};
     const struct catalogue *catalogue = runtime_catalogue(scan->table.runtime);
     const struct code_record *code =
         task->code != 0 ? runtime_code_record(scan->table.runtime, task->code - 1) : NULL;
@@ -184,10 +183,10 @@ static void write_message(const struct runtime *runtime, const struct maroon_tas
                           char ret_text[STORED_CALL_TEXT_BYTES]) {
     char stored[REASON_STORED_BYTES] = "";
     struct reason_message formatted;
-    if (task->stage == MAROON_STAGE_ENDED && task->result != MRN_CODE_OK)
+    if (call_has_ended(task) && task->result != MRN_CODE_OK)
         tasks_finished_message(runtime, task, stored);
     tasks_blocked_reason(runtime, task, stored);
-    uint32_t code = task->turn == TURN_BLOCKED ? MRN_CODE_UNKNOWN : task->result;
+    uint32_t code = call_state_of(task) == CALL_BLOCKED ? MRN_CODE_UNKNOWN : task->result;
     snprintf(ret_text, STORED_CALL_TEXT_BYTES, "%s", reason_text(code, stored, &formatted));
 }
 
@@ -226,11 +225,8 @@ const struct schema_method *stored_call_request(const struct stored_call_scan *s
                                                 uint8_t *ret_request, uint32_t room_bytes,
                                                 uint32_t *ret_bytes) {
     const struct maroon_task *task = scan->row;
-    struct maroon_held held = {.stage = task->stage};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)runtime_generations_read(&tasks_table(scan->table.runtime, TASKS_TABLE_HELD)->rows,
-                                       &task->id, &held);
-    if (held.stage != MAROON_STAGE_WAITING || task->request_bytes > room_bytes)
+    if (call_unpaused(scan->table.runtime, task).stage != MAROON_STAGE_WAITING ||
+        task->request_bytes > room_bytes)
         return NULL;
     pieces_read(scan->table.runtime, task->id, PIECE_TASK, 0, ret_request, task->request_bytes);
     *ret_bytes = task->request_bytes;
@@ -256,13 +252,15 @@ void stored_external_calls_by_task(struct stored_call_scan *ret_scan, const stru
         scan_range(ret_scan, OUTSIDE_BY_TASK, &call, &call, false);
 }
 
-static const char *external_state(const struct runtime *runtime,
-                                  const struct maroon_outside *call) {
-    if (call->answered != 0)
+static const char *external_state_name(const struct runtime *runtime,
+                                       const struct maroon_outside *call) {
+    if (!external_is_open(call))
         return "answered";
     if (tasks_is_held(runtime, call))
         return "held";
-    return call->gateway != 0 && call->free_us > tasks_service_us(runtime) ? "claimed" : "pending";
+    return external_state_of(call) == EXTERNAL_CLAIMED && call->free_us > tasks_service_us(runtime)
+               ? "claimed"
+               : "pending";
 }
 
 bool stored_external_calls_next(struct stored_call_scan *scan,
@@ -270,7 +268,7 @@ bool stored_external_calls_next(struct stored_call_scan *scan,
     const struct maroon_outside *call;
     do
         call = scan_next(scan);
-    while (call != NULL && call->answered == EXTERNAL_CALL_DISCARDED);
+    while (call != NULL && external_state_of(call) == EXTERNAL_DISCARDED);
     if (call == NULL)
         return false;
     const struct runtime *runtime = scan->table.runtime;
@@ -281,13 +279,13 @@ bool stored_external_calls_next(struct stored_call_scan *scan,
     *ret_call = (struct stored_external_call){
         .id = call->id,
         .task = call->task,
-        .state = external_state(runtime, call),
+        .state = external_state_name(runtime, call),
         .started_us = call->begun_us,
         .due_us = call->free_us != UINT64_MAX ? call->free_us + tasks_head(runtime)->leaped_us : 0,
         .attempts = delivery.attempts,
-        .code = call->code,
-        .answered = call->answered != 0,
-        .in_doubt = call->answered == 0 && tasks_in_doubt(runtime, call),
+        .code = external_code(call),
+        .answered = !external_is_open(call),
+        .in_doubt = external_is_open(call) && tasks_in_doubt(runtime, call),
         .compensation = call->undoes != 0};
     runtime_outside_name(runtime, call->text, call->names_bytes, ret_call->method);
     tasks_external_key(runtime, call, ret_call->idempotency_key);
@@ -311,7 +309,7 @@ static const char *external_problem(struct diagnosis *d, const struct maroon_tas
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
     stored_external_calls_by_task(&scan, d->runtime, task->id);
     while (d->examined++ < PROBLEM_EXAMINED_MAX && (call = scan_next(&scan)) != NULL) {
-        if (call->answered != 0)
+        if (!external_is_open(call))
             continue;
         bool held = tasks_is_held(d->runtime, call);
         bool unclaimed =
@@ -349,13 +347,13 @@ static const char *compensation_problem(struct diagnosis *d, const struct maroon
 static const char *find_problem(struct diagnosis *d, const struct maroon_task *task,
                                 uint32_t depth) {
     d->call = task->id;
-    if (task->stage == MAROON_STAGE_PAUSED) {
+    if (call_is_paused(task)) {
         write_message(d->runtime, task, d->reason);
         if (d->reason[0] == '\0')
             snprintf(d->reason, sizeof d->reason, "an operator paused it");
         return "paused";
     }
-    if (turn_is_parked(task->turn)) {
+    if (call_state_of(task) == CALL_PARKED) {
         snprintf(d->reason, sizeof d->reason, "the state has no room for its next step");
         return "parked";
     }

@@ -7,7 +7,7 @@
 #define MAROON_RUNTIME_UPCALLS_H
 
 #include "runtime/internal.h"
-#include "runtime/tasks/tables.h"
+#include "runtime/tasks/record.h"
 
 /* ---- the built-in application `maroon`, whose rows are the durable calls ---- */
 

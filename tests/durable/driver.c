@@ -280,11 +280,17 @@ static void obey(const char *command, uint64_t number, char *words) {
     }
 }
 
+static void check_transition(const struct transition *transition) {
+    if (transition->name == NULL)
+        fail_msg("machine %u has no transition from state %u to %u", transition->machine, transition->from, transition->to);
+}
+
 int main(int argc, char **argv) {
     static char line[2 * MESSAGE_BYTES + 256];
     assert_int_equal(argc, 4);
     open_version(0, argv[2], argv[1]);
     open_version(1, argv[3], argv[1]);
+    transition_observer = check_transition;
     create(0);
     while (fgets(line, sizeof line, stdin) != NULL) {
         char *words = line;

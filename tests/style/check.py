@@ -23,7 +23,7 @@ RUNTIME_LAYER_OF = {"legacy.c": "tables", "legacy.h": "tables", "runtime.h": "st
                     "crash.h": "exec", "crash.c": "exec", "names.h": "exec",
                     "internal.h": "exec", "upcalls.h": "tasks", "watch/tracked_read.c": "exec"}
 # Headers that lower layers may include as well, and the lowest such layer.
-RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy", "watch/hooks.h": "tables"}
+RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy", "watch/hooks.h": "tables", "tasks/record.h": "deploy"}
 # Functions that these headers declare may be called from any layer that can include them.
 RUNTIME_INTERFACES = ("runtime.h", "deployed.h", "upcalls.h")
 # All other calls from a lower layer to a higher one, by calling file.
@@ -56,6 +56,11 @@ RULES = (
     (r"^\s*default:(?!.*/\*)", "list every value of an enum; over something else, say so in a comment on this line",
      rf"^({'|'.join(COMPONENTS)})/.*\.[ch]$"),
     (r"\bassert\(!\w+ [&|=<>]", "assert(!(a op b)): the ! binds to the first operand only", r"\.[ch]$"),
+    (r"(?<=\w)(?<!facts)(\.|->)(children(?!\[)|answered|outside_place)\b|(?<!sizeof )\bask(\.|->)(method|code|room_bytes)\b|"
+     r"undo(\.|->)later|\bRECORD_(STAGE|TURN|WOKEN)_",
+     "use the accessors of tasks/record.h", r"^engine/runtime/(?!tasks/(record\.h|transitions\.c)|leases\.c).*\.[ch]$"),
+    (r"(?<!event)(?<!line)(?<!response)(?<=\w)(\.|->)(turn|stage|result|free_us) [-+|]?= |maroon_(task|outside)_(save|insert|delete)\(",
+     "change the state with a function of tasks/transitions.h", r"^engine/runtime/tasks/(?!transitions\.c).*\.[ch]$"),
     (r"#pragma once", "an include guard MAROON_…_H", r"\.h$"),
 )
 

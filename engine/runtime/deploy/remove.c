@@ -52,7 +52,7 @@ static bool may_own_call(const struct runtime *runtime, uint32_t application, ui
     struct maroon_task task;
     if (!tasks_read(runtime, id, &task))
         return true;
-    if (task.stage != MAROON_STAGE_ENDED || task.code == 0)
+    if (!call_has_ended(&task) || task.code == 0)
         return false;
     for (uint32_t i = 0; i < CATALOGUE_SYSTEM; i++)
         if (implements_service(runtime->deployment->applications[i].rows.schema, task.service))
@@ -67,7 +67,7 @@ static uint64_t find_external_call(const struct runtime *runtime, uint32_t appli
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
-        if (ask.answered == 0 && any_version_declares(runtime, application, ask.service) &&
+        if (external_is_open(&ask) && any_version_declares(runtime, application, ask.service) &&
             may_own_call(runtime, application, ask.task))
             return ask.task;
     }

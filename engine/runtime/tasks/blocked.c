@@ -27,7 +27,7 @@ bool tasks_may_block(const struct runtime *runtime, const struct row_application
 }
 
 bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task) {
-    return task->turn == TURN_BLOCKED && !MUTANT(workflow_blocked_call_sends_nothing) &&
+    return call_state_of(task) == CALL_BLOCKED && !MUTANT(workflow_blocked_call_sends_nothing) &&
            (tasks_has_checkpoint(task) ||
             tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task)));
 }
@@ -61,20 +61,9 @@ struct blocking {
 /* The wait is over, so the call keeps its result and no longer watches any rows. */
 static void block(void *user) {
     const struct blocking *b = user;
-    struct maroon_task task;
-    bool there = tasks_read(b->runtime, b->step->task.id, &task);
-    assert(there);
-    (void)there;
-    struct maroon_held held = {.task = task.id,
-                               .turn = turn_make(TURN_WOKEN, tasks_queue(b->runtime)),
-                               .stage = task.stage};
-    maroon_held_insert(&held);
-    pieces_write(task.id, PIECE_BLOCKED, 0, b->reason, sizeof b->reason);
-    tasks_unwatch(&task);
+    struct maroon_task task = tasks_get(b->runtime, b->step->task.id);
     task.woken = b->step->woken;
-    task.stage = MAROON_STAGE_PAUSED;
-    task.turn = TURN_BLOCKED;
-    tasks_store(b->runtime, &task);
+    call_pause(b->runtime, &task, b->reason, call_turn_now(b->runtime));
 }
 
 bool tasks_block(struct runtime *runtime, const struct task_step *step, const struct schema *schema,
@@ -98,25 +87,16 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, const st
     return true;
 }
 
-void tasks_unblock(const struct maroon_task *task) {
-    if (task->turn == TURN_BLOCKED)
-        pieces_cut(task->id, PIECE_BLOCKED, RUNTIME_BLOCKED_BYTES, 0);
-}
-
 void tasks_blocked_reason(const struct runtime *runtime, const struct maroon_task *task,
                           char ret_reason[RUNTIME_BLOCKED_BYTES]) {
-    if (task->turn == TURN_BLOCKED)
+    if (call_state_of(task) == CALL_BLOCKED)
         pieces_read(runtime, task->id, PIECE_BLOCKED, 0, ret_reason, RUNTIME_BLOCKED_BYTES);
 }
 
 bool tasks_first_blocked(const struct runtime *runtime, uint64_t *ret_id,
                          char ret_reason[RUNTIME_BLOCKED_BYTES]) {
-    const uint64_t from[2] = {TURN_BLOCKED, 0};
-    uint32_t by_turn = tasks_table(runtime, TASKS_TABLE_TASK)->first_index;
-    const uint64_t *found = runtime_btree_above(&runtime->rows.btrees[by_turn], from, true);
-    if (found == NULL || found[0] != TURN_BLOCKED)
+    if (!call_first_blocked(runtime, ret_id))
         return false;
-    *ret_id = found[1];
     pieces_read(runtime, *ret_id, PIECE_BLOCKED, 0, ret_reason, RUNTIME_BLOCKED_BYTES);
     return true;
 }

@@ -4,7 +4,7 @@
  *
  *   step fails --undo--> paused, with the reason --resume--> the same step runs again
  *
- * A blocked call is an ordinary paused call, except that its turn is TURN_BLOCKED, so the index of
+ * A blocked call is an ordinary paused call, except that the index of
  * turns finds it, and that its pieces of kind PIECE_BLOCKED hold the reason (proto/reasons.h).
  *
  * Threads, determinism: as the runtime. */
@@ -12,8 +12,6 @@
 #define MAROON_RUNTIME_TASKS_BLOCKED_H
 
 #include "runtime/tasks/tasks.h"
-
-#define TURN_BLOCKED (TURN_NEVER - 1)
 
 /* `schema` may be NULL. */
 static inline bool tasks_pauses_on_bugs(const struct runtime *runtime,
@@ -34,9 +32,6 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, const st
 
 /* Whether the call is blocked, and gateways keep sending its requests so that their keys do not expire. */
 bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task);
-
-/* Within a method of maroon.v1.Tasks: a paused call is about to be resumed. */
-void tasks_unblock(const struct maroon_task *task);
 
 /* Writes the stored reason of a blocked call. For any other call it writes nothing. */
 void tasks_blocked_reason(const struct runtime *runtime, const struct maroon_task *task,

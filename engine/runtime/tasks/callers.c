@@ -18,7 +18,7 @@ void tasks_caller_store(struct runtime *runtime, struct maroon_task *task) {
     memcpy(stored, &gateway, sizeof gateway);
     memcpy(stored + CALLER_AT, context->caller, context->caller_bytes);
     pieces_write(task->id, PIECE_CALLER, 0, stored, CALLER_AT + context->caller_bytes);
-    task->children |= (uint64_t)context->caller_bytes << TASKS_CALLER_SHIFT;
+    call_set(task, CALL_CALLER_BYTES, context->caller_bytes);
 }
 
 void tasks_caller_load(struct runtime *runtime, const struct maroon_task *task) {

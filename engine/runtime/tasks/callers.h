@@ -9,7 +9,7 @@
 #include "runtime/tasks/tasks.h"
 
 static inline uint32_t tasks_caller_bytes(const struct maroon_task *task) {
-    return (uint32_t)(task->children >> TASKS_CALLER_SHIFT);
+    return call_get(task, CALL_CALLER_BYTES);
 }
 
 /* Returns the length of the call's pieces of the kind PIECE_CALLER. */

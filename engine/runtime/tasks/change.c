@@ -17,72 +17,28 @@
 #define CHANGED_MAX 100 /* calls, in one transaction */
 #define LOOKED_AT_MAX 1000
 
-static struct maroon_held held_of(const struct maroon_task *task) {
-    struct maroon_held held = {.turn = task->turn, .stage = task->stage};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)maroon_held_get(task->id, &held);
-    return held;
-}
-
 bool tasks_woken(const struct maroon_task *task) {
-    return turn_kind(held_of(task).turn) == TURN_WOKEN;
+    return turn_kind(call_unpaused(module_current->runtime, task).turn) == TURN_WOKEN;
 }
 
 bool tasks_is_compensating(const struct maroon_task *task) {
-    return held_of(task).stage == MAROON_STAGE_UNDOING;
-}
-
-void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken) {
-    /* A queue or a response can wake a canceled call again before its turn. */
-    const bool holds_cause = task->woken == TASKS_CANCELED_BY_CODE &&
-                             task->result == MRN_CODE_CANCELED &&
-                             runtime_has(runtime, FEATURE_CANCEL_CAUSE);
-    if (!holds_cause)
-        task->woken = woken;
-    tasks_turn(task, turn_make(TURN_WOKEN, tasks_queue(runtime)));
+    return call_unpaused(module_current->runtime, task).stage == MAROON_STAGE_UNDOING;
 }
 
 /* The wait keeps an event that came before the change. */
 void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32_t place) {
     if (tasks_woken(task) && runtime_has(runtime, FEATURE_TIMELY_WAKES))
-        place = tasks_first_change(runtime, task, turn_at(held_of(task).turn), task->woken);
+        place = tasks_first_change(
+            runtime, task, turn_at(call_unpaused(module_current->runtime, task).turn), task->woken);
     tasks_unwatch(task);
-    tasks_wake_up(runtime, task, place);
-}
-
-void tasks_turn(struct maroon_task *task, uint64_t turn) {
-    if (task->stage == MAROON_STAGE_PAUSED) {
-        struct maroon_held held;
-        (void)maroon_held_get(task->id, &held);
-        held.turn = turn;
-        maroon_held_save(&held);
-    } else {
-        task->turn = turn;
-    }
-    tasks_store(module_current->context->runtime, task);
-}
-
-static void pause(struct runtime *runtime, struct maroon_task *task) {
-    struct maroon_held held = {.task = task->id, .turn = task->turn, .stage = task->stage};
-    maroon_held_insert(&held);
-    task->stage = MAROON_STAGE_PAUSED;
-    task->turn = TURN_NEVER;
-    tasks_store(runtime, task);
+    call_wake(runtime, task, place);
 }
 
 static void set_aside(void *user) {
     struct runtime *runtime = module_current->context->runtime;
     struct maroon_task task;
-    if (!maroon_task_get(*(const uint64_t *)user, &task))
-        return;
-    if (task.stage == MAROON_STAGE_PAUSED || task.stage == TASKS_SCHEDULE) {
-        task.turn = TURN_NEVER;
-        tasks_store(runtime, &task);
-        return;
-    }
-    tasks_unwatch(&task); /* or it would be woken again at once */
-    task.turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
-    pause(runtime, &task);
+    if (maroon_task_get(*(const uint64_t *)user, &task))
+        call_set_aside(runtime, &task);
 }
 
 void tasks_set_aside(struct runtime *runtime, uint64_t id) {
@@ -94,35 +50,13 @@ void tasks_set_aside(struct runtime *runtime, uint64_t id) {
     (void)done;
 }
 
-void tasks_resume(struct runtime *runtime, struct maroon_task *task) {
-    struct maroon_held held;
-    (void)maroon_held_get(task->id, &held);
-    tasks_unblock(task);
-    task->stage = held.stage;
-    task->turn = held.turn;
-    if (turn_kind(held.turn) == TURN_WOKEN) /* behind those that waited meanwhile */
-        task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
-    (void)maroon_held_delete(task->id);
-    tasks_store(runtime, task);
-    (void)tasks_externals_retry(task); /* which gateways were not given */
-}
-
-/* It ends with this when its turn comes, which is at once. */
-static void end_with(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
-    if (task->stage == MAROON_STAGE_PAUSED)
-        tasks_resume(runtime, task);
-    task->result = code;
-    tasks_wake_up(runtime, task, 0);
-}
-
 /* A child that an operator paused stays paused, and fails when it is resumed. */
-bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task) {
+bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
     if (task->result != MRN_CODE_OK || tasks_is_compensating(task))
         return false;
-    if (task->turn == TURN_BLOCKED)
-        tasks_resume(runtime, task);
-    task->result = MRN_CODE_CANCELED;
-    tasks_wake_up(runtime, task, 0);
+    if (call_state_of(task) == CALL_BLOCKED)
+        call_resume(runtime, task);
+    call_cancel(runtime, task, code);
     return true;
 }
 
@@ -141,9 +75,9 @@ static bool may_move(const struct runtime *runtime, const struct maroon_task *ta
 
 static bool retry(struct runtime *runtime, struct maroon_task *task, bool named) {
     bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id, named);
-    if (task->stage != MAROON_STAGE_UNDOING)
+    if (call_state_of(task) != CALL_COMPENSATING)
         return tasks_externals_retry(task) || released;
-    tasks_wake_up(runtime, task, 0);
+    call_wake(runtime, task, 0);
     return true;
 }
 
@@ -152,7 +86,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
     bool ends = tasks_is_compensating(task) || task->result != MRN_CODE_OK;
-    if (task->stage == MAROON_STAGE_ENDED) /* external calls that it did not wait for may be open */
+    if (call_has_ended(task)) /* external calls that it did not wait for may be open */
         return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
                retry(runtime, task, request->id != 0);
     switch (what) {
@@ -164,18 +98,20 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_MOVE:
         if (ends || (what == MAROON_CHANGE_MOVE && !may_move(runtime, task, request->id != 0)))
             return false;
-        end_with(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
+        if (call_is_paused(task))
+            call_resume(runtime, task);
+        call_cancel(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
         return true;
     case MAROON_CHANGE_RETRY: return retry(runtime, task, request->id != 0);
     case MAROON_CHANGE_PAUSE:
-        if (task->stage == MAROON_STAGE_PAUSED)
+        if (call_is_paused(task))
             return false;
-        pause(runtime, task);
+        call_pause(runtime, task, NULL, task->turn);
         return true;
     case MAROON_CHANGE_RESUME:
-        if (task->stage != MAROON_STAGE_PAUSED)
+        if (!call_is_paused(task))
             return false;
-        tasks_resume(runtime, task);
+        call_resume(runtime, task);
         return true;
     case MAROON_CHANGE_SKIP: return tasks_compensation_skip(runtime, task, request->step);
     }
@@ -222,7 +158,7 @@ static bool change_one(struct runtime *runtime, const struct maroon_change_reque
         response->count = 1;
         return true;
     }
-    if (maroon_task_get(request->id, &task) && task.stage != TASKS_SCHEDULE) {
+    if (maroon_task_get(request->id, &task) && call_state_of(&task) != CALL_SCHEDULE) {
         response->count = change(runtime, &task, request);
         return true;
     }

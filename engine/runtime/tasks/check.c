@@ -16,16 +16,8 @@ struct sums {
     uint64_t codes_digest, checkpoints, pins, traces, ask_traces;
 };
 
-static bool undoes(const struct runtime *runtime, const struct maroon_task *task) {
-    struct maroon_held held = {.stage = task->stage};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_HELD)->rows, &task->id,
-                                       &held);
-    return held.stage == MAROON_STAGE_UNDOING;
-}
-
 static void add(const struct runtime *runtime, struct sums *sums, const struct maroon_task *task) {
-    if (task->stage == TASKS_SCHEDULE)
+    if (call_state_of(task) == CALL_SCHEDULE)
         return;
     uint32_t length_bytes = task->request_bytes + task->saved_bytes;
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
@@ -36,15 +28,15 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(runtime, task);
-    sums->held += task->stage == MAROON_STAGE_PAUSED;
-    sums->blocked += task->turn == TURN_BLOCKED;
+    sums->held += call_is_paused(task);
+    sums->blocked += call_state_of(task) == CALL_BLOCKED;
     sums->reserved_bytes += task->reserved_bytes;
     sums->watches += task->watches;
     sums->undos += task->undos;
-    if (task->stage == MAROON_STAGE_ENDED)
+    if (call_has_ended(task))
         return;
     sums->living++;
-    sums->undoing += undoes(runtime, task);
+    sums->undoing += call_unpaused(runtime, task).stage == MAROON_STAGE_UNDOING;
     if (task->code != 0)
         sums->codes_digest += runtime_code_digest(task->code - 1);
 }
@@ -110,10 +102,9 @@ static const char *check_holds(const struct runtime *runtime) {
 }
 
 /* Returns false if the pin names no version. */
-static bool add_pin(const struct runtime *runtime, struct sums *sums, uint64_t text,
-                    uint32_t method) {
+static bool add_pin(const struct runtime *runtime, struct sums *sums, struct request_label label) {
     struct pin pin;
-    if (!tasks_pin_read(runtime, text, method, &pin))
+    if (!tasks_pin_read(runtime, label, &pin))
         return true;
     if (pin.code > UINT32_MAX || !runtime_code_number_valid(runtime, (uint32_t)pin.code))
         return false;
@@ -140,14 +131,14 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         runtime_generations_at(asks, i, &ask);
         sums->ask_traces += pieces_room(tasks_trace_external_bytes(runtime, &ask)) / pieces_room(1);
         sums->claimed_bytes += tasks_claimed_room(&ask);
-        if (ask.undoes == 0 && !add_pin(runtime, sums, ask.text, ask.method))
+        if (ask.undoes == 0 && !add_pin(runtime, sums, external_label(&ask)))
             return "tasks: an external call is pinned to no version";
     }
     const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
     for (uint64_t i = 0; i < runtime_generations_count(undos); i++) {
         struct maroon_on_failure undo;
         runtime_generations_at(undos, i, &undo);
-        if (!add_pin(runtime, sums, undo.text, undo.outside_place))
+        if (!add_pin(runtime, sums, compensation_label(&undo)))
             return "tasks: a compensation is pinned to no version";
     }
     const struct tasks_head *head = tasks_head(runtime);

@@ -8,8 +8,6 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/keys.h"
 
-#define COUNTING (UINT32_C(1) << TASKS_KEY_SHIFT) /* a key counter that is not 0 (keys.h) */
-
 struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
                                       const struct maroon_task *task) {
     struct checkpoint checkpoint = {.service = task->service, .method = task->method};
@@ -54,34 +52,35 @@ static void pin_store(uint64_t text, struct pin pin) {
     count_pin(&pin, 1);
 }
 
-bool tasks_pin_read(const struct runtime *runtime, uint64_t text, uint32_t method,
+bool tasks_pin_read(const struct runtime *runtime, struct request_label label,
                     struct pin *ret_pin) {
-    if (method & TASKS_PINNED)
-        pieces_read(runtime, text, PIECE_PIN, 0, ret_pin, sizeof *ret_pin);
-    return (method & TASKS_PINNED) != 0;
+    if (label.is_pinned)
+        pieces_read(runtime, label.text, PIECE_PIN, 0, ret_pin, sizeof *ret_pin);
+    return label.is_pinned;
 }
 
-void tasks_pin_delete(uint64_t text, uint32_t method) {
+void tasks_pin_delete(struct request_label label) {
     struct pin pin;
-    if (!tasks_pin_read(module_current->runtime, text, method, &pin))
+    if (!tasks_pin_read(module_current->runtime, label, &pin))
         return;
     count_pin(&pin, -1);
-    pieces_cut(text, PIECE_PIN, sizeof pin, 0);
+    pieces_cut(label.text, PIECE_PIN, sizeof pin, 0);
 }
 
-uint32_t tasks_pin_new(const struct maroon_task *task, uint64_t text, uint32_t position) {
+void tasks_pin_new(const struct maroon_task *task, uint64_t text) {
     const struct runtime *runtime = module_current->runtime;
     struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
     pin_store(text,
               (struct pin){checkpoint.next_key++, runtime->context.method->application->code});
     store(task, &checkpoint);
-    return COUNTING | TASKS_PINNED | position;
 }
 
 void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask) {
-    const uint64_t key = tasks_key_number(ask->method, ask->place);
+    struct request_label label = external_label(ask);
+    const uint64_t key = tasks_key_number(label.key_counter, ask->place);
     pin_store(ask->text, (struct pin){key + MUTANT(workflow_checkpoint_changes_key), task->code});
-    ask->method |= TASKS_PINNED;
+    label.is_pinned = true;
+    external_set_label(ask, label);
 }
 
 /* A compensation without a counter would get its key from a place, so it gets a new number. */
@@ -91,11 +90,14 @@ static void pin_compensations(const struct maroon_task *task, struct checkpoint 
         (void)maroon_on_failure_get(task->id, i, &undo);
         if (undo.names_bytes == 0)
             continue;
-        const uint64_t key = tasks_key_counts(undo.outside_place)
-                                 ? tasks_key_number(undo.outside_place, 0)
+        struct request_label label = compensation_label(&undo);
+        const uint64_t key = tasks_key_counts(label.key_counter)
+                                 ? tasks_key_number(label.key_counter, 0)
                                  : checkpoint->next_key++;
         pin_store(undo.text, (struct pin){key, task->code});
-        undo.outside_place |= COUNTING | TASKS_PINNED;
+        label.key_counter |= 1;
+        label.is_pinned = true;
+        compensation_set_label(&undo, label);
         maroon_on_failure_save(&undo);
     }
 }
@@ -104,7 +106,7 @@ const struct schema *tasks_external_schema(struct runtime *runtime, const struct
                                            const struct maroon_outside *ask) {
     struct method_entry method;
     struct pin pin;
-    if (tasks_pin_read(runtime, ask->text, ask->method, &pin) && pin.code != 0)
+    if (tasks_pin_read(runtime, external_label(ask), &pin) && pin.code != 0)
         return runtime->deployment->codes[pin.code - 1];
     return tasks_method(runtime, task, &method) ? method.application->schema : NULL;
 }
@@ -119,7 +121,7 @@ void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_
                                  : 0;
     assert(task->saved_bytes == 0 && task->watches == 0);
     if (!tasks_has_checkpoint(task)) {
-        checkpoint.next_key = tasks_key_number((uint32_t)task->children, task->places);
+        checkpoint.next_key = tasks_key_number(call_get(task, CALL_KEY_COUNTER), task->places);
         pin_compensations(task, &checkpoint);
     }
     if (MUTANT(workflow_checkpoint_reuses_keys))
@@ -127,7 +129,7 @@ void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_
     task->places = tasks_externals_inherit(task, expired, 0);
     task->places = tasks_children_inherit(runtime, task, expired, task->places);
     task->waits_for = MRN_WAIT_FOR(MRN_WAIT_OVER);
-    task->children |= TASKS_CHECKPOINTED;
+    call_set(task, CALL_IS_CHECKPOINTED, true);
     checkpoint.service = service;
     checkpoint.method = method;
     checkpoint.inherited = task->places;

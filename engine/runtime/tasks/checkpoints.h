@@ -44,7 +44,7 @@ enum checkpoint_kind {
 };
 
 static inline bool tasks_has_checkpoint(const struct maroon_task *task) {
-    return (task->children & TASKS_CHECKPOINTED) != 0 && task->stage != MAROON_STAGE_ENDED;
+    return call_get(task, CALL_IS_CHECKPOINTED) && !call_has_ended(task);
 }
 
 /* Returns the call's checkpoint. Without one, the target is the call's own method. Anywhere. */
@@ -67,18 +67,17 @@ void tasks_checkpoint_request(struct maroon_task *task, const void *request,
 /* The call is about to end. */
 void tasks_checkpoint_delete(const struct maroon_task *task);
 
-/* ---- pins: `text` and `method` are the fields of Outside, or their equivalents in OnFailure ---- */
+/* ---- pins ---- */
 
-/* Pins a new external call or compensation of a call with a checkpoint. Returns its `method`. */
-uint32_t tasks_pin_new(const struct maroon_task *task, uint64_t text, uint32_t position);
+/* Pins a new external call or compensation of a call with a checkpoint. */
+void tasks_pin_new(const struct maroon_task *task, uint64_t text);
 /* Pins an external call that has no pin. The caller saves it. */
 void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask);
 /* Returns false if there is no pin. Anywhere. */
-bool tasks_pin_read(const struct runtime *runtime, uint64_t text, uint32_t method,
-                    struct pin *ret_pin);
-void tasks_pin_delete(uint64_t text, uint32_t method);
+bool tasks_pin_read(const struct runtime *runtime, struct request_label label, struct pin *ret_pin);
+void tasks_pin_delete(struct request_label label);
 
-/* Returns the schema in which tasks_external_method(ask) is a position; NULL: it is gone. */
+/* Returns the schema in which the label of `ask` has its position; NULL: it is gone. */
 const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
                                            const struct maroon_outside *ask);
 

@@ -58,15 +58,15 @@ static void set_state(struct maroon_child *link, enum child_state state) {
 
 /* Returns the state of a link that the parent no longer needs. */
 static enum child_state abandoned(struct maroon_task *parent, bool leaves_work) {
-    parent->children--;
+    call_set(parent, CALL_OPEN_CHILDREN, tasks_open_children(parent) - 1);
     if (!leaves_work)
         return CHILD_RELEASED;
-    parent->children |= TASKS_ADOPTS;
+    call_set(parent, CALL_MAY_HAVE_ORPHANS, true);
     return CHILD_ADOPTED;
 }
 
 static bool may_leave_work(const struct runtime *runtime, const struct maroon_task *ended) {
-    return (ended->asks > 0 || (ended->children & TASKS_ADOPTS)) &&
+    return (ended->asks > 0 || call_get(ended, CALL_MAY_HAVE_ORPHANS)) &&
            runtime_has(runtime, FEATURE_SETTLED_CHILDREN);
 }
 
@@ -81,9 +81,8 @@ static void release(struct runtime *runtime, struct maroon_task *parent,
     }
     struct maroon_task child = tasks_get(runtime, link->id);
     bool leaves_work = may_leave_work(runtime, &child);
-    child.turn = leaves_work ? turn_make(TURN_WOKEN, tasks_queue(runtime))
-                             : tasks_forget_turn(runtime, &child);
-    tasks_store(runtime, &child);
+    call_set_turn(runtime, &child,
+                  leaves_work ? call_turn_now(runtime) : tasks_forget_turn(runtime, &child));
     set_state(link, abandoned(parent, leaves_work));
 }
 
@@ -112,9 +111,9 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
     tasks_queue_check_child(runtime_here(), step->task.id, &schema->methods[method]);
     struct deferred_call *deferred = tasks_defer(step, &schema->methods[method], false, request);
     deferred->child = true;
-    deferred->outside_place = method;
+    deferred->position = method;
     deferred->place = step->task.places++;
-    step->task.children++;
+    call_set(&step->task, CALL_OPEN_CHILDREN, tasks_open_children(&step->task) + 1);
     return deferred->place;
 }
 
@@ -187,14 +186,14 @@ static uint32_t fail_as_child(struct maroon_task *parent, uint32_t code, const c
     const uint32_t mark_bytes = reason_mark_of(stored, strlen(stored)).length_bytes;
     const bool relays = reason_is_stored(stored + mark_bytes);
     if (relays)
-        parent->children |= TASKS_RELAYS;
+        call_set(parent, CALL_RELAYS_REASON, true);
     (void)(relays ? runtime_fail_relayed : runtime_fail)(context, (enum mrn_code)code,
                                                          stored + mark_bytes);
     return runtime_mark(context, (enum mrn_code)code, stored, mark_bytes);
 }
 
 bool tasks_step_relays(const struct task_step *step) {
-    return (step->task.children & TASKS_RELAYS) != 0;
+    return call_get(&step->task, CALL_RELAYS_REASON);
 }
 
 bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code) {
@@ -232,7 +231,7 @@ void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
     struct maroon_child link = {.parent = parent->id,
                                 .state = CHILD_RUNNING,
                                 .place = deferred->place,
-                                .method = deferred->outside_place};
+                                .method = deferred->position};
     link.id = tasks_queue_begin_child(runtime, parent->id, deferred, code);
     if (succeeded)
         link.state = abandoned(parent, tasks_has_guardian(runtime, parent->id));
@@ -290,7 +289,7 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
     struct maroon_child link;
     while (maroon_child_next(&scan, &link)) {
         struct maroon_task child = tasks_get(runtime, link.id);
-        if (!tasks_cancel_child(runtime, &child))
+        if (!tasks_cancel_child(runtime, &child, MRN_CODE_CANCELED))
             continue;
         link.canceled |= CHILD_CANCELED;
         maroon_child_save(&link);
@@ -299,10 +298,10 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
 
 /* ---- the child ---- */
 
-void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
+bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) {
     struct maroon_child link;
     if (!tasks_child_link(runtime, task->id, &link))
-        return;
+        return false;
     tasks_observe_method(runtime,
                          (struct runtime_event){.kind = RUNTIME_EVENT_CHILD_ENDED,
                                                 .call = link.parent,
@@ -310,22 +309,22 @@ void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
                                                 .code = task->result},
                          task->code, task->service, task->method);
     if (link.state >= CHILD_RELEASED)
-        return;
+        return false;
     assert(link.state == CHILD_RUNNING);
     struct maroon_task parent = tasks_get(runtime, link.parent);
     if (tasks_is_compensating(&parent)) {
         set_state(&link, abandoned(&parent, may_leave_work(runtime, task)));
         if (tasks_open_children(&parent) == 0)
-            tasks_wake_up(runtime, &parent, 0);
+            call_wake(runtime, &parent, 0);
         else
             tasks_store(runtime, &parent);
-        return;
+        return false;
     }
-    task->turn = TURN_NEVER;
     set_state(&link, CHILD_ENDED);
     if (tasks_waits_for(parent.waits_for, link.place) && !tasks_woken(&parent) &&
         !MUTANT(child_end_lost))
-        tasks_wake_up(runtime, &parent, link.place);
+        call_wake(runtime, &parent, link.place);
+    return true;
 }
 
 void tasks_child_unlink(const struct runtime *runtime, uint64_t id) {
@@ -350,7 +349,7 @@ void tasks_children_text(const struct runtime *runtime, const struct maroon_task
     tasks_method_name(runtime, child.code, child.service, child.method, name);
     snprintf(text, 160, "%schild call %" PRIu64 " %.100s%s",
              link.state == CHILD_SETTLING ? "external calls of " : "", child.id, name,
-             child.stage == MAROON_STAGE_PAUSED ? " (paused)" : "");
+             call_is_paused(&child) ? " (paused)" : "");
 }
 
 void tasks_children_show(const struct runtime *runtime, const struct maroon_task *task,
@@ -378,7 +377,7 @@ void tasks_children_show(const struct runtime *runtime, const struct maroon_task
             facts->open_children += link.state > CHILD_RELEASED && tasks_is_compensating(task);
             line->id = child.id;
             line->stage = (enum maroon_stage)child.stage;
-            line->code = child.stage == MAROON_STAGE_ENDED ? child.result : MRN_CODE_OK;
+            line->code = call_has_ended(&child) ? child.result : MRN_CODE_OK;
             tasks_method_name(runtime, child.code, child.service, child.method, line->method);
         }
     }

@@ -21,7 +21,7 @@
 #include "runtime/tasks/tasks.h"
 
 #define TASKS_CHILDREN_MAX 1000 /* open at once, per call */
-static_assert(TASKS_CHILDREN_MAX <= TASKS_OPEN_CHILDREN_MASK, "the count fits");
+static_assert(TASKS_CHILDREN_MAX <= RECORD_MASK(CALL_OPEN_CHILDREN), "the count fits");
 
 enum child_state {
     CHILD_RUNNING,
@@ -38,7 +38,7 @@ enum { CHILD_CANCELED = 1, CHILD_OVERDUE = 2 /* cleanup.h */ };
 
 /* Returns the number of children whose outcome the call can still collect. */
 static inline uint32_t tasks_open_children(const struct maroon_task *task) {
-    return (uint32_t)task->children & TASKS_OPEN_CHILDREN_MASK;
+    return call_get(task, CALL_OPEN_CHILDREN);
 }
 
 /* Reads the link of a child call, anywhere. Returns false for any other call. */
@@ -67,8 +67,9 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent);
 
 /* ---- any call; these do nothing if it is not a child ---- */
 
-/* The call has ended, and is about to be stored. Wakes its parent. */
-void tasks_child_ended(struct runtime *runtime, struct maroon_task *task);
+/* The call has ended, and is about to be stored. Wakes its parent, and returns whether that can still collect
+ * the outcome. */
+bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task);
 /* The call is deleted, or restarts in the active version. */
 void tasks_child_unlink(const struct runtime *runtime, uint64_t id);
 

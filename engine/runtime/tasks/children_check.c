@@ -3,21 +3,13 @@
 
 #include "runtime/tasks/children.h"
 
-static uint32_t stage_of(const struct runtime *runtime, const struct maroon_task *task) {
-    struct maroon_held held = {.stage = task->stage};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_HELD)->rows, &task->id,
-                                       &held);
-    return held.stage;
-}
-
 static const char *check_orphan(const struct runtime *runtime, const struct maroon_child *link,
                                 const struct maroon_task *orphan) {
     struct maroon_task parent;
-    if (!tasks_read(runtime, link->parent, &parent) || !(parent.children & TASKS_ADOPTS) ||
-        (parent.stage == MAROON_STAGE_ENDED && turn_kind(parent.turn) != TURN_WOKEN))
+    if (!tasks_read(runtime, link->parent, &parent) || !call_get(&parent, CALL_MAY_HAVE_ORPHANS) ||
+        (call_has_ended(&parent) && turn_kind(parent.turn) != TURN_WOKEN))
         return "tasks: an orphan has no guardian";
-    bool idle = orphan->stage == MAROON_STAGE_ENDED && turn_kind(orphan->turn) != TURN_WOKEN;
+    bool idle = call_has_ended(orphan) && turn_kind(orphan->turn) != TURN_WOKEN;
     if (idle != (link->state == CHILD_SETTLING) || (idle && orphan->turn != TURN_NEVER))
         return "tasks: an orphan and its link disagree about its end";
     return NULL;
@@ -26,22 +18,23 @@ static const char *check_orphan(const struct runtime *runtime, const struct maro
 static const char *check_link(const struct runtime *runtime, const struct maroon_child *link) {
     struct maroon_task child, parent;
     if (link->state > CHILD_SETTLING || !tasks_read(runtime, link->id, &child) ||
-        child.stage == TASKS_SCHEDULE)
+        call_state_of(&child) == CALL_SCHEDULE)
         return "tasks: a link has no child call";
-    bool ended = child.stage == MAROON_STAGE_ENDED;
+    bool ended = call_has_ended(&child);
     if (link->state >= CHILD_RELEASED)
         return link->state == CHILD_RELEASED ? NULL : check_orphan(runtime, link, &child);
-    if (!tasks_read(runtime, link->parent, &parent) || parent.stage == MAROON_STAGE_ENDED ||
-        parent.stage == TASKS_SCHEDULE || link->place >= parent.places)
+    if (!tasks_read(runtime, link->parent, &parent) || call_has_ended(&parent) ||
+        call_state_of(&parent) == CALL_SCHEDULE || link->place >= parent.places)
         return "tasks: an open child call has no parent";
     if (ended != (link->state != CHILD_RUNNING) ||
         (ended && child.turn != TURN_NEVER && turn_kind(child.turn) != TURN_WOKEN))
         return "tasks: a child call and its link disagree about its end";
-    if (child.code != parent.code && !((child.children | parent.children) & TASKS_CHECKPOINTED))
+    if (child.code != parent.code && !call_get(&child, CALL_IS_CHECKPOINTED) &&
+        !call_get(&parent, CALL_IS_CHECKPOINTED))
         return "tasks: a child call does not run in its parent's version";
-    if (stage_of(runtime, &parent) == MAROON_STAGE_UNDOING &&
-        (ended ||
-         (child.result == MRN_CODE_OK && stage_of(runtime, &child) != MAROON_STAGE_UNDOING)))
+    if (call_unpaused(runtime, &parent).stage == MAROON_STAGE_UNDOING &&
+        (ended || (child.result == MRN_CODE_OK &&
+                   call_unpaused(runtime, &child).stage != MAROON_STAGE_UNDOING)))
         return "tasks: a failed call has a child call that is not canceled";
     return NULL;
 }
@@ -73,7 +66,7 @@ static const char *check_calls(const struct runtime *runtime, uint64_t open_link
         struct maroon_child link;
         runtime_generations_at(tasks, i, &task);
         counted += tasks_open_children(&task);
-        if (task.stage == MAROON_STAGE_ENDED && task.turn == TURN_NEVER && task.asks == 0 &&
+        if (call_has_ended(&task) && task.turn == TURN_NEVER && task.asks == 0 &&
             (!tasks_child_link(runtime, task.id, &link) || link.state == CHILD_RELEASED))
             return "tasks: a result is kept for a parent that does not need it";
     }

@@ -36,15 +36,13 @@ uint32_t mrn_task_cancel(uint64_t id) {
     module_may_write();
     tasks_check_cleanup_allowed();
     const struct row_application *application = module_enter(tasks_application(runtime));
-    bool cancels = id != module_current->context->id && tasks_read(runtime, id, &task) &&
-                   task.stage != TASKS_SCHEDULE && task.stage != MAROON_STAGE_ENDED &&
-                   is_of_application(runtime, &task, application) &&
-                   (MUTANT(cleanup_cancel_lost) || tasks_cancel_child(runtime, &task));
-    if (cancels && !MUTANT(cleanup_cancel_lost)) {
-        tasks_unwatch(&task);
-        task.woken = TASKS_CANCELED_BY_CODE;
-        tasks_store(runtime, &task);
-    }
+    bool cancels =
+        id != module_current->context->id && tasks_read(runtime, id, &task) &&
+        call_state_of(&task) != CALL_SCHEDULE && !call_has_ended(&task) &&
+        is_of_application(runtime, &task, application) &&
+        (MUTANT(cleanup_cancel_lost) || tasks_cancel_child(runtime, &task, MRN_CODE_CANCELED));
+    if (cancels && !MUTANT(cleanup_cancel_lost))
+        call_blame_code(runtime, &task);
     (void)module_enter(application);
     return cancels;
 }
@@ -55,7 +53,7 @@ void tasks_explain_cancellation(struct runtime *runtime, const struct maroon_tas
     if (task->result == MRN_CODE_DEADLINE_EXCEEDED)
         (void)mrn_fail(context, MRN_CODE_DEADLINE_EXCEEDED,
                        "the child call was canceled, because its timeout has passed");
-    else if (task->woken == TASKS_CANCELED_BY_CODE)
+    else if (call_is_canceled_by_code(task))
         (void)mrn_fail(context, MRN_CODE_CANCELED, "the application canceled it");
     else if (tasks_child_link(runtime, task->id, &link) && (link.canceled & CHILD_CANCELED))
         (void)runtime_fail_reason(context, REASON_PARENT_FAILED, NULL, "%" PRIu64, link.parent);
@@ -78,7 +76,7 @@ static bool is_unsent(const struct maroon_outside *ask) {
 }
 
 bool tasks_drops_overdue(const struct maroon_outside *ask) {
-    return (ask->room_bytes & ROOM_IS_OVERDUE) && is_unsent(ask) &&
+    return external_get(ask, EXTERNAL_IS_OVERDUE) && is_unsent(ask) &&
            !MUTANT(cleanup_returned_write_kept);
 }
 
@@ -88,22 +86,20 @@ static bool expire_external(struct task_step *step, uint32_t place) {
     struct maroon_outside ask;
     if (!maroon_outside_next(&scan, &ask) || ask.place != place)
         return false;
-    if (ask.answered)
+    if (!external_is_open(&ask))
         return true;
-    ask.room_bytes |= ROOM_IS_OVERDUE;
-    if (is_unsent(&ask) || tasks_external_reads(&step->task, &ask)) {
-        tasks_parts_drop(&ask);
-        tasks_hold_forget(&ask);
-        ask.answered = 1;
-        ask.code = MRN_CODE_DEADLINE_EXCEEDED;
-        ask.answer_bytes = sizeof TASKS_OVERDUE_TEXT - 1;
-        ask.free_us = UINT64_MAX;
-        pieces_write(ask.id, PIECE_ANSWER, 0, TASKS_OVERDUE_TEXT, ask.answer_bytes);
-        tasks_observe_response(module_current->runtime, &ask, ask.code, TASKS_OVERDUE_TEXT,
-                               ask.answer_bytes);
-        step->quiet_below = 0;
+    external_set(&ask, EXTERNAL_IS_OVERDUE, true);
+    if (!is_unsent(&ask) && !tasks_external_reads(&step->task, &ask)) {
+        external_save(&ask);
+        return true;
     }
-    tasks_claim_save(&ask);
+
+    tasks_parts_drop(&ask);
+    external_answer(&ask, MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT,
+                    sizeof TASKS_OVERDUE_TEXT - 1, true);
+    tasks_observe_response(module_current->runtime, &ask, MRN_CODE_DEADLINE_EXCEEDED,
+                           TASKS_OVERDUE_TEXT, ask.answer_bytes);
+    step->quiet_below = 0;
     return true;
 }
 
@@ -117,10 +113,7 @@ static void expire_child(struct runtime *runtime, const struct maroon_task *pare
     link.canceled |= CHILD_OVERDUE;
     maroon_child_save(&link);
     struct maroon_task child = tasks_get(runtime, link.id);
-    if (!tasks_cancel_child(runtime, &child))
-        return;
-    child.result = MRN_CODE_DEADLINE_EXCEEDED;
-    tasks_store(runtime, &child);
+    (void)tasks_cancel_child(runtime, &child, MRN_CODE_DEADLINE_EXCEEDED);
 }
 
 void mrn_task_expire(uint32_t place) {

@@ -18,8 +18,6 @@
 
 #include "runtime/tasks/tasks.h"
 
-#define TASKS_CLEANUP (UINT64_C(1) << 63)  /* in OnFailure.later */
-#define TASKS_CANCELED_BY_CODE 0xfffffffeU /* in Task.woken */
 #define TASKS_OVERDUE_TEXT "the external call was dropped, because its timeout has passed"
 
 /* Within a method: stops it unless it may use this file's imports. */

@@ -15,7 +15,6 @@
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
-#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/tasks/traces.h"
 
@@ -49,7 +48,7 @@ static void defer(uint32_t method, const void *request, bool cleans) {
         step, outside ? &schema->outside[place] : &schema->methods[place], outside, request);
     deferred->undoes = true;
     deferred->cleans = cleans;
-    deferred->outside_place = outside ? place : 0;
+    deferred->position = outside ? place : 0;
     step->compensation_count++;
     step->compensation_bytes += deferred->names_bytes + deferred->request_bytes;
     uint32_t total_bytes = step->task.undo_bytes + step->compensation_bytes;
@@ -74,18 +73,18 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                               uint64_t text) {
     assert(deferred->undoes && deferred->outside == (deferred->names_bytes > 0));
     const struct schema_method *method = deferred->method;
-    struct maroon_on_failure undo = {
-        .task = task->id,
-        .number = task->undos++,
-        .text = text,
-        .service = tasks_destination_id(module_current->runtime, deferred),
-        .method = wire_name_id(method->name, strlen(method->name)),
-        .outside_place = deferred->outside ? tasks_take_key(module_current->runtime, task, text,
-                                                            deferred->outside_place)
-                                           : 0,
-        .names_bytes = deferred->names_bytes,
-        .request_bytes = deferred->request_bytes,
-        .later = deferred->cleans ? TASKS_CLEANUP : 0};
+    struct maroon_on_failure undo = {.task = task->id,
+                                     .number = task->undos++,
+                                     .text = text,
+                                     .service =
+                                         tasks_destination_id(module_current->runtime, deferred),
+                                     .method = wire_name_id(method->name, strlen(method->name)),
+                                     .names_bytes = deferred->names_bytes,
+                                     .request_bytes = deferred->request_bytes};
+    if (deferred->outside)
+        compensation_set_label(
+            &undo, tasks_take_key(module_current->runtime, task, text, deferred->position));
+    compensation_set(&undo, COMPENSATION_IS_CLEANUP, deferred->cleans);
     task->undo_bytes += undo.names_bytes + undo.request_bytes;
     maroon_on_failure_insert(&undo);
     if (!tasks_observed(module_current->runtime))
@@ -102,7 +101,7 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
 
 static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
     task->undo_bytes -= undo->names_bytes + undo->request_bytes;
-    tasks_pin_delete(undo->text, undo->outside_place);
+    tasks_pin_delete(compensation_label(undo));
     pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, 0);
     (void)maroon_on_failure_delete(task->id, undo->number);
 }
@@ -118,7 +117,8 @@ void tasks_compensations_delete(struct maroon_task *task) {
     struct maroon_on_failure undo;
     for (uint32_t number = task->undos; number-- > 0;) {
         (void)maroon_on_failure_get(task->id, number, &undo);
-        if ((undo.later & TASKS_CLEANUP) == 0 || MUTANT(cleanup_skipped_on_success)) {
+        if (!compensation_get(&undo, COMPENSATION_IS_CLEANUP) ||
+            MUTANT(cleanup_skipped_on_success)) {
             delete_row(task, &undo);
             task->undos--;
         }
@@ -168,12 +168,12 @@ static void done(struct runtime *runtime, struct maroon_task *task) {
     forget(task);
     if (MUTANT(undo_step_skipped) && task->undos > 0)
         forget(task);
-    tasks_wake_up(runtime, task, 0);
+    call_wake(runtime, task, 0);
 }
 
 static void end(void *user) {
     struct compensating *u = user;
-    tasks_end(u->runtime, &u->task, u->task.result);
+    call_end(u->runtime, &u->task, u->task.result);
 }
 
 static void schedule_retry(struct runtime *runtime, struct maroon_task *task, const char *message) {
@@ -182,7 +182,7 @@ static void schedule_retry(struct runtime *runtime, struct maroon_task *task, co
     undo.due_us = tasks_service_us(runtime) + tasks_pause_us(undo.attempts++);
     (void)tasks_copy_message(undo.message, sizeof undo.message, message, strlen(message));
     maroon_on_failure_save(&undo);
-    tasks_turn(task, turn_make(TURN_SERVICE, undo.due_us));
+    call_set_turn(runtime, task, turn_make(TURN_SERVICE, undo.due_us));
 }
 
 static void succeeded(void *user) {
@@ -201,9 +201,9 @@ static void wait_for_answers(void *user) {
     struct compensating *u = user;
     (void)tasks_externals_retry(&u->task);
     if (u->task.result != MRN_CODE_OK && tasks_orphans_cancel(u->runtime, &u->task))
-        tasks_wake_up(u->runtime, &u->task, 0);
+        call_wake(u->runtime, &u->task, 0);
     else
-        tasks_turn(&u->task, TURN_NEVER);
+        call_set_turn(u->runtime, &u->task, TURN_NEVER);
 }
 
 /* Stores the compensation as an external call, for a gateway to claim. */
@@ -216,22 +216,14 @@ static void ask(void *user) {
     id = RUNTIME_CHOOSE(u->runtime, id, .kind = RUNTIME_CHOICE_EXTERNAL,
                         wire_method_key(wire_name_id(name, strcspn(name, "/")), undo->method));
     struct maroon_outside row = {.id = id,
-                                 .task = u->task.id,
                                  .service = undo->service,
-                                 .free_us = tasks_service_us(u->runtime),
-                                 .begun_us = region(u->runtime)->logical_time_us,
-                                 .text = undo->text,
                                  .place = u->task.places++,
-                                 .method = undo->outside_place,
                                  .undoes = tasks_compensation_attempt(undo),
                                  .names_bytes = undo->names_bytes,
-                                 .request_bytes = undo->request_bytes,
-                                 .cluster = u->task.cluster};
-    maroon_outside_insert(&row);
-    tasks_observe_external(u->runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &row);
-    if (tasks_is_unreconciled(&u->task))
-        tasks_hold_unreconciled(&u->task, &row);
-    tasks_turn(&u->task, TURN_NEVER);
+                                 .request_bytes = undo->request_bytes};
+    external_set_label(&row, compensation_label(undo));
+    external_create(&u->task, &row);
+    call_set_turn(u->runtime, &u->task, TURN_NEVER);
 }
 
 void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *task,
@@ -239,7 +231,7 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
                                  const char *message, uint32_t message_bytes) {
     char text[sizeof(((struct maroon_on_failure *)0)->message)];
     tasks_trace_compensation(runtime, task, NULL, ask, code);
-    tasks_external_delete(ask);
+    external_delete(ask);
     uint32_t text_bytes = tasks_copy_message(text, sizeof text, message, message_bytes);
     text[runtime_quote(runtime, MRN_CODE_UNKNOWN, text, text_bytes, sizeof text - 1)] = '\0';
     if (code == MRN_CODE_OK)
@@ -251,9 +243,10 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
 void tasks_compensation_unsent(uint64_t task) {
     struct maroon_on_failure undo;
     (void)maroon_on_failure_get(task, tasks_get(module_current->runtime, task).undos - 1, &undo);
-    if ((undo.outside_place & TASKS_KEY_MASK) == 0)
+    if (compensation_label(&undo).key_counter == 0)
         return;
-    undo.later++;
+    compensation_set(&undo, COMPENSATION_UNSENT_ATTEMPTS,
+                     compensation_get(&undo, COMPENSATION_UNSENT_ATTEMPTS) + 1);
     maroon_on_failure_save(&undo);
 }
 
@@ -372,7 +365,7 @@ static void read_newest(void *user) {
 void tasks_compensate(struct execution *execution, const struct maroon_task *task) {
     struct runtime *runtime = execution->runtime;
     struct compensating u = {.runtime = runtime, .task = *task};
-    assert(task->stage == MAROON_STAGE_UNDOING);
+    assert(call_state_of(task) == CALL_COMPENSATING);
     (void)module_system(&runtime->context, read_newest, &u);
     if (u.waits)
         tasks_transact_turn(runtime, wait_for_answers, &u);
@@ -382,5 +375,5 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
         tasks_transact_turn(runtime, ask, &u);
     else
         run(execution, &u);
-    tasks_tell(execution, task->id);
+    tasks_report_end(execution, task->id);
 }

@@ -1,11 +1,6 @@
 /* External calls: requests from a durable method to a service outside the cluster.
  *
- *   requested --step commits--> free --Claim--> claimed --Answer--> answered --read--> deleted
- *                                ^--- outcome unknown, or lease expired ---'
- *                                ^--- task retry --- held <--- unusable response
- *
- * This file has the method's side. The gateway's side is in claims.c, and in offers.c, which claims
- * calls for gateways that have offered to take them. */
+ * This file has the method's side. The gateway's side is in claims.c, offers.c and answers.c. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,8 +10,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/destinations.h"
 #include "runtime/tasks/keys.h"
-#include "runtime/tasks/observe.h"
-#include "runtime/tasks/restored.h"
+#include "runtime/tasks/orphans.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
 
@@ -24,10 +18,8 @@
 #define EXTERNAL_CALLS_LEGACY_MAX 50
 #define EXTERNAL_CALLS_MAX 1000
 
-/* The undo log limits what one transaction can delete. A call that ends hands the rest of its external
- * calls to this owner, and later epochs delete them. */
+/* The undo log limits what one transaction can delete. The rest is discarded. */
 #define DELETED_MAX_BYTES (UINT32_C(1) << 20)
-#define DISCARDED_OWNER UINT64_MAX
 #define SWEPT_MAX_BYTES (UINT32_C(4) << 20) /* per epoch */
 
 static struct runtime *runtime_here(void) {
@@ -48,39 +40,21 @@ static uint32_t answer_most_bytes(const struct runtime *runtime,
 void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
                           const struct deferred_call *deferred, uint64_t text) {
     assert(deferred->outside && !deferred->undoes);
-    struct maroon_outside ask = {
-        .id = text, /* unique */
-        .task = task->id,
-        .service = tasks_destination_id(runtime, deferred),
-        .free_us = tasks_service_us(runtime),
-        .begun_us = region(runtime)->logical_time_us,
-        .text = text,
-        .place = deferred->place,
-        .method = tasks_take_key(runtime, task, text, deferred->outside_place),
-        .names_bytes = deferred->names_bytes,
-        .request_bytes = deferred->request_bytes,
-        .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)) |
-                      (runtime->admits ? ROOM_WHILE_CLAIMED : 0),
-        .cluster = task->cluster};
-    if (runtime->context.traced)
-        tasks_trace_external(runtime, &ask);
-    maroon_outside_insert(&ask);
-    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &ask);
-    if (tasks_is_unreconciled(task))
-        tasks_hold_unreconciled(task, &ask);
-}
+    struct maroon_outside ask = {.id = text, /* unique */
+                                 .service = tasks_destination_id(runtime, deferred),
+                                 .place = deferred->place,
+                                 .names_bytes = deferred->names_bytes,
+                                 .request_bytes = deferred->request_bytes};
+    struct request_label label = tasks_take_key(runtime, task, text, deferred->position);
+    label.is_traced = runtime->context.traced;
+    external_set_label(&ask, label);
+    external_set(&ask, EXTERNAL_ROOM_BYTES,
+                 pieces_room(answer_most_bytes(runtime, deferred->method->response)));
+    external_set(&ask, EXTERNAL_RESERVES_WHEN_CLAIMED, runtime->admits);
 
-void tasks_external_delete(const struct maroon_outside *ask) {
-    if (ask->undoes == 0) { /* otherwise the compensation owns the request */
-        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
-        tasks_pin_delete(ask->text, ask->method);
-    }
-    if (ask->method & TASKS_ASK_TRACED)
-        tasks_trace_delete_external(ask);
-    pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
-    tasks_hold_forget(ask);
-    tasks_claim_release(ask);
-    (void)maroon_outside_delete(ask->id);
+    if (label.is_traced)
+        tasks_trace_external(runtime, &ask);
+    external_create(task, &ask);
 }
 
 uint32_t tasks_externals_room(const struct maroon_task *task) {
@@ -90,32 +64,24 @@ uint32_t tasks_externals_room(const struct maroon_task *task) {
     struct maroon_outside ask;
     uint32_t bytes = 0;
     while (maroon_outside_next(&scan, &ask))
-        bytes += ask.answered ? 0 : tasks_queued_room(&ask);
+        bytes += external_is_open(&ask) ? tasks_queued_room(&ask) : 0;
     return bytes;
-}
-
-static void discard(struct maroon_outside *ask) {
-    tasks_hold_forget(ask);
-    ask->task = DISCARDED_OWNER;
-    ask->answered = 3;
-    ask->free_us = UINT64_MAX;
-    tasks_claim_save(ask);
 }
 
 bool tasks_externals_discarded(const struct runtime *runtime) {
     const struct row_table *table = tasks_table(runtime, TASKS_TABLE_OUTSIDE);
-    const uint64_t from[3] = {DISCARDED_OWNER, 0, 0};
+    const uint64_t from[3] = {EXTERNAL_DISCARDED_OWNER, 0, 0};
     return runtime_generations_count(&table->rows) > 0 &&
            runtime_btree_above(&runtime->rows.btrees[table->first_index + 1], from, true) != NULL;
 }
 
 static void sweep(void *user) {
-    struct maroon_outside_scan scan = maroon_outside_by_task(DISCARDED_OWNER);
+    struct maroon_outside_scan scan = maroon_outside_by_task(EXTERNAL_DISCARDED_OWNER);
     struct maroon_outside ask;
     (void)user;
     for (uint32_t bytes = 0; bytes < SWEPT_MAX_BYTES && maroon_outside_next(&scan, &ask);) {
         bytes += (uint32_t)sizeof ask + ask.request_bytes + ask.answer_bytes;
-        tasks_external_delete(&ask);
+        external_delete(&ask);
     }
 }
 
@@ -124,23 +90,23 @@ void tasks_externals_sweep(struct runtime *runtime) {
         tasks_transact(runtime, sweep, NULL);
 }
 
-void tasks_externals_end(struct maroon_task *task, enum task_end how) {
+void tasks_externals_end(struct maroon_task *task, uint32_t code) {
     if (task->asks == 0)
         return;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     uint32_t left = 0, deleted_bytes = 0;
+    const bool awaits_sent = task->undos > 0 || tasks_has_guardian(runtime_here(), task->id);
     bool bounded = tasks_has_large_calls(runtime_here());
     while (maroon_outside_next(&scan, &ask)) {
-        bool in_flight = !ask.answered && ask.taken > 0;
         uint32_t bytes = ask.request_bytes + ask.answer_bytes;
-        if ((how == TASK_SUCCEEDS && !ask.answered) || (how == TASK_UNDOES && in_flight)) {
+        if (external_is_open(&ask) && (code == MRN_CODE_OK || (awaits_sent && ask.taken > 0))) {
             left++;
         } else if (bounded && deleted_bytes + bytes > DELETED_MAX_BYTES) {
-            discard(&ask);
+            external_discard(&ask);
         } else {
             deleted_bytes += bytes;
-            tasks_external_delete(&ask);
+            external_delete(&ask);
         }
     }
     task->asks = left;
@@ -152,19 +118,20 @@ uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uin
     uint32_t deleted_bytes = 0;
     while (task->asks > 0 && maroon_outside_next(&scan, &ask) &&
            ask.place != TASKS_PLACE_DETACHED) {
-        if (ask.place < expired && (ask.answered || MUTANT(workflow_checkpoint_drops_request))) {
+        if (ask.place < expired &&
+            (!external_is_open(&ask) || MUTANT(workflow_checkpoint_drops_request))) {
             task->asks--;
             deleted_bytes += ask.request_bytes + ask.answer_bytes;
             if (deleted_bytes > DELETED_MAX_BYTES)
-                discard(&ask);
+                external_discard(&ask);
             else
-                tasks_external_delete(&ask);
+                external_delete(&ask);
             continue;
         }
-        if (!(ask.method & TASKS_PINNED))
+        if (!external_label(&ask).is_pinned)
             tasks_pin_external(task, &ask);
         ask.place = ask.place < expired ? TASKS_PLACE_DETACHED : next++;
-        maroon_outside_save(&ask);
+        external_save(&ask);
     }
     return next;
 }
@@ -175,11 +142,12 @@ bool tasks_externals_retry(const struct maroon_task *task) {
     uint64_t now_us = tasks_service_us(runtime_here());
     bool any = false;
     while (maroon_outside_next(&scan, &ask)) {
-        bool held = ask.free_us == UINT64_MAX && !MUTANT(hold_released_by_itself);
-        if (ask.answered || held || ask.gateway != 0 || ask.free_us <= now_us)
+        const enum external_state state = external_state_of(&ask);
+        const bool is_pending = state == EXTERNAL_PENDING ||
+                                (MUTANT(hold_released_by_itself) && state == EXTERNAL_HELD);
+        if (!is_pending || ask.free_us <= now_us)
             continue;
-        ask.free_us = now_us;
-        maroon_outside_save(&ask);
+        external_schedule(&ask, now_us);
         any = true;
     }
     return any;
@@ -193,10 +161,10 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
     struct maroon_outside ask;
     char names[512] = "", service[DESTINATION_NAME_BYTES];
     bool all = runtime_has(runtime, FEATURE_SETTLED_CHILDREN) &&
-               (task->stage == MAROON_STAGE_ENDED || tasks_is_compensating(task));
+               (call_has_ended(task) || tasks_is_compensating(task));
     while (maroon_outside_next(&scan, &ask)) {
         bool awaited = all || ask.undoes || tasks_waits_for(task->waits_for, ask.place);
-        if (ask.answered || !awaited || ask.names_bytes > sizeof names)
+        if (!external_is_open(&ask) || !awaited || ask.names_bytes > sizeof names)
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
         (void)destination_name(names, destination_of(names, ask.service, runtime->partitions),
@@ -214,7 +182,7 @@ void tasks_externals_show(const struct maroon_task *task, struct maroon_task_fac
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     while (!facts->more_asks && maroon_outside_next(&scan, &ask)) {
-        if (ask.answered)
+        if (!external_is_open(&ask))
             continue;
         facts->more_asks = facts->asks_count == sizeof facts->asks / sizeof facts->asks[0];
         if (!facts->more_asks)
@@ -235,7 +203,7 @@ uint32_t mrn_task_ask(uint32_t method, const void *request) {
         module_stop(MRN_CODE_RESOURCE_EXHAUSTED,
                     "the call has asked for 50 answers and not taken one of them");
     struct deferred_call *deferred = tasks_defer(step, &schema->outside[method], true, request);
-    deferred->outside_place = method;
+    deferred->position = method;
     deferred->place = step->task.places++;
     step->task.asks++;
     return deferred->place;
@@ -248,7 +216,8 @@ static const struct row_application *enter_answered(uint32_t place,
     const struct task_step *step = tasks_waiting_step();
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
-    if (!maroon_outside_next(&scan, ret_ask) || ret_ask->place != place || !ret_ask->answered)
+    if (!maroon_outside_next(&scan, ret_ask) || ret_ask->place != place ||
+        external_is_open(ret_ask))
         module_stop(MRN_CODE_INTERNAL, "the method takes an answer that is not there");
     return application;
 }
@@ -257,10 +226,10 @@ static const struct row_application *enter_answered(uint32_t place,
 static const struct schema_method *method_of(const struct schema *schema,
                                              const struct maroon_outside *ask) {
     const struct schema *pinned =
-        ask->method & TASKS_PINNED
+        external_label(ask).is_pinned
             ? tasks_external_schema(runtime_here(), &module_current->step->task, ask)
             : schema;
-    const struct schema_method *method = &pinned->outside[tasks_external_method(ask)];
+    const struct schema_method *method = &pinned->outside[external_label(ask).position];
     if (pinned == schema)
         return method;
     for (uint32_t i = 0; i < schema->outside_count; i++)
@@ -285,9 +254,9 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
     struct maroon_outside ask;
     const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
                        method_of(application->schema, &ask) == wanted;
-    if (found && ask.answered == 2 && !MUTANT(workflow_inherited_stays_notified)) {
-        ask.answered = 1;
-        maroon_outside_save(&ask);
+    if (found && external_state_of(&ask) == EXTERNAL_REPORTED &&
+        !MUTANT(workflow_inherited_stays_notified)) {
+        external_set_reported(&ask, false);
         step->quiet_below = 0;
     }
     (void)module_enter(application);
@@ -334,13 +303,13 @@ static uint32_t collect(uint32_t place, void *ret_response) {
     bytes[ask.answer_bytes] = '\0';
     struct maroon_task *task = &module_current->step->task;
     if (place >= tasks_checkpoint_of(context->runtime, task).inherited) {
-        tasks_external_delete(&ask);
+        external_delete(&ask);
         task->asks--;
     }
     (void)module_enter(application);
     memset(ret_response, 0, response->bytes);
-    if (ask.code != MRN_CODE_OK)
-        return fail_as_service(method, (enum mrn_code)ask.code, (const char *)bytes);
+    if (external_code(&ask) != MRN_CODE_OK)
+        return fail_as_service(method, (enum mrn_code)external_code(&ask), (const char *)bytes);
     if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;
@@ -355,13 +324,6 @@ uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
     return code;
 }
 
-/* After this, the response ends only a wait that names it. Otherwise it would end every later
- * wait for any event. */
-static void mark_notified(struct maroon_outside *ask) {
-    ask->answered = MUTANT(answer_counted_twice) ? 1 : 2;
-    maroon_outside_save(ask);
-}
-
 /* For a call with many external calls. No response arrives during a step, so its waits together scan
  * them only once. */
 static bool find_among_many(struct task_step *step, uint32_t flags,
@@ -372,14 +334,15 @@ static bool find_among_many(struct task_step *step, uint32_t flags,
         bool found = false;
         while (!found && maroon_outside_next(&scan, ret_ask)) {
             step->quiet_below = ret_ask->place + 1;
-            found = ret_ask->answered == 1;
+            found = external_state_of(ret_ask) == EXTERNAL_ANSWERED;
         }
         return found;
     }
     for (uint64_t place = flags >> 8; place < step->task.places; place += TASKS_WAIT_PLACES) {
         struct maroon_outside_scan scan =
             maroon_outside_by_task_from(step->task.id, (uint32_t)place);
-        if (maroon_outside_next(&scan, ret_ask) && ret_ask->place == place && ret_ask->answered)
+        if (maroon_outside_next(&scan, ret_ask) && ret_ask->place == place &&
+            !external_is_open(ret_ask))
             return true;
     }
     return false;
@@ -393,11 +356,15 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
     struct maroon_outside ask;
     bool many = step->task.asks > EXTERNAL_CALLS_LEGACY_MAX, any = tasks_waits_for_any(flags);
     bool over = many && find_among_many(step, flags, &ask);
-    while (!many && !over && maroon_outside_next(&scan, &ask))
-        over =
-            (ask.answered == 1 || (ask.answered == 2 && !any)) && tasks_waits_for(flags, ask.place);
+    while (!many && !over && maroon_outside_next(&scan, &ask)) {
+        /* An outcome ends only one wait for any event. Otherwise a loop of such waits would get it forever. */
+        const enum external_state state = external_state_of(&ask);
+        const bool is_available =
+            state == EXTERNAL_ANSWERED || (state == EXTERNAL_REPORTED && !any);
+        over = is_available && tasks_waits_for(flags, ask.place);
+    }
     if (over)
-        mark_notified(&ask);
+        external_set_reported(&ask, !MUTANT(answer_counted_twice));
     (void)module_enter(before);
     if (over)
         *ret_place = ask.place;
@@ -407,6 +374,7 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
 void tasks_external_notified(const struct maroon_task *task, uint32_t place) {
     struct maroon_outside_scan scan = maroon_outside_by_task_from(task->id, place);
     struct maroon_outside ask;
-    if (task->asks > 0 && maroon_outside_next(&scan, &ask) && ask.place == place && ask.answered)
-        mark_notified(&ask);
+    if (task->asks > 0 && maroon_outside_next(&scan, &ask) && ask.place == place &&
+        !external_is_open(&ask))
+        external_set_reported(&ask, !MUTANT(answer_counted_twice));
 }

@@ -18,11 +18,11 @@ uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_ta
         return turn_make(TURN_FORGET,
                          (tasks_has_key(task) ? TURN_KEYED : 0) + now_us + runtime->span_us);
     return turn_make(TURN_FORGET,
-                     (task->children & TASKS_KEY_STORED ? TURN_KEYED : 0) + TURN_ENDED + now_us);
+                     (call_get(task, CALL_KEY_IS_STORED) ? TURN_KEYED : 0) + TURN_ENDED + now_us);
 }
 
 uint32_t tasks_finished_bytes(const struct runtime *runtime, const struct maroon_task *task) {
-    if (!(task->children & TASKS_FINISHED))
+    if (!call_get(task, CALL_IS_COUNTED))
         return 0;
     return (uint32_t)sizeof *task + pieces_room(task->saved_bytes) +
            pieces_room(tasks_caller_stored_bytes(task)) +
@@ -32,7 +32,7 @@ uint32_t tasks_finished_bytes(const struct runtime *runtime, const struct maroon
 void tasks_count_finished(struct runtime *runtime, struct maroon_task *task) {
     if (!runtime_has(runtime, FEATURE_KEY_LOGS))
         return;
-    task->children |= TASKS_FINISHED;
+    call_set(task, CALL_IS_COUNTED, true);
     tasks_head_write(runtime)->finished_bytes += tasks_finished_bytes(runtime, task);
 }
 
@@ -53,10 +53,10 @@ static void drop_key(void *user) {
     struct runtime *runtime = module_current->runtime;
     (void)maroon_joined_delete(task->key_low, task->key_high);
     task->key_low = task->key_high = 0;
-    task->children |= TASKS_KEY_STORED;
-    if (turn_kind(task->turn) == TURN_FORGET && task->turn != TURN_NEVER)
-        task->turn = tasks_forget_turn(runtime, task);
-    tasks_store(runtime, task);
+    call_set(task, CALL_KEY_IS_STORED, true);
+    call_set_turn(runtime, task,
+                  call_state_of(task) == CALL_ENDED ? tasks_forget_turn(runtime, task)
+                                                    : task->turn);
 }
 
 void tasks_store_key(struct runtime *runtime, struct maroon_task *task, const void *result) {
@@ -94,7 +94,7 @@ bool tasks_key_is_visible(const struct runtime *runtime, const struct stored_key
 static void forget(void *user) {
     struct maroon_task task;
     (void)maroon_task_get(*(const uint64_t *)user, &task);
-    if (task.children & TASKS_FINISHED)
+    if (call_get(&task, CALL_IS_COUNTED))
         tasks_head_write(module_current->runtime)->finished_bytes -=
             tasks_finished_bytes(module_current->runtime, &task);
     pieces_cut(task.id, PIECE_TASK, task.saved_bytes, 0);
@@ -105,7 +105,7 @@ static void forget(void *user) {
     tasks_origin_delete(&task);
     tasks_trace_delete(&task);
     tasks_child_unlink(module_current->runtime, task.id);
-    (void)maroon_task_delete(task.id);
+    call_delete(module_current->runtime, task.id);
 }
 
 /* Searches the calls with a key (`keyed` is TURN_KEYED) or without one. The turn of a call that ended

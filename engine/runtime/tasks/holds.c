@@ -23,8 +23,8 @@ bool tasks_has_hold_message(const struct maroon_outside *ask) {
 }
 
 bool tasks_is_held(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return !ask->answered &&
-           (tasks_is_legacy(runtime) ? tasks_has_hold_message(ask) : ask->free_us == UINT64_MAX);
+    return tasks_is_legacy(runtime) ? external_is_open(ask) && tasks_has_hold_message(ask)
+                                    : external_state_of(ask) == EXTERNAL_HELD;
 }
 
 uint64_t tasks_held_count(const struct runtime *runtime) {
@@ -77,61 +77,23 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* ---- holding and releasing ---- */
 
-void tasks_hold(struct maroon_outside *ask, const char *message) {
-    struct runtime *runtime = runtime_here();
-    struct maroon_delivery delivery;
-    char text[sizeof ask->message] = ""; /* `message` may be the row's own */
-    (void)maroon_delivery_get(ask->id, &delivery);
-    if (delivery.held_us == 0) {
-        tasks_head_write(runtime)->held++;
-        delivery.held_us = region(runtime)->logical_time_us | 1;
-    }
-    delivery.released = 0;
-    maroon_delivery_save(&delivery);
-    (void)tasks_copy_message(text, sizeof text, message, strlen(message));
-    memcpy(ask->message, text, sizeof text);
-    ask->gateway = 0;
-    ask->taken += ask->taken == 0; /* compensations wait for calls that were taken */
-    ask->free_us = UINT64_MAX;
-    tasks_claim_save(ask);
-    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
-}
-
 bool tasks_holds_release(uint64_t task, bool named) {
     struct runtime *runtime = runtime_here();
     struct maroon_outside_scan scan = maroon_outside_by_task(task);
     struct maroon_outside ask;
     bool any = false;
     while (maroon_outside_next(&scan, &ask)) {
-        struct maroon_delivery delivery;
         if (!tasks_is_held(runtime, &ask) || (!named && tasks_awaits_reconciliation(&ask)))
             continue;
-        (void)maroon_delivery_get(ask.id, &delivery);
-        delivery.held_us = 0;
-        delivery.released = 1;
-        maroon_delivery_save(&delivery);
-        tasks_head_write(runtime)->held--;
-        ask.message[0] = '\0';
-        ask.free_us = tasks_service_us(runtime);
-        maroon_outside_save(&ask);
+        external_release(&ask, true);
         any = true;
     }
     return any;
 }
 
-void tasks_hold_forget(const struct maroon_outside *ask) {
-    struct runtime *runtime = runtime_here();
-    struct maroon_delivery delivery;
-    if (tasks_is_legacy(runtime) || !maroon_delivery_get(ask->id, &delivery))
-        return;
-    if (delivery.held_us != 0)
-        tasks_head_write(runtime)->held--;
-    (void)maroon_delivery_delete(ask->id);
-}
-
 static void adopt(void *user) {
     struct maroon_outside *ask = user;
-    tasks_hold(ask, ask->message);
+    external_hold(ask, ask->message);
 }
 
 /* If there is no room for a row of Delivery, the call keeps its message: the next gateway that claims
@@ -141,7 +103,7 @@ void tasks_holds_adopt(struct runtime *runtime) {
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
-        if (!ask.answered && tasks_has_hold_message(&ask))
+        if (external_is_open(&ask) && tasks_has_hold_message(&ask))
             (void)tasks_try(runtime, adopt, &ask);
     }
 }

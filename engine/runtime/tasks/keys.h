@@ -17,50 +17,41 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 
-/* Flags in Outside.method and OnFailure.outside_place. */
-#define TASKS_PINNED UINT32_C(0x8000)
-#define TASKS_KEYED_BY_NAME UINT32_C(0x4000)
-#define TASKS_ASK_TRACED UINT32_C(0x2000) /* traces.h; not for compensations */
-static_assert(SCHEMA_METHODS_MAX < TASKS_ASK_TRACED, "positions fit below the flags");
+#define KEY_COUNTER_MAX 0xffff
+static_assert(SCHEMA_METHODS_MAX <= RECORD_MASK(LABEL_POSITION), "a label holds every position");
 
-/* Outside.method and OnFailure.outside_place have the counter above the method's position, in the
- * same bits as Task.children. */
-static inline uint32_t tasks_external_method(const struct maroon_outside *ask) {
-    return ask->method & ~(TASKS_KEY_MASK | TASKS_PINNED | TASKS_KEYED_BY_NAME | TASKS_ASK_TRACED);
+/* The counter is 0 for a call that began below level 9. */
+static inline bool tasks_key_counts(uint32_t counter) {
+    return counter != 0 && counter != KEY_COUNTER_MAX;
+}
+static inline uint64_t tasks_key_number(uint32_t counter, uint32_t place) {
+    return tasks_key_counts(counter) ? counter - 1 : (uint64_t)counter + place;
 }
 
-/* These two take a word with a counter: Task.children, Outside.method or OnFailure.outside_place. */
-static inline bool tasks_key_counts(uint32_t word) {
-    return (word & TASKS_KEY_MASK) != 0 && (word & TASKS_KEY_MASK) != TASKS_KEY_MASK;
-}
-static inline uint64_t tasks_key_number(uint32_t word, uint32_t place) {
-    const uint64_t counter = word >> TASKS_KEY_SHIFT;
-    return tasks_key_counts(word) ? counter - 1 : counter + place;
-}
+/* Returns the label of the call's next external call or compensation. */
+static inline struct request_label tasks_take_key(const struct runtime *runtime,
+                                                  struct maroon_task *task, uint64_t text,
+                                                  uint32_t position) {
+    struct request_label label = {.text = text, .position = position};
+    if (tasks_has_checkpoint(task)) {
+        tasks_pin_new(task, text);
+        label.key_counter = 1;
+        label.is_pinned = label.is_keyed_by_name = true;
+        return label;
+    }
 
-/* Returns Task.children for a new call. */
-static inline uint64_t tasks_first_key(const struct runtime *runtime) {
-    return (uint64_t)runtime_has(runtime, FEATURE_INHERITED_DOUBT) << TASKS_KEY_SHIFT;
-}
-
-/* Returns Outside.method for the call's next external call or compensation. */
-static inline uint32_t tasks_take_key(const struct runtime *runtime, struct maroon_task *task,
-                                      uint64_t text, uint32_t method) {
-    uint32_t counter = (uint32_t)task->children & TASKS_KEY_MASK;
-    assert((method & TASKS_KEY_MASK) == 0);
-    if (tasks_has_checkpoint(task))
-        return tasks_pin_new(task, text, method) | TASKS_KEYED_BY_NAME;
-    if (tasks_pauses_on_bugs(runtime, runtime->context.method->application->schema))
-        method |= TASKS_KEYED_BY_NAME;
-    if (tasks_key_counts(counter))
-        task->children += UINT64_C(1) << TASKS_KEY_SHIFT;
-    return counter | method;
+    label.key_counter = call_get(task, CALL_KEY_COUNTER);
+    label.is_keyed_by_name =
+        tasks_pauses_on_bugs(runtime, runtime->context.method->application->schema);
+    if (tasks_key_counts(label.key_counter))
+        call_set(task, CALL_KEY_COUNTER, label.key_counter + 1);
+    return label;
 }
 
 /* Returns Outside.undoes for the next attempt of a compensation. */
 static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *undo) {
-    return 1 + ((undo->outside_place & TASKS_KEY_MASK) != 0 ? undo->attempts - (uint32_t)undo->later
-                                                            : 0);
+    const uint32_t refused = undo->attempts - compensation_get(undo, COMPENSATION_UNSENT_ATTEMPTS);
+    return 1 + (compensation_label(undo).key_counter != 0 ? refused : 0);
 }
 
 #endif

@@ -117,9 +117,7 @@ static bool is_client_read(void) {
 
 static void write_line(const struct runtime *runtime, const struct maroon_task *task,
                        bool hides_secrets, struct maroon_task_line *line) {
-    struct maroon_held held = {.turn = task->turn};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)maroon_held_get(task->id, &held);
+    const struct maroon_held held = call_unpaused(runtime, task);
     line->id = task->id;
     line->stage = (enum maroon_stage)task->stage;
     line->begun_us = task->begun_us;
@@ -127,7 +125,7 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     line->version = version_of(runtime, task->code);
     line->steps = task->steps;
     tasks_method_name(runtime, task->code, task->service, task->method, line->method);
-    if (task->stage == MAROON_STAGE_ENDED) {
+    if (call_has_ended(task)) {
         line->code = task->result;
         if (task->asks > 0 && runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
             tasks_externals_text(runtime, task, line->waits_for);
@@ -136,7 +134,7 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     char text[200]; /* keys in it may be cut */
     tasks_waits_text(runtime, task, held.turn, hides_secrets, text);
     line->repair = tasks_repair_verdict(runtime, task);
-    line->blocked = task->turn == TURN_BLOCKED && line->repair != MAROON_REPAIR_NONE;
+    line->blocked = call_state_of(task) == CALL_BLOCKED && line->repair != MAROON_REPAIR_NONE;
     if (line->blocked) {
         pieces_read(runtime, task->id, PIECE_BLOCKED, 0, text, sizeof text - 1);
         text[sizeof text - 1] = '\0';
@@ -156,7 +154,7 @@ void tasks_describe_owner(const struct runtime *runtime, const struct maroon_out
     if (tasks_is_legacy(runtime) ||
         ask->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
         return;
-    if (tasks_pin_read(runtime, row->text, row->method, &pin) && pin.code != 0) {
+    if (tasks_pin_read(runtime, external_label(row), &pin) && pin.code != 0) {
         /* Any method of the pinned version tells the gateway which application is meant. */
         const struct schema_method *method = runtime->deployment->codes[pin.code - 1]->methods;
         snprintf(ask->task_method, sizeof ask->task_method, TASKS_NAME_FORMAT, method->service,
@@ -164,7 +162,7 @@ void tasks_describe_owner(const struct runtime *runtime, const struct maroon_out
         ask->task_version = version_of(runtime, (uint32_t)pin.code);
         return;
     }
-    if (!tasks_read(runtime, ask->task, &task) || task.stage == MAROON_STAGE_ENDED ||
+    if (!tasks_read(runtime, ask->task, &task) || call_has_ended(&task) ||
         !tasks_is_visible(runtime, &task))
         return;
     ask->task_version = version_of(runtime, task.code);
@@ -172,7 +170,7 @@ void tasks_describe_owner(const struct runtime *runtime, const struct maroon_out
 }
 
 static bool is_call(const struct maroon_task *task) {
-    return task->stage != TASKS_SCHEDULE;
+    return call_state_of(task) != CALL_SCHEDULE;
 }
 
 /* For a failure that has been read into `response`. Only a long one stays there. */
@@ -238,7 +236,7 @@ enum mrn_code tasks_look(const struct maroon_task_key *request,
     response->method_key = wire_method_key(task.service, task.method);
     response->begun_us = task.begun_us;
     response->changed_us = task.changed_us;
-    if (task.stage != MAROON_STAGE_ENDED)
+    if (!call_has_ended(&task))
         return MRN_CODE_OK;
     response->code = task.result;
     if (task.result != MRN_CODE_OK) {
@@ -284,7 +282,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
     response->late = task.late;
     response->skipped = task.skipped;
     response->undo_total = task.undos;
-    if (task.stage == MAROON_STAGE_ENDED && task.result != MRN_CODE_OK)
+    if (call_has_ended(&task) && task.result != MRN_CODE_OK)
         tasks_finished_message(runtime_here(), &task, response->message);
     tasks_blocked_reason(runtime_here(), &task, response->message);
     tasks_compensations_show(&task, response);

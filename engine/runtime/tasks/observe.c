@@ -36,9 +36,9 @@ void tasks_observe_method(const struct runtime *runtime, struct runtime_event ev
 void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task *task) {
     struct runtime_event event = {
         .kind = RUNTIME_EVENT_TURN, .call = task->id, .number = task->steps};
-    if (task->stage == TASKS_SCHEDULE || task->stage == MAROON_STAGE_PAUSED)
+    if (call_state_of(task) == CALL_SCHEDULE || call_is_paused(task))
         event.turn = RUNTIME_TURN_IDLE;
-    else if (task->stage == MAROON_STAGE_UNDOING)
+    else if (call_state_of(task) == CALL_COMPENSATING)
         event.turn = RUNTIME_TURN_COMPENSATION;
     tasks_observe_method(runtime, event, task->code, task->service, task->method);
 }

@@ -85,16 +85,16 @@ void tasks_offer_list_missed(const struct maroon_claim_request *request,
         maroon_outside_by_service_from(request->services[0], now_us + 1);
     struct maroon_outside ask;
     while (maroon_outside_next(&scan, &ask) && ask.free_us <= now_us + TASKS_LEASE_US) {
-        const uint32_t nth = (ask.code - request->next_lease) & ~tasks_lease_mark(0);
-        if (ask.gateway == request->gateway && ask.code != 0 && nth < count &&
+        const uint32_t nth =
+            (external_lease_mark(&ask) - request->next_lease) & ~tasks_lease_mark(0);
+        if (ask.gateway == request->gateway && external_lease_mark(&ask) != 0 && nth < count &&
             !tasks_external_is_paused(runtime, &ask))
             response->asks[nth].id = ask.id;
     }
     for (uint32_t i = 0; i < count && !MUTANT(offer_missed_unrenewed); i++) {
         if (!maroon_outside_get(response->asks[i].id, &ask))
             continue;
-        ask.free_us = now_us + TASKS_LEASE_US;
-        maroon_outside_save(&ask);
+        external_renew(&ask);
     }
 }
 

@@ -22,8 +22,8 @@ bool tasks_has_guardian(const struct runtime *runtime, uint64_t id) {
 /* Finds an orphan whose state is at most `last`. */
 static bool find_orphan(const struct maroon_task *task, enum child_state last,
                         struct maroon_child *ret_link) {
-    for (enum child_state state = CHILD_ADOPTED; (task->children & TASKS_ADOPTS) && state <= last;
-         state++) {
+    for (enum child_state state = CHILD_ADOPTED;
+         call_get(task, CALL_MAY_HAVE_ORPHANS) && state <= last; state++) {
         struct maroon_child_scan scan = maroon_child_by_parent(task->id, state);
         if (maroon_child_next(&scan, ret_link))
             return true;
@@ -42,7 +42,8 @@ bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *tas
         if (i == BATCH_LINKS)
             return true;
         struct maroon_task orphan = tasks_get(runtime, link.id);
-        link.canceled |= orphan.stage != MAROON_STAGE_ENDED && tasks_cancel_child(runtime, &orphan);
+        link.canceled |=
+            !call_has_ended(&orphan) && tasks_cancel_child(runtime, &orphan, MRN_CODE_CANCELED);
         link.state = CHILD_STOPPING;
         maroon_child_save(&link);
     }
@@ -53,10 +54,10 @@ bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *tas
 static void notify(struct runtime *runtime, uint64_t id) {
     struct maroon_task guardian = tasks_get(runtime, id);
     struct maroon_child link;
-    guardian.children |= TASKS_ADOPTS;
+    call_set(&guardian, CALL_MAY_HAVE_ORPHANS, true);
     if (tasks_has_failed(&guardian) &&
         (!tasks_awaited_orphan(&guardian, &link) || link.state == CHILD_ADOPTED))
-        tasks_wake_up(runtime, &guardian, 0);
+        call_wake(runtime, &guardian, 0);
     else
         tasks_store(runtime, &guardian);
 }
@@ -68,8 +69,8 @@ static void hand_over(struct runtime *runtime, struct maroon_child *link, uint64
     } else {
         struct maroon_task orphan = tasks_get(runtime, link->id);
         link->state = CHILD_RELEASED;
-        if (orphan.stage == MAROON_STAGE_ENDED)
-            tasks_wake_up(runtime, &orphan, 0);
+        if (call_has_ended(&orphan))
+            call_wake(runtime, &orphan, 0);
     }
     maroon_child_save(link);
 }
@@ -83,12 +84,12 @@ static bool has_external_calls(const struct maroon_task *task) {
     return maroon_outside_next(&scan, &ask);
 }
 
-void tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
+uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_child link, orphan;
-    assert(task->stage == MAROON_STAGE_ENDED);
+    assert(call_has_ended(task));
     uint64_t guardian = guardian_link(runtime, task->id, &link) ? link.parent : 0;
     if (guardian == 0 && task->result != MRN_CODE_OK)
-        tasks_externals_end(task, TASK_FAILS);
+        tasks_externals_end(task, task->result);
     uint32_t moved = 0;
     for (; moved < BATCH_LINKS && find_orphan(task, CHILD_SETTLING, &orphan); moved++)
         hand_over(runtime, &orphan, guardian);
@@ -103,7 +104,6 @@ void tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
     if (relinks || (guardian != 0 && moved > 0))
         notify(runtime, guardian);
     if (more)
-        task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
-    else
-        task->turn = settling || uncollected ? TURN_NEVER : tasks_forget_turn(runtime, task);
+        return call_turn_now(runtime);
+    return settling || uncollected ? TURN_NEVER : tasks_forget_turn(runtime, task);
 }

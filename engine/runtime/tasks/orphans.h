@@ -31,7 +31,7 @@ bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *r
 bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *task);
 
 /* For a call that has ended, whenever its link or its external calls change, and in its turn. Hands
- * over a batch of its orphans, updates its link, and sets its next turn. The caller stores it. */
-void tasks_wind_down(struct runtime *runtime, struct maroon_task *task);
+ * over a batch of its orphans, updates its link, and returns its next turn. */
+uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task);
 
 #endif

@@ -61,12 +61,11 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
     struct maroon_outside ask;
     struct maroon_task task;
     struct stored_key key;
-    if (request->ask != 0 && maroon_outside_get(request->ask, &ask) && !ask.answered)
+    if (request->ask != 0 && maroon_outside_get(request->ask, &ask) && external_is_open(&ask))
         return read_part(ask.text, PIECE_ASK, ask.names_bytes, ask.request_bytes,
                          request->offset_bytes, response);
-    if (request->ask == 0 && maroon_task_get(request->task, &task) &&
-        task.stage == MAROON_STAGE_ENDED && task.result == MRN_CODE_OK &&
-        tasks_is_visible(runtime_here(), &task))
+    if (request->ask == 0 && maroon_task_get(request->task, &task) && call_has_ended(&task) &&
+        task.result == MRN_CODE_OK && tasks_is_visible(runtime_here(), &task))
         return read_part(task.id, PIECE_TASK, 0, task.saved_bytes, request->offset_bytes, response);
     if (request->ask == 0 && runtime_key_store_find_call(runtime_here(), request->task, &key) &&
         key.code == MRN_CODE_OK && tasks_key_is_visible(runtime_here(), &key))
@@ -81,7 +80,7 @@ void tasks_parts_drop(struct maroon_outside *ask) {
         return;
     pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
     ask->answer_bytes = 0;
-    maroon_outside_save(ask);
+    external_save(ask);
 }
 
 /* The reservation counts, because it is released when the last part arrives. */
@@ -100,7 +99,7 @@ static void refuse_for_room(struct maroon_outside *ask, uint32_t total_bytes) {
                  runtime_here()->rules.state_bytes);
     memset(ask->message, 0, sizeof ask->message);
     (void)tasks_copy_message(ask->message, sizeof ask->message, stored, strlen(stored));
-    maroon_outside_save(ask);
+    external_save(ask);
 }
 
 const uint8_t *tasks_parts_add(struct maroon_outside *ask,
@@ -123,7 +122,7 @@ const uint8_t *tasks_parts_add(struct maroon_outside *ask,
     pieces_write(ask->id, PIECE_ANSWER, ask->answer_bytes, request->response,
                  request->response_bytes);
     response->stored_bytes = ask->answer_bytes += request->response_bytes;
-    maroon_outside_save(ask);
+    external_save(ask);
     if (ask->answer_bytes < total_bytes)
         return NULL;
     uint8_t *whole = module_scratch(total_bytes);

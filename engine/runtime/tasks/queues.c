@@ -286,7 +286,7 @@ void tasks_queue_check_child(const struct runtime *runtime, uint64_t parent,
 /* A refused child stores its error in place of its request. */
 uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
                                  const struct deferred_call *deferred, uint32_t code) {
-    const uint64_t turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
+    const uint64_t turn = call_turn_now(runtime);
     struct queue_ticket ticket;
     struct maroon_queue_call above;
     tasks_queue_look(runtime, deferred->method, deferred->bytes, deferred->request_bytes, &ticket);
@@ -297,8 +297,7 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
         struct maroon_task child =
             tasks_get(runtime, tasks_queue_begin(runtime, &ticket, deferred->method, code, text,
                                                  text_bytes, turn));
-        child.result = MRN_CODE_RESOURCE_EXHAUSTED;
-        tasks_store(runtime, &child);
+        call_refuse(runtime, &child);
         return child.id;
     }
     const uint64_t id = tasks_queue_begin(runtime, &ticket, deferred->method, code, deferred->bytes,
@@ -350,7 +349,7 @@ static void join_line(void *user) {
         module_scratch_release(mark);
         add(runtime, &ticket, task->id, false);
     }
-    tasks_turn(task, TURN_NEVER);
+    call_set_turn(runtime, task, TURN_NEVER);
 }
 
 /* Whether this is a delayed call whose method got its queue during the delay. */
@@ -427,7 +426,7 @@ static void serve(void *user) {
     const bool starts = may_start(&task);
     call.state = starts ? QUEUE_RUNNING : QUEUE_ASIDE;
     maroon_queue_call_save(&call);
-    tasks_wake_up(runtime, &task, 0);
+    call_wake(runtime, &task, 0);
     if (starts) {
         const uint64_t carried_us =
             now_us > CARRY_US && !MUTANT(queue_rate_hoarded) ? now_us - CARRY_US : 0;

@@ -30,14 +30,14 @@ static bool is_current(const struct runtime *runtime, const struct maroon_task *
 
 enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
                                         const struct maroon_task *task) {
-    if (!runtime_has(runtime, FEATURE_REPAIR) || tasks_is_legacy(runtime) ||
-        task->stage == MAROON_STAGE_ENDED || task->stage == TASKS_SCHEDULE)
+    if (!runtime_has(runtime, FEATURE_REPAIR) || tasks_is_legacy(runtime) || call_has_ended(task) ||
+        call_state_of(task) == CALL_SCHEDULE)
         return MAROON_REPAIR_NONE;
     if (is_ending(task))
         return MAROON_REPAIR_ENDING;
-    if (task->stage != MAROON_STAGE_PAUSED && is_current(runtime, task))
+    if (!call_is_paused(task) && is_current(runtime, task))
         return MAROON_REPAIR_CURRENT;
-    if (task->saved_bytes > 0 && !(task->children & TASKS_RESTARTABLE) &&
+    if (task->saved_bytes > 0 && !call_get(task, CALL_IS_RESTARTABLE) &&
         !MUTANT(workflow_repair_repeats_work))
         return tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task))
                    ? MAROON_REPAIR_COMMITTED
@@ -53,8 +53,8 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
                     const struct method_entry *target,
                     const struct maroon_change_request *request) {
     const bool started = task->saved_bytes > 0;
-    if (task->stage == MAROON_STAGE_PAUSED)
-        tasks_resume(runtime, task);
+    if (call_is_paused(task))
+        call_resume(runtime, task);
     tasks_unwatch(task);
     pieces_cut(task->id, PIECE_TASK, task->request_bytes + task->saved_bytes, task->request_bytes);
     task->saved_bytes = 0;
@@ -67,7 +67,7 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
     tasks_reserve(runtime, task, pieces_room(TASKS_MESSAGE_MAX_BYTES) + tasks_externals_room(task));
     task->changed_us = region(runtime)->logical_time_us;
     if (started)
-        tasks_wake_up(runtime, task, 0);
+        call_wake(runtime, task, 0);
     else
         tasks_store(runtime, task);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
@@ -84,7 +84,7 @@ static const struct method_entry *find_target(const struct runtime *runtime,
                    ? runtime_method_find(runtime, checkpoint.service, checkpoint.method)
                    : NULL;
     }
-    if (task->stage != MAROON_STAGE_PAUSED || is_ending(task))
+    if (!call_is_paused(task) || is_ending(task))
         return NULL;
     const struct method_entry *target =
         tasks_target(runtime, task, (uint32_t)(named >> 32), (uint32_t)named);
@@ -117,7 +117,7 @@ static void run_batch(void *user) {
     const struct maroon_change_request *request = batch->request;
     struct maroon_task task;
     if (request->id != 0) {
-        if (!maroon_task_get(request->id, &task) || task.stage == TASKS_SCHEDULE)
+        if (!maroon_task_get(request->id, &task) || call_state_of(&task) == CALL_SCHEDULE)
             module_stop(MRN_CODE_NOT_FOUND,
                         "there is no such call, or its end is no longer remembered");
         (void)repair(batch, &task);

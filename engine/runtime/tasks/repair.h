@@ -1,6 +1,6 @@
 /* Repair: an operator makes a durable call continue in the active version (level 9).
  *
- * A call is *restartable* (TASKS_RESTARTABLE) from its start or checkpoint until it commits a write, a
+ * A call is *restartable* (CALL_IS_RESTARTABLE) from its start or checkpoint until it commits a write, a
  * call, a cancellation or a compensation. Starting it there again repeats no work, so a repair drops its
  * memory. Any other paused call needs a method that the operator names: a forced checkpoint.
  *

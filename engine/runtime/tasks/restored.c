@@ -7,22 +7,22 @@
 #include "runtime/tasks/observe.h"
 
 #define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
+#define RECONCILED_MARKS 1023
 #define BATCH_ROWS 1000
 
-/* Task.children records after which restore a call was reconciled, so the next one voids that. */
-static uint64_t reconciled_mark(const struct runtime *runtime) {
-    uint64_t marks = TASKS_RECONCILED_MASK >> TASKS_RECONCILED_SHIFT;
-    return (tasks_head(runtime)->restores % marks + 1) << TASKS_RECONCILED_SHIFT;
+/* A call records after which restore it was reconciled, so the next one voids that. */
+static uint32_t reconciled_mark(const struct runtime *runtime) {
+    return (uint32_t)(tasks_head(runtime)->restores % RECONCILED_MARKS) + 1;
 }
 
 uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task) {
     uint64_t origin = 0;
-    if (task->stage == TASKS_SCHEDULE)
+    if (call_state_of(task) == CALL_SCHEDULE)
         return turn_at(task->turn) < tasks_head(runtime)->resumed_us ? ORIGIN_SELF : 0;
     if (tasks_is_unreconciled(task))
         pieces_read(runtime, task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
     else if (task->cluster != tasks_cluster(runtime) && tasks_reconciles(runtime) &&
-             (task->children & TASKS_RECONCILED_MASK) != reconciled_mark(runtime))
+             call_get(task, CALL_RECONCILED_MARK) != reconciled_mark(runtime))
         origin = task->id;
     return origin;
 }
@@ -30,13 +30,13 @@ uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *t
 void tasks_origin_store(struct maroon_task *task, uint64_t origin) {
     origin = origin == ORIGIN_SELF ? task->id : origin;
     pieces_write(task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
-    task->children |= TASKS_UNRECONCILED;
+    call_set(task, CALL_IS_UNRECONCILED, true);
 }
 
 void tasks_origin_delete(struct maroon_task *task) {
     if (tasks_is_unreconciled(task))
         pieces_cut(task->id, PIECE_ORIGIN, sizeof(uint64_t), 0);
-    task->children &= ~TASKS_UNRECONCILED;
+    call_set(task, CALL_IS_UNRECONCILED, false);
 }
 
 /* A timeout is not a competitor, but a concurrent sleep is. After a restore, a wait for one event keeps
@@ -47,13 +47,13 @@ void tasks_note_race(const struct runtime *runtime, struct task_step *step) {
     uint32_t events = step->watch_count + task->asks + tasks_open_children(task) +
                       ((step->flags & MRN_WAIT_SLEEP) != 0);
     if (any && events > 1 && tasks_reconciles(runtime))
-        task->children |= TASKS_RACES;
+        call_set(task, CALL_HAS_RACED, true);
     else if (any || step->origin == 0)
-        task->children &= ~TASKS_RACES;
+        call_set(task, CALL_HAS_RACED, false);
 }
 
 void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step) {
-    if (!(step->task.children & TASKS_RACES) || tasks_is_unreconciled(&step->task))
+    if (!call_get(&step->task, CALL_HAS_RACED) || tasks_is_unreconciled(&step->task))
         return;
     const struct row_application *before = module_enter(tasks_application(runtime));
     step->task.cluster = tasks_cluster(runtime);
@@ -67,11 +67,11 @@ void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outsi
         return;
     reason_print(stored, REASON_UNRECONCILED, "%" PRIu64,
                  tasks_origin(module_current->runtime, task));
-    tasks_hold(ask, stored);
+    external_hold(ask, stored);
 }
 
 bool tasks_awaits_reconciliation(const struct maroon_outside *ask) {
-    return !ask->answered && ask->free_us == UINT64_MAX &&
+    return external_state_of(ask) == EXTERNAL_HELD &&
            reason_number(ask->message, strlen(ask->message)) == REASON_UNRECONCILED;
 }
 
@@ -80,17 +80,11 @@ static uint32_t reconcile(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     uint32_t rows = 0;
-    for (; maroon_outside_next(&scan, &ask); rows++) {
-        if (!tasks_awaits_reconciliation(&ask))
-            continue;
-        tasks_hold_forget(&ask);
-        ask.taken = 0;
-        ask.message[0] = '\0';
-        ask.free_us = tasks_service_us(runtime);
-        maroon_outside_save(&ask);
-    }
+    for (; maroon_outside_next(&scan, &ask); rows++)
+        if (tasks_awaits_reconciliation(&ask))
+            external_release(&ask, false);
     tasks_origin_delete(task);
-    task->children = (task->children & ~TASKS_RECONCILED_MASK) | reconciled_mark(runtime);
+    call_set(task, CALL_RECONCILED_MARK, reconciled_mark(runtime));
     tasks_store(runtime, task);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
                                                   .call = task->id,
@@ -121,7 +115,7 @@ void tasks_reconcile(const struct maroon_change_request *request,
             response->after = task.id - 1;
             return;
         }
-        bool runs = task.stage != TASKS_SCHEDULE && task.stage != MAROON_STAGE_ENDED;
+        bool runs = call_state_of(&task) != CALL_SCHEDULE && !call_has_ended(&task);
         uint64_t origin = runs || tasks_is_unreconciled(&task) ? tasks_origin(runtime, &task) : 0;
         if (origin != 0 &&
             (is_selected(runtime, request, task.id) || is_selected(runtime, request, origin))) {

@@ -25,7 +25,7 @@ static inline bool tasks_reconciles(const struct runtime *runtime) {
 }
 
 static inline bool tasks_is_unreconciled(const struct maroon_task *task) {
-    return (task->children & TASKS_UNRECONCILED) != 0;
+    return call_get(task, CALL_IS_UNRECONCILED);
 }
 
 /* Returns the origin for the calls that `task` starts; 0: they need no reconciliation. Anywhere. */

@@ -30,20 +30,18 @@ static uint64_t move_back(const struct runtime *runtime, uint64_t *time_us) {
 }
 
 static void rewind_call(struct runtime *runtime, struct maroon_task *task) {
-    struct maroon_held held = {.turn = task->turn};
-    if (task->stage == MAROON_STAGE_PAUSED)
-        (void)maroon_held_get(task->id, &held);
+    const struct maroon_held held = call_unpaused(runtime, task);
     const uint64_t begun_by_us = move_back(runtime, &task->begun_us);
     const uint64_t by_us = move_back(runtime, &task->changed_us); /* when its sleep began */
     uint64_t turn = held.turn;
-    if (turn_kind(turn) == TURN_TIME && task->stage == TASKS_SCHEDULE) {
+    if (turn_kind(turn) == TURN_TIME && call_state_of(task) == CALL_SCHEDULE) {
         const uint64_t next = tasks_schedule_next_turn(runtime, task);
         turn = next < turn ? next : turn;
     } else if (turn_kind(turn) == TURN_TIME) {
         turn = turn_make(TURN_TIME, turn_at(turn) > by_us ? turn_at(turn) - by_us : 0);
     }
     if (turn != held.turn || by_us != 0 || begun_by_us != 0)
-        tasks_turn(task, turn);
+        call_set_turn(runtime, task, turn);
 }
 
 /* These return the id of the call at which to continue, or DONE. */
@@ -72,7 +70,7 @@ static uint64_t rewind_externals(struct runtime *runtime, uint64_t from) {
         for (struct maroon_outside ask; maroon_outside_next(&scan, &ask); rows++) {
             const uint64_t by_us = move_back(runtime, &ask.begun_us);
             if (move_back(runtime, &ask.claimed_us) != 0 || by_us != 0)
-                maroon_outside_save(&ask);
+                external_save(&ask);
         }
     }
     return from;

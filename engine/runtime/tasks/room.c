@@ -79,8 +79,7 @@ static void park(void *user) {
         head->favored = head->favored_begun_us = 0; /* start again with the oldest */
     tasks_unwatch(&task);
     task.woken = step->woken;
-    task.turn = step->parks | (task.begun_us & BEGUN_MASK);
-    tasks_store(runtime, &task);
+    call_set_turn(runtime, &task, step->parks | (task.begun_us & BEGUN_MASK));
 }
 
 bool tasks_park(struct runtime *runtime, const struct task_step *step, enum mrn_code code) {
@@ -177,35 +176,13 @@ bool tasks_claims_have_room(const struct runtime *runtime) {
 }
 
 bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return (ask->room_bytes & (ROOM_WHILE_CLAIMED | ROOM_IS_RESERVED)) != ROOM_WHILE_CLAIMED ||
-           claim_fits(runtime, ask->task, ask->room_bytes & ROOM_BYTES_MASK);
+    return !external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED) ||
+           external_get(ask, EXTERNAL_HAS_ROOM) ||
+           claim_fits(runtime, ask->task, external_get(ask, EXTERNAL_ROOM_BYTES));
 }
 
 bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *ask,
                          int64_t more_bytes) {
     return runtime->admits ? claim_fits(runtime, ask->task, more_bytes)
                            : runtime->state.budget_left_bytes >= more_bytes;
-}
-
-static void reserve(int64_t bytes) {
-    struct runtime *runtime = module_current->runtime;
-    if (bytes == 0)
-        return;
-    struct tasks_head *head = tasks_head_write(runtime);
-    head->reserved_bytes += (uint64_t)bytes;
-    head->claimed_bytes += (uint64_t)bytes;
-    runtime->state.budget_left_bytes -= bytes;
-}
-
-void tasks_claim_save(struct maroon_outside *ask) {
-    const int64_t before_bytes = tasks_claimed_room(ask);
-    ask->room_bytes &= ~ROOM_IS_RESERVED;
-    if ((ask->room_bytes & ROOM_WHILE_CLAIMED) && ask->gateway != 0 && !ask->answered)
-        ask->room_bytes |= ROOM_IS_RESERVED;
-    reserve(tasks_claimed_room(ask) - before_bytes);
-    maroon_outside_save(ask);
-}
-
-void tasks_claim_release(const struct maroon_outside *ask) {
-    reserve(-(int64_t)tasks_claimed_room(ask));
 }

@@ -37,18 +37,14 @@ void tasks_offer_favor(struct runtime *runtime, const struct maroon_task *task);
 
 /* ---- external calls ---- */
 
-/* Flags in Outside.room_bytes. A call of an earlier level has neither: its Task reserves the room. */
-#define ROOM_WHILE_CLAIMED (UINT32_C(1) << 31)
-#define ROOM_IS_RESERVED (UINT32_C(1) << 30)
-#define ROOM_IS_OVERDUE (UINT32_C(1) << 29) /* cleanup.h */
-#define ROOM_BYTES_MASK (ROOM_IS_OVERDUE - 1)
-
 /* Returns the room that the call's Task reserves for the response, and that its claim does. */
 static inline uint32_t tasks_queued_room(const struct maroon_outside *ask) {
-    return ask->room_bytes & ROOM_WHILE_CLAIMED ? 0 : ask->room_bytes & ROOM_BYTES_MASK;
+    return external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED)
+               ? 0
+               : external_get(ask, EXTERNAL_ROOM_BYTES);
 }
 static inline uint32_t tasks_claimed_room(const struct maroon_outside *ask) {
-    return ask->room_bytes & ROOM_IS_RESERVED ? ask->room_bytes & ROOM_BYTES_MASK : 0;
+    return external_get(ask, EXTERNAL_HAS_ROOM) ? external_get(ask, EXTERNAL_ROOM_BYTES) : 0;
 }
 
 /* Whether the state has room for one more claim, and for this one. */
@@ -57,11 +53,5 @@ bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside
 /* Whether the call's response may take this much beyond what is reserved for it. */
 bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *ask,
                          int64_t more_bytes);
-
-/* Within module_system: saves a call that was claimed, returned or answered, and reserves or releases
- * its room. */
-void tasks_claim_save(struct maroon_outside *ask);
-/* The call is about to be deleted. */
-void tasks_claim_release(const struct maroon_outside *ask);
 
 #endif

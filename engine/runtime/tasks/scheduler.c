@@ -362,8 +362,7 @@ int tasks_run_due(struct execution *execution) {
 }
 
 static void wind_down(void *user) {
-    tasks_wind_down(module_current->runtime, user);
-    tasks_store(module_current->runtime, user);
+    call_set_turn(module_current->runtime, user, tasks_wind_down(module_current->runtime, user));
 }
 
 int tasks_run_woken(struct execution *execution) {
@@ -385,7 +384,7 @@ int tasks_run_woken(struct execution *execution) {
         } else if (is_woken && (!is_changed || woken.at < changed.at)) {
             struct maroon_task task;
             (void)tasks_read(runtime, woken.id, &task);
-            if (task.stage == MAROON_STAGE_ENDED)
+            if (call_has_ended(&task))
                 tasks_transact(runtime, wind_down, &task);
             else
                 run_step(execution, woken.id, task.woken);

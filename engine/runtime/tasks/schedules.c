@@ -35,24 +35,16 @@ static uint64_t next_turn(const struct runtime *runtime, const struct maroon_sch
 
 static void begin(struct runtime *runtime, const struct method_entry *method,
                   struct maroon_schedule *schedule) {
-    uint64_t now_us = region(runtime)->logical_time_us;
     memset(schedule->every, 0, sizeof schedule->every);
     memcpy(schedule->every, method->schema->every, strlen(method->schema->every));
     schedule->later = schema_zone_hash(zone_of(runtime, schedule));
     uint64_t id = tasks_id(runtime);
     id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_SCHEDULE,
                         wire_method_key(schedule->service, schedule->method));
-    struct maroon_task task = {.id = id,
-                               .turn = next_turn(runtime, schedule),
-                               .begun_us = now_us,
-                               .changed_us = now_us,
-                               .service = schedule->service,
-                               .method = schedule->method,
-                               .stage = TASKS_SCHEDULE};
     if (schedule->task != 0)
-        (void)maroon_task_delete(schedule->task);
-    tasks_store(runtime, &task);
-    schedule->task = task.id;
+        call_delete(runtime, schedule->task);
+    schedule->task = id;
+    call_create_schedule(runtime, schedule, next_turn(runtime, schedule));
     maroon_schedule_save(schedule);
 }
 
@@ -70,7 +62,7 @@ static void fit(void *user) {
         runtime_generations_at(rows, i, &schedule);
         if (goes_on(runtime, &schedule))
             continue;
-        (void)maroon_task_delete(schedule.task);
+        call_delete(runtime, schedule.task);
         (void)maroon_schedule_delete(schedule.service, schedule.method);
     }
     for (uint32_t i = 0; i <= runtime->method_mask; i++) {
@@ -117,7 +109,7 @@ static uint64_t begin_run(struct runtime *runtime, const struct maroon_task *tas
     struct queue_ticket ticket;
     tasks_queue_look(runtime, method->schema, NULL, 0, &ticket);
     return tasks_queue_begin(runtime, &ticket, method->schema, method->application->code, NULL, 0,
-                             turn_make(TURN_WOKEN, tasks_queue(runtime)));
+                             call_turn_now(runtime));
 }
 
 static void run(void *user) {
@@ -128,7 +120,7 @@ static void run(void *user) {
     bool there = maroon_schedule_get(task->service, task->method, &schedule);
     assert(there);
     (void)there;
-    bool busy = tasks_read(runtime, schedule.running, &last) && last.stage != MAROON_STAGE_ENDED;
+    bool busy = tasks_read(runtime, schedule.running, &last) && !call_has_ended(&last);
     r->left_out = busy || r->full;
     if (r->left_out)
         schedule.missed++;
@@ -136,8 +128,7 @@ static void run(void *user) {
         schedule.running = begin_run(runtime, task);
     maroon_schedule_save(&schedule);
     task->changed_us = region(runtime)->logical_time_us;
-    task->turn = next_turn(runtime, &schedule); /* what was missed is one run */
-    tasks_store(runtime, task);
+    call_set_turn(runtime, task, next_turn(runtime, &schedule)); /* what was missed is one run */
 }
 
 void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task) {
@@ -182,7 +173,7 @@ uint32_t runtime_clock_methods(struct runtime *runtime, struct runtime_clock_met
         memcpy(method->zone, zone_of(runtime, &schedule)->name, sizeof method->zone);
         if (tasks_head(runtime)->paused == 0 && tasks_read(runtime, schedule.task, &task))
             method->next_us = turn_at(task.turn);
-        if (tasks_read(runtime, schedule.running, &task) && task.stage != MAROON_STAGE_ENDED)
+        if (tasks_read(runtime, schedule.running, &task) && !call_has_ended(&task))
             method->running = task.id;
     }
     qsort(ret_methods, count, sizeof *ret_methods, compare_next);

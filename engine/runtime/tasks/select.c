@@ -40,8 +40,8 @@ bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request 
                 const struct maroon_task *task) {
     uint64_t now_us = region(runtime)->logical_time_us;
     bool any = which->stage == MAROON_STAGE_UNKNOWN;
-    if (task->stage == TASKS_SCHEDULE || (!any && which->stage != task->stage) ||
-        (any && !which->ended && task->stage == MAROON_STAGE_ENDED) ||
+    if (call_state_of(task) == CALL_SCHEDULE || (!any && which->stage != task->stage) ||
+        (any && !which->ended && call_has_ended(task)) ||
         (which->older_us != 0 &&
          (task->changed_us > now_us || now_us - task->changed_us < which->older_us)))
         return false;

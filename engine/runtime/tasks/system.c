@@ -87,6 +87,10 @@ static_assert(sizeof(struct maroon_task) == 10 * sizeof(uint64_t) + 18 * sizeof(
 static uint64_t store_at(struct runtime *runtime, const struct maroon_task *task, uint64_t place) {
     const uint32_t key_bytes = sizeof task->id;
     uint64_t before;
+    if (transition_observer != NULL) {
+        const struct maroon_task stored = tasks_get(runtime, task->id); /* zeros if it is new */
+        transition_report(TRANSITION_OF_CALL, call_state_of(&stored), call_state_of(task));
+    }
     if (WATCH_ACTIVE(runtime->rows.change_ring))
         change_ring_add_durable_call(runtime->rows.change_ring);
     memcpy(&before, runtime_state_at(&runtime->state, place), sizeof before);

@@ -20,7 +20,7 @@
  * and may run in the same epoch. So does a call that ends a step without waiting, once it has
  * used up its turn.
  *
- * The functions that lower layers call are in runtime/upcalls.h.
+ * record.h has the states, and transitions.h changes them. The functions that lower layers call are in runtime/upcalls.h.
  *
  * Threads, determinism: as the runtime. All writes roll back with their transaction. The limits
  * are part of the cluster's level, because nodes with different limits would diverge. */
@@ -29,8 +29,7 @@
 
 #include "proto/parts.h"
 #include "runtime/internal.h"
-#include "runtime/tasks/scheduler.h"
-#include "runtime/tasks/tables.h"
+#include "runtime/tasks/transitions.h"
 #include "runtime/upcalls.h"
 
 #define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10)    /* saved memory of a waiting call in ABI 1 */
@@ -38,24 +37,6 @@
 #define TASKS_WATCHES_MAX 100                         /* watched rows per wait */
 #define TASKS_RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
 #define TASKS_MESSAGE_MAX_BYTES 1024                  /* of a failed call */
-#define TASKS_SCHEDULE 100 /* a pseudo-stage: the row represents a scheduled method */
-
-/* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
-#define TASKS_OPEN_CHILDREN_MASK UINT32_C(0x3ff) /* children.h */
-#define TASKS_TRACED (UINT64_C(1) << 13)         /* traces.h */
-#define TASKS_CHECKPOINTED (UINT64_C(1) << 14)   /* checkpoints.h */
-#define TASKS_RESTARTABLE (UINT64_C(1) << 15)    /* repair.h */
-#define TASKS_KEY_SHIFT 16                       /* keys.h */
-#define TASKS_KEY_MASK (UINT32_C(0xffff) << TASKS_KEY_SHIFT)
-#define TASKS_RELAYS (UINT64_C(1) << 32)       /* it has collected a child's stored reason */
-#define TASKS_ADOPTS (UINT64_C(1) << 33)       /* it may have orphans (orphans.h) */
-#define TASKS_UNRECONCILED (UINT64_C(1) << 34) /* restored.h */
-#define TASKS_RACES (UINT64_C(1) << 35)
-#define TASKS_FINISHED (UINT64_C(1) << 36)   /* it counts in tasks_head.finished_bytes */
-#define TASKS_KEY_STORED (UINT64_C(1) << 37) /* its key has moved to the key store */
-#define TASKS_RECONCILED_SHIFT 38
-#define TASKS_RECONCILED_MASK (UINT64_C(0x3ff) << TASKS_RECONCILED_SHIFT)
-#define TASKS_CALLER_SHIFT 48 /* the length of the encoded caller (callers.h) */
 
 struct task_watch {
     struct maroon_watch row; /* as it will be stored */
@@ -70,10 +51,10 @@ struct deferred_call {
     struct deferred_call *next;
     const struct schema_method *method;
     bool outside, undoes, child;
-    bool cleans;            /* a compensation that also runs on success */
-    bool continues;         /* it is the target of a checkpoint */
-    uint32_t outside_place; /* the method's index in schema.outside */
-    uint32_t place;         /* of an external or child call: the value that a wait returns */
+    bool cleans;       /* a compensation that also runs on success */
+    bool continues;    /* it is the target of a checkpoint */
+    uint32_t position; /* of the method, in schema.outside or schema.methods */
+    uint32_t place;    /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
     uint8_t
         bytes[]; /* if external, the service and method names with their NULs; then the request */
@@ -219,14 +200,9 @@ const struct schema *tasks_schema_of(const struct runtime *runtime, const struct
 /* Finds a method by the ids of its names. `schema` may be NULL. */
 const struct schema_method *tasks_method_in(const struct schema *schema, uint32_t service,
                                             uint32_t method);
-/* Counts a call that has not ended for another version. */
-void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* Precedes tasks_step. Returns false if the call's version must be loaded first, which takes until the
  * next epoch. */
 bool tasks_version_load(struct runtime *runtime, uint64_t id);
-/* Ends the call with `code`, after any compensations. The `saved_bytes` bytes of its result must
- * already be in its pieces. Within module_system. */
-void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* Runs `function` within module_system, as an internal transaction. Returns false if it was
  * rolled back. */
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user);
@@ -238,8 +214,6 @@ void tasks_transact_turn(struct runtime *runtime, void (*function)(void *user), 
 /* Call after each turn. If tasks_transact_turn has failed, this pauses the call so that the
  * others can continue. An operator can resume it, perhaps after an upgrade. */
 void tasks_set_aside(struct runtime *runtime, uint64_t id);
-/* If the call has ended, adds its result to the epoch's digest and reports it. */
-void tasks_tell(struct execution *execution, uint64_t id);
 
 /* Lets a running step use the space that is reserved for its call's end. */
 static inline void tasks_lend(struct runtime *runtime, const struct maroon_task *task) {
@@ -249,8 +223,6 @@ static inline void tasks_take_back(struct runtime *runtime, const struct maroon_
     runtime->state.budget_left_bytes -= task->reserved_bytes;
 }
 
-/* Sets the bytes of state that are reserved so that the call can end. */
-void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t bytes);
 /* Returns the cluster's id. Together with it, a call's id is globally unique. */
 uint64_t tasks_cluster(const struct runtime *runtime);
 
@@ -261,6 +233,18 @@ void tasks_store_unstarted(struct runtime *runtime, struct task_step *step);
  * caller. Within module_enter or module_system. */
 uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code,
                      const void *request, uint32_t request_bytes, uint64_t turn);
+
+/* Within module_system: stores what a client's call keeps beside its row. */
+void tasks_step_accept(struct runtime *runtime, struct task_step *step);
+
+/* ---- endings.c ---- */
+
+/* Within the transaction of a call's last step, which has succeeded. Returns OK, or why it must roll back. */
+enum mrn_code tasks_succeed(struct mrn_context *context);
+/* Fails the call whose turn it is, with the context's message. Its step has been rolled back. */
+void tasks_fail(struct runtime *runtime, enum mrn_code code);
+/* If the call has ended, adds its result to the epoch's digest and reports it. */
+void tasks_report_end(struct execution *execution, uint64_t id);
 
 /* ---- inline_steps.c ---- */
 
@@ -357,17 +341,12 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
 void tasks_external_notified(const struct maroon_task *task, uint32_t place);
 void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
                           const struct deferred_call *deferred, uint64_t text);
-void tasks_external_delete(const struct maroon_outside *ask);
 /* Returns the bytes of state to reserve for outstanding responses. */
 uint32_t tasks_externals_room(const struct maroon_task *task);
 
-enum task_end {
-    TASK_SUCCEEDS, /* pending calls are still made; their responses are dropped */
-    TASK_FAILS,    /* all are deleted */
-    TASK_UNDOES    /* claimed calls are awaited, because they may have taken effect */
-};
-/* Deletes the external calls that are no longer needed, and sets task->asks to the number left. */
-void tasks_externals_end(struct maroon_task *task, enum task_end how);
+/* The method has ended with `code`. Deletes the external calls that are no longer needed, and sets task->asks to
+ * the number left. */
+void tasks_externals_end(struct maroon_task *task, uint32_t code);
 /* Whether external calls await deletion; anywhere. */
 bool tasks_externals_discarded(const struct runtime *runtime);
 /* Deletes an epoch's share of them, in transactions of its own. */
@@ -390,13 +369,9 @@ uint64_t tasks_held_count(const struct runtime *runtime);
 bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *ask);
 /* Fills the fields of `response` that concern holds and doubt, at every level. */
 void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *response);
-/* The call is about to be answered or deleted; at every level. */
-void tasks_hold_forget(const struct maroon_outside *ask);
 
 /* The following functions require that tasks_is_legacy is false. */
 
-/* Takes the call from its gateway, and saves it as held. */
-void tasks_hold(struct maroon_outside *ask, const char *message);
 /* Releases the holds of a durable call's external calls; those that await reconciliation only if the
  * operator has `named` the call. False: it has none. */
 bool tasks_holds_release(uint64_t task, bool named);
@@ -419,15 +394,6 @@ bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t
 void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
                         char ret_key[65]);
 
-/* Whether the method has no side effects. */
-bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
-
-/* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */
-void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution);
-
-/* Deletes an external call of a call that has failed or ended. Compensations start after the last. */
-void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask);
-
 /* Returns the next service time at which an external call becomes claimable, or has been
  * unclaimed for too long. UINT64_MAX: never. */
 uint64_t tasks_externals_free_us(const struct runtime *runtime);
@@ -436,6 +402,17 @@ uint64_t tasks_externals_free_us(const struct runtime *runtime);
 bool tasks_untaken(const struct runtime *runtime, uint64_t service, char ret_name[200]);
 /* Writes the name of the first such service. Returns false if there is none. */
 bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]);
+
+/* ---- answers.c: within module_system ---- */
+
+/* Whether the method has no side effects. */
+bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
+
+/* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */
+void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution);
+
+/* Deletes an external call of a call that has failed or ended. Compensations start after the last. */
+void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask);
 
 /* ---- list.c ---- */
 
@@ -466,25 +443,16 @@ void tasks_selector_check(const struct runtime *runtime, const char *selector,
 
 /* ---- change.c ---- */
 
-/* A pseudo result code: the call restarts in the active version. */
-#define TASKS_MOVED UINT32_MAX
-
-/* Sets the call's next turn. For a paused call, it takes effect on resumption. */
-void tasks_turn(struct maroon_task *task, uint64_t turn);
-/* Resumes a paused call. */
-void tasks_resume(struct runtime *runtime, struct maroon_task *task);
 /* Whether the call has been woken, but has not run yet. */
 bool tasks_woken(const struct maroon_task *task);
 /* Whether the call is running its compensations or cleanups, even if it is paused. */
 bool tasks_is_compensating(const struct maroon_task *task);
-/* Completes the call's wait with `woken`. A paused call runs only after it is resumed. */
-void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken);
 
 /* A watched row of a paused call has changed. */
 void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32_t place);
 
 /* Cancels a child of a failed call. False: it is ending already. */
-bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task);
+bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 
 /* ---- validation ---- */
 

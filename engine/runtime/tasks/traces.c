@@ -42,7 +42,7 @@ uint32_t tasks_trace_bytes(const struct runtime *runtime, const struct maroon_ta
 uint32_t tasks_trace_external_bytes(const struct runtime *runtime,
                                     const struct maroon_outside *ask) {
     struct wire_trace_context context;
-    return ask->method & TASKS_ASK_TRACED
+    return external_label(ask).is_traced
                ? read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context)
                : 0;
 }
@@ -58,7 +58,7 @@ static bool load(const struct runtime *runtime, const struct maroon_task *task,
 
 void tasks_trace_adopt(struct runtime *runtime, struct maroon_task *task) {
     store(task->id, &runtime->context.trace);
-    task->children |= TASKS_TRACED;
+    call_set(task, CALL_IS_TRACED, true);
     runtime->context.trace.parent = task->id;
 }
 
@@ -67,14 +67,13 @@ void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task) {
     if (++trace.hops > TRACE_HOPS_MAX)
         return;
     store(task->id, &trace);
-    task->children |= TASKS_TRACED;
+    call_set(task, CALL_IS_TRACED, true);
 }
 
-void tasks_trace_external(const struct runtime *runtime, struct maroon_outside *ask) {
+void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *ask) {
     const struct wire_trace_context context = {runtime->context.trace.request,
                                                runtime->context.trace.state};
     pieces_write(ask->id, PIECE_ASK_TRACE, 0, &context, wire_trace_context_bytes(&context));
-    ask->method |= TASKS_ASK_TRACED;
 }
 
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task) {
@@ -100,7 +99,7 @@ void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside
     struct maroon_task task;
     struct runtime_trace trace;
     struct wire_trace_context context;
-    if (ask->method & TASKS_ASK_TRACED)
+    if (external_label(ask).is_traced)
         (void)read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context);
     else if (ask->undoes && tasks_read(runtime, ask->task, &task) && load(runtime, &task, &trace))
         context = (struct wire_trace_context){trace.request, trace.state};
@@ -143,11 +142,11 @@ void tasks_trace_end_turn(struct runtime *runtime) {
     struct runtime_trace trace = {0};
     char name[200];
     runtime->context.traced = false;
-    if (runtime->on_span == NULL || before->stage == MAROON_STAGE_ENDED ||
+    if (runtime->on_span == NULL || call_has_ended(before) ||
         !tasks_read(runtime, before->id, &task))
         return;
-    const bool stays = load(runtime, &task, &trace), ended = task.stage == MAROON_STAGE_ENDED;
-    const bool paused = task.stage == MAROON_STAGE_PAUSED;
+    const bool stays = load(runtime, &task, &trace), ended = call_has_ended(&task);
+    const bool paused = call_is_paused(&task);
     tasks_method_name(runtime, task.code, task.service, task.method, name);
     if (before->stage == MAROON_STAGE_WAITING && !turn_is_parked(task.turn))
         report(runtime, &task,

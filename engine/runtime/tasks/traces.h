@@ -17,7 +17,7 @@
 #define TRACE_HOPS_MAX 16
 
 static inline bool tasks_is_traced(const struct maroon_task *task) {
-    return (task->children & TASKS_TRACED) != 0;
+    return call_get(task, CALL_IS_TRACED);
 }
 
 /* ---- within module_system or module_enter ---- */
@@ -26,7 +26,7 @@ static inline bool tasks_is_traced(const struct maroon_task *task) {
  * transaction becomes, for a call that is started, and for an external call. */
 void tasks_trace_adopt(struct runtime *runtime, struct maroon_task *task);
 void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task);
-void tasks_trace_external(const struct runtime *runtime, struct maroon_outside *ask);
+void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *ask);
 
 /* Counts a checkpoint of the running call, whose context must be traced. */
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task);

@@ -132,7 +132,7 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     uint64_t turn =
         turn_make(TURN_TIME, context->logical_time_us + (delay_us < most_us ? delay_us : most_us));
     if (delay_us == 0)
-        turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
+        turn = call_turn_now(runtime);
     uint32_t code = application->code;
     (void)module_enter(tasks_application(runtime));
     struct queue_ticket ticket;

@@ -1,0 +1,383 @@
+/* Applies the outcome of an external call, as a gateway, an operator or a replay reports it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "runtime/choice.h"
+#include "runtime/exec/module.h"
+#include "runtime/exec/report.h"
+#include "runtime/tasks/actions.h"
+#include "runtime/tasks/checkpoints.h"
+#include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/observe.h"
+#include "runtime/tasks/offers.h"
+#include "runtime/tasks/orphans.h"
+#include "runtime/tasks/room.h"
+#include "schema/external_routes.h"
+
+#define RETRY_AFTER_MAX_US (86400 * UINT64_C(1000000))
+
+static struct runtime *runtime_here(void) {
+    return module_current->context->runtime;
+}
+
+/* ---- a gateway answers ---- */
+
+struct answer {
+    uint32_t code;
+    const uint8_t *bytes; /* protobuf's, or a message */
+    uint32_t length_bytes;
+};
+
+static struct answer answer_of(enum mrn_code code, const char *message) {
+    return (struct answer){(uint32_t)code, (const uint8_t *)message, (uint32_t)strlen(message)};
+}
+
+/* In the schema by which the method was compiled; NULL: it is gone. */
+static const struct schema_method *outside_method(const struct maroon_task *task,
+                                                  const struct maroon_outside *ask) {
+    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
+    if (schema == NULL)
+        return NULL;
+    uint32_t place = external_label(ask).position;
+    return place < schema->outside_count ? &schema->outside[place] : NULL;
+}
+
+/* A GET is a read, whatever its idempotency_level. */
+bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask) {
+    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
+    if (schema == NULL)
+        return false;
+    uint32_t place = external_label(ask).position;
+    return place < schema->outside_count &&
+           (schema->outside[place].reads ||
+            schema_external_route(schema, place) == SCHEMA_ROUTE_GET);
+}
+
+/* To read an answer and to write it anew. */
+static bool has_memory(const struct mrn_context *context, const struct schema_message *response) {
+    uint64_t left_bytes = context->arena_bytes - context->arena_used_bytes;
+    return left_bytes >= 7 * (uint64_t)response->bytes + 4096;
+}
+
+/* Replaces the response with its canonical bytes. Returns false if it does not fit the struct of the
+ * method's version: ret_error then names the field, or is empty if memory is short. */
+static bool fit(const struct schema_method *method, struct answer *answer,
+                char ret_error[SCHEMA_ERROR_BYTES]) {
+    struct mrn_context *context = module_current->context;
+    ret_error[0] = '\0';
+    if (!has_memory(context, method->response))
+        return false;
+    void *response = mrn_alloc(context, method->response->bytes);
+    if (response == NULL)
+        module_stop_memory();
+    memset(response, 0, method->response->bytes);
+    if (!schema_decode_spans(method->response, answer->bytes, answer->length_bytes, response,
+                             &module_scratch_memory, ret_error))
+        return false;
+    answer->bytes = method->response->spans
+                        ? module_encode_spans(method->response, response, &module_scratch_memory,
+                                              &answer->length_bytes)
+                        : module_encode(method->response, response, &answer->length_bytes);
+    return true;
+}
+
+__attribute__((format(printf, 3, 4))) static void
+hold_for(struct maroon_outside *ask, enum reason reason, const char *format, ...) {
+    char stored[REASON_STORED_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)reason_store(stored, reason, format, arguments);
+    va_end(arguments);
+    external_hold(ask, stored);
+}
+
+/* The service did the work, so an error would make the method compensate wrongly. */
+static void hold_misfit(struct maroon_outside *ask, struct answer answer, const char *error) {
+    if (error[0] != '\0')
+        hold_for(ask, REASON_EXTERNAL_MISFIT, "%" PRIu32 "|%s", answer.length_bytes, error);
+    else
+        hold_for(ask, REASON_EXTERNAL_MEMORY, "%" PRIu64, module_current->context->arena_bytes);
+}
+
+/* A read did no work, so its method gets an error. Below level 8 every method does. */
+static struct answer misfit_error(const struct schema_method *method, struct answer answer,
+                                  const char *error, char ret_text[REASON_STORED_BYTES]) {
+    if (error[0] == '\0')
+        return answer_of(MRN_CODE_RESOURCE_EXHAUSTED,
+                         "the answer takes too much memory: raise max-transaction-bytes");
+    snprintf(ret_text, REASON_STORED_BYTES,
+             "the answer of %.200s/%.100s has %u bytes and does not fit: %.500s", method->service,
+             method->name, answer.length_bytes, error);
+    return answer_of(MRN_CODE_RESOURCE_EXHAUSTED, ret_text);
+}
+
+/* The method takes it when it goes on. */
+static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
+                        struct answer answer) {
+    struct runtime *runtime = runtime_here();
+    const struct schema_method *method = outside_method(task, ask);
+    char error[SCHEMA_ERROR_BYTES], text[REASON_STORED_BYTES];
+    bool fits = answer.code != MRN_CODE_OK || method == NULL || fit(method, &answer, error);
+    if (!fits && !tasks_is_legacy(runtime) && !tasks_external_reads(task, ask)) {
+        hold_misfit(ask, answer, error);
+        return;
+    }
+    if (!fits)
+        answer = misfit_error(method, answer, error, text);
+    const uint32_t room_bytes = tasks_queued_room(ask);
+    tasks_reserve(runtime, task,
+                  task->reserved_bytes > room_bytes ? task->reserved_bytes - room_bytes : 0);
+    external_answer(ask, answer.code, answer.bytes, answer.length_bytes,
+                    !tasks_has_large_calls(runtime));
+    if (tasks_waits_for(task->waits_for, ask->place) && !tasks_woken(task))
+        call_wake(runtime, task, ask->place);
+    else
+        tasks_store(runtime_here(), task);
+}
+
+void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask) {
+    struct runtime *runtime = runtime_here();
+    external_delete(ask);
+    if (!call_has_ended(task) && --task->asks == 0 && task->result != MRN_CODE_OK) {
+        call_wake(runtime, task, 0);
+        return;
+    }
+    if (call_has_ended(task)) {
+        if (task->turn != TURN_NEVER || !runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
+            return;
+        call_set_turn(runtime, task, tasks_wind_down(runtime, task));
+    } else {
+        tasks_store(runtime, task);
+    }
+}
+
+/* A checkpoint has given up the call, and the method keeps running. */
+static void settle_detached(struct maroon_task *task, const struct maroon_outside *ask) {
+    external_delete(ask);
+    task->asks--;
+    tasks_store(runtime_here(), task);
+}
+
+static void settle(struct maroon_outside *ask, struct answer answer) {
+    struct maroon_task task;
+    tasks_observe_response(runtime_here(), ask, answer.code, answer.bytes, answer.length_bytes);
+    tasks_parts_drop(ask);
+    bool there = maroon_task_get(ask->task, &task), ended = !there || call_has_ended(&task);
+    const bool detached = ask->place == TASKS_PLACE_DETACHED && external_label(ask).is_pinned;
+    if (ended || detached || ask->undoes ||
+        tasks_is_compensating(&task)) /* no method receives this result */
+        report_external(runtime_here(), there ? &task : NULL, ask, answer.code, answer.bytes,
+                        answer.length_bytes);
+    if (!there)
+        external_delete(ask); /* the method did not wait for it */
+    else if (ask->undoes)
+        tasks_compensation_answered(runtime_here(), &task, ask, answer.code,
+                                    (const char *)answer.bytes, answer.length_bytes);
+    else if (ended || tasks_is_compensating(&task))
+        tasks_external_settled(&task, ask);
+    else if (detached)
+        settle_detached(&task, ask);
+    else
+        keep_answer(&task, ask, answer);
+}
+
+static void keep_message(struct maroon_outside *ask, const char *message) {
+    (void)tasks_copy_message(ask->message, sizeof ask->message, message, strlen(message));
+}
+
+/* When the next gateway may claim it. Below level 8, requests have no retry_after_us. */
+static uint64_t due_us(const struct maroon_answer_request *request, uint64_t default_pause_us) {
+    uint64_t pause_us = request->retry_after_us != 0 ? request->retry_after_us : default_pause_us;
+    return tasks_service_us(runtime_here()) +
+           (pause_us < RETRY_AFTER_MAX_US ? pause_us : RETRY_AFTER_MAX_US);
+}
+
+/* It is as if that gateway had never had it. */
+static void leave(struct maroon_outside *ask, const struct maroon_answer_request *request) {
+    struct maroon_task task;
+    if (ask->gateway != request->gateway || ask->gateway == 0)
+        return;
+    ask->gateway = 0;
+    ask->taken--;
+    if (!tasks_is_legacy(runtime_here())) {
+        tasks_claim_ended(ask, request->attempts, false);
+        if (request->message[0] != '\0')
+            keep_message(ask, request->message);
+        tasks_note_missing_worker(runtime_here(), ask);
+    }
+    tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
+    if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
+        task.result != MRN_CODE_OK && (tasks_is_compensating(&task) || call_has_ended(&task)))
+        tasks_external_settled(&task, ask);
+    else if (tasks_drops_overdue(ask))
+        settle(ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));
+    else
+        external_schedule(ask, due_us(request, 0));
+}
+
+/* It may have been done: the same is tried again, with the same key. */
+static void give_back(struct maroon_outside *ask, const struct maroon_answer_request *request) {
+    bool legacy = tasks_is_legacy(runtime_here());
+    if (ask->gateway != request->gateway || (ask->gateway == 0 && !legacy))
+        return; /* another one has it, or none does */
+    tasks_parts_drop(ask);
+    const uint64_t retry_us = due_us(request, tasks_pause_us(ask->unknown++));
+    keep_message(ask, request->message);
+    if (!legacy)
+        tasks_claim_ended(ask, request->attempts, true);
+    if (!legacy && tasks_has_hold_message(ask)) {
+        external_hold(ask, ask->message);
+        return;
+    }
+    external_schedule(ask, retry_us);
+    tasks_observe_external(runtime_here(),
+                           tasks_has_hold_message(ask) ? RUNTIME_EVENT_EXTERNAL_HELD
+                                                       : RUNTIME_EVENT_EXTERNAL_UNKNOWN,
+                           ask);
+}
+
+/* The operator sees it: something may have been done that nobody undoes. */
+static void count_late(uint64_t id) {
+    struct maroon_task task;
+    if (!maroon_task_get(id, &task) || call_state_of(&task) == CALL_SCHEDULE)
+        return;
+    task.late += task.late < UINT32_MAX;
+    tasks_store(runtime_here(), &task);
+}
+
+static bool is_sole_claim(const struct maroon_outside *ask,
+                          const struct maroon_answer_request *request) {
+    if (ask->gateway != request->gateway)
+        return false;
+    return tasks_is_legacy(runtime_here())
+               ? ask->taken == 1
+               : ask->gateway != 0 && !tasks_in_doubt(runtime_here(), ask);
+}
+
+static bool is_valid_part(const struct maroon_answer_request *request) {
+    return request->outcome == MAROON_OUTCOME_ANSWERED && request->code == MRN_CODE_OK &&
+           request->total_bytes <= PARTS_MESSAGE_BYTES && request->response_bytes > 0 &&
+           (uint64_t)request->offset_bytes + request->response_bytes <= request->total_bytes;
+}
+
+/* If no method will read the response, its first part settles the call. */
+static void take_part(struct maroon_outside *ask, const struct maroon_answer_request *request,
+                      struct maroon_answer_response *response) {
+    struct maroon_task task;
+    if (ask->undoes || !maroon_task_get(ask->task, &task) || call_has_ended(&task) ||
+        tasks_is_compensating(&task)) {
+        settle(ask, answer_of(MRN_CODE_OK, ""));
+        return;
+    }
+    if (ask->gateway != request->gateway) { /* the call is made again under the current claim */
+        response->late = true;
+        return;
+    }
+    const uint8_t *whole = tasks_parts_add(ask, request, response);
+    if (whole != NULL)
+        settle(ask, (struct answer){MRN_CODE_OK, whole, request->total_bytes});
+}
+
+enum mrn_code tasks_answer(const struct maroon_answer_request *request,
+                           struct maroon_answer_response *response) {
+    struct maroon_outside ask;
+    if (request->code >= MRN_CODE_COUNT || request->outcome > MAROON_OUTCOME_LEFT ||
+        (request->outcome == MAROON_OUTCOME_NOT_DONE && request->code == MRN_CODE_OK))
+        return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
+                        "the outcome or its code is none");
+    if (request->total_bytes != 0 && !is_valid_part(request))
+        return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
+                        "the part does not belong to a successful response of at most 1 MiB");
+    if (!maroon_outside_get(request->ask, &ask) || !external_is_open(&ask)) {
+        response->late = request->outcome != MAROON_OUTCOME_LEFT && !request->again;
+        runtime_here()->counters.late_answers += response->late;
+        if (response->late && request->outcome == MAROON_OUTCOME_ANSWERED)
+            count_late(request->task);
+        return MRN_CODE_OK;
+    }
+    tasks_offer_update(request, ask.service);
+    /* That it was not done is known only if nobody else can have done it. */
+    bool known = request->outcome == MAROON_OUTCOME_ANSWERED ||
+                 (request->outcome == MAROON_OUTCOME_NOT_DONE && is_sole_claim(&ask, request));
+    if (known && ask.undoes && request->outcome == MAROON_OUTCOME_NOT_DONE &&
+        request->code == MRN_CODE_UNAVAILABLE)
+        tasks_compensation_unsent(ask.task);
+    if (request->outcome == MAROON_OUTCOME_LEFT)
+        leave(&ask, request);
+    else if (!known)
+        give_back(&ask, request);
+    else if (request->total_bytes != 0)
+        take_part(&ask, request, response);
+    else if (request->code == MRN_CODE_OK)
+        settle(&ask, (struct answer){MRN_CODE_OK, request->response, request->response_bytes});
+    else
+        settle(&ask, answer_of((enum mrn_code)request->code, request->message));
+    return MRN_CODE_OK;
+}
+
+/* ---- an operator answers ---- */
+
+static void find_open(uint64_t task, const char *key, struct maroon_outside *ret_ask) {
+    struct maroon_outside_scan scan = maroon_outside_by_task(task);
+    char has[sizeof(((struct maroon_ask *)0)->key)];
+    while (maroon_outside_next(&scan, ret_ask)) {
+        tasks_external_key(runtime_here(), ret_ask, has);
+        if (external_is_open(ret_ask) && strcmp(has, key) == 0)
+            return;
+    }
+    module_stop_reason(REASON_RESOLVE_NO_KEY, NULL, "%" PRIu64 "|%s", task, key);
+}
+
+/* A call that has ended reads no response, and its version may be pruned. */
+static void check_response(const struct maroon_outside *ask, struct answer answer) {
+    struct maroon_task task;
+    char error[SCHEMA_ERROR_BYTES];
+    if (!maroon_task_get(ask->task, &task) || call_has_ended(&task))
+        return;
+    struct mrn_context *context = module_current->context;
+    const struct schema_method *method = outside_method(&task, ask);
+    uint64_t used_bytes = context->arena_used_bytes;
+    if (method == NULL || fit(method, &answer, error)) {
+        runtime_arena_release(context, used_bytes); /* keep_answer needs it again */
+        return;
+    }
+    if (error[0] == '\0')
+        module_stop_memory();
+    module_stop_reason(REASON_RESOLVE_MISFIT, NULL, "%s", error);
+}
+
+void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution) {
+    struct maroon_outside ask;
+    struct answer answer = {MRN_CODE_OK, resolution->response, resolution->response_bytes};
+    if (resolution->code >= MRN_CODE_COUNT)
+        module_stop_reason(REASON_RESOLVE_CODE, NULL, "%" PRIu32, resolution->code);
+    find_open(task, resolution->key, &ask);
+    if (ask.gateway != 0 && ask.free_us > tasks_service_us(runtime_here()))
+        module_stop_reason(REASON_RESOLVE_IN_FLIGHT, NULL, "%" PRIu64, task);
+    if (resolution->code == MRN_CODE_OK)
+        check_response(&ask, answer);
+    else
+        answer = answer_of((enum mrn_code)resolution->code, resolution->message);
+    settle(&ask, answer);
+}
+
+/* ---- a replay answers ---- */
+
+struct recorded {
+    uint64_t id;
+    struct answer answer;
+};
+
+static void settle_recorded(void *user) {
+    const struct recorded *recorded = user;
+    struct maroon_outside ask;
+    if (maroon_outside_get(recorded->id, &ask) && external_is_open(&ask))
+        settle(&ask, recorded->answer);
+}
+
+void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,
+                            uint32_t length_bytes) {
+    runtime_scratch_release(&runtime->context, 0);
+    (void)tasks_try(runtime, settle_recorded, &(struct recorded){id, {code, bytes, length_bytes}});
+}

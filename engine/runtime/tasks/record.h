@@ -1,0 +1,249 @@
+/* record: the packed fields of the rows Task, Outside and OnFailure, and the states that they encode.
+ *
+ * Released levels have frozen the layout of these rows, so later levels share their words. Only this file
+ * knows how, and only transitions.c changes a state; tests/style/check.py enforces both.
+ * docs/internals/durable-calls.md specifies the states.
+ *
+ * The functions work on a copy of a row, which the caller stores. Threads: any. */
+#ifndef MAROON_RUNTIME_TASKS_RECORD_H
+#define MAROON_RUNTIME_TASKS_RECORD_H
+
+#include <assert.h>
+
+#include "runtime/tasks/scheduler.h"
+#include "runtime/tasks/tables.h"
+
+/* A word is a list of FIELD(name, lowest bit, width). Each name becomes an enum constant that holds both
+ * numbers. Masks are disjoint exactly if their sum equals their union. */
+#define RECORD_NAME(name, shift, width) name = (width) << 8 | (shift),
+#define RECORD_MASK(field) (((UINT64_C(1) << ((field) >> 8)) - 1) << ((field)&63))
+#define RECORD_SUM(name, shift, width) +RECORD_MASK(name) /* NOLINT(bugprone-macro-parentheses) */
+#define RECORD_UNION(name, shift, width) | RECORD_MASK(name)
+#define RECORD_WORD(tag, FIELDS)      \
+    enum tag { FIELDS(RECORD_NAME) }; \
+    static_assert((0 FIELDS(RECORD_SUM)) == (0 FIELDS(RECORD_UNION)), "no fields overlap")
+
+static inline uint32_t record_get(uint64_t word, uint32_t field) {
+    return (uint32_t)((word & RECORD_MASK(field)) >> (field & 63));
+}
+
+static inline uint64_t record_put(uint64_t word, uint32_t field, uint64_t value) {
+    assert(value >> (field >> 8) == 0);
+    return (word & ~RECORD_MASK(field)) | value << (field & 63);
+}
+
+/* ---- Task ---- */
+
+#define CALL_FIELDS(FIELD)                                                                   \
+    FIELD(CALL_OPEN_CHILDREN, 0, 10)    /* whose outcome it can still collect */             \
+    FIELD(CALL_IS_TRACED, 13, 1)        /* traces.h */                                       \
+    FIELD(CALL_IS_CHECKPOINTED, 14, 1)  /* checkpoints.h */                                  \
+    FIELD(CALL_IS_RESTARTABLE, 15, 1)   /* repair.h */                                       \
+    FIELD(CALL_KEY_COUNTER, 16, 16)     /* keys.h */                                         \
+    FIELD(CALL_RELAYS_REASON, 32, 1)    /* it has collected a child's stored reason */       \
+    FIELD(CALL_MAY_HAVE_ORPHANS, 33, 1) /* orphans.h */                                      \
+    FIELD(CALL_IS_UNRECONCILED, 34, 1)  /* restored.h */                                     \
+    FIELD(CALL_HAS_RACED, 35, 1)        /* restored.h */                                     \
+    FIELD(CALL_IS_COUNTED, 36, 1)       /* in tasks_head.finished_bytes */                   \
+    FIELD(CALL_KEY_IS_STORED, 37, 1)    /* its idempotency key has moved to the key store */ \
+    FIELD(CALL_RECONCILED_MARK, 38, 10) /* restored.h */                                     \
+    FIELD(CALL_CALLER_BYTES, 48, 16)    /* callers.h */
+RECORD_WORD(call_field, CALL_FIELDS);
+
+static inline uint32_t call_get(const struct maroon_task *task, enum call_field field) {
+    return record_get(task->children, field);
+}
+
+static inline void call_set(struct maroon_task *task, enum call_field field, uint32_t value) {
+    task->children = record_put(task->children, field, value);
+}
+
+/* Values that stand for a state. */
+#define RECORD_STAGE_SCHEDULE 100
+#define RECORD_TURN_BLOCKED (TURN_NEVER - 1)
+#define RECORD_WOKEN_CANCELED_BY_CODE 0xfffffffeU
+
+/* A pseudo result code: after its compensations, the call restarts in the active version. */
+#define TASKS_MOVED UINT32_MAX
+
+enum call_state {
+    CALL_ABSENT,
+    CALL_SCHEDULE,     /* not a call: the row holds the next turn of a scheduled method */
+    CALL_QUEUED,       /* it is in the line of a queue */
+    CALL_WAITING,      /* for a time, a row, a child or a response */
+    CALL_READY,        /* its next step is due */
+    CALL_PARKED,       /* that step has no room */
+    CALL_BLOCKED,      /* a bug has paused it, and perhaps an operator too */
+    CALL_PAUSED,       /* only an operator has */
+    CALL_CANCELED,     /* it fails in its next turn */
+    CALL_COMPENSATING, /* its result waits for writes, descendants, compensations or cleanups */
+    CALL_SETTLING,     /* it has ended, but a parent, an orphan or a request still needs the row */
+    CALL_ENDED,        /* only its result remains */
+    CALL_STATE_COUNT
+};
+
+static inline enum call_state call_state_of(const struct maroon_task *task) {
+    if (task->stage == MAROON_STAGE_UNKNOWN)
+        return CALL_ABSENT;
+    if (task->stage == RECORD_STAGE_SCHEDULE)
+        return CALL_SCHEDULE;
+    if (task->stage == MAROON_STAGE_PAUSED)
+        return task->turn == RECORD_TURN_BLOCKED ? CALL_BLOCKED : CALL_PAUSED;
+    if (task->stage == MAROON_STAGE_UNDOING)
+        return CALL_COMPENSATING;
+    if (task->stage == MAROON_STAGE_ENDED)
+        return turn_kind(task->turn) == TURN_FORGET && task->turn != TURN_NEVER ? CALL_ENDED
+                                                                                : CALL_SETTLING;
+
+    if (task->result != MRN_CODE_OK)
+        return CALL_CANCELED;
+    if (turn_kind(task->turn) == TURN_WOKEN)
+        return turn_is_parked(task->turn) ? CALL_PARKED : CALL_READY;
+    return task->steps == 0 && task->turn == TURN_NEVER ? CALL_QUEUED : CALL_WAITING;
+}
+
+/* CALL_SETTLING or CALL_ENDED. */
+static inline bool call_has_ended(const struct maroon_task *task) {
+    return task->stage == MAROON_STAGE_ENDED;
+}
+
+/* CALL_BLOCKED or CALL_PAUSED. */
+static inline bool call_is_paused(const struct maroon_task *task) {
+    return task->stage == MAROON_STAGE_PAUSED;
+}
+
+static inline bool call_is_canceled_by_code(const struct maroon_task *task) {
+    return task->woken == RECORD_WOKEN_CANCELED_BY_CODE;
+}
+
+/* ---- Outside ---- */
+
+#define EXTERNAL_FIELDS(FIELD)                                                          \
+    FIELD(EXTERNAL_ROOM_BYTES, 0, 24)            /* to reserve for its response */      \
+    FIELD(EXTERNAL_IS_OVERDUE, 29, 1)            /* cleanup.h */                        \
+    FIELD(EXTERNAL_HAS_ROOM, 30, 1)              /* its claim has reserved that room */ \
+    FIELD(EXTERNAL_RESERVES_WHEN_CLAIMED, 31, 1) /* otherwise its call does, as below level 9 */
+RECORD_WORD(external_field, EXTERNAL_FIELDS);
+
+static inline uint32_t external_get(const struct maroon_outside *ask, enum external_field field) {
+    return record_get(ask->room_bytes, field);
+}
+
+static inline void external_set(struct maroon_outside *ask, enum external_field field,
+                                uint32_t value) {
+    ask->room_bytes = (uint32_t)record_put(ask->room_bytes, field, value);
+}
+
+/* The values of Outside.answered. */
+enum { RECORD_OPEN, RECORD_ANSWERED, RECORD_REPORTED, RECORD_DISCARDED };
+
+enum external_state {
+    EXTERNAL_ABSENT,
+    EXTERNAL_PENDING,   /* a gateway may claim it from free_us on */
+    EXTERNAL_CLAIMED,   /* a gateway has its lease, which expires at free_us */
+    EXTERNAL_HELD,      /* it waits for an operator; below level 8, see tasks_is_held */
+    EXTERNAL_ANSWERED,  /* it has an outcome */
+    EXTERNAL_REPORTED,  /* and that has ended a wait */
+    EXTERNAL_DISCARDED, /* a later epoch deletes it */
+    EXTERNAL_STATE_COUNT
+};
+
+static inline enum external_state external_state_of(const struct maroon_outside *ask) {
+    switch (ask->answered) {
+    case RECORD_OPEN: break;
+    case RECORD_ANSWERED: return EXTERNAL_ANSWERED;
+    case RECORD_REPORTED: return EXTERNAL_REPORTED;
+    default: return EXTERNAL_DISCARDED; /* `answered` is a plain number */
+    }
+    if (ask->free_us == UINT64_MAX)
+        return EXTERNAL_HELD;
+    return ask->gateway != 0 ? EXTERNAL_CLAIMED : EXTERNAL_PENDING;
+}
+
+/* Pending, claimed or held. */
+static inline bool external_is_open(const struct maroon_outside *ask) {
+    return ask->answered == RECORD_OPEN;
+}
+
+/* Outside.code has the mark of the last lease (offers.h) until it gets the outcome's code. */
+static inline uint32_t external_lease_mark(const struct maroon_outside *ask) {
+    return external_is_open(ask) ? ask->code : 0;
+}
+
+static inline uint32_t external_code(const struct maroon_outside *ask) {
+    return external_is_open(ask) ? MRN_CODE_OK : ask->code;
+}
+
+/* ---- OnFailure ---- */
+
+#define COMPENSATION_FIELDS(FIELD)                                                                \
+    FIELD(COMPENSATION_UNSENT_ATTEMPTS, 0, 32) /* which reached no service, and kept their key */ \
+    FIELD(COMPENSATION_IS_CLEANUP, 63, 1)      /* cleanup.h */
+RECORD_WORD(compensation_field, COMPENSATION_FIELDS);
+
+static inline uint32_t compensation_get(const struct maroon_on_failure *undo,
+                                        enum compensation_field field) {
+    return record_get(undo->later, field);
+}
+
+static inline void compensation_set(struct maroon_on_failure *undo, enum compensation_field field,
+                                    uint32_t value) {
+    undo->later = record_put(undo->later, field, value);
+}
+
+/* ---- the label of an external request, in Outside and in OnFailure ---- */
+
+struct request_label {
+    uint64_t text;         /* the owner of its pieces */
+    uint32_t position;     /* of its method, in schema.outside */
+    uint32_t key_counter;  /* keys.h */
+    bool is_keyed_by_name; /* keys.h */
+    bool is_pinned;        /* checkpoints.h */
+    bool is_traced;        /* traces.h; not for compensations */
+};
+
+#define LABEL_FIELDS(FIELD)              \
+    FIELD(LABEL_POSITION, 0, 13)         \
+    FIELD(LABEL_IS_TRACED, 13, 1)        \
+    FIELD(LABEL_IS_KEYED_BY_NAME, 14, 1) \
+    FIELD(LABEL_IS_PINNED, 15, 1)        \
+    FIELD(LABEL_KEY_COUNTER, 16, 16)
+RECORD_WORD(label_field, LABEL_FIELDS);
+
+static inline struct request_label record_unpack_label(uint64_t text, uint32_t word) {
+    return (struct request_label){.text = text,
+                                  .position = record_get(word, LABEL_POSITION),
+                                  .key_counter = record_get(word, LABEL_KEY_COUNTER),
+                                  .is_keyed_by_name = record_get(word, LABEL_IS_KEYED_BY_NAME),
+                                  .is_pinned = record_get(word, LABEL_IS_PINNED),
+                                  .is_traced = record_get(word, LABEL_IS_TRACED)};
+}
+
+static inline uint32_t record_pack_label(struct request_label label) {
+    return (uint32_t)(record_put(0, LABEL_POSITION, label.position) |
+                      record_put(0, LABEL_KEY_COUNTER, label.key_counter) |
+                      record_put(0, LABEL_IS_KEYED_BY_NAME, label.is_keyed_by_name) |
+                      record_put(0, LABEL_IS_PINNED, label.is_pinned) |
+                      record_put(0, LABEL_IS_TRACED, label.is_traced));
+}
+
+static inline struct request_label external_label(const struct maroon_outside *ask) {
+    return record_unpack_label(ask->text, ask->method);
+}
+
+static inline void external_set_label(struct maroon_outside *ask, struct request_label label) {
+    ask->text = label.text;
+    ask->method = record_pack_label(label);
+}
+
+static inline struct request_label compensation_label(const struct maroon_on_failure *undo) {
+    return record_unpack_label(undo->text, undo->outside_place);
+}
+
+static inline void compensation_set_label(struct maroon_on_failure *undo,
+                                          struct request_label label) {
+    undo->text = label.text;
+    undo->outside_place = record_pack_label(label);
+}
+
+#endif

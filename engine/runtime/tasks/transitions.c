@@ -1,0 +1,464 @@
+#include "runtime/tasks/transitions.h"
+
+#include "runtime/exec/module.h"
+#include "runtime/tasks/checkpoints.h"
+#include "runtime/tasks/finished.h"
+#include "runtime/tasks/observe.h"
+#include "runtime/tasks/orphans.h"
+#include "runtime/tasks/queues.h"
+#include "runtime/tasks/restored.h"
+#include "runtime/tasks/room.h"
+#include "runtime/tasks/traces.h"
+
+/* A longer request is deleted when its response arrives, so that collecting many responses in one step
+ * stays cheap. */
+#define KEPT_REQUEST_MAX_BYTES 1024
+
+/* ---- the legal transitions ---- */
+
+#define ARROW(machine, from, to)                                   \
+    {                                                              \
+        TRANSITION_OF_##machine, machine##_##from, machine##_##to, \
+            #machine "_" #from " -> " #machine "_" #to             \
+    }
+#define CALL(from, to) ARROW(CALL, from, to)
+#define EXTERNAL(from, to) ARROW(EXTERNAL, from, to)
+
+/* clang-format off */
+const struct transition TRANSITIONS[] = {
+    CALL(ABSENT, SCHEDULE), CALL(ABSENT, QUEUED), CALL(ABSENT, WAITING), CALL(ABSENT, READY),
+        CALL(ABSENT, COMPENSATING),
+    CALL(SCHEDULE, ABSENT),
+    CALL(QUEUED, READY), CALL(QUEUED, PAUSED), CALL(QUEUED, CANCELED),
+    CALL(WAITING, QUEUED), CALL(WAITING, READY), CALL(WAITING, PARKED), CALL(WAITING, BLOCKED),
+        CALL(WAITING, PAUSED), CALL(WAITING, CANCELED), CALL(WAITING, COMPENSATING),
+        CALL(WAITING, SETTLING), CALL(WAITING, ENDED),
+    CALL(READY, QUEUED), CALL(READY, WAITING), CALL(READY, PARKED), CALL(READY, BLOCKED),
+        CALL(READY, PAUSED), CALL(READY, CANCELED), CALL(READY, COMPENSATING),
+        CALL(READY, SETTLING), CALL(READY, ENDED),
+    CALL(PARKED, WAITING), CALL(PARKED, READY), CALL(PARKED, BLOCKED), CALL(PARKED, PAUSED),
+        CALL(PARKED, CANCELED), CALL(PARKED, COMPENSATING), CALL(PARKED, SETTLING),
+        CALL(PARKED, ENDED),
+    CALL(BLOCKED, READY),
+    CALL(PAUSED, QUEUED), CALL(PAUSED, WAITING), CALL(PAUSED, READY), CALL(PAUSED, CANCELED),
+        CALL(PAUSED, COMPENSATING),
+    CALL(CANCELED, READY), CALL(CANCELED, PAUSED), CALL(CANCELED, COMPENSATING),
+        CALL(CANCELED, SETTLING), CALL(CANCELED, ENDED),
+    CALL(COMPENSATING, READY), CALL(COMPENSATING, PAUSED), CALL(COMPENSATING, SETTLING),
+        CALL(COMPENSATING, ENDED),
+    CALL(SETTLING, ENDED),
+    CALL(ENDED, ABSENT),
+
+    EXTERNAL(ABSENT, PENDING),
+    EXTERNAL(PENDING, CLAIMED), EXTERNAL(PENDING, HELD), EXTERNAL(PENDING, ANSWERED),
+        EXTERNAL(PENDING, DISCARDED), EXTERNAL(PENDING, ABSENT),
+    EXTERNAL(CLAIMED, PENDING), EXTERNAL(CLAIMED, HELD), EXTERNAL(CLAIMED, ANSWERED),
+        EXTERNAL(CLAIMED, DISCARDED), EXTERNAL(CLAIMED, ABSENT),
+    EXTERNAL(HELD, PENDING), EXTERNAL(HELD, ANSWERED), EXTERNAL(HELD, DISCARDED),
+        EXTERNAL(HELD, ABSENT),
+    EXTERNAL(ANSWERED, REPORTED), EXTERNAL(ANSWERED, DISCARDED), EXTERNAL(ANSWERED, ABSENT),
+    EXTERNAL(REPORTED, ANSWERED), EXTERNAL(REPORTED, DISCARDED), EXTERNAL(REPORTED, ABSENT),
+    EXTERNAL(DISCARDED, ABSENT),
+};
+/* clang-format on */
+
+const uint32_t TRANSITION_COUNT = sizeof TRANSITIONS / sizeof TRANSITIONS[0];
+void (*transition_observer)(const struct transition *transition);
+
+void transition_report(enum transition_machine machine, uint32_t from, uint32_t to) {
+    if (transition_observer == NULL || from == to)
+        return;
+
+    const struct transition unlisted = {machine, from, to, NULL}, *found = &unlisted;
+    for (const struct transition *t = TRANSITIONS; t < TRANSITIONS + TRANSITION_COUNT; t++)
+        if (t->machine == machine && t->from == from && t->to == to)
+            found = t;
+    transition_observer(found);
+}
+
+/* ---- what a call counts ---- */
+
+void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t bytes) {
+    const int64_t more_bytes = (int64_t)bytes - (int64_t)task->reserved_bytes;
+    if (more_bytes == 0)
+        return;
+
+    tasks_head_write(runtime)->reserved_bytes += (uint64_t)more_bytes;
+    runtime->state.budget_left_bytes -= more_bytes;
+    task->reserved_bytes = bytes;
+}
+
+static void count_living(struct runtime *runtime, const struct maroon_task *task, int32_t more) {
+    struct tasks_head *head = tasks_head_write(runtime);
+    head->living += (uint64_t)more;
+    if (task->code != 0)
+        runtime_code_calls_add(runtime, head, task->code - 1, more);
+}
+
+void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    count_living(runtime, task, -1);
+    task->code = code;
+    count_living(runtime, task, 1);
+}
+
+/* ---- starting and waiting ---- */
+
+struct maroon_task call_new(const struct runtime *runtime, uint64_t id, uint64_t ids, uint32_t code,
+                            uint32_t request_bytes) {
+    struct maroon_task task = {.id = id,
+                               .begun_us = region(runtime)->logical_time_us,
+                               .service = (uint32_t)(ids >> 32),
+                               .method = (uint32_t)ids,
+                               .code = code,
+                               .stage = MAROON_STAGE_WAITING,
+                               .request_bytes = request_bytes,
+                               .cluster = tasks_cluster(runtime)};
+    call_set(&task, CALL_KEY_COUNTER, runtime_has(runtime, FEATURE_INHERITED_DOUBT));
+    return task;
+}
+
+void call_accept(struct runtime *runtime, const struct maroon_task *task, const void *request) {
+    pieces_write(task->id, PIECE_TASK, 0, request, task->request_bytes);
+    count_living(runtime, task, 1);
+}
+
+void call_suspend(struct runtime *runtime, struct maroon_task *task, uint64_t place, uint64_t turn,
+                  uint32_t reserved_bytes) {
+    task->changed_us = region(runtime)->logical_time_us;
+    task->turn = turn;
+    tasks_reserve(runtime, task, reserved_bytes);
+    tasks_store_at(runtime, task, place);
+}
+
+void call_start_at(struct runtime *runtime, struct maroon_task *task, uint64_t turn) {
+    task->stage = MAROON_STAGE_WAITING;
+    task->result = MRN_CODE_OK;
+    task->steps = 0;
+    call_suspend(runtime, task, 0, turn, pieces_room(TASKS_MESSAGE_MAX_BYTES));
+}
+
+void call_create_schedule(struct runtime *runtime, const struct maroon_schedule *schedule,
+                          uint64_t turn) {
+    struct maroon_task task = {.id = schedule->task,
+                               .begun_us = region(runtime)->logical_time_us,
+                               .service = schedule->service,
+                               .method = schedule->method,
+                               .stage = RECORD_STAGE_SCHEDULE};
+    call_suspend(runtime, &task, 0, turn, 0);
+}
+
+uint64_t call_turn_now(struct runtime *runtime) {
+    return turn_make(TURN_WOKEN, tasks_queue(runtime));
+}
+
+void call_set_turn(struct runtime *runtime, struct maroon_task *task, uint64_t turn) {
+    if (call_is_paused(task)) {
+        struct maroon_held held;
+        (void)maroon_held_get(task->id, &held);
+        held.turn = turn;
+        maroon_held_save(&held);
+    } else {
+        task->turn = turn;
+    }
+    tasks_store(runtime, task);
+}
+
+void call_wake(struct runtime *runtime, struct maroon_task *task, uint32_t woken) {
+    /* A queue or a response can wake a canceled call again before its turn. */
+    const bool holds_cause = call_is_canceled_by_code(task) && task->result == MRN_CODE_CANCELED &&
+                             runtime_has(runtime, FEATURE_CANCEL_CAUSE);
+    if (!holds_cause)
+        task->woken = woken;
+    call_set_turn(runtime, task, call_turn_now(runtime));
+}
+
+/* ---- pausing ---- */
+
+struct maroon_held call_unpaused(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_held held = {.turn = task->turn, .stage = task->stage};
+    if (call_is_paused(task))
+        (void)runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_HELD)->rows, &task->id,
+                                       &held);
+    return held;
+}
+
+void call_pause(struct runtime *runtime, struct maroon_task *task, const char *reason,
+                uint64_t resume_turn) {
+    maroon_held_insert(
+        &(struct maroon_held){.task = task->id, .turn = resume_turn, .stage = task->stage});
+    if (reason != NULL)
+        pieces_write(task->id, PIECE_BLOCKED, 0, reason, RUNTIME_BLOCKED_BYTES);
+    if (reason != NULL) /* the wait is over, and `woken` has its result */
+        tasks_unwatch(task);
+
+    task->stage = MAROON_STAGE_PAUSED;
+    task->turn = reason != NULL ? RECORD_TURN_BLOCKED : TURN_NEVER;
+    tasks_store(runtime, task);
+}
+
+void call_resume(struct runtime *runtime, struct maroon_task *task) {
+    const struct maroon_held held = call_unpaused(runtime, task);
+    if (call_state_of(task) == CALL_BLOCKED)
+        pieces_cut(task->id, PIECE_BLOCKED, RUNTIME_BLOCKED_BYTES, 0);
+    (void)maroon_held_delete(task->id);
+
+    task->stage = held.stage;
+    task->turn = turn_kind(held.turn) == TURN_WOKEN ? call_turn_now(runtime) : held.turn;
+    tasks_store(runtime, task);
+    (void)tasks_externals_retry(task); /* the pause has postponed them */
+}
+
+void call_set_aside(struct runtime *runtime, struct maroon_task *task) {
+    if (call_is_paused(task) || call_state_of(task) == CALL_SCHEDULE) {
+        task->turn = TURN_NEVER;
+        tasks_store(runtime, task);
+        return;
+    }
+    tasks_unwatch(task); /* or it would be woken again at once */
+    call_pause(runtime, task, NULL, call_turn_now(runtime));
+}
+
+bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id) {
+    const uint64_t from[2] = {RECORD_TURN_BLOCKED, 0};
+    const uint32_t by_turn = tasks_table(runtime, TASKS_TABLE_TASK)->first_index;
+    const uint64_t *found = runtime_btree_above(&runtime->rows.btrees[by_turn], from, true);
+    if (found == NULL || found[0] != RECORD_TURN_BLOCKED)
+        return false;
+    *ret_id = found[1];
+    return true;
+}
+
+/* ---- ending ---- */
+
+void call_cancel(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    task->result = code;
+    call_wake(runtime, task, 0);
+}
+
+void call_refuse(struct runtime *runtime, struct maroon_task *task) {
+    task->result = MRN_CODE_RESOURCE_EXHAUSTED;
+    tasks_store(runtime, task);
+}
+
+void call_blame_code(struct runtime *runtime, struct maroon_task *task) {
+    tasks_unwatch(task);
+    task->woken = RECORD_WOKEN_CANCELED_BY_CODE;
+    tasks_store(runtime, task);
+}
+
+void call_compensate(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    tasks_unwatch(task);
+    tasks_externals_end(task, code);
+    if (code == MRN_CODE_OK && tasks_open_children(task) > 0)
+        tasks_children_release(runtime, task);
+
+    tasks_head_write(runtime)->undoing++;
+    task->stage = MAROON_STAGE_UNDOING;
+    task->result = code;
+    call_suspend(runtime, task, 0, call_turn_now(runtime), pieces_room(TASKS_MESSAGE_MAX_BYTES));
+}
+
+static void restart_in_active_version(struct runtime *runtime, struct maroon_task *task) {
+    const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
+    if (active != NULL && active->application->code != task->code)
+        tasks_change_version(runtime, task, active->application->code);
+    tasks_child_unlink(runtime, task->id);
+    call_start_at(runtime, task, call_turn_now(runtime));
+}
+
+void call_end(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    if (task->stage == MAROON_STAGE_UNDOING)
+        tasks_head_write(runtime)->undoing--;
+    tasks_unwatch(task);
+    tasks_externals_end(task, code);
+    if (tasks_open_children(task) > 0)
+        tasks_children_release(runtime, task);
+    if (code == TASKS_MOVED) {
+        restart_in_active_version(runtime, task);
+        return;
+    }
+
+    tasks_checkpoint_delete(task);
+    task->stage = MAROON_STAGE_ENDED;
+    task->result = code;
+    tasks_queue_leave(runtime, task->id);
+    uint64_t turn =
+        tasks_child_ended(runtime, task) ? TURN_NEVER : tasks_forget_turn(runtime, task);
+    if (runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
+        turn = tasks_wind_down(runtime, task);
+
+    tasks_count_finished(runtime, task);
+    count_living(runtime, task, -1);
+    call_suspend(runtime, task, 0, turn, 0);
+}
+
+void call_delete(struct runtime *runtime, uint64_t id) {
+    struct maroon_task task;
+    if (transition_observer != NULL && tasks_read(runtime, id, &task))
+        transition_report(TRANSITION_OF_CALL, call_state_of(&task), CALL_ABSENT);
+    (void)maroon_task_delete(id);
+}
+
+/* ---- external calls ---- */
+
+/* Precedes the write of the row. */
+static void report_external_state(uint64_t id, enum external_state to) {
+    struct maroon_outside before;
+    if (transition_observer == NULL)
+        return;
+
+    const bool exists = runtime_generations_read(
+        &tasks_table(module_current->runtime, TASKS_TABLE_OUTSIDE)->rows, &id, &before);
+    transition_report(TRANSITION_OF_EXTERNAL, exists ? external_state_of(&before) : EXTERNAL_ABSENT,
+                      to);
+}
+
+static void reserve_for_claim(int64_t bytes) {
+    struct runtime *runtime = module_current->runtime;
+    if (bytes == 0)
+        return;
+
+    struct tasks_head *head = tasks_head_write(runtime);
+    head->reserved_bytes += (uint64_t)bytes;
+    head->claimed_bytes += (uint64_t)bytes;
+    runtime->state.budget_left_bytes -= bytes;
+}
+
+static void delete_delivery(const struct maroon_outside *ask) {
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_delivery delivery;
+    if (tasks_is_legacy(runtime) || !maroon_delivery_get(ask->id, &delivery))
+        return;
+
+    if (delivery.held_us != 0)
+        tasks_head_write(runtime)->held--;
+    (void)maroon_delivery_delete(ask->id);
+}
+
+void external_create(const struct maroon_task *task, struct maroon_outside *ask) {
+    const struct runtime *runtime = module_current->runtime;
+    ask->task = task->id;
+    ask->cluster = task->cluster;
+    ask->free_us = tasks_service_us(runtime);
+    ask->begun_us = region(runtime)->logical_time_us;
+    report_external_state(ask->id, EXTERNAL_PENDING);
+    maroon_outside_insert(ask);
+
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, ask);
+    if (tasks_is_unreconciled(task))
+        tasks_hold_unreconciled(task, ask);
+}
+
+void external_save(struct maroon_outside *ask) {
+    const enum external_state state = external_state_of(ask);
+    const int64_t before_bytes = tasks_claimed_room(ask);
+    external_set(ask, EXTERNAL_HAS_ROOM,
+                 state == EXTERNAL_CLAIMED && external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED));
+    reserve_for_claim(tasks_claimed_room(ask) - before_bytes);
+
+    report_external_state(ask->id, state);
+    maroon_outside_save(ask);
+}
+
+void external_claim(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
+    const struct runtime *runtime = module_current->runtime;
+    ask->gateway = gateway;
+    ask->code = mark;
+    if (ask->taken++ == 0 && !tasks_is_legacy(runtime))
+        ask->claimed_us = region(runtime)->logical_time_us;
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, ask);
+    external_renew(ask);
+}
+
+void external_renew(struct maroon_outside *ask) {
+    ask->free_us = tasks_service_us(module_current->runtime) + TASKS_LEASE_US;
+    external_save(ask);
+}
+
+void external_schedule(struct maroon_outside *ask, uint64_t due_us) {
+    ask->gateway = 0;
+    ask->free_us = due_us;
+    external_save(ask);
+}
+
+void external_hold(struct maroon_outside *ask, const char *message) {
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_delivery delivery;
+    (void)maroon_delivery_get(ask->id, &delivery);
+    if (delivery.held_us == 0) {
+        tasks_head_write(runtime)->held++;
+        delivery.held_us = region(runtime)->logical_time_us | 1;
+    }
+    delivery.released = 0;
+    maroon_delivery_save(&delivery);
+
+    char text[sizeof ask->message] = ""; /* `message` may be the row's own */
+    (void)tasks_copy_message(text, sizeof text, message, strlen(message));
+    memcpy(ask->message, text, sizeof text);
+    ask->taken += ask->taken == 0; /* a held request counts as sent */
+    external_schedule(ask, UINT64_MAX);
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
+}
+
+void external_release(struct maroon_outside *ask, bool may_be_sent) {
+    struct runtime *runtime = module_current->runtime;
+    if (may_be_sent) {
+        struct maroon_delivery delivery;
+        (void)maroon_delivery_get(ask->id, &delivery);
+        delivery.held_us = 0;
+        delivery.released = 1;
+        maroon_delivery_save(&delivery);
+        tasks_head_write(runtime)->held--;
+    } else {
+        delete_delivery(ask);
+        ask->taken = 0;
+    }
+
+    ask->message[0] = '\0';
+    external_schedule(ask, tasks_service_us(runtime));
+}
+
+void external_answer(struct maroon_outside *ask, uint32_t code, const void *bytes,
+                     uint32_t length_bytes, bool keeps_request) {
+    delete_delivery(ask);
+    pieces_write(ask->id, PIECE_ANSWER, 0, bytes, length_bytes);
+    if (ask->request_bytes > KEPT_REQUEST_MAX_BYTES && !keeps_request) {
+        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, ask->names_bytes);
+        ask->request_bytes = 0;
+    }
+
+    ask->answered = RECORD_ANSWERED;
+    ask->code = code;
+    ask->answer_bytes = length_bytes;
+    ask->free_us = UINT64_MAX;
+    external_save(ask);
+}
+
+void external_set_reported(struct maroon_outside *ask, bool is_reported) {
+    assert(!external_is_open(ask));
+    ask->answered = is_reported ? RECORD_REPORTED : RECORD_ANSWERED;
+    external_save(ask);
+}
+
+void external_discard(struct maroon_outside *ask) {
+    delete_delivery(ask);
+    ask->task = EXTERNAL_DISCARDED_OWNER;
+    ask->answered = RECORD_DISCARDED;
+    ask->free_us = UINT64_MAX;
+    external_save(ask);
+}
+
+void external_delete(const struct maroon_outside *ask) {
+    if (ask->undoes == 0) { /* otherwise the compensation owns the request */
+        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
+        tasks_pin_delete(external_label(ask));
+    }
+    if (external_label(ask).is_traced)
+        tasks_trace_delete_external(ask);
+    pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
+    delete_delivery(ask);
+    reserve_for_claim(-(int64_t)tasks_claimed_room(ask));
+
+    report_external_state(ask->id, EXTERNAL_ABSENT);
+    (void)maroon_outside_delete(ask->id);
+}
