@@ -282,7 +282,8 @@ static void obey(const char *command, uint64_t number, char *words) {
 
 static void check_transition(const struct transition *transition) {
     if (transition->name == NULL)
-        fail_msg("machine %u has no transition from state %u to %u", transition->machine, transition->from, transition->to);
+        fail_msg("machine %u has no transition from state %u to %u", transition->machine,
+                 transition->from, transition->to);
 }
 
 int main(int argc, char **argv) {
