@@ -101,6 +101,8 @@ struct reason_mark reason_mark_of(const void *message, size_t length_bytes) {
                                        : take_prefix(&slice, REASON_HIDDEN_START)
                                            ? REASON_HIDDEN
                                            : REASON_UNMARKED};
+    if (mark.kind == REASON_UNMARKED && take_prefix(&slice, MRN_MARK_FAULT_START))
+        mark = (struct reason_mark){.kind = REASON_HIDDEN, .is_fault = true};
     if (mark.kind == REASON_UNMARKED)
         return mark;
     if (mark.kind != REASON_HTTP && take_prefix(&slice, " "))

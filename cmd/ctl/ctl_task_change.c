@@ -451,7 +451,16 @@ static bool skip_step(const struct ctl_options *options, uint64_t id, uint64_t s
     return true;
 }
 
-static bool skip_external(const struct ctl_options *options, uint64_t id, const json_t *external) {
+static bool skip_external(const struct ctl_options *options, uint64_t id, const json_t *call,
+                          const json_t *external) {
+    const json_t *undo;
+    size_t place;
+    json_array_foreach(json_object_get(call, "undo"), place, undo) {
+        if (ctl_number(undo, "attachedTo") == ctl_number(external, "id"))
+            printf("WARNING: the compensation %s needs the response of %s, and will never run.\n",
+                   ctl_said(undo, "method"), ctl_said(external, "method"));
+    }
+
     char warning[QUESTION_BYTES];
     snprintf(warning, sizeof warning,
              "the outcome of %.200s/%.100s is not known (Idempotency-Key %.64s). If you skip it, "
@@ -459,7 +468,8 @@ static bool skip_external(const struct ctl_options *options, uint64_t id, const 
              ctl_said(external, "service"), ctl_said(external, "method"), ctl_said(external, "key"),
              json_is_true(json_object_get(external, "undoes"))
                  ? "this compensation counts as done although it may not be, and is never retried"
-                 : "the compensations will run although the work may be done, or still in progress",
+                 : "the call will compensate and fail, although the work may be done or still in "
+                   "progress",
              json_is_true(json_object_get(external, "resolvable"))
                  ? ", and enter its answer with `maroonctl task resolve`"
                  : "");
@@ -492,7 +502,7 @@ int ctl_task_skip(const struct ctl_options *options) {
                 " is %s, so it has no compensation to skip; cancel or resume it first\n",
                 id, ctl_said(call, "stage"));
     json_array_foreach(externals, place, external) {
-        skipped = skipped && skip_external(options, id, external);
+        skipped = skipped && skip_external(options, id, call, external);
     }
     if (undoing && !json_array_size(externals) && ctl_number(undo, "attempts"))
         skipped = skip_compensation(options, id, undo);

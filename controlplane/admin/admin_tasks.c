@@ -40,7 +40,9 @@ static const struct {
     {"committed", "it has committed work since its last checkpoint, so it needs a recovery method"},
     {"legacy", "its version lacks (maroon.semantics) = 2, so it needs a recovery method"},
     {"ending", "it is canceled or compensating"},
-    {"missing", "the active version lacks its method, so it needs a recovery method"}};
+    {"missing", "the active version lacks its method, so it needs a recovery method"},
+    {"watched",
+     "a restart could miss a change of the row that it waited for, so it needs a recovery method"}};
 
 /* Its place in `words`; 0: it is none of them. */
 static uint32_t place_of(const char *word, const char *const *words, size_t count) {
@@ -183,6 +185,8 @@ static json_t *undo_json(const Maroon__V1__Undo *undo) {
     set_message(object, MRN_CODE_UNKNOWN, undo->message);
     admin_number(object, "dueUs", undo->due_us);
     admin_number(object, "step", undo->step);
+    if (undo->attached_to != 0)
+        admin_number(object, "attachedTo", undo->attached_to);
     return object;
 }
 

@@ -40,7 +40,7 @@ runtime_lib = static_library('runtime',
   'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c', 'tasks/destinations.c',
-  'tasks/answers.c', 'tasks/endings.c', 'tasks/transitions.c',
+  'tasks/answers.c', 'tasks/attachments.c', 'tasks/endings.c', 'tasks/transitions.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
   'tasks/queues.c', 'tasks/queues_check.c', 'tasks/queues_deploy.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
@@ -52,6 +52,7 @@ runtime_lib = static_library('runtime',
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 repair_sources = files('tasks/blocked.c', 'tasks/checkpoints.c', 'tasks/children.c', 'tasks/external_calls.c', 'tasks/repair.c')
+rules_sources = repair_sources + files('tasks/attachments.c', 'tasks/cleanup.c', 'tasks/orphans.c')
 offers_sources = files('tasks/offers.c')
 traces_sources = files('tasks/traces.c')
 destinations_sources = files('tasks/destinations.c')

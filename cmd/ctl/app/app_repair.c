@@ -75,6 +75,9 @@ static const char *obstacle(const Maroon__V1__TaskLine *line, bool has_target) {
     if (line->repair == MAROON__V1__REPAIR__REPAIR_COMMITTED)
         return "it has committed work since its start or last checkpoint; repair it at a method "
                "that finishes the work";
+    if (line->repair == MAROON__V1__REPAIR__REPAIR_WATCHED)
+        return "a restart could miss a change of the row that it waited for; repair it at a method "
+               "that reads the row";
     if (line->repair == MAROON__V1__REPAIR__REPAIR_LEGACY)
         return "its version lacks (maroon.semantics) = 2";
     return "the active version lacks its method; repair it at another one";

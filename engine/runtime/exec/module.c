@@ -387,7 +387,8 @@ void mrn_call_fail(uint32_t code, const char *message) {
     if ((code & MRN_MARKED) && runtime_has_marks(context)) {
         code ^= MRN_MARKED;
         mark = reason_mark_of(message, strlen(message));
-        if (mark.kind == REASON_UNMARKED)
+        if (mark.kind == REASON_UNMARKED ||
+            (mark.is_fault && !runtime_has(current->runtime, FEATURE_DECISIONS)))
             module_stop(MRN_CODE_INTERNAL, "the HTTP status of a failure must be 400 to 599");
     }
     if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT)

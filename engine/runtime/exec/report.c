@@ -427,6 +427,26 @@ void report_external(struct runtime *runtime, const struct maroon_task *task,
     log_failure(runtime, &failure);
 }
 
+void report_unreceived(struct runtime *runtime, const struct maroon_task *task, bool is_external,
+                       const char *name, uint32_t code, const char *message) {
+    struct failure failure =
+        task_failure(runtime, task, is_external ? APP_LOG_EXTERNAL : APP_LOG_BACKGROUND, code);
+    snprintf(failure.prefix, sizeof failure.prefix,
+             "%s call %s failed, and its error was never received",
+             is_external ? "external" : "child", name);
+    failure.message = message;
+    failure.message_bytes = strlen(message);
+    log_failure(runtime, &failure);
+}
+
+void report_compensation_dropped(struct runtime *runtime, const struct maroon_task *task,
+                                 const char *name, const char *cause) {
+    struct failure failure = task_failure(runtime, task, APP_LOG_COMPENSATION, MRN_CODE_ABORTED);
+    snprintf(failure.prefix, sizeof failure.prefix, "compensation %s does not run, because %s",
+             name, cause);
+    log_failure(runtime, &failure);
+}
+
 /* ---- scheduled methods ---- */
 
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule) {

@@ -84,6 +84,14 @@ void report_external(struct runtime *runtime, const struct maroon_task *task,
                      const struct maroon_outside *ask, uint32_t code, const void *message,
                      size_t message_bytes);
 
+/* No code has received the error of this external or child call. */
+void report_unreceived(struct runtime *runtime, const struct maroon_task *task, bool is_external,
+                       const char *name, uint32_t code, const char *message);
+
+/* A compensation that the method has registered will not run. */
+void report_compensation_dropped(struct runtime *runtime, const struct maroon_task *task,
+                                 const char *name, const char *cause);
+
 /* The state had no room to start a run of the scheduled method that `schedule` stands for. */
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule);
 

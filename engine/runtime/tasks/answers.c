@@ -7,6 +7,8 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/actions.h"
+#include "runtime/tasks/attachments.h"
+#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/observe.h"
@@ -27,10 +29,12 @@ struct answer {
     uint32_t code;
     const uint8_t *bytes; /* protobuf's, or a message */
     uint32_t length_bytes;
+    bool is_fault; /* blocked.h */
 };
 
 static struct answer answer_of(enum mrn_code code, const char *message) {
-    return (struct answer){(uint32_t)code, (const uint8_t *)message, (uint32_t)strlen(message)};
+    return (struct answer){(uint32_t)code, (const uint8_t *)message, (uint32_t)strlen(message),
+                           false};
 }
 
 /* In the schema by which the method was compiled; NULL: it is gone. */
@@ -44,14 +48,18 @@ static const struct schema_method *outside_method(const struct maroon_task *task
 }
 
 /* A GET is a read, whatever its idempotency_level. */
+bool tasks_method_reads(const struct schema *schema, uint32_t position) {
+    return schema != NULL && position < schema->outside_count &&
+           (schema->outside[position].reads ||
+            schema_external_route(schema, position) == SCHEMA_ROUTE_GET);
+}
+
+/* The version of an ended call may have been pruned. */
 bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask) {
-    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
-    if (schema == NULL)
-        return false;
-    uint32_t place = external_label(ask).position;
-    return place < schema->outside_count &&
-           (schema->outside[place].reads ||
-            schema_external_route(schema, place) == SCHEMA_ROUTE_GET);
+    return external_get(ask, EXTERNAL_IS_READ) ||
+           (!call_has_ended(task) &&
+            tasks_method_reads(tasks_external_schema(runtime_here(), task, ask),
+                               external_label(ask).position));
 }
 
 /* To read an answer and to write it anew. */
@@ -112,7 +120,13 @@ static struct answer misfit_error(const struct schema_method *method, struct ans
     return answer_of(MRN_CODE_RESOURCE_EXHAUSTED, ret_text);
 }
 
-/* The method takes it when it goes on. */
+static void settle_attachments(struct maroon_task *task, const struct maroon_outside *ask,
+                               struct answer answer) {
+    if (external_get(ask, EXTERNAL_IS_ATTACHED))
+        tasks_attachments_settle(task, ask->id, answer.code, answer.bytes, answer.length_bytes);
+}
+
+/* Stores the outcome for the method to collect. */
 static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
                         struct answer answer) {
     struct runtime *runtime = runtime_here();
@@ -123,14 +137,31 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
         hold_misfit(ask, answer, error);
         return;
     }
-    if (!fits)
+    if (!fits) {
         answer = misfit_error(method, answer, error, text);
+        answer.is_fault = tasks_has_rule(runtime, FEATURE_DECISIONS);
+    }
+
+    const bool unblocks = tasks_retried_fault(runtime, task) == ask->id;
+    if (unblocks && answer.is_fault) {
+        (void)tasks_copy_message(ask->message, sizeof ask->message, answer.bytes,
+                                 answer.length_bytes);
+        external_retry_fault(ask);
+        return;
+    }
+    if (!answer.is_fault) /* a retry of a fault may still succeed */
+        settle_attachments(task, ask, answer);
+
     const uint32_t room_bytes = tasks_queued_room(ask);
     tasks_reserve(runtime, task,
                   task->reserved_bytes > room_bytes ? task->reserved_bytes - room_bytes : 0);
+    external_set(ask, EXTERNAL_IS_FAULT, answer.is_fault);
     external_answer(ask, answer.code, answer.bytes, answer.length_bytes,
-                    !tasks_has_large_calls(runtime));
-    if (tasks_waits_for(task->waits_for, ask->place) && !tasks_woken(task))
+                    answer.is_fault || !tasks_has_large_calls(runtime));
+
+    if (unblocks)
+        call_unblock(runtime, task);
+    else if (tasks_waits_for(task->waits_for, ask->place) && !tasks_woken(task))
         call_wake(runtime, task, ask->place);
     else
         tasks_store(runtime_here(), task);
@@ -169,6 +200,9 @@ static void settle(struct maroon_outside *ask, struct answer answer) {
         tasks_is_compensating(&task)) /* no method receives this result */
         report_external(runtime_here(), there ? &task : NULL, ask, answer.code, answer.bytes,
                         answer.length_bytes);
+    if (there && tasks_is_compensating(&task))
+        settle_attachments(&task, ask, answer);
+
     if (!there)
         external_delete(ask); /* the method did not wait for it */
     else if (ask->undoes)
@@ -207,8 +241,9 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
         tasks_note_missing_worker(runtime_here(), ask);
     }
     tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
-    if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
-        task.result != MRN_CODE_OK && (tasks_is_compensating(&task) || call_has_ended(&task)))
+    if (!tasks_may_be_sent(ask) && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
+        (task.result != MRN_CODE_OK || external_get(ask, EXTERNAL_IS_CANCELED)) &&
+        (tasks_is_compensating(&task) || call_has_ended(&task)))
         tasks_external_settled(&task, ask);
     else if (tasks_drops_overdue(ask))
         settle(ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));
@@ -228,6 +263,11 @@ static void give_back(struct maroon_outside *ask, const struct maroon_answer_req
         tasks_claim_ended(ask, request->attempts, true);
     if (!legacy && tasks_has_hold_message(ask)) {
         external_hold(ask, ask->message);
+        return;
+    }
+    /* The request itself may be what kills workers, and a cancellation must be able to stop that. */
+    if (request->outcome == MAROON_OUTCOME_CRASHED && external_get(ask, EXTERNAL_IS_CANCELED)) {
+        hold_for(ask, REASON_CANCELED_CRASH, "%.150s", request->message);
         return;
     }
     external_schedule(ask, retry_us);
@@ -266,7 +306,7 @@ static void take_part(struct maroon_outside *ask, const struct maroon_answer_req
                       struct maroon_answer_response *response) {
     struct maroon_task task;
     if (ask->undoes || !maroon_task_get(ask->task, &task) || call_has_ended(&task) ||
-        tasks_is_compensating(&task)) {
+        (tasks_is_compensating(&task) && !external_get(ask, EXTERNAL_IS_ATTACHED))) {
         settle(ask, answer_of(MRN_CODE_OK, ""));
         return;
     }
@@ -276,14 +316,47 @@ static void take_part(struct maroon_outside *ask, const struct maroon_answer_req
     }
     const uint8_t *whole = tasks_parts_add(ask, request, response);
     if (whole != NULL)
-        settle(ask, (struct answer){MRN_CODE_OK, whole, request->total_bytes});
+        settle(ask, (struct answer){MRN_CODE_OK, whole, request->total_bytes, false});
+}
+
+static bool says_not_done(const struct maroon_answer_request *request) {
+    return request->outcome == MAROON_OUTCOME_NOT_DONE || request->outcome == MAROON_OUTCOME_FAULT;
+}
+
+/* That a write was not done is known only if no other claim can have done it. */
+static bool is_outcome_known(const struct maroon_outside *ask,
+                             const struct maroon_answer_request *request) {
+    if (request->outcome == MAROON_OUTCOME_ANSWERED ||
+        (says_not_done(request) && is_sole_claim(ask, request)))
+        return true;
+    if (request->outcome != MAROON_OUTCOME_FAULT)
+        return false;
+
+    /* If nothing waits for the request, its error is only logged. */
+    struct maroon_task task;
+    return !maroon_task_get(ask->task, &task) || call_state_of(&task) == CALL_ENDED ||
+           tasks_external_reads(&task, ask);
+}
+
+/* A blocked call soon outlasts `wait-for-s`, and must not fail while the service restarts with its fix. */
+static struct answer error_of(const struct maroon_outside *ask,
+                              const struct maroon_answer_request *request) {
+    struct answer answer = answer_of((enum mrn_code)request->code, request->message);
+    struct maroon_task task;
+    answer.is_fault = request->outcome == MAROON_OUTCOME_FAULT ||
+                      (request->code == MRN_CODE_UNAVAILABLE && maroon_task_get(ask->task, &task) &&
+                       tasks_retried_fault(runtime_here(), &task) == ask->id);
+    return answer;
 }
 
 enum mrn_code tasks_answer(const struct maroon_answer_request *request,
                            struct maroon_answer_response *response) {
     struct maroon_outside ask;
-    if (request->code >= MRN_CODE_COUNT || request->outcome > MAROON_OUTCOME_LEFT ||
-        (request->outcome == MAROON_OUTCOME_NOT_DONE && request->code == MRN_CODE_OK))
+    const enum maroon_outcome last = runtime_has(runtime_here(), FEATURE_DECISIONS)
+                                         ? MAROON_OUTCOME_CRASHED
+                                         : MAROON_OUTCOME_LEFT;
+    if (request->code >= MRN_CODE_COUNT || request->outcome > last ||
+        (says_not_done(request) && request->code == MRN_CODE_OK))
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
                         "the outcome or its code is none");
     if (request->total_bytes != 0 && !is_valid_part(request))
@@ -297,9 +370,7 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
         return MRN_CODE_OK;
     }
     tasks_offer_update(request, ask.service);
-    /* That it was not done is known only if nobody else can have done it. */
-    bool known = request->outcome == MAROON_OUTCOME_ANSWERED ||
-                 (request->outcome == MAROON_OUTCOME_NOT_DONE && is_sole_claim(&ask, request));
+    const bool known = is_outcome_known(&ask, request);
     if (known && ask.undoes && request->outcome == MAROON_OUTCOME_NOT_DONE &&
         request->code == MRN_CODE_UNAVAILABLE)
         tasks_compensation_unsent(ask.task);
@@ -310,9 +381,10 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
     else if (request->total_bytes != 0)
         take_part(&ask, request, response);
     else if (request->code == MRN_CODE_OK)
-        settle(&ask, (struct answer){MRN_CODE_OK, request->response, request->response_bytes});
+        settle(&ask,
+               (struct answer){MRN_CODE_OK, request->response, request->response_bytes, false});
     else
-        settle(&ask, answer_of((enum mrn_code)request->code, request->message));
+        settle(&ask, error_of(&ask, request));
     return MRN_CODE_OK;
 }
 
@@ -349,7 +421,7 @@ static void check_response(const struct maroon_outside *ask, struct answer answe
 
 void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution) {
     struct maroon_outside ask;
-    struct answer answer = {MRN_CODE_OK, resolution->response, resolution->response_bytes};
+    struct answer answer = {MRN_CODE_OK, resolution->response, resolution->response_bytes, false};
     if (resolution->code >= MRN_CODE_COUNT)
         module_stop_reason(REASON_RESOLVE_CODE, NULL, "%" PRIu32, resolution->code);
     find_open(task, resolution->key, &ask);
@@ -379,5 +451,6 @@ static void settle_recorded(void *user) {
 void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,
                             uint32_t length_bytes) {
     runtime_scratch_release(&runtime->context, 0);
-    (void)tasks_try(runtime, settle_recorded, &(struct recorded){id, {code, bytes, length_bytes}});
+    (void)tasks_try(runtime, settle_recorded,
+                    &(struct recorded){id, {code, bytes, length_bytes, false}});
 }

@@ -1,12 +1,16 @@
 #include "runtime/tasks/blocked.h"
 
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/observe.h"
+
+#define FAULT_MARK_BYTES 48
 
 /* Whether any table has rows in an older layout. `settled` alone would not do: a node that has just
  * restored its state has not set it yet. */
@@ -27,21 +31,70 @@ bool tasks_may_block(const struct runtime *runtime, const struct row_application
 }
 
 bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task) {
-    return call_state_of(task) == CALL_BLOCKED && !MUTANT(workflow_blocked_call_sends_nothing) &&
+    return call_state_of(task) == CALL_BLOCKED && !call_get(task, CALL_IS_ALSO_PAUSED) &&
+           !MUTANT(workflow_blocked_call_sends_nothing) &&
            (tasks_has_checkpoint(task) ||
             tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task)));
 }
 
-/* A call that has committed nothing may fail if somebody starts it again: its client or its schedule. */
+/* ---- faults ---- */
+
+enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id) {
+    char mark[FAULT_MARK_BYTES];
+    const int mark_bytes = snprintf(mark, sizeof mark, MRN_MARK_FAULT_START " %" PRIu64 "] ", id);
+    return runtime_mark(context, code, mark, (size_t)mark_bytes);
+}
+
+/* Finds the external call whose fault has blocked the call. */
+static bool find_fault(const struct runtime *runtime, const struct maroon_task *task,
+                       struct maroon_outside *ret_ask) {
+    char start[FAULT_MARK_BYTES];
+    if (call_state_of(task) != CALL_BLOCKED)
+        return false;
+
+    pieces_read(runtime, task->id, PIECE_BLOCKED, 0, start, sizeof start);
+    const struct reason_mark mark = reason_mark_of(start, sizeof start);
+    return mark.is_fault && maroon_outside_get(mark.call, ret_ask) && ret_ask->task == task->id;
+}
+
+uint64_t tasks_retried_fault(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_outside ask;
+    return find_fault(runtime, task, &ask) && external_is_open(&ask) ? ask.id : 0;
+}
+
+/* ---- blocking ---- */
+
+static bool is_decision(const struct runtime *runtime, enum mrn_code code) {
+    /* The TypeScript SDK of ABI 3 returns this for an error that no code has awaited. */
+    static const char UNHANDLED[] = "unhandled rejection: ";
+    const struct mrn_context *context = &runtime->context;
+    if (context->returned != code || !runtime_has(runtime, FEATURE_DECISIONS))
+        return context->returned == code;
+
+    const uint8_t *message = context->response + sizeof(uint32_t);
+    const struct reason_mark mark = reason_mark_of(message, context->response_bytes);
+    const bool is_unhandled =
+        mark.kind == REASON_HIDDEN && code == MRN_CODE_INTERNAL &&
+        context->response_bytes >= mark.length_bytes + strlen(UNHANDLED) &&
+        memcmp(message + mark.length_bytes, UNHANDLED, strlen(UNHANDLED)) == 0;
+    return (!mark.is_fault && !is_unhandled) || MUTANT(saga_fault_fails_call);
+}
+
+/* A scheduled run may fail in its first step, because its schedule starts it again. Level 9 expects the same of
+ * the client of a queued call. */
+static bool is_accepted(const struct runtime *runtime, const struct maroon_task *task) {
+    const bool keeps_queued =
+        runtime_has(runtime, FEATURE_DECISIONS) && !MUTANT(saga_queued_call_fails);
+    return task->steps > 0 || (!report_is_scheduled_run(runtime, task) &&
+                               (keeps_queued || wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST));
+}
+
 static bool pauses_for_bug(const struct runtime *runtime, const struct maroon_task *task,
                            const struct schema *schema, enum mrn_code code) {
     if (schema == NULL)
         return tasks_has_checkpoint(task);
-    if (!tasks_pauses_on_bugs(runtime, schema) || runtime->context.returned == code ||
-        MUTANT(workflow_bug_compensates))
-        return false;
-    return task->steps > 0 || (wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST &&
-                               !report_is_scheduled_run(runtime, task));
+    return tasks_pauses_on_bugs(runtime, schema) && !is_decision(runtime, code) &&
+           is_accepted(runtime, task) && !MUTANT(workflow_bug_compensates);
 }
 
 static bool is_caused_by_deployment(const struct runtime *runtime, uint32_t reason) {
@@ -64,10 +117,20 @@ static void block(void *user) {
     struct maroon_task task = tasks_get(b->runtime, b->step->task.id);
     task.woken = b->step->woken;
     call_pause(b->runtime, &task, b->reason, call_turn_now(b->runtime));
+
+    /* If an earlier step has received the fault, it is in the call's memory, and a response would not help. */
+    struct maroon_outside ask;
+    if (find_fault(b->runtime, &task, &ask) && external_get(&ask, EXTERNAL_IS_FAULT) &&
+        external_get(&ask, EXTERNAL_IS_UNRECEIVED))
+        external_retry_fault(&ask);
 }
 
 bool tasks_block(struct runtime *runtime, const struct task_step *step, const struct schema *schema,
                  enum mrn_code code) {
+    /* A method in C can return a fault's code after another error has replaced its message. */
+    if (code == step->fault_code && runtime->context.response_bytes == 0)
+        (void)tasks_mark_fault(&runtime->context, code, step->fault_id);
+
     const uint8_t *message = runtime->context.response + sizeof(uint32_t);
     uint32_t length_bytes = runtime->context.response_bytes;
     if (!runtime_has(runtime, FEATURE_BLOCKED_CALLS) ||

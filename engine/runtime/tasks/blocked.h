@@ -1,11 +1,15 @@
-/* Blocked calls: from level 8 on, a step that fails because of a deployment pauses its call.
- * From level 9 on, so does a bug in a version with (maroon.semantics) = 2: any failure other than an error
- * that the method returns.
+/* Blocked calls: a step that fails without a decision pauses its call.
  *
- *   step fails --undo--> paused, with the reason --resume--> the same step runs again
+ *   step fails --roll back--> blocked, with the reason --resume--> the same step runs again
  *
- * A blocked call is an ordinary paused call, except that the index of
- * turns finds it, and that its pieces of kind PIECE_BLOCKED hold the reason (proto/reasons.h).
+ * From level 8 on, that applies to failures that a deployment causes. From level 9 on, it applies to bugs in a
+ * version with (maroon.semantics) = 2: any failure other than an error that the method returns.
+ *
+ * From level 10 on, it also applies to a returned *fault*: the error of a read that has crashed, or of a request
+ * that cannot be sent. Its mark names the external call. If the rollback has restored that call, the node retries
+ * it, and unblocks the durable call once there is a response or a refusal.
+ *
+ * The pieces of kind PIECE_BLOCKED hold the reason (proto/reasons.h).
  *
  * Threads, determinism: as the runtime. */
 #ifndef MAROON_RUNTIME_TASKS_BLOCKED_H
@@ -32,6 +36,11 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, const st
 
 /* Whether the call is blocked, and gateways keep sending its requests so that their keys do not expire. */
 bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task);
+
+/* Marks the context's error as the fault of this external call. */
+enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id);
+/* Within module_system: returns the external call that is retried to unblock the call, or 0. */
+uint64_t tasks_retried_fault(const struct runtime *runtime, const struct maroon_task *task);
 
 /* Writes the stored reason of a blocked call. For any other call it writes nothing. */
 void tasks_blocked_reason(const struct runtime *runtime, const struct maroon_task *task,

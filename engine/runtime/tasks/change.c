@@ -55,7 +55,7 @@ bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task, uint3
     if (task->result != MRN_CODE_OK || tasks_is_compensating(task))
         return false;
     if (call_state_of(task) == CALL_BLOCKED)
-        call_resume(runtime, task);
+        call_unblock(runtime, task);
     call_cancel(runtime, task, code);
     return true;
 }
@@ -81,6 +81,32 @@ static bool retry(struct runtime *runtime, struct maroon_task *task, bool named)
     return true;
 }
 
+static bool pause(struct runtime *runtime, struct maroon_task *task) {
+    const bool is_only_blocked =
+        call_state_of(task) == CALL_BLOCKED && !call_get(task, CALL_IS_ALSO_PAUSED);
+    if (is_only_blocked && runtime_has(runtime, FEATURE_DECISIONS))
+        call_pause_blocked(runtime, task, true);
+    else if (!call_is_paused(task))
+        call_pause(runtime, task, NULL, task->turn);
+    else
+        return false;
+    return true;
+}
+
+/* A step that failed with a fault cannot run again until that external call has another outcome. */
+static bool resume(struct runtime *runtime, struct maroon_task *task) {
+    if (!call_is_paused(task))
+        return false;
+
+    if (tasks_retried_fault(runtime, task) != 0) {
+        call_pause_blocked(runtime, task, false);
+        (void)tasks_externals_retry(task);
+    } else {
+        call_resume(runtime, task);
+    }
+    return true;
+}
+
 /* False: there was nothing to change. */
 static bool apply(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
@@ -103,16 +129,8 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
         call_cancel(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
         return true;
     case MAROON_CHANGE_RETRY: return retry(runtime, task, request->id != 0);
-    case MAROON_CHANGE_PAUSE:
-        if (call_is_paused(task))
-            return false;
-        call_pause(runtime, task, NULL, task->turn);
-        return true;
-    case MAROON_CHANGE_RESUME:
-        if (!call_is_paused(task))
-            return false;
-        call_resume(runtime, task);
-        return true;
+    case MAROON_CHANGE_PAUSE: return pause(runtime, task);
+    case MAROON_CHANGE_RESUME: return resume(runtime, task);
     case MAROON_CHANGE_SKIP: return tasks_compensation_skip(runtime, task, request->step);
     }
     return false;

@@ -60,10 +60,11 @@ static uint64_t count_pieces(const struct runtime *runtime, enum piece_kind kind
 static const char *check_later(const struct runtime *runtime, uint64_t undos) {
     const struct generations *steps = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
-    uint64_t texts = 0, answers = 0;
+    uint64_t texts = 0, answers = 0, attachments = 0;
     for (uint64_t i = 0; i < runtime_generations_count(steps); i++) {
         struct maroon_on_failure undo;
         runtime_generations_at(steps, i, &undo);
+        attachments += compensation_get(&undo, COMPENSATION_AWAITS_CALL);
         texts += pieces_room(undo.names_bytes + undo.request_bytes) / pieces_room(1);
     }
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
@@ -75,6 +76,8 @@ static const char *check_later(const struct runtime *runtime, uint64_t undos) {
     }
     if (undos != runtime_generations_count(steps))
         return "tasks: an undo step of no call";
+    if (attachments != count_pieces(runtime, PIECE_ATTACHMENT))
+        return "tasks: an attachment has no compensation";
     if (texts != count_pieces(runtime, PIECE_ASK) || answers != count_pieces(runtime, PIECE_ANSWER))
         return "tasks: a request or an answer of no outside call";
     return NULL;

@@ -67,6 +67,18 @@ void tasks_pin_delete(struct request_label label) {
     pieces_cut(label.text, PIECE_PIN, sizeof pin, 0);
 }
 
+void tasks_pin_release(const struct maroon_outside *ask) {
+    const struct runtime *runtime = module_current->runtime;
+    struct pin pin;
+    if (!tasks_pin_read(runtime, external_label(ask), &pin) || pin.code == 0 ||
+        external_is_open(ask) || external_get(ask, EXTERNAL_IS_FAULT) ||
+        !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES))
+        return;
+
+    count_pin(&pin, -1);
+    pin_store(ask->text, (struct pin){.key = pin.key});
+}
+
 void tasks_pin_new(const struct maroon_task *task, uint64_t text) {
     const struct runtime *runtime = module_current->runtime;
     struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);

@@ -7,9 +7,12 @@
  *
  * The external and child calls that are open at a checkpoint are *inherited*. They are renumbered from
  * place 0, so a call never runs out of places. Collecting one does not delete it, because a repair may
- * start the method again. The next checkpoint deletes those that have finished. Of the others, children
- * become orphans (orphans.h) and external calls move to TASKS_PLACE_DETACHED, so compensations still
- * wait for both.
+ * start the method again. It only counts as *received*, and the next checkpoint deletes it. All others stay
+ * inherited. They are *unawaited* until mrn_task_inherited picks them up, as is a call after mrn_task_peek. At the
+ * limit of open calls, the oldest unawaited one makes room.
+ *
+ * Level 9 keeps an inherited call only until the next checkpoint. If it is unfinished then, a child becomes an
+ * orphan (orphans.h), and an external call moves to TASKS_PLACE_DETACHED.
  *
  * Such a call can change its version and its places, so each of its external calls and external
  * compensations has a *pin*: a piece with the number in its idempotency key, and the version that
@@ -76,6 +79,8 @@ void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *a
 /* Returns false if there is no pin. Anywhere. */
 bool tasks_pin_read(const struct runtime *runtime, struct request_label label, struct pin *ret_pin);
 void tasks_pin_delete(struct request_label label);
+/* Lets go of the version once the request cannot be sent again. */
+void tasks_pin_release(const struct maroon_outside *ask);
 
 /* Returns the schema in which the label of `ask` has its position; NULL: it is gone. */
 const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
@@ -83,7 +88,7 @@ const struct schema *tasks_external_schema(struct runtime *runtime, const struct
 
 /* ---- external_calls.c and children.c ---- */
 
-/* These two give up the calls below the place `expired`, and renumber the others from `next` on. They
+/* These two give up the received calls below the place `expired`, and renumber the others from `next` on. They
  * return the next free place. */
 uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next);
 uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *parent,

@@ -8,6 +8,8 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/report.h"
+#include "runtime/tasks/attachments.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
@@ -36,6 +38,14 @@ static bool find_at(uint64_t parent, enum child_state state, uint32_t place,
                     struct maroon_child *ret_link) {
     struct maroon_child_scan scan = maroon_child_by_parent_from(parent, state, place);
     return maroon_child_next(&scan, ret_link) && ret_link->place == place;
+}
+
+static bool find_open(const struct maroon_task *parent, uint32_t place,
+                      struct maroon_child *ret_link) {
+    for (enum child_state state = CHILD_RUNNING; state < CHILD_RELEASED; state++)
+        if (tasks_open_children(parent) > 0 && find_at(parent->id, state, place, ret_link))
+            return true;
+    return false;
 }
 
 /* Finds the first child in this state that a wait with these flags is for. */
@@ -86,15 +96,68 @@ static void release(struct runtime *runtime, struct maroon_task *parent,
     set_state(link, abandoned(parent, leaves_work));
 }
 
+static bool is_inherited(const struct maroon_task *parent, const struct maroon_child *link) {
+    return link->place < tasks_checkpoint_of(runtime_here(), parent).inherited;
+}
+
+static void set_flags(struct maroon_child *link, uint32_t flags) {
+    if (link->canceled == flags)
+        return;
+    link->canceled = flags;
+    maroon_child_save(link);
+}
+
+/* Releases a child that the method has not collected in this step. */
+static void give_up(struct runtime *runtime, struct maroon_task *parent,
+                    struct maroon_child *link) {
+    const struct maroon_task child = tasks_get(runtime, link->id);
+    if ((link->canceled & CHILD_UNRECEIVED) && call_has_ended(&child) &&
+        child.result != MRN_CODE_OK && !tasks_step_has_error(runtime, parent->id, link->place)) {
+        char name[200], message[TASKS_MESSAGE_MAX_BYTES + 1] = "";
+        struct reason_message formatted;
+        tasks_method_name(runtime, child.code, child.service, child.method, name);
+        tasks_finished_message(runtime, &child, message);
+        report_unreceived(runtime, parent, false, name, child.result,
+                          reason_text(child.result, message, &formatted));
+    }
+    release(runtime, parent, link);
+}
+
 static void release_all(struct runtime *runtime, struct maroon_task *parent,
                         enum child_state state) {
     struct maroon_child_scan scan = maroon_child_by_parent(parent->id, state);
     struct maroon_child link;
     while (maroon_child_next(&scan, &link))
-        release(runtime, parent, &link);
+        give_up(runtime, parent, &link);
 }
 
 /* ---- within the parent's method ---- */
+
+/* Replaces `oldest` if this state has an unawaited child at a lower place. */
+static void find_unawaited(uint64_t parent, enum child_state state, struct maroon_child *oldest) {
+    struct maroon_child_scan scan = maroon_child_by_parent(parent, state);
+    struct maroon_child link;
+    while (maroon_child_next(&scan, &link) && link.place < oldest->place)
+        if (link.canceled & CHILD_UNAWAITED)
+            *oldest = link;
+}
+
+/* Gives up the oldest unawaited child, preferably one that has ended. Returns false if there is none. */
+static bool make_room(struct runtime *runtime, struct maroon_task *parent) {
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    struct maroon_child oldest = {.place = MRN_WAIT_OVER};
+    find_unawaited(parent->id, CHILD_NOTIFIED, &oldest);
+    find_unawaited(parent->id, CHILD_ENDED, &oldest);
+    if (oldest.id == 0)
+        find_unawaited(parent->id, CHILD_RUNNING, &oldest);
+
+    if (oldest.id != 0 && oldest.state == CHILD_RUNNING)
+        set_state(&oldest, abandoned(parent, true));
+    else if (oldest.id != 0)
+        give_up(runtime, parent, &oldest);
+    (void)module_enter(application);
+    return oldest.id != 0;
+}
 
 uint32_t mrn_task_call(uint32_t method, const void *request) {
     struct task_step *step = tasks_waiting_step();
@@ -106,7 +169,8 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
         module_stop_reason(REASON_CHILD_TABLES, NULL, "%s", "");
     if (method >= schema->method_count)
         module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
-    if (tasks_open_children(&step->task) == TASKS_CHILDREN_MAX)
+    if (tasks_open_children(&step->task) == TASKS_CHILDREN_MAX &&
+        !make_room(runtime_here(), &step->task))
         module_stop_reason(REASON_CHILDREN_LIMIT, NULL, "%d", TASKS_CHILDREN_MAX);
     tasks_queue_check_child(runtime_here(), step->task.id, &schema->methods[method]);
     struct deferred_call *deferred = tasks_defer(step, &schema->methods[method], false, request);
@@ -131,10 +195,6 @@ bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_
     return over;
 }
 
-static bool is_inherited(const struct maroon_task *parent, const struct maroon_child *link) {
-    return link->place < tasks_checkpoint_of(runtime_here(), parent).inherited;
-}
-
 /* The link's position may refer to another version. */
 static const struct schema_method *inherited_method(const struct schema *schema,
                                                     const struct maroon_child *link) {
@@ -146,10 +206,10 @@ bool tasks_child_adopt(const struct task_step *step, uint32_t place,
                        const struct schema_method *wanted) {
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_child link;
-    bool found = false;
-    for (enum child_state state = CHILD_RUNNING; !found && state < CHILD_RELEASED; state++)
-        found = find_at(step->task.id, state, place, &link);
-    found = found && inherited_method(application->schema, &link) == wanted;
+    const bool found = find_open(&step->task, place, &link) &&
+                       inherited_method(application->schema, &link) == wanted;
+    if (found)
+        set_flags(&link, link.canceled & ~(uint32_t)CHILD_UNAWAITED);
     if (found && link.state == CHILD_NOTIFIED)
         set_state(&link, CHILD_ENDED);
     (void)module_enter(application);
@@ -196,31 +256,59 @@ bool tasks_step_relays(const struct task_step *step) {
     return call_get(&step->task, CALL_RELAYS_REASON);
 }
 
-bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code) {
-    struct runtime *runtime = runtime_here();
-    struct maroon_child link;
+/* Returns the code of an ended child. `ret_response` may be NULL. */
+static uint32_t read_outcome(const struct maroon_child *link, const struct schema_message *response,
+                             void *ret_response) {
+    const struct maroon_task child = tasks_get(runtime_here(), link->id);
     char error[SCHEMA_ERROR_BYTES];
-    const struct schema_message *response = find_ended(place, &link);
-    if (response == NULL)
-        return false;
-    struct maroon_task *parent = &module_current->step->task, child = tasks_get(runtime, link.id);
-    uint64_t mark = module_scratch_mark();
+    if (ret_response == NULL)
+        return child.result;
+
+    const uint64_t mark = module_scratch_mark();
     uint8_t *bytes = module_scratch(child.saved_bytes + 1);
-    pieces_read(runtime, child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
+    pieces_read(runtime_here(), child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
     bytes[child.saved_bytes] = '\0';
-    const struct row_application *application = module_enter(tasks_application(runtime));
-    if (!is_inherited(parent, &link))
-        release(runtime, parent, &link);
-    (void)module_enter(application);
-    *ret_code = MRN_CODE_OK;
     if (child.result != MRN_CODE_OK) {
         memset(ret_response, 0, response->bytes);
-        *ret_code = fail_as_child(parent, child.result, (const char *)bytes);
+        (void)fail_as_child(&module_current->step->task, child.result, (const char *)bytes);
     } else if (!module_decode(response, bytes, child.saved_bytes, ret_response, error)) {
         module_stop(MRN_CODE_INTERNAL, error);
     }
     module_scratch_release(mark);
+    return child.result;
+}
+
+bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code) {
+    struct maroon_child link;
+    const struct schema_message *response = find_ended(place, &link);
+    if (response == NULL)
+        return false;
+
+    struct task_step *step = module_current->step;
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    if (is_inherited(&step->task, &link))
+        set_flags(&link, link.canceled & ~(uint32_t)(CHILD_UNRECEIVED | CHILD_UNAWAITED));
+    else
+        release(runtime_here(), &step->task, &link);
+    (void)module_enter(application);
+
+    *ret_code = read_outcome(&link, response, ret_response);
+    if (*ret_code != MRN_CODE_OK)
+        tasks_note_error(step, place);
     return true;
+}
+
+bool tasks_child_peek(uint32_t place, void *ret_response, uint32_t *ret_code) {
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    struct maroon_child link;
+    const bool found = find_open(&module_current->step->task, place, &link);
+    if (found)
+        set_flags(&link, link.canceled | CHILD_UNAWAITED);
+    (void)module_enter(application);
+
+    const struct schema_message *response = found ? find_ended(place, &link) : NULL;
+    *ret_code = response != NULL ? read_outcome(&link, response, ret_response) : MRN_WAIT_OVER;
+    return found;
 }
 
 /* ---- the parent ---- */
@@ -233,6 +321,10 @@ void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
                                 .place = deferred->place,
                                 .method = deferred->position};
     link.id = tasks_queue_begin_child(runtime, parent->id, deferred, code);
+    link.canceled = (deferred->is_attached ? CHILD_ATTACHED : 0) |
+                    (deferred->is_unawaited ? CHILD_UNAWAITED : 0);
+    if (deferred->is_attached)
+        tasks_attachments_bind(runtime->deployment->step, link.place, link.id);
     if (succeeded)
         link.state = abandoned(parent, tasks_has_guardian(runtime, parent->id));
     maroon_child_insert(&link);
@@ -261,8 +353,14 @@ uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *par
             count++;
     }
     qsort(links, count, sizeof *links, compare_places);
+
+    const bool keeps = tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES);
     for (struct maroon_child *link = links; link < links + count; link++) {
-        if (link->place >= expired) {
+        const bool is_unreceived = link->state == CHILD_RUNNING
+                                       ? !MUTANT(workflow_checkpoint_releases_child)
+                                       : (link->canceled & CHILD_UNRECEIVED) != 0;
+        if (link->place >= expired || (keeps && is_unreceived && !MUTANT(saga_outcome_forgotten))) {
+            link->canceled |= keeps ? CHILD_UNRECEIVED | CHILD_UNAWAITED : 0;
             link->place = next++;
             maroon_child_save(link);
         } else if (link->state == CHILD_RUNNING) {
@@ -298,6 +396,17 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
 
 /* ---- the child ---- */
 
+static void settle_attachments(struct runtime *runtime, const struct maroon_task *child,
+                               uint64_t parent_id) {
+    struct maroon_task parent = tasks_get(runtime, parent_id);
+    const uint64_t mark = module_scratch_mark();
+    uint8_t *response = module_scratch(child->saved_bytes + 1);
+    pieces_read(runtime, child->id, PIECE_TASK, 0, response, child->saved_bytes);
+    tasks_attachments_settle(&parent, child->id, child->result, response, child->saved_bytes);
+    tasks_store(runtime, &parent);
+    module_scratch_release(mark);
+}
+
 bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) {
     struct maroon_child link;
     if (!tasks_child_link(runtime, task->id, &link))
@@ -308,6 +417,8 @@ bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) 
                                                 .other = task->id,
                                                 .code = task->result},
                          task->code, task->service, task->method);
+    if ((link.canceled & CHILD_ATTACHED) && link.state != CHILD_RELEASED)
+        settle_attachments(runtime, task, link.parent);
     if (link.state >= CHILD_RELEASED)
         return false;
     assert(link.state == CHILD_RUNNING);
@@ -320,6 +431,7 @@ bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) 
             tasks_store(runtime, &parent);
         return false;
     }
+    link.canceled |= tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES) ? CHILD_UNRECEIVED : 0;
     set_state(&link, CHILD_ENDED);
     if (tasks_waits_for(parent.waits_for, link.place) && !tasks_woken(&parent) &&
         !MUTANT(child_end_lost))
@@ -348,15 +460,15 @@ void tasks_children_text(const struct runtime *runtime, const struct maroon_task
     struct maroon_task child = tasks_get(runtime, link.id);
     tasks_method_name(runtime, child.code, child.service, child.method, name);
     snprintf(text, 160, "%schild call %" PRIu64 " %.100s%s",
-             link.state == CHILD_SETTLING ? "external calls of " : "", child.id, name,
+             link.state >= CHILD_SETTLING ? "external calls of " : "", child.id, name,
              call_is_paused(&child) ? " (paused)" : "");
 }
 
 void tasks_children_show(const struct runtime *runtime, const struct maroon_task *task,
                          struct maroon_task_facts *facts) {
-    static const enum child_state ORDER[] = {CHILD_RUNNING, CHILD_ENDED,    CHILD_NOTIFIED,
-                                             CHILD_ADOPTED, CHILD_STOPPING, CHILD_SETTLING,
-                                             CHILD_RELEASED};
+    static const enum child_state ORDER[] = {CHILD_RUNNING,  CHILD_ENDED,    CHILD_NOTIFIED,
+                                             CHILD_ADOPTED,  CHILD_STOPPING, CHILD_SETTLING,
+                                             CHILD_DRAINING, CHILD_RELEASED};
     const uint32_t room = sizeof facts->children / sizeof facts->children[0];
     struct maroon_child link;
     if (tasks_is_legacy(runtime))

@@ -30,11 +30,18 @@ enum child_state {
     CHILD_RELEASED,
     CHILD_ADOPTED, /* orphans.h */
     CHILD_STOPPING,
-    CHILD_SETTLING
+    CHILD_SETTLING,
+    CHILD_DRAINING
 };
 
 /* The bits of Child.canceled. */
-enum { CHILD_CANCELED = 1, CHILD_OVERDUE = 2 /* cleanup.h */ };
+enum {
+    CHILD_CANCELED = 1,
+    CHILD_OVERDUE = 2,    /* cleanup.h */
+    CHILD_UNAWAITED = 4,  /* it may make room (checkpoints.h) */
+    CHILD_UNRECEIVED = 8, /* checkpoints.h */
+    CHILD_ATTACHED = 16   /* attachments.h */
+};
 
 /* Returns the number of children whose outcome the call can still collect. */
 static inline uint32_t tasks_open_children(const struct maroon_task *task) {
@@ -52,6 +59,8 @@ bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_
 const struct schema_message *tasks_child_response(uint32_t place);
 /* mrn_task_answer for a child. Returns false if no ended child is at `place`. */
 bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code);
+/* The same for mrn_task_peek, and for any open child. */
+bool tasks_child_peek(uint32_t place, void *ret_response, uint32_t *ret_code);
 
 /* ---- the parent ---- */
 

@@ -10,14 +10,14 @@ static const char *check_orphan(const struct runtime *runtime, const struct maro
         (call_has_ended(&parent) && turn_kind(parent.turn) != TURN_WOKEN))
         return "tasks: an orphan has no guardian";
     bool idle = call_has_ended(orphan) && turn_kind(orphan->turn) != TURN_WOKEN;
-    if (idle != (link->state == CHILD_SETTLING) || (idle && orphan->turn != TURN_NEVER))
+    if (idle != (link->state >= CHILD_SETTLING) || (idle && orphan->turn != TURN_NEVER))
         return "tasks: an orphan and its link disagree about its end";
     return NULL;
 }
 
 static const char *check_link(const struct runtime *runtime, const struct maroon_child *link) {
     struct maroon_task child, parent;
-    if (link->state > CHILD_SETTLING || !tasks_read(runtime, link->id, &child) ||
+    if (link->state > CHILD_DRAINING || !tasks_read(runtime, link->id, &child) ||
         call_state_of(&child) == CALL_SCHEDULE)
         return "tasks: a link has no child call";
     bool ended = call_has_ended(&child);

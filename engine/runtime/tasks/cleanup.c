@@ -4,6 +4,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/attachments.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/queues.h"
@@ -64,15 +65,25 @@ void tasks_explain_cancellation(struct runtime *runtime, const struct maroon_tas
 /* ---- timeouts ---- */
 
 bool tasks_awaits_requests(const struct maroon_task *task) {
+    const struct runtime *runtime = module_current->runtime;
     struct maroon_child link;
-    return task->undos > 0 || (tasks_child_link(module_current->runtime, task->id, &link) &&
-                               (link.canceled & CHILD_OVERDUE) && !MUTANT(cleanup_child_unsettled));
+    if (task->undos > 0 ||
+        (tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) && !MUTANT(saga_failure_abandons_write) &&
+         !MUTANT(cleanup_child_unsettled)))
+        return true;
+    return tasks_child_link(runtime, task->id, &link) && (link.canceled & CHILD_OVERDUE) &&
+           !MUTANT(cleanup_child_unsettled);
 }
 
 static bool is_unsent(const struct maroon_outside *ask) {
     return (ask->taken == 0 || MUTANT(cleanup_sent_write_dropped)) &&
            (!tasks_in_doubt(module_current->runtime, ask) || MUTANT(cleanup_restore_forgotten) ||
             MUTANT(cleanup_sent_write_dropped));
+}
+
+bool tasks_may_be_sent(const struct maroon_outside *ask) {
+    return tasks_has_rule(module_current->runtime, FEATURE_SETTLED_WRITES) ? !is_unsent(ask)
+                                                                           : ask->taken > 0;
 }
 
 bool tasks_drops_overdue(const struct maroon_outside *ask) {
@@ -94,6 +105,8 @@ static bool expire_external(struct task_step *step, uint32_t place) {
         return true;
     }
 
+    if (external_get(&ask, EXTERNAL_IS_ATTACHED))
+        tasks_attachments_settle(&step->task, ask.id, MRN_CODE_DEADLINE_EXCEEDED, NULL, 0);
     tasks_parts_drop(&ask);
     external_answer(&ask, MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT,
                     sizeof TASKS_OVERDUE_TEXT - 1, true);

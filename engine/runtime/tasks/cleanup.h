@@ -28,8 +28,12 @@ static inline bool tasks_has_failed(const struct maroon_task *task) {
     return task->result != MRN_CODE_OK && tasks_is_compensating(task);
 }
 
-/* Whether a failed call must wait for the outcomes of its own and its descendants' external calls. */
+/* Whether a failed call must wait for the outcomes of its own and its descendants' external calls. From
+ * level 10 on, every call must. */
 bool tasks_awaits_requests(const struct maroon_task *task);
+
+/* Whether a failed call must assume that the service has got this request. */
+bool tasks_may_be_sent(const struct maroon_outside *ask);
 
 /* Whether this external call, which no gateway has, must now get DEADLINE_EXCEEDED. */
 bool tasks_drops_overdue(const struct maroon_outside *ask);

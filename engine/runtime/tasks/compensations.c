@@ -10,6 +10,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/attachments.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/destinations.h"
 #include "runtime/tasks/keys.h"
@@ -85,6 +86,8 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         compensation_set_label(
             &undo, tasks_take_key(module_current->runtime, task, text, deferred->position));
     compensation_set(&undo, COMPENSATION_IS_CLEANUP, deferred->cleans);
+    if (deferred->is_attached)
+        tasks_attachment_store(module_current->runtime->deployment->step, deferred, &undo);
     task->undo_bytes += undo.names_bytes + undo.request_bytes;
     maroon_on_failure_insert(&undo);
     if (!tasks_observed(module_current->runtime))
@@ -101,15 +104,23 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
 
 static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
     task->undo_bytes -= undo->names_bytes + undo->request_bytes;
+    tasks_attachment_delete(undo);
     tasks_pin_delete(compensation_label(undo));
     pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, 0);
     (void)maroon_on_failure_delete(task->id, undo->number);
 }
 
-static void forget(struct maroon_task *task) {
+void tasks_compensation_remove(struct maroon_task *task, uint32_t number) {
     struct maroon_on_failure undo;
-    (void)maroon_on_failure_get(task->id, --task->undos, &undo);
+    (void)maroon_on_failure_get(task->id, number, &undo);
     delete_row(task, &undo);
+
+    for (task->undos--; number < task->undos; number++) {
+        (void)maroon_on_failure_get(task->id, number + 1, &undo);
+        (void)maroon_on_failure_delete(task->id, number + 1);
+        undo.number = number;
+        maroon_on_failure_insert(&undo);
+    }
 }
 
 /* The cleanups are renumbered to close the gaps. */
@@ -132,6 +143,15 @@ void tasks_compensations_delete(struct maroon_task *task) {
     }
 }
 
+static void write_name(const struct runtime *runtime, const struct maroon_task *task,
+                       const struct maroon_on_failure *undo,
+                       char ret_name[RUNTIME_OUTSIDE_NAME_BYTES]) {
+    if (undo->names_bytes == 0)
+        tasks_method_name(runtime, task->code, undo->service, undo->method, ret_name);
+    else
+        runtime_outside_name(runtime, undo->text, undo->names_bytes, ret_name);
+}
+
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts) {
     const struct runtime *runtime = module_current->context->runtime;
     for (uint32_t i = task->undos;
@@ -140,15 +160,12 @@ void tasks_compensations_show(const struct maroon_task *task, struct maroon_task
         struct maroon_undo *shown = &facts->undo[facts->undo_count++];
         (void)maroon_on_failure_get(task->id, i - 1, &undo);
         shown->step = undo.text;
+        shown->attached_to = tasks_attached_to(&undo);
         shown->attempts = undo.attempts;
         shown->due_us = undo.due_us != 0 ? undo.due_us + tasks_head(runtime)->leaped_us : 0;
         snprintf(shown->message, sizeof shown->message, "%s", undo.message);
-        if (undo.names_bytes == 0) {
-            tasks_method_name(runtime, task->code, undo.service, undo.method, shown->method);
-            continue;
-        }
         char name[RUNTIME_OUTSIDE_NAME_BYTES];
-        runtime_outside_name(runtime, undo.text, undo.names_bytes, name);
+        write_name(runtime, task, &undo, name);
         snprintf(shown->method, sizeof shown->method, "%.200s", name);
     }
 }
@@ -165,9 +182,9 @@ struct compensating {
 
 /* The newest compensation has succeeded: schedules the next one, or the end of the call. */
 static void done(struct runtime *runtime, struct maroon_task *task) {
-    forget(task);
+    tasks_compensation_remove(task, task->undos - 1);
     if (MUTANT(undo_step_skipped) && task->undos > 0)
-        forget(task);
+        tasks_compensation_remove(task, task->undos - 1);
     call_wake(runtime, task, 0);
 }
 
@@ -250,10 +267,24 @@ void tasks_compensation_unsent(uint64_t task) {
     maroon_on_failure_save(&undo);
 }
 
+static void report_abandoned(struct runtime *runtime, const struct maroon_task *task, uint64_t id) {
+    for (uint32_t number = 0; number < task->undos; number++) {
+        struct maroon_on_failure undo;
+        char name[RUNTIME_OUTSIDE_NAME_BYTES];
+        (void)maroon_on_failure_get(task->id, number, &undo);
+        if (tasks_attached_to(&undo) != id)
+            continue;
+        write_name(runtime, task, &undo, name);
+        report_compensation_dropped(runtime, task, name,
+                                    "an operator skipped the call that it is attached to");
+    }
+}
+
 static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
     struct maroon_outside ask;
     if (!maroon_outside_get(step, &ask) || ask.task != task->id)
         return false;
+    report_abandoned(runtime, task, ask.id);
     task->skipped++;
     if (ask.undoes)
         tasks_compensation_answered(runtime, task, &ask, MRN_CODE_OK, "", 0);
@@ -371,6 +402,8 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);
+    else if (compensation_get(&u.undo, COMPENSATION_AWAITS_CALL)) /* that call was dropped */
+        tasks_transact_turn(runtime, succeeded, &u);
     else if (u.undo.names_bytes > 0)
         tasks_transact_turn(runtime, ask, &u);
     else

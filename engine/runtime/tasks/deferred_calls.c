@@ -7,6 +7,8 @@
 
 #include "runtime/choice.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/report.h"
+#include "runtime/tasks/attachments.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/destinations.h"
@@ -21,7 +23,8 @@ void tasks_deferred_reset(struct task_step *step) {
     step->first_deferred = NULL;
     step->last_deferred = &step->first_deferred;
     step->compensation_count = step->compensation_bytes = step->deferred_bytes = 0;
-    step->quiet_below = 0;
+    step->attachments = NULL;
+    step->quiet_below = step->deleted_bytes = 0;
     step->continues = false;
     step->ready = MRN_WAIT_OVER;
 }
@@ -106,6 +109,26 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
     return deferred;
 }
 
+struct deferred_call *tasks_deferred_at(const struct task_step *step, uint32_t place) {
+    struct deferred_call *deferred = step->first_deferred;
+    while (deferred != NULL && (deferred->undoes || deferred->place != place))
+        deferred = deferred->next;
+    return deferred;
+}
+
+/* A first step has no earlier work to reverse, and the call of an attached compensation is rolled back too. */
+void tasks_deferred_report(struct runtime *runtime, const struct task_step *step) {
+    if (step->task.steps == 0 || !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES))
+        return;
+    for (const struct deferred_call *d = step->first_deferred; d != NULL; d = d->next) {
+        char name[200];
+        snprintf(name, sizeof name, TASKS_NAME_FORMAT, d->method->service, d->method->name);
+        if (d->undoes && !d->is_attached)
+            report_compensation_dropped(runtime, &step->task, name,
+                                        "the step that registered it was rolled back");
+    }
+}
+
 static void store_checkpoint(struct runtime *runtime, struct maroon_task *task,
                              const struct deferred_call *deferred) {
     const struct schema_method *target = deferred->method;
@@ -142,6 +165,8 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
                               method_key(deferred->method));
         pieces_write(text, PIECE_ASK, 0, deferred->bytes,
                      deferred->names_bytes + deferred->request_bytes);
+        if (deferred->is_attached && !deferred->undoes)
+            tasks_attachments_bind(step, deferred->place, text);
         if (deferred->undoes)
             tasks_compensation_store(&step->task, deferred, text);
         else

@@ -108,7 +108,13 @@ static void store_failure(void *user) {
     store_result(e);
     if (tasks_open_children(task) > 0)
         tasks_children_cancel(e->runtime, task);
-    if (tasks_awaits_requests(task) || tasks_awaits_descendants(task))
+
+    bool waits = tasks_awaits_requests(task);
+    if (tasks_has_rule(e->runtime, FEATURE_SETTLED_WRITES)) {
+        tasks_externals_end(task, e->code);
+        waits = task->undos > 0 || (waits && task->asks > 0);
+    }
+    if (waits || tasks_awaits_descendants(task))
         call_compensate(e->runtime, task, e->code);
     else
         call_end(e->runtime, task, e->code);

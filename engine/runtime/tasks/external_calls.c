@@ -7,7 +7,10 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/exec/read.h"
+#include "runtime/exec/report.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/destinations.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/orphans.h"
@@ -51,6 +54,12 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
     external_set(&ask, EXTERNAL_ROOM_BYTES,
                  pieces_room(answer_most_bytes(runtime, deferred->method->response)));
     external_set(&ask, EXTERNAL_RESERVES_WHEN_CLAIMED, runtime->admits);
+    external_set(&ask, EXTERNAL_IS_ATTACHED, deferred->is_attached);
+    external_set(&ask, EXTERNAL_IS_UNAWAITED, deferred->is_unawaited);
+    external_set(
+        &ask, EXTERNAL_IS_READ,
+        tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) &&
+            tasks_method_reads(runtime->context.method->application->schema, deferred->position));
 
     if (label.is_traced)
         tasks_trace_external(runtime, &ask);
@@ -58,7 +67,9 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
 }
 
 uint32_t tasks_externals_room(const struct maroon_task *task) {
-    if (task->asks == 0)
+    /* The requests of a call that began at level 9 or later reserve their own room. */
+    if (task->asks == 0 || (call_get(task, CALL_KEY_COUNTER) != 0 &&
+                            tasks_has_rule(runtime_here(), FEATURE_KEPT_OUTCOMES)))
         return 0;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
@@ -90,36 +101,99 @@ void tasks_externals_sweep(struct runtime *runtime) {
         tasks_transact(runtime, sweep, NULL);
 }
 
+/* Whether the method has collected an inherited outcome. It deletes the others when it collects them. */
+static bool is_received(const struct maroon_outside *ask, uint32_t inherited) {
+    return ask->place < inherited && !external_is_open(ask) &&
+           !external_get(ask, EXTERNAL_IS_UNRECEIVED);
+}
+
+/* Logs an error that no code has received, once. */
+static void log_unreceived(const struct maroon_task *task, struct maroon_outside *ask) {
+    struct runtime *runtime = runtime_here();
+    if (external_code(ask) == MRN_CODE_OK || external_get(ask, EXTERNAL_IS_LOGGED) ||
+        !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES) ||
+        is_received(ask, tasks_checkpoint_of(runtime, task).inherited) ||
+        tasks_step_has_error(runtime, task->id, ask->place))
+        return;
+
+    char name[RUNTIME_OUTSIDE_NAME_BYTES], message[TASKS_MESSAGE_MAX_BYTES + 1] = "";
+    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    pieces_read(runtime, ask->id, PIECE_ANSWER, 0, message,
+                ask->answer_bytes < sizeof message ? ask->answer_bytes : TASKS_MESSAGE_MAX_BYTES);
+    report_unreceived(runtime, task, true, name, external_code(ask), message);
+    external_set(ask, EXTERNAL_IS_LOGGED, true);
+}
+
+/* Whether an open request must still get an outcome after its call has failed. */
+static bool outlives_failure(const struct maroon_task *task, const struct maroon_outside *ask) {
+    if (tasks_has_rule(runtime_here(), FEATURE_SETTLED_WRITES))
+        return tasks_may_be_sent(ask) && !tasks_external_reads(task, ask);
+    return tasks_may_be_sent(ask) &&
+           (task->undos > 0 || tasks_has_guardian(runtime_here(), task->id));
+}
+
 void tasks_externals_end(struct maroon_task *task, uint32_t code) {
     if (task->asks == 0)
         return;
+
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
-    uint32_t left = 0, deleted_bytes = 0;
-    const bool awaits_sent = task->undos > 0 || tasks_has_guardian(runtime_here(), task->id);
-    bool bounded = tasks_has_large_calls(runtime_here());
+    const bool cancels =
+        code != MRN_CODE_OK && tasks_has_rule(runtime_here(), FEATURE_SETTLED_WRITES);
+    uint32_t deleted_bytes = 0;
+    task->asks = 0;
     while (maroon_outside_next(&scan, &ask)) {
-        uint32_t bytes = ask.request_bytes + ask.answer_bytes;
-        if (external_is_open(&ask) && (code == MRN_CODE_OK || (awaits_sent && ask.taken > 0))) {
-            left++;
-        } else if (bounded && deleted_bytes + bytes > DELETED_MAX_BYTES) {
+        if (external_is_open(&ask) && (code == MRN_CODE_OK || outlives_failure(task, &ask))) {
+            task->asks++;
+            if (cancels && !external_get(&ask, EXTERNAL_IS_CANCELED)) {
+                external_set(&ask, EXTERNAL_IS_CANCELED, true);
+                external_save(&ask);
+            }
+            continue;
+        }
+
+        const uint32_t bytes = ask.request_bytes + ask.answer_bytes;
+        log_unreceived(task, &ask);
+        if (deleted_bytes + bytes > DELETED_MAX_BYTES && tasks_has_large_calls(runtime_here())) {
             external_discard(&ask);
         } else {
             deleted_bytes += bytes;
             external_delete(&ask);
         }
     }
-    task->asks = left;
+}
+
+bool tasks_has_open_write(const struct maroon_task *task) {
+    struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
+    struct maroon_outside ask;
+    while (task->asks > 0 && maroon_outside_next(&scan, &ask))
+        if (!tasks_external_reads(task, &ask))
+            return true;
+    return false;
+}
+
+static void keep_inherited(const struct maroon_task *task, struct maroon_outside *ask,
+                           uint32_t expired) {
+    /* An endless loop would keep an ignored error to itself until that makes room. */
+    if (ask->place < expired && external_get(ask, EXTERNAL_IS_UNAWAITED))
+        log_unreceived(task, ask);
+
+    external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
+    external_set(ask, EXTERNAL_IS_UNAWAITED, true);
+    tasks_pin_release(ask);
 }
 
 uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
+    const bool keeps = tasks_has_rule(runtime_here(), FEATURE_KEPT_OUTCOMES);
     uint32_t deleted_bytes = 0;
     while (task->asks > 0 && maroon_outside_next(&scan, &ask) &&
            ask.place != TASKS_PLACE_DETACHED) {
-        if (ask.place < expired &&
-            (!external_is_open(&ask) || MUTANT(workflow_checkpoint_drops_request))) {
+        if (is_received(&ask, expired) ||
+            (ask.place < expired &&
+             (MUTANT(workflow_checkpoint_drops_request) ||
+              (MUTANT(saga_outcome_forgotten) && !external_is_open(&ask))))) {
             task->asks--;
             deleted_bytes += ask.request_bytes + ask.answer_bytes;
             if (deleted_bytes > DELETED_MAX_BYTES)
@@ -130,7 +204,9 @@ uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uin
         }
         if (!external_label(&ask).is_pinned)
             tasks_pin_external(task, &ask);
-        ask.place = ask.place < expired ? TASKS_PLACE_DETACHED : next++;
+        if (keeps)
+            keep_inherited(task, &ask, expired);
+        ask.place = ask.place < expired && !keeps ? TASKS_PLACE_DETACHED : next++;
         external_save(&ask);
     }
     return next;
@@ -192,12 +268,39 @@ void tasks_externals_show(const struct maroon_task *task, struct maroon_task_fac
 
 /* ---- functions that methods call ---- */
 
+/* Deletes an external call within the step's share of the undo log. */
+static void delete_in_step(struct task_step *step, struct maroon_outside *ask) {
+    if (step->deleted_bytes > DELETED_MAX_BYTES)
+        external_discard(ask);
+    else
+        external_delete(ask);
+    step->deleted_bytes += ask->request_bytes + ask->answer_bytes;
+    step->task.asks--;
+}
+
+/* Deletes the oldest outcome that no code awaits. Returns false if there is none. */
+static bool make_room(struct task_step *step) {
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    struct maroon_outside_scan scan = maroon_outside_by_task(step->task.id);
+    struct maroon_outside ask;
+    bool found = false;
+    while (!found && maroon_outside_next(&scan, &ask))
+        found = !external_is_open(&ask) && external_get(&ask, EXTERNAL_IS_UNAWAITED);
+
+    if (found) {
+        log_unreceived(&step->task, &ask);
+        delete_in_step(step, &ask);
+    }
+    (void)module_enter(application);
+    return found;
+}
+
 uint32_t mrn_task_ask(uint32_t method, const void *request) {
     struct task_step *step = tasks_waiting_step();
     const struct schema *schema = module_current->application->schema;
     if (method >= schema->outside_count)
         module_stop(MRN_CODE_INTERNAL, "a service outside that the schema does not have");
-    if (step->task.asks == EXTERNAL_CALLS_MAX)
+    if (step->task.asks == EXTERNAL_CALLS_MAX && !make_room(step))
         module_stop_reason(REASON_EXTERNAL_CALLS_LIMIT, NULL, "%d", EXTERNAL_CALLS_MAX);
     if (step->task.asks == EXTERNAL_CALLS_LEGACY_MAX && !tasks_has_large_calls(runtime_here()))
         module_stop(MRN_CODE_RESOURCE_EXHAUSTED,
@@ -225,16 +328,16 @@ static const struct row_application *enter_answered(uint32_t place,
 /* Returns the method of an external call in the running version, or NULL if that version lacks it. */
 static const struct schema_method *method_of(const struct schema *schema,
                                              const struct maroon_outside *ask) {
-    const struct schema *pinned =
-        external_label(ask).is_pinned
-            ? tasks_external_schema(runtime_here(), &module_current->step->task, ask)
-            : schema;
-    const struct schema_method *method = &pinned->outside[external_label(ask).position];
-    if (pinned == schema)
-        return method;
+    if (!external_label(ask).is_pinned)
+        return &schema->outside[external_label(ask).position];
+
+    char service[RUNTIME_OUTSIDE_NAME_BYTES];
+    assert(ask->names_bytes <= sizeof service);
+    pieces_read(runtime_here(), ask->text, PIECE_ASK, 0, service, ask->names_bytes);
+    const char *name = service + strlen(service) + 1;
     for (uint32_t i = 0; i < schema->outside_count; i++)
-        if (strcmp(schema->outside[i].name, method->name) == 0 &&
-            strcmp(schema->outside[i].service, method->service) == 0)
+        if (strcmp(schema->outside[i].name, name) == 0 &&
+            strcmp(schema->outside[i].service, service) == 0)
             return &schema->outside[i];
     return NULL;
 }
@@ -254,6 +357,10 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
     struct maroon_outside ask;
     const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
                        method_of(application->schema, &ask) == wanted;
+    if (found && external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
+        external_set(&ask, EXTERNAL_IS_UNAWAITED, false);
+        external_save(&ask);
+    }
     if (found && external_state_of(&ask) == EXTERNAL_REPORTED &&
         !MUTANT(workflow_inherited_stays_notified)) {
         external_set_reported(&ask, false);
@@ -274,12 +381,15 @@ const struct schema_message *module_task_response(uint32_t place) {
 }
 
 /* The author wrote an action's Failure, but its exceptions and its gateway's errors have these codes. */
-static enum mrn_code fail_as_service(const struct schema_method *method, enum mrn_code code,
-                                     const char *message) {
+static enum mrn_code fail_as_service(const struct schema_method *method,
+                                     const struct maroon_outside *ask, const char *message) {
+    const enum mrn_code code = (enum mrn_code)external_code(ask);
     struct mrn_context *context = module_current->context;
     const bool is_authors = method->action && code != MRN_CODE_INTERNAL &&
                             code != MRN_CODE_UNKNOWN && code != MRN_CODE_UNAVAILABLE;
     (void)mrn_fail(context, code, message);
+    if (runtime_has_marks(context) && external_get(ask, EXTERNAL_IS_FAULT))
+        return tasks_mark_fault(context, code, ask->id);
     if (!runtime_has_marks(context) || is_authors)
         return code;
     return code == MRN_CODE_DEADLINE_EXCEEDED /* such as the method's own timeout */
@@ -287,7 +397,38 @@ static enum mrn_code fail_as_service(const struct schema_method *method, enum mr
                : RUNTIME_MARK(context, code, MRN_MARK_HIDDEN);
 }
 
-static uint32_t collect(uint32_t place, void *ret_response) {
+/* `is_paid`: the step has spent fuel on the outcome's bytes, which bounds what it deletes. */
+static void receive(struct task_step *step, struct maroon_outside *ask, bool is_paid) {
+    if (external_code(ask) != MRN_CODE_OK)
+        tasks_note_error(step, ask->place);
+    if (external_get(ask, EXTERNAL_IS_FAULT) && runtime_has_marks(module_current->context)) {
+        step->fault_code = external_code(ask);
+        step->fault_id = ask->id;
+    }
+
+    const bool is_inherited =
+        ask->place < tasks_checkpoint_of(runtime_here(), &step->task).inherited;
+    if (is_inherited && external_get(ask, EXTERNAL_IS_UNRECEIVED)) {
+        external_set(ask, EXTERNAL_IS_UNRECEIVED, false);
+        external_set(ask, EXTERNAL_IS_UNAWAITED, false);
+        external_save(ask);
+    } else if (!is_inherited && is_paid) {
+        external_delete(ask);
+        step->task.asks--;
+    } else if (!is_inherited) {
+        delete_in_step(step, ask);
+    }
+}
+
+static uint32_t collect_unread(uint32_t place) {
+    struct maroon_outside ask;
+    const struct row_application *application = enter_answered(place, &ask);
+    receive(module_current->step, &ask, false);
+    (void)module_enter(application);
+    return external_code(&ask);
+}
+
+static uint32_t read_outcome(uint32_t place, bool collects, void *ret_response) {
     struct maroon_outside ask;
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
@@ -301,15 +442,12 @@ static uint32_t collect(uint32_t place, void *ret_response) {
         module_stop_memory();
     pieces_read(context->runtime, ask.id, PIECE_ANSWER, 0, bytes, ask.answer_bytes);
     bytes[ask.answer_bytes] = '\0';
-    struct maroon_task *task = &module_current->step->task;
-    if (place >= tasks_checkpoint_of(context->runtime, task).inherited) {
-        external_delete(&ask);
-        task->asks--;
-    }
+    if (collects)
+        receive(module_current->step, &ask, true);
     (void)module_enter(application);
     memset(ret_response, 0, response->bytes);
     if (external_code(&ask) != MRN_CODE_OK)
-        return fail_as_service(method, (enum mrn_code)external_code(&ask), (const char *)bytes);
+        return fail_as_service(method, &ask, (const char *)bytes);
     if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;
@@ -319,7 +457,39 @@ uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
     uint64_t mark = module_scratch_mark();
     uint32_t code;
     if (!tasks_child_collect(place, ret_response, &code))
-        code = collect(place, ret_response);
+        code =
+            ret_response != NULL ? read_outcome(place, true, ret_response) : collect_unread(place);
+    module_scratch_release(mark);
+    return code;
+}
+
+/* Returns the code of the external call at `place`, or MRN_WAIT_OVER. */
+static uint32_t stop_awaiting(const struct task_step *step, uint32_t place) {
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
+    struct maroon_outside ask;
+    const bool found = maroon_outside_next(&scan, &ask) && ask.place == place;
+    if (found && !external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
+        external_set(&ask, EXTERNAL_IS_UNAWAITED, true);
+        external_save(&ask);
+    }
+    (void)module_enter(application);
+    return found && !external_is_open(&ask) ? external_code(&ask) : MRN_WAIT_OVER;
+}
+
+uint32_t mrn_task_peek(uint32_t place, void *ret_response) {
+    const struct task_step *step = tasks_abi_4_step();
+    struct deferred_call *deferred = tasks_deferred_at(step, place);
+    uint32_t code = MRN_WAIT_OVER;
+    if (deferred != NULL)
+        deferred->is_unawaited = true;
+    if (deferred != NULL || tasks_child_peek(place, ret_response, &code))
+        return code;
+
+    const uint64_t mark = module_scratch_mark();
+    code = stop_awaiting(step, place);
+    if (code != MRN_WAIT_OVER && ret_response != NULL)
+        code = read_outcome(place, false, ret_response);
     module_scratch_release(mark);
     return code;
 }

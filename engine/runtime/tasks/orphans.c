@@ -2,8 +2,10 @@
 
 #include <assert.h>
 
+#include "common/mutant.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 
 #define BATCH_LINKS 100
@@ -32,18 +34,32 @@ static bool find_orphan(const struct maroon_task *task, enum child_state last,
 }
 
 bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *ret_link) {
-    return find_orphan(task, tasks_awaits_requests(task) ? CHILD_SETTLING : CHILD_STOPPING,
+    return find_orphan(task, tasks_awaits_requests(task) ? CHILD_DRAINING : CHILD_STOPPING,
                        ret_link);
+}
+
+/* Finds an orphan that a failed call has yet to stop. */
+static bool find_unstopped(const struct runtime *runtime, const struct maroon_task *task,
+                           struct maroon_child *ret_link) {
+    if (find_orphan(task, CHILD_ADOPTED, ret_link))
+        return true;
+    if (!tasks_has_rule(runtime, FEATURE_SETTLED_WRITES))
+        return false;
+
+    struct maroon_child_scan scan = maroon_child_by_parent(task->id, CHILD_SETTLING);
+    return maroon_child_next(&scan, ret_link);
 }
 
 bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *task) {
     struct maroon_child link;
-    for (uint32_t i = 0; find_orphan(task, CHILD_ADOPTED, &link); i++) {
+    for (uint32_t i = 0; find_unstopped(runtime, task, &link); i++) {
         if (i == BATCH_LINKS)
             return true;
         struct maroon_task orphan = tasks_get(runtime, link.id);
         link.canceled |=
             !call_has_ended(&orphan) && tasks_cancel_child(runtime, &orphan, MRN_CODE_CANCELED);
+        if (link.state == CHILD_SETTLING) /* it drops its requests in tasks_wind_down */
+            call_wake(runtime, &orphan, 0);
         link.state = CHILD_STOPPING;
         maroon_child_save(&link);
     }
@@ -56,7 +72,7 @@ static void notify(struct runtime *runtime, uint64_t id) {
     struct maroon_child link;
     call_set(&guardian, CALL_MAY_HAVE_ORPHANS, true);
     if (tasks_has_failed(&guardian) &&
-        (!tasks_awaited_orphan(&guardian, &link) || link.state == CHILD_ADOPTED))
+        (!tasks_awaited_orphan(&guardian, &link) || find_unstopped(runtime, &guardian, &link)))
         call_wake(runtime, &guardian, 0);
     else
         tasks_store(runtime, &guardian);
@@ -84,26 +100,44 @@ static bool has_external_calls(const struct maroon_task *task) {
     return maroon_outside_next(&scan, &ask);
 }
 
+/* Frees the call's slot once its own writes have settled. Returns whether it still has one. */
+static bool keeps_slot(struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_queue_call call;
+    if (!tasks_has_queues(runtime) ||
+        !tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, task->id, &call))
+        return false;
+    if (tasks_has_open_write(task) && !MUTANT(saga_slot_freed_early))
+        return true;
+
+    tasks_queue_leave(runtime, task->id);
+    return false;
+}
+
 uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_child link, orphan;
     assert(call_has_ended(task));
     uint64_t guardian = guardian_link(runtime, task->id, &link) ? link.parent : 0;
-    if (guardian == 0 && task->result != MRN_CODE_OK)
-        tasks_externals_end(task, task->result);
+    const bool stops = guardian != 0 && link.state == CHILD_STOPPING &&
+                       tasks_has_rule(runtime, FEATURE_SETTLED_WRITES);
+    if (stops || (guardian == 0 && task->result != MRN_CODE_OK))
+        tasks_externals_end(task, MRN_CODE_CANCELED);
+    const bool has_slot = keeps_slot(runtime, task);
+
     uint32_t moved = 0;
-    for (; moved < BATCH_LINKS && find_orphan(task, CHILD_SETTLING, &orphan); moved++)
+    for (; moved < BATCH_LINKS && find_orphan(task, CHILD_DRAINING, &orphan); moved++)
         hand_over(runtime, &orphan, guardian);
     bool more = moved == BATCH_LINKS;
     bool settling = (guardian != 0 || tasks_is_unreconciled(task)) && has_external_calls(task);
     bool uncollected = guardian != 0 && link.state < CHILD_RELEASED;
     bool relinks = guardian != 0 && !uncollected && !more;
     if (relinks) {
-        link.state = settling ? CHILD_SETTLING : CHILD_RELEASED;
+        const bool drains = stops || link.state == CHILD_DRAINING;
+        link.state = !settling ? CHILD_RELEASED : drains ? CHILD_DRAINING : CHILD_SETTLING;
         maroon_child_save(&link);
     }
     if (relinks || (guardian != 0 && moved > 0))
         notify(runtime, guardian);
     if (more)
         return call_turn_now(runtime);
-    return settling || uncollected ? TURN_NEVER : tasks_forget_turn(runtime, task);
+    return settling || uncollected || has_slot ? TURN_NEVER : tasks_forget_turn(runtime, task);
 }

@@ -30,7 +30,7 @@ static const char *check_call(const struct runtime *runtime, const struct maroon
     struct maroon_task task;
     struct maroon_queue_key key;
     struct maroon_queue queue;
-    if (!tasks_read(runtime, call->task, &task) || call_has_ended(&task) ||
+    if (!tasks_read(runtime, call->task, &task) || call_state_of(&task) == CALL_ENDED ||
         call->state > QUEUE_BELOW)
         return "queues: an entry has no living call";
     if (call->state == QUEUE_BELOW)

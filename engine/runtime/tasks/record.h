@@ -36,6 +36,7 @@ static inline uint64_t record_put(uint64_t word, uint32_t field, uint64_t value)
 
 #define CALL_FIELDS(FIELD)                                                                   \
     FIELD(CALL_OPEN_CHILDREN, 0, 10)    /* whose outcome it can still collect */             \
+    FIELD(CALL_IS_ALSO_PAUSED, 10, 1)   /* it is blocked, and an operator has paused it */   \
     FIELD(CALL_IS_TRACED, 13, 1)        /* traces.h */                                       \
     FIELD(CALL_IS_CHECKPOINTED, 14, 1)  /* checkpoints.h */                                  \
     FIELD(CALL_IS_RESTARTABLE, 15, 1)   /* repair.h */                                       \
@@ -118,10 +119,17 @@ static inline bool call_is_canceled_by_code(const struct maroon_task *task) {
 
 /* ---- Outside ---- */
 
-#define EXTERNAL_FIELDS(FIELD)                                                          \
-    FIELD(EXTERNAL_ROOM_BYTES, 0, 24)            /* to reserve for its response */      \
-    FIELD(EXTERNAL_IS_OVERDUE, 29, 1)            /* cleanup.h */                        \
-    FIELD(EXTERNAL_HAS_ROOM, 30, 1)              /* its claim has reserved that room */ \
+#define EXTERNAL_FIELDS(FIELD)                                                              \
+    FIELD(EXTERNAL_ROOM_BYTES, 0, 22)            /* to reserve for its response */          \
+    FIELD(EXTERNAL_IS_READ, 22, 1)               /* recorded from level 10 on */            \
+    FIELD(EXTERNAL_IS_FAULT, 23, 1)              /* its error is no decision (blocked.h) */ \
+    FIELD(EXTERNAL_IS_CANCELED, 24, 1)           /* its call or an ancestor has failed */   \
+    FIELD(EXTERNAL_IS_ATTACHED, 25, 1)           /* attachments.h */                        \
+    FIELD(EXTERNAL_IS_UNAWAITED, 26, 1)          /* it may make room (checkpoints.h) */     \
+    FIELD(EXTERNAL_IS_UNRECEIVED, 27, 1)         /* checkpoints.h */                        \
+    FIELD(EXTERNAL_IS_LOGGED, 28, 1)             /* as an error that nobody has received */ \
+    FIELD(EXTERNAL_IS_OVERDUE, 29, 1)            /* cleanup.h */                            \
+    FIELD(EXTERNAL_HAS_ROOM, 30, 1)              /* its claim has reserved that room */     \
     FIELD(EXTERNAL_RESERVES_WHEN_CLAIMED, 31, 1) /* otherwise its call does, as below level 9 */
 RECORD_WORD(external_field, EXTERNAL_FIELDS);
 
@@ -178,6 +186,7 @@ static inline uint32_t external_code(const struct maroon_outside *ask) {
 
 #define COMPENSATION_FIELDS(FIELD)                                                                \
     FIELD(COMPENSATION_UNSENT_ATTEMPTS, 0, 32) /* which reached no service, and kept their key */ \
+    FIELD(COMPENSATION_AWAITS_CALL, 62, 1)     /* attachments.h */                                \
     FIELD(COMPENSATION_IS_CLEANUP, 63, 1)      /* cleanup.h */
 RECORD_WORD(compensation_field, COMPENSATION_FIELDS);
 

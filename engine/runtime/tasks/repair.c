@@ -28,6 +28,12 @@ static bool is_current(const struct runtime *runtime, const struct maroon_task *
            runtime_code_record(runtime, task->code - 1)->status == RUNTIME_CODE_ACTIVE;
 }
 
+/* Below level 10, a repair also ends an operator's pause. */
+static bool ends_any_pause(const struct runtime *runtime, const struct maroon_task *task) {
+    return call_is_paused(task) &&
+           (!runtime_has(runtime, FEATURE_DECISIONS) || MUTANT(saga_repair_ends_pause));
+}
+
 enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
                                         const struct maroon_task *task) {
     if (!runtime_has(runtime, FEATURE_REPAIR) || tasks_is_legacy(runtime) || call_has_ended(task) ||
@@ -35,7 +41,8 @@ enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
         return MAROON_REPAIR_NONE;
     if (is_ending(task))
         return MAROON_REPAIR_ENDING;
-    if (!call_is_paused(task) && is_current(runtime, task))
+    if (call_state_of(task) != CALL_BLOCKED && !ends_any_pause(runtime, task) &&
+        is_current(runtime, task))
         return MAROON_REPAIR_CURRENT;
     if (task->saved_bytes > 0 && !call_get(task, CALL_IS_RESTARTABLE) &&
         !MUTANT(workflow_repair_repeats_work))
@@ -43,6 +50,12 @@ enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
                    ? MAROON_REPAIR_COMMITTED
                    : MAROON_REPAIR_LEGACY;
     const struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
+
+    /* A restartable call has made no calls, so only watches have taken places. A restart would watch the row as
+     * it is now, and miss the change that has woken the call. */
+    if (task->saved_bytes > 0 && task->places > checkpoint.inherited &&
+        runtime_has(runtime, FEATURE_DECISIONS) && !MUTANT(workflow_repair_repeats_work))
+        return MAROON_REPAIR_WATCHED;
     return tasks_target(runtime, task, checkpoint.service, checkpoint.method) != NULL
                ? MAROON_REPAIR_POSSIBLE
                : MAROON_REPAIR_NO_TARGET;
@@ -53,8 +66,10 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
                     const struct method_entry *target,
                     const struct maroon_change_request *request) {
     const bool started = task->saved_bytes > 0;
-    if (call_is_paused(task))
+    if (ends_any_pause(runtime, task))
         call_resume(runtime, task);
+    else if (call_state_of(task) == CALL_BLOCKED)
+        call_unblock(runtime, task);
     tasks_unwatch(task);
     pieces_cut(task->id, PIECE_TASK, task->request_bytes + task->saved_bytes, task->request_bytes);
     task->saved_bytes = 0;

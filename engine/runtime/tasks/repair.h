@@ -2,7 +2,7 @@
  *
  * A call is *restartable* (CALL_IS_RESTARTABLE) from its start or checkpoint until it commits a write, a
  * call, a cancellation or a compensation. Starting it there again repeats no work, so a repair drops its
- * memory. Any other paused call needs a method that the operator names: a forced checkpoint.
+ * memory, unless it has watched a row. Any other paused call needs a method that the operator names: a forced checkpoint.
  *
  * Threads, determinism: as the runtime. */
 #ifndef MAROON_RUNTIME_TASKS_REPAIR_H

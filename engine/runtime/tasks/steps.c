@@ -67,6 +67,7 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
     step->request = request;
     step->loaded = NULL;
     step->key = key;
+    step->error_count = 0;
     step->watch_count = 0;
     runtime->context.step = step;
 }
@@ -365,6 +366,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_trace_begin_turn(runtime, &step->task);
     if (step->task.cluster != tasks_cluster(runtime) || tasks_is_unreconciled(&step->task))
         step->origin = tasks_origin(runtime, &step->task);
+    step->error_count = 0;
+    step->fault_code = MRN_CODE_OK;
     crash_note_step(id, step->task.code, step->task.service, step->task.method);
     /* Timers run before woken calls, so a change may still be queued behind a pause or a backlog. */
     if (step->task.watches > 0 && woken == MRN_WAIT_OVER &&
@@ -376,6 +379,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     }
     context->response_bytes = 0;
     context->returned = MRN_CODE_OK;
+    tasks_deferred_reset(step);
     step->parks = 0;
     step->in_turn = 0;
     step->woken = woken;
@@ -396,7 +400,6 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         step->made = ret_step;
         step->loaded = NULL;
         step->watch_count = 0;
-        tasks_deferred_reset(step);
         code = runtime_handle(context, NULL, 0);
     } else if (tasks_has_checkpoint(&step->task)) {
         code = runtime_fail_reason(context, REASON_CHECKPOINT_GONE, NULL, "%" PRIu64, id);
@@ -409,8 +412,10 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     bool waits = (uint32_t)code == WIRE_CODE_BEGUN;
     runtime_transaction_end(runtime, code);
     if (!waits && code != MRN_CODE_OK && !tasks_park(runtime, step, code) &&
-        !tasks_block(runtime, step, schema, code))
+        !tasks_block(runtime, step, schema, code)) {
+        tasks_deferred_report(runtime, step);
         tasks_fail(runtime, code);
+    }
     if (!waits)
         tasks_report_end(execution, id);
     report_time(runtime,

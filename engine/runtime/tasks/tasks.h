@@ -32,8 +32,9 @@
 #include "runtime/tasks/transitions.h"
 #include "runtime/upcalls.h"
 
-#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10)    /* saved memory of a waiting call in ABI 1 */
-#define TASKS_WAIT_PLACES (UINT32_C(1) << 24)         /* MRN_WAIT_FOR keeps a place modulo this */
+#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* saved memory of a waiting call in ABI 1 */
+#define TASKS_WAIT_PLACES (UINT32_C(1) << 24)      /* MRN_WAIT_FOR keeps a place modulo this */
+#define TASKS_STEP_ERRORS_MAX 64
 #define TASKS_WATCHES_MAX 100                         /* watched rows per wait */
 #define TASKS_RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
 #define TASKS_MESSAGE_MAX_BYTES 1024                  /* of a failed call */
@@ -53,6 +54,8 @@ struct deferred_call {
     bool outside, undoes, child;
     bool cleans;       /* a compensation that also runs on success */
     bool continues;    /* it is the target of a checkpoint */
+    bool is_attached;  /* either end of an attachment (attachments.h) */
+    bool is_unawaited; /* mrn_task_peek */
     uint32_t position; /* of the method, in schema.outside or schema.methods */
     uint32_t place;    /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
@@ -81,7 +84,14 @@ struct task_step {
     uint64_t parks;        /* it has no room: the turn with which its call parks (room.h); or 0 */
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
+    struct deferred_attachment *attachments;
     uint32_t compensation_count, compensation_bytes;
+    uint32_t deleted_bytes; /* of the external calls that it has collected */
+    /* The first errors that it has collected. They count as received even if it rolls back. */
+    uint32_t error_count;
+    uint32_t error_places[TASKS_STEP_ERRORS_MAX];
+    uint32_t fault_code; /* of the last fault among them (blocked.h); OK: none */
+    uint64_t fault_id;
     uint32_t watch_count;
     struct task_watch watches[TASKS_WATCHES_MAX];
     struct maroon_task before; /* a traced call as its turn found it; only if spans are reported */
@@ -90,6 +100,11 @@ struct task_step {
 /* Whether the limits of level 8 apply to saved calls, requests and responses. */
 static inline bool tasks_has_large_calls(const struct runtime *runtime) {
     return !tasks_is_legacy(runtime) && runtime_has(runtime, FEATURE_LARGE_CALLS);
+}
+
+/* Whether a rule of level 10 applies. They all need the tables of level 8. */
+static inline bool tasks_has_rule(const struct runtime *runtime, enum level_feature feature) {
+    return runtime_has(runtime, feature) && !tasks_is_legacy(runtime);
 }
 
 /* Whether the call has a row of Joined. */
@@ -157,7 +172,8 @@ enum piece_kind {
     PIECE_CHECKPOINT, /* checkpoints.h */
     PIECE_PIN,        /* checkpoints.h */
     PIECE_TRACE,      /* traces.h */
-    PIECE_ASK_TRACE   /* traces.h */
+    PIECE_ASK_TRACE,  /* traces.h */
+    PIECE_ATTACHMENT  /* attachments.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is
@@ -256,6 +272,11 @@ bool tasks_step_inline(struct task_step *step);
 
 /* Returns the running step. Stops the call if its method may not wait. */
 struct task_step *tasks_waiting_step(void);
+/* The same for the functions of ABI 4. */
+struct task_step *tasks_abi_4_step(void);
+/* Records that the step has collected an error, and tells whether the call's latest step has. */
+void tasks_note_error(struct task_step *step, uint32_t place);
+bool tasks_step_has_error(const struct runtime *runtime, uint64_t id, uint32_t place);
 /* Whether this place ends a wait with these flags (MRN_WAIT_FOR). */
 bool tasks_waits_for(uint32_t flags, uint32_t place);
 static inline bool tasks_waits_for_any(uint32_t flags) {
@@ -305,6 +326,10 @@ void tasks_deferred_reset(struct task_step *step);
 /* Within the method: appends a deferred call to the step. */
 struct deferred_call *tasks_defer(struct task_step *step, const struct schema_method *method,
                                   bool outside, const void *request);
+/* Returns the external or child call that the step has started at `place`, or NULL. */
+struct deferred_call *tasks_deferred_at(const struct task_step *step, uint32_t place);
+/* The step has failed its call: logs the compensations that were rolled back with it. */
+void tasks_deferred_report(struct runtime *runtime, const struct task_step *step);
 /* Within module_system, when the step commits. `succeeded`: the whole call has succeeded, so of
  * its compensations only the cleanups are stored. */
 void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool succeeded);
@@ -319,6 +344,8 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                               uint64_t text);
 /* Deletes the compensations of a call that has succeeded, except for its cleanups. */
 void tasks_compensations_delete(struct maroon_task *task);
+/* Deletes one, and renumbers the newer ones. */
+void tasks_compensation_remove(struct maroon_task *task, uint32_t number);
 /* Lists them in `facts`, newest first. */
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts);
 /* Handles the response to a compensation that is an external call. */
@@ -347,6 +374,8 @@ uint32_t tasks_externals_room(const struct maroon_task *task);
 /* The method has ended with `code`. Deletes the external calls that are no longer needed, and sets task->asks to
  * the number left. */
 void tasks_externals_end(struct maroon_task *task, uint32_t code);
+/* Whether a call that has ended still has a write without an outcome. */
+bool tasks_has_open_write(const struct maroon_task *task);
 /* Whether external calls await deletion; anywhere. */
 bool tasks_externals_discarded(const struct runtime *runtime);
 /* Deletes an epoch's share of them, in transactions of its own. */
@@ -405,7 +434,8 @@ bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]);
 
 /* ---- answers.c: within module_system ---- */
 
-/* Whether the method has no side effects. */
+/* Whether the external method has no side effects. `schema` may be NULL. */
+bool tasks_method_reads(const struct schema *schema, uint32_t position);
 bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
 
 /* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */

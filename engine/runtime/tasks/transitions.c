@@ -39,7 +39,7 @@ const struct transition TRANSITIONS[] = {
     CALL(PARKED, WAITING), CALL(PARKED, READY), CALL(PARKED, BLOCKED), CALL(PARKED, PAUSED),
         CALL(PARKED, CANCELED), CALL(PARKED, COMPENSATING), CALL(PARKED, SETTLING),
         CALL(PARKED, ENDED),
-    CALL(BLOCKED, READY),
+    CALL(BLOCKED, READY), CALL(BLOCKED, PAUSED),
     CALL(PAUSED, QUEUED), CALL(PAUSED, WAITING), CALL(PAUSED, READY), CALL(PAUSED, CANCELED),
         CALL(PAUSED, COMPENSATING),
     CALL(CANCELED, READY), CALL(CANCELED, PAUSED), CALL(CANCELED, COMPENSATING),
@@ -58,6 +58,7 @@ const struct transition TRANSITIONS[] = {
         EXTERNAL(HELD, ABSENT),
     EXTERNAL(ANSWERED, REPORTED), EXTERNAL(ANSWERED, DISCARDED), EXTERNAL(ANSWERED, ABSENT),
     EXTERNAL(REPORTED, ANSWERED), EXTERNAL(REPORTED, DISCARDED), EXTERNAL(REPORTED, ABSENT),
+    EXTERNAL(ANSWERED, PENDING), EXTERNAL(REPORTED, PENDING),
     EXTERNAL(DISCARDED, ABSENT),
 };
 /* clang-format on */
@@ -186,10 +187,10 @@ void call_pause(struct runtime *runtime, struct maroon_task *task, const char *r
                 uint64_t resume_turn) {
     maroon_held_insert(
         &(struct maroon_held){.task = task->id, .turn = resume_turn, .stage = task->stage});
-    if (reason != NULL)
+    if (reason != NULL) {
         pieces_write(task->id, PIECE_BLOCKED, 0, reason, RUNTIME_BLOCKED_BYTES);
-    if (reason != NULL) /* the wait is over, and `woken` has its result */
-        tasks_unwatch(task);
+        tasks_unwatch(task); /* the wait is over, and `woken` has its result */
+    }
 
     task->stage = MAROON_STAGE_PAUSED;
     task->turn = reason != NULL ? RECORD_TURN_BLOCKED : TURN_NEVER;
@@ -202,10 +203,30 @@ void call_resume(struct runtime *runtime, struct maroon_task *task) {
         pieces_cut(task->id, PIECE_BLOCKED, RUNTIME_BLOCKED_BYTES, 0);
     (void)maroon_held_delete(task->id);
 
+    call_set(task, CALL_IS_ALSO_PAUSED, false);
     task->stage = held.stage;
     task->turn = turn_kind(held.turn) == TURN_WOKEN ? call_turn_now(runtime) : held.turn;
     tasks_store(runtime, task);
     (void)tasks_externals_retry(task); /* the pause has postponed them */
+}
+
+void call_unblock(struct runtime *runtime, struct maroon_task *task) {
+    assert(call_state_of(task) == CALL_BLOCKED);
+    if (!call_get(task, CALL_IS_ALSO_PAUSED)) {
+        call_resume(runtime, task);
+        return;
+    }
+
+    pieces_cut(task->id, PIECE_BLOCKED, RUNTIME_BLOCKED_BYTES, 0);
+    call_set(task, CALL_IS_ALSO_PAUSED, false);
+    task->turn = TURN_NEVER;
+    tasks_store(runtime, task);
+}
+
+void call_pause_blocked(struct runtime *runtime, struct maroon_task *task, bool is_paused) {
+    assert(call_state_of(task) == CALL_BLOCKED);
+    call_set(task, CALL_IS_ALSO_PAUSED, is_paused);
+    tasks_store(runtime, task);
 }
 
 void call_set_aside(struct runtime *runtime, struct maroon_task *task) {
@@ -281,7 +302,8 @@ void call_end(struct runtime *runtime, struct maroon_task *task, uint32_t code) 
     tasks_checkpoint_delete(task);
     task->stage = MAROON_STAGE_ENDED;
     task->result = code;
-    tasks_queue_leave(runtime, task->id);
+    if (!tasks_has_rule(runtime, FEATURE_SETTLED_WRITES)) /* or else in tasks_wind_down */
+        tasks_queue_leave(runtime, task->id);
     uint64_t turn =
         tasks_child_ended(runtime, task) ? TURN_NEVER : tasks_forget_turn(runtime, task);
     if (runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
@@ -427,11 +449,27 @@ void external_answer(struct maroon_outside *ask, uint32_t code, const void *byte
         ask->request_bytes = 0;
     }
 
+    if (tasks_has_rule(module_current->runtime, FEATURE_KEPT_OUTCOMES))
+        external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
     ask->answered = RECORD_ANSWERED;
     ask->code = code;
     ask->answer_bytes = length_bytes;
     ask->free_us = UINT64_MAX;
+    tasks_pin_release(ask);
     external_save(ask);
+}
+
+void external_retry_fault(struct maroon_outside *ask) {
+    if (!external_is_open(ask)) {
+        pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
+        ask->answered = RECORD_OPEN;
+        ask->answer_bytes = ask->code = ask->unknown = 0;
+    }
+
+    ask->taken = 0; /* a fault has done no work */
+    external_set(ask, EXTERNAL_IS_FAULT, false);
+    external_schedule(ask,
+                      tasks_service_us(module_current->runtime) + tasks_pause_us(ask->unknown++));
 }
 
 void external_set_reported(struct maroon_outside *ask, bool is_reported) {

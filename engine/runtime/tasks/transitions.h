@@ -56,7 +56,11 @@ void call_wake(struct runtime *runtime, struct maroon_task *task, uint32_t woken
  * cause, and is NULL for an operator. */
 void call_pause(struct runtime *runtime, struct maroon_task *task, const char *reason,
                 uint64_t resume_turn);
+/* Ends the pauses of both a bug and an operator. */
 void call_resume(struct runtime *runtime, struct maroon_task *task);
+/* For a blocked call: the first ends only the bug's pause, and the second sets or ends only the operator's. */
+void call_unblock(struct runtime *runtime, struct maroon_task *task);
+void call_pause_blocked(struct runtime *runtime, struct maroon_task *task, bool is_paused);
 /* Takes a call out of the scheduler, because the runtime's own transaction for it has failed. */
 void call_set_aside(struct runtime *runtime, struct maroon_task *task);
 /* Returns the stage and turn that the call has, or would have without its pause. Anywhere. */
@@ -107,6 +111,8 @@ void external_release(struct maroon_outside *ask, bool may_be_sent);
 /* Stores its outcome: a response, or an error's message. A long request is deleted, unless `keeps_request`. */
 void external_answer(struct maroon_outside *ask, uint32_t code, const void *bytes,
                      uint32_t length_bytes, bool keeps_request);
+/* Drops a fault (blocked.h), and schedules another attempt after a backoff. */
+void external_retry_fault(struct maroon_outside *ask);
 /* Once reported, an outcome ends only a wait that names it. */
 void external_set_reported(struct maroon_outside *ask, bool is_reported);
 

@@ -22,6 +22,27 @@ struct task_step *tasks_waiting_step(void) {
     return step;
 }
 
+struct task_step *tasks_abi_4_step(void) {
+    struct task_step *step = tasks_waiting_step();
+    if (!tasks_has_rule(module_current->runtime, FEATURE_ABI_4))
+        module_stop(MRN_CODE_UNIMPLEMENTED,
+                    "this application needs cluster level 10: run `maroonctl upgrade`");
+    return step;
+}
+
+void tasks_note_error(struct task_step *step, uint32_t place) {
+    if (step->error_count < TASKS_STEP_ERRORS_MAX)
+        step->error_places[step->error_count++] = place;
+}
+
+bool tasks_step_has_error(const struct runtime *runtime, uint64_t id, uint32_t place) {
+    const struct task_step *step = runtime->deployment->step;
+    for (uint32_t i = 0; step->task.id == id && i < step->error_count; i++)
+        if (step->error_places[i] == place)
+            return true;
+    return false;
+}
+
 /* ---- rows ---- */
 
 /* A watch finds its row by a hash, and stores the key only for display. So a key that does not fit

@@ -1,0 +1,29 @@
+/* attachments: compensations that run only if one external or child call has succeeded (ABI 4).
+ *
+ *   registered, waiting --the call succeeds--> an ordinary compensation, with fields of the response
+ *            '--the call fails, is dropped or is skipped--> deleted
+ *
+ * The node copies the fields itself, because a canceled call has no memory in which code could do so. A
+ * waiting compensation has a piece of the kind PIECE_ATTACHMENT.
+ *
+ * Threads, determinism: as the runtime. Functions run within module_system or module_enter. */
+#ifndef MAROON_RUNTIME_TASKS_ATTACHMENTS_H
+#define MAROON_RUNTIME_TASKS_ATTACHMENTS_H
+
+#include "runtime/tasks/tasks.h"
+
+/* When a step commits: the call at `place` has got its id, and then a compensation is about to be stored. */
+void tasks_attachments_bind(const struct task_step *step, uint32_t place, uint64_t id);
+void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
+                            struct maroon_on_failure *undo);
+
+/* Returns the id of the call for which the compensation waits, or 0. */
+uint64_t tasks_attached_to(const struct maroon_on_failure *undo);
+/* The compensation is about to be deleted. */
+void tasks_attachment_delete(const struct maroon_on_failure *undo);
+
+/* The external or child call `id` has its outcome. The caller stores `task`. O(its compensations). */
+void tasks_attachments_settle(struct maroon_task *task, uint64_t id, uint32_t code,
+                              const void *response, uint32_t response_bytes);
+
+#endif
