@@ -211,9 +211,13 @@ static void set_key(struct call *call, const struct mrn_gateway_request *request
     memcpy(call->hash, hash.bytes, sizeof call->hash);
 }
 
+static const struct gateway_submit_options NO_OPTIONS;
+
 static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                  const struct wire_trace_context *trace, const struct mrn_gateway_request *request,
-                  size_t derived_bytes, bool system, mrn_gateway_callback callback, void *user) {
+                  const struct mrn_gateway_request *request,
+                  const struct gateway_submit_options *options, bool system,
+                  mrn_gateway_callback callback, void *user) {
+    const struct wire_trace_context *trace = options->trace;
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
         request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
         return MRN_ERR_TOO_LARGE;
@@ -229,6 +233,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->since_us = call->queued_us = gateway_clock_us();
     call->timeout_us = request->timeout_us ? request->timeout_us : g->config.request_timeout_us;
     call->answer_when_sent = request->answer_when_sent;
+    call->answer_when_accepted = options->answer_when_accepted;
     call->length_bytes = (uint32_t)request->length_bytes;
     if (request->length_bytes)
         memcpy(call->bytes, request->bytes, request->length_bytes);
@@ -238,31 +243,36 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     }
     call->system = system;
     if (request->key && !system)
-        set_key(call, request, derived_bytes);
+        set_key(call, request, options->derived_bytes);
     return gateway_call_enqueue_as(g, caller, call);
 }
 
 int mrn_gateway_submit(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                        mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, NULL, request, 0, false, callback, user);
+    return submit(g, NULL, request, &NO_OPTIONS, false, callback, user);
 }
 
 int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                           const struct mrn_gateway_request *request, mrn_gateway_callback callback,
                           void *user) {
-    return submit(g, caller, NULL, request, 0, false, callback, user);
+    return submit(g, caller, request, &NO_OPTIONS, false, callback, user);
 }
 
-int gateway_submit_traced(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                          const struct wire_trace_context *trace,
-                          const struct mrn_gateway_request *request, size_t derived_bytes,
-                          mrn_gateway_callback callback, void *user) {
-    return submit(g, caller, trace, request, derived_bytes, false, callback, user);
+int gateway_submit_with(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_request *request,
+                        const struct gateway_submit_options *options, mrn_gateway_callback callback,
+                        void *user) {
+    return submit(g, caller, request, options, false, callback, user);
+}
+
+/* Nodes announce only one feature of that level. */
+bool gateway_has_decisions(const struct mrn_gateway *g) {
+    return g->takes_trace_state;
 }
 
 int gateway_submit_system(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, NULL, request, 0, true, callback, user);
+    return submit(g, NULL, request, &NO_OPTIONS, true, callback, user);
 }
 
 uint32_t mrn_gateway_method_key(const char *service, const char *method) {

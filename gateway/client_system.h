@@ -13,13 +13,23 @@ int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_
 
 struct wire_trace_context;
 
-/* As mrn_gateway_submit_as, with a trace context, which may be NULL. Below level 9 it is ignored.
- * A keyed retry need not repeat the last `derived_bytes` of the request. The gateway has added them, so they
- * depend on its release. */
-int gateway_submit_traced(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
-                          const struct wire_trace_context *trace,
-                          const struct mrn_gateway_request *request, size_t derived_bytes,
-                          mrn_gateway_callback callback, void *user);
+struct gateway_submit_options {
+    const struct wire_trace_context *trace; /* or NULL; ignored below level 9 */
+    /* A keyed retry need not repeat this many bytes at the end of the request. The gateway has added them,
+     * so they depend on its release. */
+    size_t derived_bytes;
+    /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
+    bool answer_when_accepted;
+};
+
+/* As mrn_gateway_submit_as. */
+int gateway_submit_with(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_request *request,
+                        const struct gateway_submit_options *options, mrn_gateway_callback callback,
+                        void *user);
+
+/* Whether the cluster is known to have FEATURE_DECISIONS. Only on the library's thread. */
+bool gateway_has_decisions(const struct mrn_gateway *gateway);
 
 /* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
 void gateway_keep_marks(struct mrn_gateway *gateway);

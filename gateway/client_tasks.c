@@ -86,15 +86,19 @@ void gateway_calls_begun(struct mrn_gateway *g, struct call *call,
         gateway_call_free(call);
         return;
     }
+    call->owner_mark = id == begun->id ? retired_mark(g->owner) : 0;
+    call->task = task;
+    if (call->answer_when_accepted) {
+        const struct mrn_gateway_answer accepted = {
+            .id = id, .epoch_seq = begun->epoch_seq, .outcome = WIRE_TX_PENDING};
+        gateway_call_answer(g, call, &accepted);
+    }
     if (call->answered) { /* whoever wants to know asks for it by its id */
-        free(task);
         gateway_call_free(call);
         return;
     }
     struct call *slim = realloc(call, sizeof *call); /* its request is done with */
     call = slim ? slim : call;
-    call->owner_mark = id == begun->id ? retired_mark(g->owner) : 0;
-    call->task = task;
     wait_for(g, call, id, id == begun->id);
 }
 

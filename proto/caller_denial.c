@@ -1,6 +1,5 @@
 #include "proto/caller_denial.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -37,4 +36,11 @@ void caller_describe_denial(const char *caller, size_t caller_bytes, const char 
     snprintf(ret_text, CALLER_DENIAL_BYTES,
              "%.120s/%.70s allows only %s, but the caller %.63s has %s%s", service, method, allowed,
              caller, *roles != '\0' ? "the roles " : "no roles", roles);
+}
+
+bool caller_is_denial(const char *service, const void *message, size_t length_bytes) {
+    static const char PHRASE[] = " allows only ";
+    const size_t service_bytes = strnlen(service, 120);
+    return length_bytes > service_bytes && memcmp(message, service, service_bytes) == 0 &&
+           memmem(message, length_bytes, PHRASE, sizeof PHRASE - 1) != NULL;
 }

@@ -5,6 +5,7 @@
 #ifndef MAROON_PROTO_CALLER_DENIAL_H
 #define MAROON_PROTO_CALLER_DENIAL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -14,5 +15,8 @@
 void caller_describe_denial(const char *caller, size_t caller_bytes, const char *service,
                             const char *method, const char *const *rules, uint32_t rule_count,
                             char ret_text[CALLER_DENIAL_BYTES]);
+
+/* Whether an error of this service has that form. */
+bool caller_is_denial(const char *service, const void *message, size_t length_bytes);
 
 #endif

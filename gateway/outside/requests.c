@@ -208,6 +208,8 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         .tls = &tls,
         .done = done,
         .context = call};
+    if (call->queue->destination != DESTINATION_NONE && !call->format.rest)
+        options.more_headers = "Prefer: retry-bugs\0"; /* a bug there must not fail the call here */
     size_t count = 1;
     for (size_t i = 0; i < request->header_count; i++)
         options.headers[count++] = request->headers[i];

@@ -172,6 +172,11 @@ static void answer_error(struct request *r) {
 }
 
 static void answer_async(struct request *r) {
+    if (r->answer.outcome == WIRE_TX_EXECUTED) { /* the client fetches it like a late result */
+        r->answer.method_key = r->method_key;
+        server_on_late(NULL, &r->answer, r->caller ? r->caller->bytes : "");
+    }
+
     char text[96];
     snprintf(text, sizeof text, "{\"id\":\"%" PRIu64 "\",\"state\":\"pending\"}", r->answer.id);
     server_respond_text(r, 202, "application/json", text);
@@ -212,13 +217,6 @@ static bool result_json(struct request *r, char **ret_json) {
     return true;
 }
 
-/* Nodes return four codes also without running the method, and then store nothing under the key. */
-static bool is_stored_error(const struct mrn_gateway_answer *a) {
-    return a->id != MRN_GATEWAY_ID_NONE && a->epoch_seq && a->code != MRN_CODE_RESOURCE_EXHAUSTED &&
-           a->code != MRN_CODE_UNIMPLEMENTED && a->code != MRN_CODE_PERMISSION_DENIED &&
-           a->code != MRN_CODE_UNAUTHENTICATED;
-}
-
 /* HTTP clients and proxies retry 429 by themselves, so a limit that a retry would hit again is 422. */
 static unsigned error_status(const struct mrn_gateway_answer *a) {
     if (mrn_gateway_is_misdirected(a))
@@ -231,9 +229,20 @@ static void answer_failure(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     struct failure_view view;
     failure_view(r, a, &view);
+    const enum failure_origin origin = failure_origin(r);
+    const char *message = (const char *)view.message.at;
+
+    /* With the bug's own code, such as already_exists, the caller would take it for a refusal. */
+    if (r->retries_bugs && (origin == FAILURE_BUG || origin == FAILURE_LIMIT)) {
+        respond_error(r, MRN_CODE_INTERNAL, 500, message, pb_length(view.message), false);
+        return;
+    }
+
+    const bool is_final =
+        a->id != MRN_GATEWAY_ID_NONE && origin != FAILURE_CLUSTER && origin != FAILURE_LIMIT;
     respond_error(r, view.code,
-                  view.code == a->code ? error_status(a) : mrn_code_http_status(view.code),
-                  (const char *)view.message.at, pb_length(view.message), is_stored_error(a));
+                  view.code == a->code ? error_status(a) : mrn_code_http_status(view.code), message,
+                  pb_length(view.message), is_final);
     rest_customize_error(r, view.status, view.body);
 }
 
@@ -277,7 +286,7 @@ static bool answer_route(struct request *r) {
 static bool answer_call(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     char *json = NULL;
-    if (r->respond_async && a->outcome == WIRE_TX_PENDING) {
+    if (r->respond_async && (!a->code || failure_origin(r) == FAILURE_DECISION)) {
         answer_async(r);
         return false;
     }

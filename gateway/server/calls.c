@@ -15,6 +15,7 @@
 #include "gateway/server/waits.h"
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
+#include "schema/schema.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 
@@ -126,7 +127,8 @@ static bool check_headers(struct request *r, struct mrn_gateway_request *call) {
     }
     call->key = key;
     call->key_bytes = key ? strlen(key) : 0;
-    call->answer_when_sent = r->respond_async = preference(r, "respond-async") != NULL;
+    r->respond_async = preference(r, "respond-async") != NULL;
+    r->retries_bugs = preference(r, "retry-bugs") != NULL;
     return true;
 }
 
@@ -199,10 +201,13 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                                           .length_bytes = call->length_bytes,
                                           .epoch_seq = epoch_seq,
                                           .timeout_us = call->timeout_us};
-    return r->reads ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
-                    : gateway_submit_traced(r->server->gateway, r->caller,
-                                            r->span ? &r->span->context : NULL, call,
-                                            r->rest.derived_bytes, on_answer, r);
+    const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,
+                                                   .derived_bytes = r->rest.derived_bytes,
+                                                   .answer_when_accepted = r->respond_async};
+    r->has_decisions = gateway_has_decisions(r->server->gateway);
+    return r->reads
+               ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
+               : gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
 }
 
 /* Watches have their own limit, so a crowded gateway accepts them. */
@@ -236,6 +241,18 @@ static bool stores_key(const struct request *r, const struct target *target) {
     return !target->reads || !service || service->semantics < 2;
 }
 
+/* Nodes refuse such a request with an error that reads like the method's own. */
+static bool exceeds_bounds(const struct request *r, const struct mrn_gateway_request *call) {
+    const struct schema *schema = catalog_find(r->catalog, call->service)->schema;
+    char error[SCHEMA_ERROR_BYTES];
+    for (uint32_t i = 0; schema && i < schema->method_count; i++) {
+        const struct schema_method *method = &schema->methods[i];
+        if (!strcmp(method->name, call->method) && !strcmp(method->service, call->service))
+            return !server_message_fits(method->request, call->bytes, call->length_bytes, error);
+    }
+    return false;
+}
+
 bool server_start_call(struct request *r, const struct target *target) {
     bool is_action = server_route_action(r, target) != NULL;
     bool watches = !is_action && watch_choose(r, target);
@@ -266,6 +283,10 @@ bool server_start_call(struct request *r, const struct target *target) {
         call.key = NULL;
     call.bytes = bytes;
     r->service = target->service;
+    if (r->respond_async && exceeds_bounds(r, &call))
+        r->respond_async = false;
+    if (r->retries_bugs && catalog_find(r->catalog, r->service)->semantics < 2)
+        r->retries_bugs = false;
     r->output = target->method->output;
     server_call_started(r, call.service, call.method);
     r->looked = false; /* there may be a new version until it is answered */

@@ -19,7 +19,7 @@
 struct part { /* of one application */
     struct plan_owner plans;
     struct descriptors *descriptors;
-    struct schema *schema; /* only if the application calls external services */
+    struct schema *schema; /* NULL if the application is built in */
     void *set;             /* a copy of the descriptor set, for reflection */
     char name[64];
     uint64_t version;
@@ -58,9 +58,8 @@ static void add_services(struct whole *w, struct part *part,
         if (!service->external && !serves(application, service))
             continue;
         struct schema_error error;
-        if (service->external && !part->schema)
+        if ((service->external || application->code) && !part->schema)
             part->schema = schema_open(application->schema, application->schema_bytes, &error);
-        const bool is_called = service->external || service->route_actions;
         struct catalog_service *to = service->external ? &w->outside[w->catalog.outside_count++]
                                                        : &w->services[w->catalog.service_count++];
         *to = (struct catalog_service){.descriptor = service->descriptor,
@@ -70,7 +69,7 @@ static void add_services(struct whole *w, struct part *part,
                                        .routes = service->routes,
                                        .allow = service->allow,
                                        .watches = service->watches,
-                                       .schema = is_called ? part->schema : NULL,
+                                       .schema = part->schema,
                                        .set = part->set,
                                        .set_bytes = application->schema_bytes,
                                        .application = part->name,

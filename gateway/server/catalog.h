@@ -36,7 +36,7 @@ struct catalog_service {
     const bool *internal;        /* for each method: its application alone may call it */
     const bool *durable;         /* for each method: it may wait, for days */
     bool route_actions;          /* a worker serves its methods */
-    const struct schema *schema; /* of the application, if the service is external or a worker's */
+    const struct schema *schema; /* of the application; NULL if it is built in or unreadable */
     const void *set;             /* the descriptor set of its application */
     size_t set_bytes;
     const char *application;

@@ -6,7 +6,9 @@
 
 #include "gateway/server/server.h"
 #include "proto/caller.h"
+#include "proto/caller_denial.h"
 #include "proto/reasons.h"
+#include "proto/refusals.h"
 #include "schema/patch.h"
 
 bool failures_are_visible(const struct request *r) {
@@ -44,15 +46,51 @@ static void name_declared_type(struct failure_view *view) {
     view->message = pb_text(view->text);
 }
 
+/* The library has put the mark behind the message (gateway_keep_marks). */
+static struct reason_mark split(const struct mrn_gateway_answer *answer,
+                                struct bytes *ret_message) {
+    const struct bytes both = bytes_of(answer->bytes, answer->length_bytes);
+    const uint8_t *zero = memchr(both.at, 0, pb_length(both));
+    *ret_message = (struct bytes){both.at, zero ? zero : both.end};
+    return zero ? reason_mark_of(zero + 1, (size_t)(both.end - zero - 1))
+                : (struct reason_mark){.kind = REASON_UNMARKED};
+}
+
+static bool says(struct bytes message, const char *text) {
+    return pb_length(message) == strlen(text) && !memcmp(message.at, text, strlen(text));
+}
+
+enum failure_origin failure_origin(const struct request *r) {
+    const struct mrn_gateway_answer *a = &r->answer;
+    struct bytes message;
+    const struct reason_mark mark = split(a, &message);
+
+    if (r->route_call)
+        return FAILURE_DECISION;
+    if (!a->epoch_seq || a->code == UINT32_MAX)
+        return FAILURE_CLUSTER;
+    if (a->method_key) /* only the end of a durable call names its method */
+        return FAILURE_DECISION;
+
+    /* Below level 10, a full queue or key store can read like the method's own error. */
+    const bool may_lack_room =
+        !r->has_decisions && a->code == MRN_CODE_RESOURCE_EXHAUSTED && !a->permanent;
+    if (a->no_room || may_lack_room || mrn_gateway_is_misdirected(a))
+        return FAILURE_CLUSTER;
+    if (mark.kind == REASON_DETAIL || mark.kind == REASON_HIDDEN)
+        return FAILURE_BUG;
+    if (a->permanent)
+        return a->code == MRN_CODE_RESOURCE_EXHAUSTED ? FAILURE_LIMIT : FAILURE_REQUEST;
+    if (says(message, REFUSAL_NO_METHOD) || says(message, REFUSAL_INTERNAL_METHOD) ||
+        caller_is_denial(r->service, message.at, pb_length(message)))
+        return FAILURE_CLUSTER;
+    return says(message, REFUSAL_KEY_REUSED) ? FAILURE_REQUEST : FAILURE_DECISION;
+}
+
 void failure_view(const struct request *r, const struct mrn_gateway_answer *answer,
                   struct failure_view *ret_view) {
-    struct bytes message = bytes_of(answer->bytes, answer->length_bytes);
-    const uint8_t *zero = memchr(message.at, 0, pb_length(message)); /* gateway_keep_marks */
-    struct reason_mark mark = {.kind = REASON_UNMARKED};
-    if (zero) {
-        mark = reason_mark_of(zero + 1, (size_t)(message.end - zero - 1));
-        message.end = zero;
-    }
+    struct bytes message;
+    const struct reason_mark mark = split(answer, &message);
     *ret_view =
         (struct failure_view){.code = mark.kind == REASON_HIDDEN ? MRN_CODE_INTERNAL : answer->code,
                               .message = message,

@@ -24,6 +24,17 @@ struct failure_view {
 void failure_view(const struct request *r, const struct mrn_gateway_answer *answer,
                   struct failure_view *ret_view);
 
+enum failure_origin {
+    FAILURE_DECISION, /* the method's own error, or the end of an accepted call */
+    FAILURE_BUG,      /* the method was stopped by a trap, an exception, a limit or a constraint */
+    FAILURE_LIMIT,    /* a limit without a mark, which may have refused the request before it ran */
+    FAILURE_REQUEST,  /* any other final error of the runtime, such as a reused idempotency key */
+    FAILURE_CLUSTER   /* nothing is known to be stored under the key, so a retry may succeed */
+};
+
+/* Returns who has caused the error in r->answer. */
+enum failure_origin failure_origin(const struct request *r);
+
 bool failures_are_visible(const struct request *r);
 
 #endif

@@ -39,9 +39,8 @@ static const struct schema_method *declaration_of(const struct request *r, const
     return NULL;
 }
 
-/* Checks max_bytes and max_count, as nodes do for a method. */
-static bool fits(const struct schema_message *type, const void *bytes, size_t length_bytes,
-                 char ret_error[SCHEMA_ERROR_BYTES]) {
+bool server_message_fits(const struct schema_message *type, const void *bytes, size_t length_bytes,
+                         char *ret_error) {
     struct schema_heap heap;
     void *message = calloc(1, type->bytes + 1);
     snprintf(ret_error, SCHEMA_ERROR_BYTES, "the gateway is out of memory");
@@ -97,7 +96,7 @@ bool server_start_action(struct request *r, const struct target *target, uint8_t
         server_refuse_too_large(r);
     else if (key && named != r->catalog->partition)
         refuse_partition(r, key, named);
-    else if (declared && !fits(declared->request, bytes, length_bytes, error))
+    else if (declared && !server_message_fits(declared->request, bytes, length_bytes, error))
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, error);
     else if (!declared || !(r->route_call = malloc(sizeof *r->route_call)))
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "the gateway is out of memory");
@@ -149,7 +148,7 @@ static bool take_response(struct request *r) {
     _Static_assert(TRANSCODE_TEXT_BYTES <= SCHEMA_ERROR_BYTES, "one buffer takes both");
     if (!gateway_transcode_check(r->output, (const uint8_t *)(call->body ? call->body : ""),
                                  call->body_bytes, &bytes, &length_bytes, why) &&
-        fits(declaration_of(r, call->method)->response, bytes, length_bytes, why)) {
+        server_message_fits(declaration_of(r, call->method)->response, bytes, length_bytes, why)) {
         r->answer.bytes = bytes;
         r->answer.length_bytes = (uint32_t)length_bytes;
         return true;

@@ -81,7 +81,9 @@ struct request {
     bool over_share; /* with no_memory: only the client's share of http-buffer-bytes is used up */
     bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
-    uint64_t asked_id; /* of a query */
+    bool retries_bugs;  /* Prefer: retry-bugs */
+    bool has_decisions; /* gateway_has_decisions, when the call was submitted */
+    uint64_t asked_id;  /* of a query */
     uint32_t asked_mark;
     _Atomic uint64_t wait_until_ms; /* 0: it does not wait */
     uint64_t ask_ms;                /* waits.c, as next_waiting */
@@ -217,6 +219,11 @@ void server_on_late(void *user, const struct mrn_gateway_answer *answer, const c
 
 /* ---- route_actions.c ---- */
 
+struct schema_message;
+
+/* Checks max_bytes and max_count, as nodes do for a method. `ret_error` has SCHEMA_ERROR_BYTES. */
+bool server_message_fits(const struct schema_message *type, const void *bytes, size_t length_bytes,
+                         char *ret_error);
 /* Returns the service in r->catalog if the target is a route action, and otherwise NULL. */
 const struct catalog_service *server_route_action(const struct request *r,
                                                   const struct target *target);

@@ -168,7 +168,7 @@ static json_t *call_parameters(void) {
                          "a retry with the same key returns the first result and has no effect",
                          json_pack("{s:s, s:i, s:i}", "type", "string", "minLength", 1, "maxLength",
                                    MRN_GATEWAY_KEY_MAX_BYTES)),
-        header_parameter("Prefer", "respond-async: return 202 as soon as the transaction is sent",
+        header_parameter("Prefer", "respond-async: return 202 once the call is accepted",
                          json_pack("{s:s, s:[s]}", "type", "string", "enum", "respond-async")),
         header_parameter("Connect-Timeout-Ms",
                          "how long to wait for the result; the transaction continues after a 504",
@@ -180,7 +180,7 @@ static json_t *state_reference(void) {
 }
 
 static json_t *accepted_answer(void) {
-    json_t *accepted = answer("sent, with Prefer: respond-async", state_reference());
+    json_t *accepted = answer("accepted, with Prefer: respond-async", state_reference());
     json_t *headers = json_object_get(accepted, "headers");
     (void)json_object_del(headers, "Maroon-Epoch");
     (void)json_object_set_new(headers, "Location", header("where to get the result"));

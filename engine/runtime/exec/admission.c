@@ -1,6 +1,7 @@
 #include "runtime/exec/admission.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "runtime/exec/module.h"
 
@@ -49,4 +50,23 @@ bool runtime_is_refusal(const struct mrn_context *context, enum mrn_code code) {
         return true;
     uint32_t reason = reason_number(context->response + sizeof(uint32_t), context->response_bytes);
     return reason == REASON_NO_ROOM_FOR_ROWS || reason == REASON_NO_ROOM_FOR_CALL;
+}
+
+void runtime_name_refusal(struct mrn_context *context, enum mrn_code code) {
+    char *message = (char *)context->response + sizeof(uint32_t);
+    if (!runtime_has(context->runtime, FEATURE_DECISIONS) || is_accepted(context) ||
+        !runtime_is_refusal(context, code) || reason_number(message, context->response_bytes) != 0)
+        return;
+
+    /* The mark stays in front, and only its body may exceed the size of a message. */
+    const struct reason_mark mark = reason_mark_of(message, context->response_bytes);
+    const size_t room_bytes = REASON_STORED_BYTES - 2 + mark.body_bytes;
+    char stored[REASON_STORED_BYTES];
+    if (mark.length_bytes > room_bytes)
+        return;
+    reason_print(stored, REASON_QUEUE_FULL, "%.*s",
+                 (int)(context->response_bytes - mark.length_bytes), message + mark.length_bytes);
+    const size_t length_bytes = strnlen(stored, room_bytes - mark.length_bytes);
+    memcpy(message + mark.length_bytes, stored, length_bytes);
+    context->response_bytes = mark.length_bytes + (uint32_t)length_bytes;
 }

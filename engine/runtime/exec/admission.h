@@ -35,4 +35,8 @@ void runtime_admit_call(struct mrn_context *context);
  * another result. */
 bool runtime_is_refusal(const struct mrn_context *context, enum mrn_code code);
 
+/* A method has failed. If it passes the refusal of a full queue on to its client,
+ * gives the message that reason, so that gateways know that nothing is stored under its key. */
+void runtime_name_refusal(struct mrn_context *context, enum mrn_code code);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/cache.h"
 #include "common/mutant.h"
+#include "proto/refusals.h"
 #include "runtime/crash.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/idempotency.h"
@@ -246,9 +247,9 @@ execute_unlisted(struct execution *execution, uint64_t id, const struct request 
     const struct method_entry *method =
         runtime_import_method(runtime, request->header.service, request->header.method);
     if (method == NULL)
-        return refuse(runtime, MRN_CODE_UNIMPLEMENTED, "no such service or method");
+        return refuse(runtime, MRN_CODE_UNIMPLEMENTED, REFUSAL_NO_METHOD);
     if (!(request->header.flags & WIRE_BODY_SYSTEM))
-        return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");
+        return refuse(runtime, MRN_CODE_PERMISSION_DENIED, REFUSAL_INTERNAL_METHOD);
     transaction_begin(execution, method, id);
     enum mrn_code code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
     runtime_transaction_end(runtime, code);
@@ -286,7 +287,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
         return execute_unlisted(execution, id, request);
     bool tasks = method->schema != NULL && runtime->deployment != NULL;
     if (tasks && !door_open(method, request->header.flags))
-        return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");
+        return refuse(runtime, MRN_CODE_PERMISSION_DENIED, REFUSAL_INTERNAL_METHOD);
     transaction_begin(execution, method, id);
     if (tasks && method->schema->durable)
         tasks_step_begin(runtime, id, method, request->bytes, request->length_bytes,

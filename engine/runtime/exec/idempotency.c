@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "proto/refusals.h"
 #include "runtime/exec/admission.h"
 #include "runtime/exec/callers.h"
 #include "runtime/upcalls.h"
@@ -70,8 +71,7 @@ static bool is_retry(struct runtime *runtime, const struct wire_body_extension *
         runtime->counters.idempotent_repeats++;
         return true;
     }
-    *ret_code = runtime_fail(&runtime->context, MRN_CODE_FAILED_PRECONDITION,
-                             "the idempotency key was used with another request");
+    *ret_code = runtime_fail(&runtime->context, MRN_CODE_FAILED_PRECONDITION, REFUSAL_KEY_REUSED);
     return false;
 }
 

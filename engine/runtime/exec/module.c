@@ -227,8 +227,10 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
                                  void *response) {
     call->context->returned = MRN_CODE_OK;
     enum mrn_code code = run_and_respond(call, on, request, response);
-    if (code != MRN_CODE_OK && (uint32_t)code < MRN_CODE_COUNT)
+    if (code != MRN_CODE_OK && (uint32_t)code < MRN_CODE_COUNT) {
         runtime_mark_failure(call->context, code);
+        runtime_name_refusal(call->context, code);
+    }
     return code;
 }
 

@@ -189,9 +189,9 @@ class Site:
     def send(self, path, headers=None, verb="POST", address=None):
         return http.request(address or self.solo.address, path, verb, None, {**JSON, **(headers or {})}, 300)
 
-    def grpc(self, method, kind):
+    def grpc(self, method, kind, *flags):
         message = json.dumps({"kind": kind}).encode()
-        return subprocess.run(["curl", "-sSi", "--http2-prior-knowledge", "-H", "content-type: application/grpc+json", "--data-binary",
+        return subprocess.run(["curl", "-sSi", "--http2-prior-knowledge", "-H", "content-type: application/grpc+json", *flags, "--data-binary",
                                "@-", f"http://{self.solo.address}/{SERVICE}/{method}"], input=bytes([0, 0, 0, 0, len(message)]) + message,
                               stdout=subprocess.PIPE, check=True).stdout.decode()
 
@@ -209,7 +209,12 @@ def hides(site, method, kind, status, code, grpc_status):
     trailers = site.grpc(method, kind)
     assert f"grpc-status: {grpc_status}\r" in trailers and MARKER not in trailers, trailers
     assert MARKER in site.send(path, OPERATOR, verb).expect(status).json()["message"]
-    if method != "Read":
+    if kind != "PROVIDER":  # a call that was never accepted
+        assert MARKER.encode() not in site.send(path, {"prefer": "respond-async, wait=5"}, verb).expect(status).body
+        assert f"grpc-status: {grpc_status}\r" in site.grpc(method, kind, "-H", "prefer: respond-async")
+        assert site.send(path, {"prefer": "retry-bugs"}, verb).expect(500).headers["maroon-outcome"] == "none"
+    else:
+        assert site.send(path, {"prefer": "retry-bugs", **key}).headers["maroon-outcome"] == "refused"
         result = site.later(path)
         for headers, shown in ((USER, False), (OPERATOR, True)):
             state = site.send(result, {"prefer": "wait=60", **headers}, "GET").json()
@@ -220,6 +225,7 @@ def keeps_errors_private(site):
     hides(site, "Write", "BUG", 500, "internal", 13)
     hides(site, "Read", "BUG", 500, "internal", 13)
     hides(site, "Write", "CONFLICT", 409, "already_exists", 6)
+    hides(site, "Child", "BUG", 500, "internal", 13)
     hides(site, "Child", "PROVIDER", 500, "internal", 13)
     hides(site, "Parent", "PROVIDER", 500, "internal", 13)
     assert sse.Stream(f"http://{site.solo.address}/read/BUG").error() == ("internal", None, "internal error")
@@ -245,6 +251,7 @@ def hides_the_bug_of_a_paused_call(site):
 
 
 def has_its_own_status_and_body(site):
+    assert site.send(site.later("/write/OWN"), USER, "GET").json()["message"] == "taken"
     for path in ("/write/OWN", "/parent/OWN"):
         for _ in range(2):
             assert site.send(path, {"idempotency-key": path}).expect(422).json() == TAKEN

@@ -60,8 +60,9 @@ class Site:
         self.cluster.wait_equal()
 
     def send(self, method):
-        answer = http.call(self.cluster.gateway_addresses[0], SERVICE, method, {}, headers={"prefer": "respond-async"})
-        return answer.expect(202).headers["maroon-tx-id"]
+        """Returns the call's id. A transaction that crashes the nodes gets no result, but its timeout has the id too."""
+        return http.call_until(lambda answer: "maroon-tx-id" in answer.headers, self.cluster.gateway_addresses[0], SERVICE, method, {},
+                               {"prefer": "respond-async", "connect-timeout-ms": "1000"}).headers["maroon-tx-id"]
 
     def wait_crash(self, number, activity):
         """Stops the cluster, and returns the epoch and the remedy of each crashed node. The last node may never learn of the commit."""

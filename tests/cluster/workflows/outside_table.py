@@ -386,8 +386,8 @@ def as_a_server(test):
         answer = test.site.wait(taken, f"{method} has a response")
         return answer.status, answer.headers.get("maroon-outcome")
     for code, status, outcome in (("unavailable", 503, "refused"), ("internal", 500, "refused"), ("not_found", 404, "refused"),
-                                  ("resource_exhausted", 429, "none"), ("unimplemented", 501, "none"),
-                                  ("permission_denied", 403, "none"), ("unauthenticated", 401, "none")):
+                                  ("resource_exhausted", 429, "refused"), ("unimplemented", 501, "refused"),
+                                  ("permission_denied", 403, "refused"), ("unauthenticated", 401, "refused")):
         test.scripts[code] = [coded(400, code, {"Maroon-Outcome": "refused"})]
         assert [call("Call", {"name": code}, code) for _ in range(2)] == [(status, outcome)] * 2, code
     test.scripts["fine"] = []

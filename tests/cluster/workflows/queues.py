@@ -112,7 +112,12 @@ class Queues(SharedCluster):
         refusal = self.call("Send", "send-5", tenant="acme", count=5).expect(429)
         assert f'the queue of {SERVICE}/Send is full for the key "acme": its backlog is 4' in refusal.json()["message"], refusal
         assert "retry-after" in refusal.headers, refusal.headers
-        self.call("Post", "post", tenant="acme", delay_s=1).expect(429)
+        for headers in ({}, {"prefer": "respond-async"}):
+            for answer in (self.call("Send", "send-5", headers, tenant="acme", count=5),
+                           self.call("Post", "post", headers, tenant="acme", delay_s=1)):
+                assert answer.expect(429).headers["maroon-outcome"] == "none" and "retry-after" in answer.headers, answer
+            self.call("Send", "send-4", headers, tenant="another request").expect(400)
+        assert self.send("send-4", tenant="acme", count=4) == ids[4]
         self.call("Send", "send-4", {"connect-timeout-ms": "1000"}, tenant="acme", count=4).expect(504)  # it has joined
         self.send(tenant="other")
         self.expect_counts("Send", 2, 4)

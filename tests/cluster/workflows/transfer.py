@@ -75,12 +75,38 @@ def cancel(banks):
     assert banks.balances() == before and second.balance("p1.cy") == 0 and banks.audit() == records + 2
 
 
+def deploy_receive(banks, statement):
+    """Makes Receive start with this statement in partition 1."""
+    source, start = banks.module.with_suffix(".c"), "struct transfer_credit credit = *request;"
+    original = source.read_text()
+    source.write_text(original.replace(start, start + statement))
+    banks[1].deploy(apps.build(source.parent))
+    source.write_text(original)
+
+
+def refusals_and_bugs(banks):
+    first, before = banks[0], banks.balances()
+    deploy_receive(banks, 'if (credit.amount < 17) return mrn_fail((enum mrn_code)credit.amount, "no"); transfer_credit_insert(&credit);')
+    for code in range(1, 17):
+        assert first.send("ann", "p1.bob", code).headers["maroon-outcome"] == "refused", code
+    assert banks.balances() == before
+
+    first.send("ann", "too long" * 99, 1, Prefer="respond-async").expect(400)
+    first.send("p1.ann", "bob", 1, Prefer="respond-async").expect(421)
+
+    attempts = http.metrics(first.address)["maroon_outside_attempts_total"]
+    task = first.send("ann", "p1.bob", 17, Prefer="respond-async").expect(202).json()["id"]
+    wait_until(lambda: http.metrics(first.address)["maroon_outside_attempts_total"] > attempts + 2, 120, "the duplicate row is retried")
+    assert http.request(first.address, f"/v1/tx/{task}").json()["state"] == "waiting" and first.balance("ann") == before["ann"] - 17
+
+
 def transfer(cluster):
     banks = Banks(cluster)
     banks.configure(banks.url, "timeout-ms = 600000\n")  # no timeout makes room for the other calls
     grow(banks)
     hang(banks)
     cancel(banks)
+    refusals_and_bugs(banks)
 
 
 # ---- --limits ----

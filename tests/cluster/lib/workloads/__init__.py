@@ -140,15 +140,8 @@ class Site:
         return answer.json() if answer.status == 200 else {"state": "unknown"}
 
     def begin(self, service, method, message):
-        """Starts a durable call exactly once, and returns its id when the nodes have it. A fault may lose a call after its 202."""
-        key = str(uuid.uuid4())
-
-        def begun():
-            call = self.call(service, method, message, status=202, key=key, prefer="respond-async").json()["id"]
-            self.call(c.ECHO, "Echo", {})  # a gateway's transactions execute in order
-            state = self.state(call)  # for a retry, it has the id of the first request
-            return state["state"] in ("waiting", "paused", "undoing", "executed") and state["id"]
-        return wait_until(begun, PATIENCE_S, f"{method} has begun")
+        """Starts a durable call exactly once, and returns its id."""
+        return self.call(service, method, message, status=202, prefer="respond-async").json()["id"]
 
     def ctl(self, *words, check=True):
         """Runs maroonctl against the current members."""

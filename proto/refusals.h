@@ -1,0 +1,11 @@
+/* The errors with which nodes turn a transaction away, and which have no number in reasons.def. Their texts
+ * are hashed and therefore frozen, so gateways can tell them from a method's own errors at every level.
+ * caller_denial.h has one more. */
+#ifndef MAROON_PROTO_REFUSALS_H
+#define MAROON_PROTO_REFUSALS_H
+
+#define REFUSAL_NO_METHOD "no such service or method"
+#define REFUSAL_INTERNAL_METHOD "the system alone calls this method"
+#define REFUSAL_KEY_REUSED "the idempotency key was used with another request"
+
+#endif
