@@ -1,6 +1,6 @@
 # Overrides docker-compose.yml when WORKER names a project with actions: adds its worker, and makes the gateways call it.
-# compose.sh writes the mounted files. The project's .env file, if it has one, becomes the worker's environment; route actions
-# need MAROON_WORKER_API_KEY there, and an auth/auth.conf in the project that lists it.
+# compose.sh writes the mounted files. The project's .env file, if it has one, becomes the worker's environment. With access rules,
+# `app` needs MAROON_WORKER_API_KEY there, and an auth/auth.conf in the project that lists it.
 x-gateway: &gateway
   environment: {MAROON_OUTSIDE_FILE: /etc/maroon/worker/outside.conf, MAROON_AUTH_FILE: "${WORKER_AUTH_FILE}"}
   networks: {fabric: {aliases: [gateways]}}

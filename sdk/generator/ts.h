@@ -85,7 +85,7 @@ const char *ts_index_name(struct ts *ts, const struct schema_index *index);
 void ts_write_tables(struct ts *ts);
 void ts_write_clients(struct ts *ts);
 void ts_write_handlers(struct ts *ts);
-void ts_write_route_context(struct ts *ts);
+void ts_write_app_client(struct ts *ts);
 void ts_write_test_clients(struct ts *ts);
 void ts_write_layout(struct ts *ts);
 
@@ -99,8 +99,6 @@ void ts_write_patch(struct ts *ts, const struct schema_method *method);
 
 /* ---- ts_actions.c ---- */
 
-/* `RouteContext`, or `RouteContext_` if the schema has a type of that name. */
-const char *ts_route_context_name(const struct ts *ts);
 void ts_write_action_types(struct ts *ts);
 void ts_write_worker(struct ts *ts);
 

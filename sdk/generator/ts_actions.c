@@ -4,20 +4,28 @@
 #include "schema/route_actions.h"
 #include "sdk/generator/ts.h"
 
-const char *ts_route_context_name(const struct ts *ts) {
+/* A type of the schema keeps its name. */
+static const char *context_name(struct ts *ts, bool is_route) {
+    const char *name = is_route ? "RouteContext" : "Context";
     for (size_t i = 0; i < ts->module.count; i++)
-        if (strcmp(ts->module.names[i].name, "RouteContext") == 0)
-            return "RouteContext_";
-    return "RouteContext";
+        if (strcmp(ts->module.names[i].name, name) == 0)
+            return ts_format(ts, "%s_", name);
+    return name;
 }
 
 /* The reference gives actions the globals of Node.js, without a tsconfig.json of their own. */
 void ts_write_action_types(struct ts *ts) {
     ts_print(ts, "/// <reference types=\"node\" />\n"
-                 "import type * as $ from \"./maroon/route-actions\";\n");
+                 "import type * as $ from \"./maroon/context\";\n");
     ts_write_type_imports(ts);
     ts_print(ts, "export * from \"./maroon/actions\";\n");
-    ts_write_route_context(ts);
+    ts_write_app_client(ts);
+    ts_print(ts,
+             "\n/** The second parameter of an action: `key`, `signal` and `app`. */\n"
+             "export type %s = $.ContextOf<$App>;\n"
+             "/** A route action also gets `caller`. */\n"
+             "export type %s = $.RouteContextOf<$App>;\n",
+             context_name(ts, false), context_name(ts, true));
 }
 
 /* The builder finds an action by the text "$app.NAME " in the line of an error. */
@@ -37,7 +45,7 @@ void ts_write_worker(struct ts *ts) {
             continue;
         ts_print(ts,
                  "  { name: \"%s/%s\", method: $layout.externals[%u]!, idempotency: \"%s\", "
-                 "run: $app.%s satisfies $attempts.Handler<%s, %s%s> },\n",
+                 "run: $app.%s satisfies $attempts.Handler<%s, %s, $context.%s> },\n",
                  method->service, method->name, i,
                  method->reads        ? "NO_SIDE_EFFECTS"
                  : method->idempotent ? "IDEMPOTENT"
@@ -46,9 +54,7 @@ void ts_write_worker(struct ts *ts) {
                  method->response->field_count == 0
                      ? "unknown"
                      : ts_format(ts, "$.Init<%s>", ts_message_type(ts, method->response)),
-                 schema_is_route_action(method)
-                     ? ts_format(ts, ", $context.%s", ts_route_context_name(ts))
-                     : "");
+                 context_name(ts, schema_is_route_action(method)));
     }
     ts_print(ts, "];\n\nconst $paths = [\n");
     for (uint32_t i = 0; i < schema->method_count; i++)

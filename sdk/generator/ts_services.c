@@ -97,12 +97,9 @@ void ts_write_handlers(struct ts *ts) {
 
 /* ---- actions.ts ---- */
 
-void ts_write_route_context(struct ts *ts) {
+void ts_write_app_client(struct ts *ts) {
     struct methods methods = methods_of(ts, false);
-    ts_print(ts,
-             "\n/** The second parameter of a route action. */\n"
-             "export type %s = $.RouteContextOf<{\n",
-             ts_route_context_name(ts));
+    ts_print(ts, "\ntype $App = {\n");
     for (uint32_t i = 0; i < methods.count; i++) {
         const struct schema_method *method = &methods.list[i];
         if (is_first(methods, i))
@@ -115,7 +112,7 @@ void ts_write_route_context(struct ts *ts) {
         if (is_last(methods, i))
             ts_print(ts, "  };\n");
     }
-    ts_print(ts, "}>;\n");
+    ts_print(ts, "};\n");
 }
 
 /* ---- testing.ts ---- */

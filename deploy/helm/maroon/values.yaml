@@ -172,7 +172,7 @@ workers: []
 #    image: example/shop-worker:1.4.0
 #    # A Secret with the key `secret`. Gateways send its first line, and the worker accepts a second one too.
 #    secret: shop-worker
-#    # A Secret whose keys become the worker's environment variables. Route actions need MAROON_WORKER_API_KEY.
+#    # A Secret whose keys become the worker's environment variables. With an auth-file, `app` needs MAROON_WORKER_API_KEY.
 #    envSecret: shop-credentials
 #    # Where route actions call methods. The default is the gateways' Service, which their certificate must then name.
 #    gatewayUrl: https://api.shop.example

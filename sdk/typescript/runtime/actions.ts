@@ -6,7 +6,7 @@ export type { Init, JsonObject, JsonValue } from "./common";
 export { type CookieOptions, formatCookie } from "./cookie";
 export type { Caller } from "./identity";
 
-/** The second parameter of an action. */
+/** The second parameter of an action. The generated actions.ts adds `app`. */
 export interface Context {
   /** Identifies the call, and is the same in all its attempts. Give it to the provider as the idempotency key. */
   readonly key: string;

@@ -2,6 +2,7 @@
 import type { Buffer } from "node:buffer";
 import { type Context, Failure as ActionFailure } from "./actions";
 import { Code, Failure } from "./common";
+import { appErrors } from "./context";
 import type { Layout, Method } from "./layout";
 import { receivePatch } from "./patches";
 import { encodeMessage } from "./protobuf";
@@ -10,7 +11,7 @@ import { convertResult } from "./results";
 /** From the least to the most safe to repeat. */
 export const IDEMPOTENCY_LEVELS = ["NONE", "IDEMPOTENT", "NO_SIDE_EFFECTS"] as const;
 
-export type Handler<Request, Response, Given = Context> = (request: Request, context: Given) => Response | PromiseLike<Response>;
+export type Handler<Request, Response, Given> = (request: Request, context: Given) => Response | PromiseLike<Response>;
 
 export interface Action {
   /** As in "shop.v1.Actions/Charge". */
@@ -42,6 +43,8 @@ export async function attempt(layout: Layout, { method, run }: Action, request: 
     value = await run(receivePatch(layout, method, request) as never, context as never);
   } catch (error) {
     if (!(error instanceof Failure && typeof error.code === "number" && error.code in Code)) return { outcome: "unknown", error };
+    // A durable call would compensate, whereas a route action only passes the failure on to its client.
+    if (appErrors.has(error) && method.allow === undefined) return { outcome: "unknown", error };
     return { outcome: error instanceof ActionFailure && error.final ? "failed-final" : "failed", error };
   }
   try {

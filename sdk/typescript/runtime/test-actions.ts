@@ -1,10 +1,11 @@
 // For tests: runs the project's actions as the mocks of their methods, by the outcome table of gateways.
 // Tests call route actions as they call methods.
-import { randomUUID } from "node:crypto";
+import type { Context } from "./actions";
 import { type Action, attempt, type Project } from "./attempts";
 import { Code, Failure } from "./common";
 import type { Layout } from "./layout";
 import { decodeMessage } from "./protobuf";
+import { testContext } from "./test-context";
 import { routeClient } from "./test-routes";
 import type { Mock, StartOptions } from "./testing";
 
@@ -12,8 +13,7 @@ import type { Mock, StartOptions } from "./testing";
 const ATTEMPTS = 5;
 
 /** The first response of an idempotent action is lost, so that a test notices if a retry does the work again. */
-async function call({ layout }: Project, action: Action, request: unknown): Promise<unknown> {
-  const context = { key: randomUUID(), signal: new AbortController().signal };
+async function call({ layout }: Project, action: Action, request: unknown, context: Context): Promise<unknown> {
   const reads = action.idempotency === "NO_SIDE_EFFECTS";
   let losesResponse = action.idempotency === "IDEMPOTENT";
   let inDoubt = false;
@@ -46,7 +46,8 @@ export function withActions(layout: Layout, options: StartOptions, load: () => P
     const { default: project } = await load();
     for (const action of project.actions.filter(({ method }) => method.allow === undefined)) {
       const [service, name] = action.method.name.split(".") as [string, string];
-      await (services[service]![name] as Mock<unknown, unknown>).mock((request) => call(project, action, request) as Promise<object>);
+      const run = (request: unknown) => call(project, action, request, testContext(services, project)) as Promise<object>;
+      await (services[service]![name] as Mock<unknown, unknown>).mock(run);
     }
     return application;
   };

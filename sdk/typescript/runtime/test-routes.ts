@@ -1,7 +1,6 @@
 // For tests: does for a route action what the gateway and the worker do.
-import { generateKeyPairSync, randomUUID } from "node:crypto";
+import { generateKeyPairSync } from "node:crypto";
 import process from "node:process";
-import { Failure as ActionFailure } from "./actions";
 import { attempt, type Project } from "./attempts";
 import { Code, Failure } from "./common";
 import { Caller } from "./identity";
@@ -9,10 +8,8 @@ import { encodeImage } from "./images";
 import type { Method } from "./layout";
 import { sendPatch } from "./patches";
 import { decodeMessage, encodeMessage } from "./protobuf";
-import { createApp } from "./route-actions";
+import { testContext } from "./test-context";
 import { type Identity, sessions } from "./testing";
-
-const WORKER: Identity = { id: "key:worker", roles: ["worker"], claims: {} };
 
 function admits(rule: string, { id, roles }: Identity): boolean {
   if (rule.startsWith("webhook:")) return rule === id;
@@ -39,12 +36,7 @@ export function routeClient(application: object, method: Method, load: () => Pro
     }
     const { default: project } = await load();
     const { layout } = project;
-    const app = createApp(project, ({ position }, message) =>
-      session.callAs(WORKER, position, message).catch((error: unknown) => {
-        throw error instanceof Failure ? Object.setPrototypeOf(error, ActionFailure.prototype) : error;
-      }),
-    );
-    const context = { key: randomUUID(), signal: new AbortController().signal, caller: callerOf(identity), app };
+    const context = { ...testContext(application, project), caller: callerOf(identity) };
     const action = project.actions.find((candidate) => candidate.method.name === method.name)!;
     encodeImage(layout, method.request, request); // Throws for a request that a method's client would refuse.
     const sent = encodeMessage(layout, method.request, sendPatch(layout, method, request));

@@ -6,8 +6,8 @@ import { buffer } from "node:stream/consumers";
 import { Code, type Context, Failure } from "./actions";
 import { httpOptions } from "./common";
 import type { Project } from "./attempts";
+import { createApp } from "./context";
 import { decodeMessage, encodeMessage } from "./protobuf";
-import { createApp } from "./route-actions";
 import { gatewaySettings } from "./worker-settings";
 
 /** A gateway that needs room closes connections that have been idle for two seconds. */

@@ -17,9 +17,9 @@ import { Code } from "./common";
 import { Caller } from "./identity";
 import { decodeMessage } from "./protobuf";
 import { toJsonValue } from "./results";
-import type { RouteContextOf } from "./route-actions";
 import { knownSecretsMasker, maskSecrets } from "./secrets";
 import { connectApp, nameOfCode } from "./worker-app";
+import { RunningAttempts } from "./worker-running";
 import { followCertificate, followSecrets, listenAddress, log } from "./worker-settings";
 import { inTrace, traceFetches, traceOf } from "./worker-tracing";
 
@@ -37,6 +37,9 @@ const LISTEN_BACKLOG = 4096;
 const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 
 type Refusal = { outcome: "not-started" | "outdated"; code: Code; message: string };
+
+const READY = { outcome: "ready" } as const;
+const STILL_RUNNING: Refusal = { outcome: "not-started", code: Code.Unavailable, message: "an earlier attempt still runs in the worker" };
 
 /** Resolves to undefined if the body is incomplete or too long. */
 function readBody(request: http.IncomingMessage): Promise<Buffer | undefined> {
@@ -77,6 +80,7 @@ class Worker {
   private readonly createApp: (context: Context) => object;
   private readonly server: http.Server;
   private readonly firstUseMs = new WeakMap<Socket, number>();
+  private readonly running = new RunningAttempts();
   /** Requests whose gateways wait for a response. */
   private openCount = 0;
   private accepting = true;
@@ -91,7 +95,8 @@ class Worker {
     followCertificate((certificate) => (secure ? secure.setSecureContext(certificate) : (secure = https.createServer(certificate))));
     this.server = secure ?? http.createServer();
     this.server.on("request", (request, response) => void this.handle(request, response));
-    this.server.on("checkContinue", (request, response) => void this.handle(request, response));
+    // Instrumentation, such as that of OpenTelemetry, sees only the event "request".
+    this.server.on("checkContinue", (request, response) => this.server.emit("request", request, response));
   }
 
   listen(): void {
@@ -138,7 +143,7 @@ class Worker {
   }
 
   /** Decides by the headers alone. The URL may have a prefix. */
-  private admit({ method, url = "", headers }: http.IncomingMessage): Action | Refusal {
+  private admit({ method, url = "", headers }: http.IncomingMessage): Action | Refusal | typeof READY {
     const outdated = (message: string): Refusal => ({ outcome: "outdated", code: Code.Unimplemented, message });
     const notStarted = (code: Code, message: string): Refusal => ({ outcome: "not-started", code, message });
     if (!this.isAuthorized(headers.authorization ?? "")) {
@@ -146,6 +151,7 @@ class Worker {
     }
     if (!this.accepting) return notStarted(Code.Unavailable, "the worker is stopping");
     const [version, idempotency] = String(headers["maroon-action"]).split(" ");
+    if (version === "probe") return READY;
     const level = IDEMPOTENCY_LEVELS.findIndex((name) => name === idempotency);
     const isRoute = idempotency === "ROUTE";
     if (method !== "POST" || (level < 0 && !isRoute) || headers["idempotency-key"] === undefined) {
@@ -180,31 +186,44 @@ class Worker {
     const body = await readBody(request);
     if (body === undefined) return;
 
-    const abandon = (error: unknown) => {
-      if (response.writableEnded) return;
-      this.respond(response, { outcome: "unknown", error });
-      abort.abort();
+    let message: unknown;
+    try {
+      message = decodeMessage(this.project.layout, admitted.method.request, body);
+    } catch (error) {
+      return this.respond(response, { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` });
+    }
+
+    const context = this.contextOf(admitted, request, abort.signal);
+    const name = `${admitted.name} with key ${context.key}`;
+    // A route action's key does not cover its request, so another password must not get the same result.
+    const isExclusive = admitted.idempotency !== "NO_SIDE_EFFECTS" && admitted.method.allow === undefined;
+    const start = (giveUp: () => void) => {
+      const abandon = (error: unknown) => {
+        giveUp();
+        if (response.writableEnded) return;
+        this.respond(response, { outcome: "unknown", error });
+        abort.abort();
+      };
+      return this.abandon.run(abandon, () => this.run(admitted, message, context));
     };
-    const result = await this.abandon.run(abandon, () => this.run(admitted, body, this.contextOf(admitted, request, abort.signal)));
-    if (!response.writableEnded) this.respond(response, result);
+    const onOverdue = () => {
+      log(`stops, because ${name} still runs ten minutes after its timeout; make the action honor \`signal\``);
+      process.exitCode = 1;
+      this.drain();
+    };
+    const result = await this.running.run({ key: isExclusive ? name : undefined, timeoutMs, signal: abort.signal, start, onOverdue });
+    if (!response.writableEnded) this.respond(response, result ?? STILL_RUNNING);
   }
 
-  private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context | RouteContextOf<object> {
+  private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context & { app: object; caller?: Caller } {
     const context = { key: String(headers["idempotency-key"]), signal, ...traceOf(headers) };
-    if (action.method.allow === undefined) return context;
-    const caller = new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
-    return { ...context, caller, app: this.createApp(context) };
+    const caller = action.method.allow && new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
+    return { ...context, app: this.createApp(context), ...(caller && { caller }) };
   }
 
-  private async run(action: Action, body: Buffer, context: Context): Promise<Result | Refusal> {
+  private async run(action: Action, request: unknown, context: Context): Promise<Result> {
     const { key, signal } = context;
     const { layout } = this.project;
-    let request;
-    try {
-      request = decodeMessage(layout, action.method.request, body);
-    } catch (error) {
-      return { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` };
-    }
     const result = await inTrace(context, () => attempt(layout, action, request, context));
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
@@ -214,13 +233,14 @@ class Worker {
     return result;
   }
 
-  private respond(response: http.ServerResponse, result: Result | Refusal): void {
+  private respond(response: http.ServerResponse, result: Result | Refusal | typeof READY): void {
     const ageMs = performance.now() - this.firstUseMs.get(response.req.socket)!;
     const send = (status: number, type: string, body: Buffer) => {
       const closing = !this.accepting || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
       response.writeHead(status, { "Content-Type": type, "Content-Length": body.length, "Maroon-Outcome": result.outcome, ...closing });
       response.end(body);
     };
+    if (result.outcome === "ready") return send(200, "application/proto", Buffer.alloc(0));
     if (result.outcome === "done") return send(200, "application/proto", result.response);
     const { code, message, status, body } = errorOf(result);
     const own = status === undefined && body === undefined ? {} : { http: { status: status ?? 0, body: bodyText(body) } };

@@ -149,11 +149,29 @@ def times_out(site):
     rushed = wait_until(lambda: rush_in_flight(site), 120, "a payment starts before its timeout")
     names = site.begin_each("timeout", "commit hang", kinds=("hastyOnce", "hastyKeyed", "hastyRead"))
     assert list(site.outcomes(names).values()) == ["held", "held", "deadline_exceeded"]
-    assert [min(len(site.provider.requests[name]), 2) for name in names] == [1, 2, 2]
+    assert [min(len(site.provider.requests[name]), 2) for name in names] == [1, 1, 2], "only reads overlap"
     assert all(site.provider.ledger[name] == 1 for name in names)
     wait_until(lambda: site.provider.aborted >= set(names), 60, "the signals abort")
     site.provider.release()
     site.expect([rushed], [("ok", 1, 1)])
+
+
+def drains_after_an_overdue_attempt(site):
+    """The preloaded file shortens the ten minutes, and watches requests as instrumentation does."""
+    preload = site.cluster.workdir / "preload.cjs"
+    preload.write_text("""const timers = require("timers"), { setTimeout } = timers, server = require("http").Server.prototype;
+        timers.setTimeout = (callback, ms) => setTimeout(callback, ms > 600000 ? ms - 599000 : ms);
+        server.emit = new Proxy(server.emit, { apply: (emit, self, all) => (console.log("event", all[0]), emit.apply(self, all)) });""")
+    site.replace_worker(NODE_OPTIONS=f"--require {preload}")
+    site.begin("beside overdue", "keyed", "slow")
+    site.wait_requested(["beside overdue"])
+    wait_until(lambda: "event checkContinue\nevent request" in site.worker.tail(), 60, "instrumentation sees the request")
+    site.begin("overdue", "hastyOnce", "hang")
+    wait_until(lambda: not payout.is_listening(site.address), 60, "the worker stops listening")
+    site.provider.release()
+    site.expect(["beside overdue", "overdue"], [("ok", 1, 1), ("held", 1, 0)])
+    assert site.worker.popen.wait(60) == 1
+    site.start_worker()
 
 
 def dies_while_blocked(site):
@@ -194,8 +212,8 @@ def is_killed(site, victim):
     victim.kill()
     victim.start()
     site.solo.wait_ready()
+    site.provider.release()  # a write's retry waits for the first attempt
     site.expect(names, [("held", 1, 0), ("ok", 2, 1), ("ok", 2, 1), ("held", 1, 1), ("ok", 2, 1), ("ok", 2, 1)])
-    site.provider.release()
 
 
 def is_restored(site):
@@ -213,8 +231,8 @@ def is_restored(site):
 
 def table(cluster):
     site = Site(cluster)
-    for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out, dies_while_blocked,
-                  survives_an_uncaught_exception, serves_until_it_can_restart):
+    for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out,
+                  drains_after_an_overdue_attempt, dies_while_blocked, survives_an_uncaught_exception, serves_until_it_can_restart):
         check(site)
     is_killed(site, site.worker)
     is_killed(site, site.solo.gateway)

@@ -3,16 +3,19 @@ import { Code, type Context, Failure, type JsonObject, type JsonValue, type Rece
 
 const attemptsByKey = new Map<string, number>();
 
-function act({ steps }: Script, { key }: Context) {
+function act({ steps }: Script, { app, key }: Context) {
   const attempts = (attemptsByKey.get(key) ?? 0) + 1;
   attemptsByKey.set(key, attempts);
   const step = steps[attempts - 1] ?? steps.at(-1);
+  if (step?.startsWith("app")) return app.app.count({ action: step }, step === "app keyed" ? { key } : {});
   if (step === "throw") throw new Error("boom");
   if (step === "fail" || step === "final") throw new Failure(Code.NotFound, `attempt ${attempts}`, { final: step === "final" });
   return { attempts: step === "invalid" ? -1 : attempts };
 }
 
-export { act as plainAct, act as read, act as safeAct };
+export { act as plainAct, act as safeAct };
+
+export const read = (script: Script, { key, signal }: Context) => act(script, { key, signal }); // A context needs no `app`.
 
 export const charge = (reply: JsonValue) => reply as unknown as Receipt;
 

@@ -1,4 +1,4 @@
-// The context of route actions, for the worker and for tests. The generated actions.ts gives `app` its types.
+// The context of actions, for the worker and for tests. The generated actions.ts gives `app` its types.
 import type { Context } from "./actions";
 import type { Project } from "./attempts";
 import type { Init } from "./common";
@@ -15,14 +15,22 @@ export interface CallOptions {
 /** Rejects with a `Failure` if the call certainly failed, and with another error if its outcome is unknown. */
 export type AppMethod<Request, Response> = (request: Init<Request>, options?: CallOptions) => Promise<Response>;
 
-export interface RouteContextOf<App> extends Context {
+export interface ContextOf<App> extends Context {
+  /**
+   * `app` has the application's public methods, which it calls as the worker.
+   * It is declared as a pattern, so that code may still make a context from only `key` and `signal`.
+   */
+  readonly [app: `app${string}`]: App;
+}
+
+export interface RouteContextOf<App> extends ContextOf<App> {
+  readonly app: App;
   /** The client, as the gateway has verified it. */
   readonly caller: Caller;
-  /** A hash of the caller, the action and the request's Idempotency-Key. Without that header, it is random. */
-  readonly key: string;
-  /** The application's public methods. Their caller is the worker, not the client. */
-  readonly app: App;
 }
+
+/** The errors of `app`. They say nothing about what the action has done before. */
+export const appErrors = new WeakSet<Error>();
 
 export interface Target extends Method {
   path: string;
@@ -36,7 +44,11 @@ export function createApp({ layout, paths }: Project, call: (target: Target, req
     const [service, name] = method.name.split(".") as [string, string];
     const path = paths[position];
     if (path === undefined) return;
-    const client = (request: unknown, options: CallOptions = {}) => call({ ...method, path, position }, request, options);
+    const client = (request: unknown, options: CallOptions = {}) =>
+      call({ ...method, path, position }, request, options).catch((error: unknown) => {
+        if (error instanceof Error) appErrors.add(error);
+        throw error;
+      });
     services.set(service, { ...services.get(service), [name]: client });
   });
   return Object.fromEntries(services);
