@@ -164,6 +164,7 @@ unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, co
                          "waiting-calls and workers",
                          ret_body);
     struct planning p = {.page = codes_lock(mailbox_codes(setup->mailbox))};
+    runtime_census_basis(codes_census(mailbox_codes(setup->mailbox)), &p.basis);
     unsigned status = answer(&p, &hash, allowed, ret_body);
     for (uint32_t i = 0; p.schemas && i < p.page->count; i++)
         schema_close(p.schemas[i]);

@@ -14,6 +14,7 @@
 #include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
+#define CENSUS_ROWS 2048 /* for each look */
 #define LOOK_INTERVAL_NS UINT64_C(100000000)
 #define PREPARED_ROWS 256 /* between two epochs: some 100 us */
 #define HANDOVER_AFTER_NS UINT64_C(200000000)
@@ -178,6 +179,7 @@ static void look(struct stage *s) {
     want_machines(s);
     list_outcomes(s, page);
     runtime_usage(s->execute.runtime, &page->usage);
+    (void)runtime_census_advance(s->execute.runtime, CENSUS_ROWS, codes_census(codes));
     d->has_modules = page->count > 0;
     codes_write_end(codes);
 }

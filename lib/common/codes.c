@@ -4,6 +4,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/census.h"
+
 struct copy {
     void *bytes;
     size_t length_bytes;
@@ -18,6 +20,7 @@ struct slot { /* the copies for one codes_entry.place */
 struct codes {
     pthread_mutex_t lock;
     struct codes_page page;
+    struct census census;
     uint32_t slot_count; /* and the capacity of page.entries */
     struct slot *slots;
 };
@@ -44,6 +47,10 @@ void codes_destroy(struct codes *codes) {
     free(codes->page.entries);
     pthread_mutex_destroy(&codes->lock);
     free(codes);
+}
+
+struct census *codes_census(struct codes *codes) {
+    return &codes->census;
 }
 
 static bool same(const struct wire_hash *a, const struct wire_hash *b) {

@@ -154,3 +154,31 @@ void changes_waiting(struct changes *c, const struct changes_table *t) {
     }
     c->old = NULL;
 }
+
+/* ---- compensations ---- */
+
+/* The plan cannot compare code, so it names every one that will run in the next version. */
+void changes_compensations(struct changes *c) {
+    const struct schema_plan_basis *basis = c->basis;
+    bool has_older_calls = false;
+    for (uint32_t i = 0; i < basis->version_count; i++)
+        has_older_calls |= basis->versions[i].calls > 0 && basis->versions[i].schema != c->next;
+    if (!has_older_calls || basis->is_registered == NULL || c->next == c->active)
+        return;
+
+    for (uint32_t i = 0; i < c->next->method_count; i++) {
+        const struct schema_method *method = &c->next->methods[i];
+        char name[SCHEMA_SUBJECT_BYTES];
+        if (method->durable || !basis->is_registered(basis->census, method))
+            continue;
+        changes_method_name(method, name);
+        changes_add(c, SCHEMA_WARNS, name,
+                    "older calls have registered it, so this version must reverse their work too",
+                    "compensation");
+    }
+    if (basis->census_is_partial)
+        changes_add(c, SCHEMA_WARNS, "calls",
+                    "the node has not listed all that older calls have registered; they run in "
+                    "this version",
+                    "compensations");
+}

@@ -110,6 +110,7 @@ static void check_all(struct changes *c) {
     changes_routes(c);
     if (c->active != NULL) {
         changes_stored_requests(c);
+        changes_compensations(c);
         changes_clients(c);
         changes_actions(c);
     }

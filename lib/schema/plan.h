@@ -20,6 +20,7 @@ enum schema_mark {
     SCHEMA_NEEDS_STORED_VALUES = 4,
     SCHEMA_NEEDS_WAITING_CALLS = 8,
     SCHEMA_NEEDS_WORKERS = 64,
+    SCHEMA_WARNS = 128,       /* the author should check it, but it needs no flag */
     SCHEMA_REFUSED = 16,      /* no flag allows it; the note gives the fix */
     SCHEMA_WIDENS_ACCESS = 32 /* a method admits callers that the active version refuses */
 };
@@ -31,6 +32,8 @@ enum schema_mark {
 
 #define SCHEMA_PLAN_OTHERS_MAX 64
 #define SCHEMA_PLAN_FULL_PERCENT 90 /* of state-bytes, which larger rows may fill */
+
+struct census;
 
 struct schema_plan_version {
     const struct schema *schema;
@@ -51,6 +54,11 @@ struct schema_plan_basis {
     const struct schema *others[SCHEMA_PLAN_OTHERS_MAX];
     uint32_t other_count;
     uint64_t external_calls; /* unfinished, in the cluster; they can outlive their callers */
+
+    /* Whether an unfinished call has registered the method as a compensation. NULL: none has. */
+    const struct census *census;
+    bool (*is_registered)(const struct census *census, const struct schema_method *method);
+    bool census_is_partial;
 
     /* Returns what one row adds to the state. NULL: the plan has no sizes or row counts. */
     uint32_t (*row_bytes)(const struct schema_table *table);

@@ -44,6 +44,9 @@ static struct schema_plan *make_plan(const struct runtime *runtime, uint32_t act
     basis.stored = stored;
     runtime_usage(runtime, &usage);
     runtime_usage_basis(&usage, active_slot, &basis);
+    struct census census = {0};
+    (void)runtime_census_advance(runtime, UINT32_MAX, &census);
+    runtime_census_basis(&census, &basis);
     struct schema_plan *plan = ctl_must(schema_plan_open(&basis, next));
     schema_close(stored);
     return plan;

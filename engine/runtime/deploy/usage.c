@@ -81,3 +81,65 @@ void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
         basis->tables[table->place].settled_bytes = table->settled_bytes;
     }
 }
+
+/* ---- registered compensations ---- */
+
+/* Returns method_count if the method is not listed. */
+static uint32_t census_find(const struct census *census, uint32_t service, uint32_t method) {
+    uint32_t at = 0;
+    while (at < census->method_count &&
+           (census->methods[at].method != method || census->methods[at].service != service))
+        at++;
+    return at;
+}
+
+static void census_note(struct census *census, const struct maroon_on_failure *registration) {
+    const bool is_external = registration->names_bytes > 0;
+    const uint32_t at = census_find(census, registration->service, registration->method);
+    if (is_external || at == CENSUS_METHODS_MAX)
+        return;
+    census->method_count += at == census->method_count;
+    census->methods[at] = (struct census_method){registration->service, registration->method, true};
+}
+
+static void census_end_pass(struct census *census) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < census->method_count; i++) {
+        if (!census->methods[i].seen)
+            continue;
+        census->methods[kept] = census->methods[i];
+        census->methods[kept++].seen = false;
+    }
+    census->method_count = kept;
+    census->has_passed = true;
+}
+
+/* Deleting a row moves the last one into its slot, so a pass from the end misses no row that stays. */
+bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
+                            struct census *census) {
+    if (runtime->deployment == NULL)
+        return true;
+    const struct generations *rows = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
+    const uint64_t count = runtime_generations_count(rows);
+    if (census->rows_left == 0 || census->rows_left > count)
+        census->rows_left = count;
+
+    uint64_t row[ROW_WORDS];
+    for (uint32_t i = 0; i < rows_max && census->rows_left > 0; i++)
+        census_note(census, runtime_generations_row(rows, --census->rows_left, row));
+
+    if (census->rows_left == 0)
+        census_end_pass(census);
+    return census->rows_left == 0;
+}
+
+static bool census_has(const struct census *census, const struct schema_method *method) {
+    return census_find(census, wire_name_id(method->service, strlen(method->service)),
+                       wire_name_id(method->name, strlen(method->name))) < census->method_count;
+}
+
+void runtime_census_basis(const struct census *census, struct schema_plan_basis *basis) {
+    basis->census = census;
+    basis->is_registered = census_has;
+    basis->census_is_partial = !census->has_passed || census->method_count == CENSUS_METHODS_MAX;
+}

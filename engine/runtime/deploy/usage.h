@@ -5,6 +5,7 @@
 #ifndef MAROON_RUNTIME_USAGE_H
 #define MAROON_RUNTIME_USAGE_H
 
+#include "common/census.h"
 #include "common/codes.h"
 #include "schema/plan.h"
 
@@ -22,5 +23,12 @@ const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
  * `place`; UINT32_MAX if none is active. Pure. Threads: any. */
 void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
                          struct schema_plan_basis *basis);
+
+/* Reads at most `rows_max` registrations. Returns true if that ends a pass. */
+bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
+                            struct census *census);
+
+/* Lets the plan warn about these compensations. `basis` then points to `census`. Pure. Threads: any. */
+void runtime_census_basis(const struct census *census, struct schema_plan_basis *basis);
 
 #endif

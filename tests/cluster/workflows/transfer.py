@@ -1,5 +1,6 @@
 """examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled.
 With --limits: retries that end before keys expire, a full key store, and a gateway of ec82abc2."""
+import re
 import sys
 import time
 from concurrent import futures
@@ -98,6 +99,9 @@ def refusals_and_bugs(banks):
     task = first.send("ann", "p1.bob", 17, Prefer="respond-async").expect(202).json()["id"]
     wait_until(lambda: http.metrics(first.address)["maroon_outside_attempts_total"] > attempts + 2, 120, "the duplicate row is retried")
     assert http.request(first.address, f"/v1/tx/{task}").json()["state"] == "waiting" and first.balance("ann") == before["ann"] - 17
+
+    plan = first.deploy(banks.module)  # Reverse is registered too, but runs in the other partition
+    assert re.findall(r"! (\S+) +compensation", plan) == ["Transfer.Refund"], plan
 
 
 def transfer(cluster):

@@ -404,6 +404,16 @@ static void pass_time(uint32_t seconds) {
 
 /* ---- the operator ---- */
 
+/* A census that reads one row at a time forgets what has ended, and agrees with a fresh one. */
+static void check_census(const struct runtime *runtime) {
+    static struct census slow;
+    struct census fresh = {0};
+    assert_true(runtime_census_advance(runtime, UINT32_MAX, &fresh));
+    while (!runtime_census_advance(runtime, 1, &slow))
+        continue;
+    assert_int_equal(slow.method_count, fresh.method_count);
+}
+
 /* As a node makes it. ret_versions: for each of the basis' versions, its place in the history. */
 static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIONS_MAX]) {
     const struct runtime *runtime = h->feed->runtime;
@@ -427,6 +437,7 @@ static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIO
     basis.stored = stored;
     runtime_usage(runtime, &usage);
     runtime_usage_basis(&usage, active, &basis);
+    check_census(runtime);
     struct schema_plan *plan = schema_plan_open(&basis, h->schemas[next]);
     assert_non_null(plan);
     schema_close(stored);
