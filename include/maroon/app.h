@@ -153,11 +153,13 @@ static inline void mrn_sleep(struct mrn_task *task, uint64_t time_us) {
 
 /* Sleeps until mrn_time_us() reaches `time_us`. A time in the past is a sleep of 0. */
 static inline void mrn_sleep_until(struct mrn_task *task, uint64_t time_us) {
+    const uint64_t end_us = MRN_SPAN_US(time_us);
     uint64_t now_us = mrn_time_us();
-    if (time_us == MRN_FOREVER)
-        mrn_sleep(task, MRN_FOREVER);
-    else
-        mrn_sleep(task, MRN_SPAN_US(time_us) > now_us ? time_us - now_us : 0);
+    do { /* a sleep keeps its length when the clock is rewound */
+        const uint64_t left_us = end_us > now_us ? end_us - now_us : 0;
+        mrn_sleep(task, end_us == MRN_FOREVER ? MRN_FOREVER : left_us);
+        now_us = mrn_time_us();
+    } while (now_us < end_us);
 }
 
 /* Waits for the first watched row or external call, and returns its index from _watch or _ask, or

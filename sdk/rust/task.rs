@@ -114,7 +114,13 @@ impl Task {
 
     /// Sleeps until `now()` reaches this time. A time in the past is a sleep of zero.
     pub fn sleep_until(&mut self, time: Timestamp) {
-        self.sleep(time.duration_since(super::now()));
+        // A sleep keeps its length when the clock is rewound.
+        loop {
+            self.sleep(time.duration_since(super::now()));
+            if super::now() >= time {
+                break;
+            }
+        }
     }
 
     /// Waits for the first watched row to change or pending call to finish; `None` is a timeout.
