@@ -223,6 +223,9 @@ void plugin_header(struct plugin_text *text, const char *base) {
             "/* Made from %s by protoc-gen-maroon: changes here are lost. */\n"
             "#ifndef %s_MAROON_H\n#define %s_MAROON_H\n\n%s#include <maroon/app.h>\n\n",
             schema->file, guard, guard, schema->semantics < 2 ? "#define MRN_SEMANTICS_1\n" : "");
+    if (plugin_tracks_moves(schema, NULL))
+        fprintf(text->out, "%s#include <maroon/scans.h>\n\n",
+                schema->abi < 2 ? "#define MRN_ABI_1\n" : "");
     for (uint32_t i = 0; i < schema->enum_count; i++)
         write_enum(text, schema->enums[i]);
     write_span_types(text);

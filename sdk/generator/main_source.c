@@ -22,6 +22,13 @@ static const char NATIVE_END[] = /* a format, which takes the version */
     "sizeof mrn_schema};\n"
     "\n#endif\n";
 
+/* The statements before a method's call. */
+static const char *prologue(const struct schema *schema, uint32_t method) {
+    return schema->methods[method].durable && plugin_tracks_moves(schema, NULL)
+               ? "mrn_scans_enable(); "
+               : "";
+}
+
 /* Dispatches one group of methods, and passes later ones on. Nodes call the function of group 0. */
 static void write_switch(struct plugin_text *text, uint32_t group) {
     static const char PARAMETERS[] = "(uint32_t method, const void *request, void *response)";
@@ -41,8 +48,8 @@ static void write_switch(struct plugin_text *text, uint32_t group) {
     fputs("    switch (method) {\n", out);
     for (uint32_t i = group * CASES_MAX; i < end && i < schema->method_count; i++) {
         schema_method_name(&schema->methods[i], name);
-        fprintf(out, "    case %u: return %s(%srequest, response);\n", i, name,
-                schema->methods[i].durable ? "&mrn_the_task, " : "");
+        fprintf(out, "    case %u: %sreturn %s(%srequest, response);\n", i, prologue(schema, i),
+                name, schema->methods[i].durable ? "&mrn_the_task, " : "");
     }
     if (end < schema->method_count)
         fprintf(out, "    default: return mrn_call_group_%u(method, request, response);\n",
@@ -79,8 +86,8 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
         schema_method_name(&schema->methods[i], name);
         fprintf(out,
                 "static uint32_t mrn_entry_%u(const void *request, void *response) {\n"
-                "    return %s(%srequest, response);\n}\n",
-                i, name, schema->methods[i].durable ? "&mrn_the_task, " : "");
+                "    %sreturn %s(%srequest, response);\n}\n",
+                i, prologue(schema, i), name, schema->methods[i].durable ? "&mrn_the_task, " : "");
     }
     fputs("\nstatic const struct mrn_entry mrn_entries[] = {\n", out);
     for (uint32_t i = 0; i < schema->method_count; i++)

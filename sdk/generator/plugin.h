@@ -183,6 +183,8 @@ void plugin_skips(struct plugin_text *text, uint32_t table);
 void plugin_write_waits(struct plugin_text *text);
 /* Whether a method of it is durable. */
 bool plugin_waits(const struct schema *schema);
+/* Whether a durable method could move a row of this table ahead of a scan. NULL: of any table. */
+bool plugin_tracks_moves(const struct schema *schema, const struct schema_table *table);
 void plugin_main_source(struct plugin_text *text, const char *base, const uint8_t *set,
                         size_t set_bytes);
 

@@ -12,6 +12,24 @@ struct rows {
     char name[PLUGIN_NAME_BYTES]; /* shop_order */
 };
 
+static bool can_move_rows(const struct schema_table *table) {
+    for (uint32_t i = 0; i < table->index_count; i++)
+        if (!table->indexes[i].lasting)
+            return true;
+    return false;
+}
+
+bool plugin_tracks_moves(const struct schema *schema, const struct schema_table *table) {
+    bool can_move = table != NULL && can_move_rows(table);
+    for (uint32_t i = 0; table == NULL && !can_move && i < schema->table_count; i++)
+        can_move = can_move_rows(&schema->tables[i]);
+    return can_move && plugin_waits(schema);
+}
+
+static bool is_tracked(const struct rows *r) {
+    return plugin_tracks_moves(r->text->schema, r->table);
+}
+
 /* Begins a function `NAME_word`, up to its parameters. */
 static void begin(const struct rows *r, const char *comment, const char *type, const char *word) {
     char name[PLUGIN_NAME_BYTES], by[PLUGIN_NAME_BYTES];
@@ -78,6 +96,17 @@ static void key_body(const struct rows *r) {
         assign(r, "mrn_key.", r->table->key[i]);
 }
 
+/* The rest of `save` or `insert`. `kind` is its enum mrn_write. */
+static void write_body(const struct rows *r, const char *import, const char *kind) {
+    FILE *out = r->text->out;
+    fprintf(out, "struct %s *row) {\n", r->name);
+    if (is_tracked(r))
+        fprintf(out, "    mrn_moves_write(mrn_scans()->list, %u, row, %s);\n}\n\n", r->number,
+                kind);
+    else
+        fprintf(out, "    %s(%u, row);\n}\n\n", import, r->number);
+}
+
 static void by_key(const struct rows *r) {
     FILE *out = r->text->out;
     const char *name = r->name;
@@ -90,14 +119,20 @@ static void by_key(const struct rows *r) {
           "Stores a row that was read and changed, or a new one. Stops the call when the row is no "
           "longer as it was read.",
           "void ", "save");
-    fprintf(out, "struct %s *row) {\n    mrn_row_save(%u, row);\n}\n\n", name, r->number);
+    write_body(r, "mrn_row_save", "MRN_WRITE_SAVE");
     begin(r, "Stores a new row. Stops the call when there is one of this key.", "void ", "insert");
-    fprintf(out, "struct %s *row) {\n    mrn_row_insert(%u, row);\n}\n\n", name, r->number);
+    write_body(r, "mrn_row_insert", "MRN_WRITE_INSERT");
     begin(r, "False when there was none.", "bool ", "delete");
     key_parameters(r);
     fputs(") {\n", out);
     key_body(r);
-    fprintf(out, "    return mrn_row_delete(%u, &mrn_key) != 0;\n}\n\n", r->number);
+    if (is_tracked(r))
+        fprintf(out,
+                "    return mrn_moves_write(mrn_scans()->list, %u, &mrn_key, MRN_WRITE_DELETE) != "
+                "0;\n}\n\n",
+                r->number);
+    else
+        fprintf(out, "    return mrn_row_delete(%u, &mrn_key) != 0;\n}\n\n", r->number);
     begin(r, "", "uint64_t ", "count");
     fprintf(out, "void) {\n    return mrn_row_count(%u);\n}\n\n", r->number);
 }
@@ -160,6 +195,8 @@ static void scan_functions(const struct rows *r, uint32_t number, const char *na
         scan_parameters(r, index, given);
         fputs(given > 0 ? ") {\n" : "void) {\n", out);
         scan_begin(r, number, given, fixed, scan->flags);
+        if (is_tracked(r))
+            fputs("    mrn_scan.has_returned = false;\n", out);
         fputs("    return mrn_scan;\n}\n\n", out);
     }
 }
@@ -220,20 +257,46 @@ static bool check_index_name(const struct rows *r, uint32_t number) {
     return true;
 }
 
+/* Describes the table's indexes to maroon/scans.h. */
+static void write_indexes(const struct rows *r) {
+    const struct schema_message *row = r->table->message;
+    FILE *out = r->text->out;
+    fprintf(out, "static const struct mrn_index mrn_indexes_%s[] = {\n", r->name);
+    for (uint32_t i = 0; i < r->table->index_count; i++) {
+        const struct schema_index *index = &r->table->indexes[i];
+        fprintf(out, "    {{%u, %u, %u, %u, %u, %s}, ", index->part_count, index->words, row->bytes,
+                r->table->key_bytes, row->change_offset, row->spans ? "true" : "false");
+        if (index->lasting)
+            fputs("NULL},\n", out);
+        else
+            fprintf(out, "\"%s_%s\" MRN_MOVES_TOO_MANY},\n", r->name, index->name);
+    }
+    fputs("};\n\n", out);
+}
+
 static void scans(const struct rows *r) {
     FILE *out = r->text->out;
     uint32_t words = 0;
     for (uint32_t i = 0; i < r->table->index_count; i++)
         if (r->table->indexes[i].words > words)
             words = r->table->indexes[i].words;
-    fprintf(out, "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n};\n\n",
-            r->name, words);
+    fprintf(out,
+            "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n%s};\n\n",
+            r->name, words, is_tracked(r) ? "    bool has_returned;\n" : "");
+    if (is_tracked(r))
+        write_indexes(r);
     begin(r,
           "The next row of a scan; false at its end, the row is then zeros. Rows may change "
           "meanwhile.",
           "bool ", "next");
     fprintf(out, "struct %s_scan *scan, struct %s *ret_row) {\n", r->name, r->name);
-    fputs("    return mrn_scan_next(scan, ret_row) != 0;\n}\n\n", out);
+    if (is_tracked(r))
+        fprintf(out,
+                "    return mrn_scans_next(&scan->scan, &scan->has_returned, mrn_indexes_%s, "
+                "ret_row);\n}\n\n",
+                r->name);
+    else
+        fputs("    return mrn_scan_next(scan, ret_row) != 0;\n}\n\n", out);
     for (uint32_t i = 0; i < r->table->index_count; i++)
         if (check_index_name(r, i))
             by_index(r, i);
@@ -296,23 +359,32 @@ static bool begin_if_free(const struct rows *r, const char *comment, const char 
     return true;
 }
 
+/* The rest of `scan_skip`, or of `scan_count`, which takes a copy of the scan. */
+static void skip_body(const struct rows *r, bool counts) {
+    FILE *out = r->text->out;
+    const char *scan = counts ? "scan." : "scan->", *count = counts ? "UINT64_MAX" : "count";
+    fprintf(out, "struct %s_scan %s) {\n    struct %s row;\n", r->name,
+            counts ? "scan" : "*scan, uint64_t count", r->name);
+    if (is_tracked(r))
+        fprintf(out,
+                "    return mrn_scans_skip(&%sscan, %shas_returned, mrn_indexes_%s, %s, &row, "
+                "%s);\n}\n\n",
+                scan, scan, r->name, count, counts ? "true" : "false");
+    else
+        fprintf(out, "    return mrn_skip_rows(&%sscan, %s, &row, %s);\n}\n\n", scan, count,
+                r->table->message->spans ? "MRN_RELEASE_SPANS" : "NULL");
+}
+
 void plugin_skips(struct plugin_text *text, uint32_t table) {
     struct rows r = {.text = text, .table = &text->schema->tables[table], .number = table};
-    const char *release = r.table->message->spans ? "MRN_RELEASE_SPANS" : "NULL";
     plugin_type_name(text->schema, r.table->message->name, r.name);
     if (r.table->index_count == 0)
         return;
     if (begin_if_free(&r,
                       "Passes over up to `count` rows without reading them. Returns their number.",
                       "scan_skip"))
-        fprintf(text->out,
-                "struct %s_scan *scan, uint64_t count) {\n    struct %s row;\n"
-                "    return mrn_skip_rows(&scan->scan, count, &row, %s);\n}\n\n",
-                r.name, r.name, release);
+        skip_body(&r, false);
     if (begin_if_free(&r, "Returns the number of remaining rows, without reading them.",
                       "scan_count"))
-        fprintf(text->out,
-                "struct %s_scan scan) {\n    struct %s row;\n"
-                "    return mrn_skip_rows(&scan.scan, UINT64_MAX, &row, %s);\n}\n\n",
-                r.name, r.name, release);
+        skip_body(&r, true);
 }

@@ -211,16 +211,37 @@ static void write_index(struct table_writer *w, uint32_t position) {
                     position, index->named_count, named.closure));
 }
 
+/* The elements of Row::INDEXES. */
+static const char *movable_indexes(struct rust *rust, const struct schema_table *table) {
+    const char *list = "";
+    if (!plugin_tracks_moves(rust->schema, table))
+        return list;
+
+    for (uint32_t i = 0; i < table->index_count; i++) {
+        const struct schema_index *index = &table->indexes[i];
+        const char *element =
+            index->lasting || index->name == NULL
+                ? "None"
+                : rust_format(rust, "Some(internal::Index { name: \"%s::%s\", part_count: %u })",
+                              rust_message_type(rust, table->message),
+                              rust_snake(rust, index->name), index->part_count);
+        list = rust_format(rust, "%s%s%s", list, i > 0 ? ", " : "", element);
+    }
+    return list;
+}
+
 void rust_write_table(struct rust *rust, uint32_t position) {
     struct table_writer w = {.rust = rust, .table = &rust->schema->tables[position]};
     const char *type = rust_message_type(rust, w.table->message);
     rust_print(
         rust,
         "impl internal::Row for %s {\n    const TABLE: u32 = %u;\n"
-        "    const CHANGE_OFFSET: usize = %u;\n\n"
+        "    const CHANGE_OFFSET: usize = %u;\n    const KEY_BYTES: usize = %u;\n"
+        "    const INDEXES: &'static [Option<internal::Index>] = &[%s];\n\n"
         "    fn change(&mut self) -> &mut maroon::Change {\n        &mut self._change\n    }\n"
         "}\n\n",
-        type, position, w.table->message->change_offset);
+        type, position, w.table->message->change_offset, w.table->key_bytes,
+        movable_indexes(rust, w.table));
     if (w.table == schema_config(rust->schema)) {
         rust_print(
             rust,

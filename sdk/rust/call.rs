@@ -225,6 +225,7 @@ pub unsafe fn serve_durable<Q: Message, R: Message>(
     method: impl FnOnce(&mut Task, Q) -> Result<R>,
 ) -> u32 {
     heap::keep_zeroed();
+    super::moves::enable();
     let value = Q::load(request);
     heap::clear_request(request);
     respond(method(&mut Task::new(), value), response)

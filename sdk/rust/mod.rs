@@ -9,6 +9,7 @@ pub mod cookie;
 #[doc(hidden)]
 pub mod flat;
 mod heap;
+mod moves;
 mod status;
 mod sys;
 mod table;
@@ -39,6 +40,7 @@ pub struct App;
 #[doc(hidden)]
 pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
+    pub use super::moves::Index;
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
     pub use super::task::{

@@ -10,6 +10,7 @@ use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 
 use super::flat::{self, Message};
+use super::moves::{self, Index, Moves};
 use super::sys;
 
 /// Which version of a stored row a copy was read from. `save` uses it to detect a stale copy.
@@ -40,6 +41,9 @@ impl fmt::Debug for Change {
 pub trait Row: Message {
     const TABLE: u32;
     const CHANGE_OFFSET: usize;
+    const KEY_BYTES: usize;
+    /// `None` for an index of key fields. Empty if all are, or if no method is durable.
+    const INDEXES: &'static [Option<Index>];
     fn change(&mut self) -> &mut Change;
 }
 
@@ -57,6 +61,9 @@ pub unsafe fn get<R: Row>(must_exist: bool, key: impl FnOnce(*mut u8)) -> Option
 pub unsafe fn delete<R: Row>(key: impl FnOnce(*mut u8)) -> bool {
     let mut row = MaybeUninit::<R::Flat>::uninit();
     key(row.as_mut_ptr().cast());
+    if moves::is_needed::<R>() {
+        moves::before_delete::<R>(row.as_ptr().cast());
+    }
     sys::mrn_row_delete(R::TABLE, row.as_ptr().cast()) != 0
 }
 
@@ -64,6 +71,9 @@ pub unsafe fn delete<R: Row>(key: impl FnOnce(*mut u8)) -> bool {
 fn write<R: Row>(row: &mut R, is_new: bool) {
     *row.change() = unsafe {
         flat::lend(row, |at| {
+            if moves::is_needed::<R>() {
+                moves::before_write::<R>(at);
+            }
             if is_new {
                 sys::mrn_row_insert(R::TABLE, at);
             } else {
@@ -72,6 +82,9 @@ fn write<R: Row>(row: &mut R, is_new: bool) {
             flat::number(at.add(R::CHANGE_OFFSET))
         })
     };
+    if moves::is_needed::<R>() {
+        moves::after_write::<R>(row.change().0);
+    }
 }
 
 pub fn save<R: Row>(row: &mut R) {
@@ -142,6 +155,8 @@ pub struct Scan<R, const WORDS: usize> {
     /// The lower and the upper end of what remains.
     ends: [Cursor<WORDS>; 2],
     finished: bool,
+    /// In a durable call, from its first row until it has finished.
+    moves: Option<Moves>,
     rows: PhantomData<R>,
 }
 
@@ -169,7 +184,7 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
             cursor
         };
         let ends = [open(bounds[0], 0), open(bounds[1], sys::SCAN_DOWN)];
-        Scan { ends, finished: false, rows: PhantomData }
+        Scan { ends, finished: false, moves: None, rows: PhantomData }
     }
 
     fn is_past_end(&self, down: bool) -> bool {
@@ -183,6 +198,10 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
     /// Passes over up to `count` rows, and returns their number.
     #[inline(never)]
     fn pass(&mut self, down: bool, count: usize) -> usize {
+        if moves::is_needed::<R>() && matches!(&self.moves, Some(moves) if !moves.is_empty()) {
+            return (0..count).take_while(|_| self.advance(down).is_some()).count();
+        }
+
         let mut left = count;
         while left > 0 && !self.finished {
             let end = self.ends[usize::from(!down)].clone();
@@ -204,15 +223,41 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
         count - left
     }
 
+    /// Whether a durable call may get the row that the scan has just read.
+    #[inline(never)]
+    unsafe fn admits(&mut self, down: bool, row: *const u8) -> bool {
+        let [lower, upper] = &self.ends;
+        let index = match &R::INDEXES[lower.head[1] as usize] {
+            Some(index) => index,
+            None => return true,
+        };
+        let moves = self.moves.get_or_insert_with(|| {
+            let ends = [lower, upper].map(|end| (&end.position[..], end.is_excluded()));
+            Moves::new::<R>(lower.head, index, ends, row)
+        });
+        moves.admits::<R>(down, &self.ends[usize::from(down)].position, row)
+    }
+
     #[inline(never)]
     fn advance(&mut self, down: bool) -> Option<R> {
         if self.finished {
             return None;
         }
         let mut row = MaybeUninit::<R::Flat>::uninit();
-        let cursor = std::ptr::addr_of_mut!(self.ends[usize::from(down)]).cast();
-        let found = unsafe { sys::mrn_scan_next(cursor, row.as_mut_ptr().cast()) } != 0;
-        self.finished = !found || self.is_past_end(down);
+        loop {
+            let cursor = std::ptr::addr_of_mut!(self.ends[usize::from(down)]).cast();
+            let found = unsafe { sys::mrn_scan_next(cursor, row.as_mut_ptr().cast()) } != 0;
+            self.finished = !found || self.is_past_end(down);
+            if self.finished {
+                self.moves = None;
+                break;
+            }
+            if !moves::is_needed::<R>() || unsafe { self.admits(down, row.as_ptr().cast()) } {
+                break;
+            }
+            unsafe { flat::release::<R>() };
+        }
+
         let value = (!self.finished).then(|| unsafe { R::load(row.as_ptr().cast()) });
         unsafe { flat::release::<R>() };
         value

@@ -56,7 +56,8 @@ install_file() {
 for file in "$here"/builder/*.mjs; do install_file "$file" "$(basename "$file")"; done
 install_file "$source/LICENSE" LICENSE.quickjs
 
-stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/caller.h "$here"/../../include/maroon/module.h; } | digest)
+stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/caller.h "$here"/../../include/maroon/module.h \
+    "$here"/../../include/maroon/scan_moves.h; } | digest)
 if [ ! -f "$out/engine.wasm" ] || [ "$(cat "$out/engine.stamp" 2>/dev/null)" != "$stamp" ]; then
     set --
     for file in "$here"/engine/*.c; do

@@ -5,6 +5,7 @@
 #include <maroon/code.h>
 
 #include "engine.h"
+#include "moves.h"
 
 static inline bool encode_key(const struct table *table, JSValueConst *arguments, char *ret_row) {
     memset(ret_row, 0, table->key_bytes);
@@ -203,9 +204,9 @@ static inline JSValue store(int position, JSValueConst object, char *row, bool i
     if (!encode_row(table, object, row, &complete))
         return JS_EXCEPTION;
     if (insert)
-        mrn_row_insert((uint32_t)position, row);
+        mrn_moves_write(scans_moves, (uint32_t)position, row, MRN_WRITE_INSERT);
     else if (may_save(position, object, row, complete))
-        mrn_row_save((uint32_t)position, row);
+        mrn_moves_write(scans_moves, (uint32_t)position, row, MRN_WRITE_SAVE);
     else
         return JS_EXCEPTION;
     return update_change(table, object, row) && complete ? JS_DupValue(ctx, object)
@@ -237,7 +238,7 @@ static JSValue table_delete(NATIVE_PARAMETERS) {
     char *key = STACK_STRUCT(table->row);
     if (!call_allows(NEED_WRITES, table->name, "delete") || !encode_key(table, argv, key))
         return JS_EXCEPTION;
-    bool deleted = mrn_row_delete((uint32_t)magic, key) != 0;
+    bool deleted = mrn_moves_write(scans_moves, (uint32_t)magic, key, MRN_WRITE_DELETE) != 0;
     engine.write_count += deleted;
     return JS_NewBool(ctx, deleted);
 }

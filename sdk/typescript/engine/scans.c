@@ -2,7 +2,10 @@
  * with that of a second one, which it opens at the end and never advances. */
 #include <string.h>
 
+#include <maroon/code.h>
+
 #include "engine.h"
+#include "moves.h"
 
 struct scan {
     struct mrn_scan head;
@@ -15,8 +18,13 @@ struct cursor {
     uint32_t fixed;     /* the number of leading fields that all rows share */
     uint32_t direction; /* MRN_SCAN_DOWN or 0 */
     bool end_excluded;
+    bool tracks_moves;
     uint64_t remaining;      /* of its limit; 0 once it has reached its end */
     struct scan *scan, *end; /* `end` may be NULL */
+    struct mrn_moves *moves; /* if it tracks them: from its first row until its last */
+    /* A copy only looks ahead, and uses the moves of its original. Otherwise these are itself and undefined. */
+    const struct cursor *original;
+    JSValue original_object;
     uint64_t storage[];
 };
 
@@ -36,6 +44,7 @@ enum {
 };
 
 static JSClassID cursor_class;
+struct mrn_moves *scans_moves;
 
 static const struct index *index_of(const struct cursor *cursor) {
     return &cursor->table->indexes[cursor->index_position];
@@ -199,6 +208,13 @@ static uint64_t row_count_of(JSValueConst number) {
     return value < 0x1p63 ? (uint64_t)value : UINT64_MAX;
 }
 
+static bool can_move_rows(const struct table *table, const struct index *index) {
+    for (uint32_t i = 0; i < index->part_count; i++)
+        if (index->parts[i] >= table->row->fields + table->key_count)
+            return true;
+    return false;
+}
+
 /* Returns an object that owns the cursor. */
 static JSValue wrap_cursor(struct cursor *cursor) {
     JSValue object = JS_NewObjectClass(ctx, (int)cursor_class);
@@ -225,7 +241,10 @@ static JSValue native_scan(NATIVE_PARAMETERS) {
                               .words = index->words,
                               .direction = JS_ToBool(ctx, argv[REVERSE]) ? MRN_SCAN_DOWN : 0,
                               .end_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]),
-                              .scan = (struct scan *)cursor->storage};
+                              .tracks_moves = engine.method->durable && can_move_rows(table, index),
+                              .scan = (struct scan *)cursor->storage,
+                              .original = cursor,
+                              .original_object = JS_UNDEFINED};
     if (!open_cursor(cursor, argv)) {
         js_free(ctx, cursor);
         return JS_EXCEPTION;
@@ -245,7 +264,79 @@ static JSValue native_copy(NATIVE_PARAMETERS) {
     copy->scan = (struct scan *)copy->storage;
     if (copy->end != NULL)
         copy->end = (struct scan *)(copy->scan->position + copy->words);
-    return wrap_cursor(copy);
+    copy->tracks_moves = false;
+    copy->moves = NULL;
+
+    JSValue object = wrap_cursor(copy);
+    if (!JS_IsException(object))
+        copy->original_object = JS_DupValue(ctx, argv[0]);
+    return object;
+}
+
+/* ---- rows that the call has moved ahead of a scan ---- */
+
+static _Noreturn void stop_for_moves(const struct cursor *cursor) {
+    JS_ThrowRangeError(ctx, "%s.%s" MRN_MOVES_TOO_MANY, cursor->table->name,
+                       index_of(cursor)->name);
+    call_stop(MRN_CODE_INTERNAL);
+}
+
+__attribute__((noinline)) static bool was_moved(const struct cursor *cursor, const char *row) {
+    const enum mrn_moves_verdict verdict =
+        mrn_moves_judge(cursor->original->moves, cursor->scan, row);
+    if (verdict == MRN_MOVES_STOP)
+        stop_for_moves(cursor);
+    return verdict == MRN_MOVES_SKIP;
+}
+
+static void open_moves(struct cursor *cursor) {
+    const struct table *table = cursor->table;
+    const struct mrn_index_layout index = {.part_count = index_of(cursor)->part_count,
+                                           .words = cursor->words,
+                                           .row_bytes = table->row->bytes,
+                                           .key_bytes = table->key_bytes,
+                                           .change_offset = table->change_offset,
+                                           .has_spans = table->row->spans};
+    cursor->moves = mrn_moves_open(&scans_moves, cursor->scan, &index);
+    if (cursor->moves == NULL) {
+        JS_ThrowOutOfMemory(ctx);
+        call_stop(MRN_CODE_RESOURCE_EXHAUSTED);
+    }
+
+    cursor->moves->end = cursor->end != NULL ? cursor->end->position : NULL;
+    cursor->moves->is_end_excluded = cursor->end_excluded;
+}
+
+static void close_moves(struct cursor *cursor) {
+    if (cursor->moves != NULL)
+        mrn_moves_close(&scans_moves, cursor->moves);
+    cursor->moves = NULL;
+}
+
+__attribute__((noinline)) static void track_moves(struct cursor *cursor, const char *row) {
+    if (cursor->remaining == 0) {
+        close_moves(cursor);
+        return;
+    }
+    if (cursor->moves == NULL)
+        open_moves(cursor);
+    mrn_moves_advance(cursor->moves, cursor->scan, row);
+}
+
+/* ---- reading ---- */
+
+/* The cursor must have rows remaining. `mark` is from scratch_begin. */
+__attribute__((always_inline)) static inline bool advance(struct cursor *cursor, const void *mark,
+                                                          char *ret_row) {
+    while (mrn_scan_next(cursor->scan, ret_row) != 0 && !is_past_end(cursor)) {
+        if (!mrn_moves_any(cursor->original->moves) || !was_moved(cursor, ret_row)) {
+            cursor->remaining--;
+            return true;
+        }
+        scratch_end(mark);
+    }
+    cursor->remaining = 0;
+    return false;
 }
 
 /* Returns the next row, or undefined. */
@@ -253,9 +344,9 @@ static JSValue next_row(struct cursor *cursor, char *row) {
     if (cursor->remaining == 0)
         return JS_UNDEFINED;
     void *mark = scratch_begin(cursor->table->row);
-    bool found = mrn_scan_next(cursor->scan, row) != 0 && !is_past_end(cursor);
-    JSValue object = found ? decode_row(cursor->table, row) : JS_UNDEFINED;
-    cursor->remaining = found ? cursor->remaining - 1 : 0;
+    JSValue object = advance(cursor, mark, row) ? decode_row(cursor->table, row) : JS_UNDEFINED;
+    if (cursor->tracks_moves)
+        track_moves(cursor, row);
     scratch_end(mark);
     return object;
 }
@@ -282,22 +373,43 @@ static JSValue native_rest(NATIVE_PARAMETERS) {
     }
 }
 
+static uint64_t count_unmoved(struct cursor *cursor) {
+    char *row = STACK_STRUCT(cursor->table->row);
+    void *mark = scratch_begin(cursor->table->row);
+    uint64_t count = 0;
+    while (cursor->remaining > 0) {
+        count += advance(cursor, mark, row);
+        scratch_end(mark);
+    }
+    return count;
+}
+
 static JSValue native_count(NATIVE_PARAMETERS) {
     struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
     if (cursor == NULL)
         return JS_EXCEPTION;
-    const uint64_t count = skip(cursor, cursor->remaining);
+    const uint64_t count = mrn_moves_any(cursor->original->moves) ? count_unmoved(cursor)
+                                                                  : skip(cursor, cursor->remaining);
     cursor->remaining = 0;
     return JS_NewInt64(ctx, (int64_t)count);
 }
 
 static void free_cursor(JSRuntime *runtime, JSValue object) {
-    js_free_rt(runtime, JS_GetOpaque(object, cursor_class));
+    struct cursor *cursor = JS_GetOpaque(object, cursor_class);
+    close_moves(cursor);
+    JS_FreeValueRT(runtime, cursor->original_object);
+    js_free_rt(runtime, cursor);
+}
+
+static void mark_cursor(JSRuntime *runtime, JSValueConst object, JS_MarkFunc *mark) {
+    const struct cursor *cursor = JS_GetOpaque(object, cursor_class);
+    JS_MarkValue(runtime, cursor->original_object, mark);
 }
 
 void scans_define(JSValueConst native) {
-    JS_NewClass(engine.runtime, JS_NewClassID(&cursor_class),
-                &(JSClassDef){.class_name = "Cursor", .finalizer = free_cursor});
+    JS_NewClass(
+        engine.runtime, JS_NewClassID(&cursor_class),
+        &(JSClassDef){.class_name = "Cursor", .finalizer = free_cursor, .gc_mark = mark_cursor});
     engine_define(native, "scan", native_scan, ARGUMENT_COUNT, 0);
     engine_define(native, "copy", native_copy, 1, 0);
     engine_define(native, "next", native_next, 1, 0);

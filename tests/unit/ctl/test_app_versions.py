@@ -17,7 +17,7 @@ import typescript  # noqa: E402
 CTL = pathlib.Path(sys.argv.pop(1)).resolve()
 PACKAGES = typescript.download(CTL.parent) if "TypeScript" in sys.argv else None
 SCHEMA = (HERE / "depot/depot.proto").read_text()
-SCHEMAS = {"old": re.sub(r" index \{.*?\}|  string note = 3;\n", "", SCHEMA),
+SCHEMAS = {"old": re.sub(r' index \{name: "by_shelf".*?\}|  string note = 3;\n', "", SCHEMA),
            "rekeyed": SCHEMA.replace("string sku = 1", "string sku = 9"),
            "legacy": SCHEMA.replace("option (maroon.semantics) = 2;", "option (maroon.abi) = 2;"),
            "queued": SCHEMA.replace("true; }", "true; option (maroon.queue) = {concurrency: 1}; }", 1),
@@ -62,12 +62,14 @@ class C(Case):
         self.prepare("c", "depot.c", "item.stock -= 1;", "item.stock -= 100 / request->stock;")
         shown = self.app("test", "depot", "good_*", directory=self.home)
         self.assertRegex(shown, r"\n([1-9]) of \1 tests passed")
-        self.assertEqual(re.findall(r"note: at the end of (\w+), call", shown), ["good_but_left_paused"])
+        self.assertEqual(re.findall(r"note: at the end of (\w+), call", shown),
+                         ["good_but_left_paused", "good_scans_pause_after_too_many_moves"])
         shown = self.app("test", ".", "bad_*", status=1)
         self.assertRegex(shown, r"depot_test.c:\d+: depot_ship: call \d+ of depot.v1.Depot/Ship is paused: .*divides by zero, in \w")
         for part in ('mrn_deploy: there is no version "versions/missing"', "the version versions/broken does not build",
                      "nothing was changed: the plan cannot be carried out", "depot_item: cannot store the row: ", "0 of "):
             self.assertIn(part, shown)
+        self.assertIn("2 of 2 tests passed", self.app("test", ".", "good_scans*", "--native"))
         self.assertIn("run this test without --native", self.app("test", ".", "good_seed*", "--native", status=1))
 
 

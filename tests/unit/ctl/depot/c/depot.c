@@ -30,3 +30,50 @@ enum mrn_code depot_recover(struct mrn_task *task, const struct depot_item *requ
     *response = *request;
     return MRN_CODE_OK;
 }
+
+static void raise_price(struct mrn_task *task, const struct depot_sweep *sweep,
+                        struct depot_price *price) {
+    if (sweep->detour) {
+        price->list++;
+        depot_price_save(price);
+        mrn_sleep(task, 0);
+        price->list--;
+    }
+    price->cents += sweep->raise;
+    depot_price_save(price);
+}
+
+enum mrn_code depot_reprice(struct mrn_task *task, const struct depot_sweep *request,
+                            struct depot_sweep *response) {
+    const uint32_t list = 2 * (uint32_t)depot_price_count();
+    for (uint32_t i = 0; i < request->rows; i++) {
+        struct depot_price price = {
+            .list = list, .cents = 100 * (int32_t)i, .label = MRN_STRING("net")};
+        for (uint32_t n = list + i, at = 0; n > 0; n /= 10)
+            price.code[at++] = (char)('0' + n % 10);
+        depot_price_insert(&price);
+    }
+
+    struct depot_price *batch = mrn_alloc(request->batch * sizeof *batch);
+    struct depot_price_scan scan =
+        request->raise < 0 ? depot_price_by_cents_down(list) : depot_price_by_cents(list);
+    while (response->rows <= request->rows) {
+        uint32_t count = 0;
+        while (count < request->batch && depot_price_next(&scan, &batch[count]))
+            count++;
+        if (count == 0)
+            break;
+        for (uint32_t i = 0; i < count; i++)
+            raise_price(task, request, &batch[i]);
+        response->rows += count;
+        if (request->batch < request->rows)
+            mrn_sleep(task, 0);
+
+        struct depot_price_scan copy = scan;
+        const uint32_t left = request->rows - response->rows;
+        if (request->rows < 100 &&
+            (depot_price_scan_count(scan) != left || depot_price_scan_skip(&copy, 100) != left))
+            return mrn_fail(MRN_CODE_DATA_LOSS, "the count is wrong");
+    }
+    return MRN_CODE_OK;
+}

@@ -66,6 +66,31 @@ MRN_TEST(good_bugs_fail_without_semantics_2) {
     mrn_check_code(mrn_await(depot_ship, mrn_begin(depot_ship, &TEA), &left), MRN_CODE_INTERNAL);
 }
 
+/* A scan remembers 2,000 of these keys. */
+MRN_TEST(good_scans_return_moved_rows_once) {
+    static const struct depot_sweep SWEEPS[] = {
+        {.rows = 20, .batch = 1, .raise = 250},
+        {.rows = 20, .batch = 1, .raise = -250},
+        {.rows = 20, .batch = 3, .raise = 5000},
+        {.rows = 20, .batch = 1, .raise = 250, .detour = true},
+        {.rows = 2100, .batch = 500, .raise = 0},
+        {.rows = 2100, .batch = 2, .raise = 350},
+        {.rows = 2100, .batch = 2100, .raise = 1000000}};
+    for (size_t i = 0; i < MRN_COUNT(SWEEPS); i++) {
+        struct depot_sweep done;
+        mrn_check_code(mrn_await(depot_reprice, mrn_begin(depot_reprice, &SWEEPS[i]), &done),
+                       MRN_CODE_OK);
+        mrn_check_equal(done.rows, SWEEPS[i].rows);
+    }
+}
+
+MRN_TEST(good_scans_pause_after_too_many_moves) {
+    const struct depot_sweep sweep = {.rows = 2100, .batch = 100, .raise = 1000000};
+    const uint64_t task = mrn_begin(depot_reprice, &sweep);
+    mrn_time_skip(MRN_SECOND);
+    mrn_check(strstr(mrn_paused(task), "depot_price_by_cents: the call has moved too many rows"));
+}
+
 MRN_TEST(bad_await) {
     struct depot_item left;
     mrn_start_with("versions/old");

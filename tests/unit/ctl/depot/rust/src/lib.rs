@@ -30,4 +30,35 @@ impl Depot for App {
     fn recover(_: &mut Task, request: Item) -> Result<Item> {
         Ok(request)
     }
+
+    fn reprice(task: &mut Task, sweep: Sweep) -> Result<Sweep> {
+        let list = 2 * Price::count() as u32;
+        for i in 0..sweep.rows {
+            let (code, cents) = ((list + i).to_string(), 100 * i as i32);
+            Price { code, list, cents, label: "net".into(), ..Default::default() }.insert();
+        }
+
+        let (mut scan, mut rows) = (Price::by_cents(list), 0);
+        while rows <= sweep.rows {
+            let next = |_| if sweep.raise < 0 { scan.next_back() } else { scan.next() };
+            let batch: Vec<Price> = (0..sweep.batch).map_while(next).collect();
+            if batch.is_empty() {
+                break;
+            }
+            for mut price in batch {
+                if sweep.detour {
+                    price.list += 1;
+                    price.save();
+                    task.sleep(Duration::ZERO);
+                }
+                Price { list, cents: price.cents + sweep.raise, ..price }.save();
+                rows += 1;
+            }
+            if sweep.batch < sweep.rows {
+                task.sleep(Duration::ZERO);
+            }
+            assert!(sweep.rows >= 100 || scan.clone().count() as u32 == sweep.rows - rows);
+        }
+        Ok(Sweep { rows, ..sweep })
+    }
 }

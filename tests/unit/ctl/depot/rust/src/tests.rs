@@ -45,3 +45,26 @@ fn a_panic_fails_the_call_without_semantics_2() {
     let failure = app.call(depot::SHIP, &item("tea", 0, 0)).unwrap_err();
     assert_eq!(failure.code(), maroon::Code::Internal);
 }
+
+/// A scan remembers 2,000 of these keys.
+#[test]
+fn scans_return_moved_rows_once_or_pause() {
+    let mut app = Sandbox::new();
+    for (rows, batch, raise, detour) in [
+        (20, 1, 250, false),
+        (20, 1, -250, false),
+        (20, 3, 5000, false),
+        (20, 1, 250, true),
+        (2100, 500, 0, false),
+        (2100, 2, 350, false),
+        (2100, 2100, 1000000, false),
+    ] {
+        let call = app.begin(depot::REPRICE, &Sweep { rows, batch, raise, detour });
+        assert_eq!(app.finish(call).unwrap().rows, rows);
+    }
+
+    let sweep = Sweep { rows: 2100, batch: 100, raise: 1000000, detour: false };
+    let call = app.begin(depot::REPRICE, &sweep);
+    app.skip(Duration::from_secs(1));
+    assert!(app.paused(&call).unwrap().contains("Price::by_cents: the call has moved too many"));
+}

@@ -84,3 +84,20 @@ test("a call that is queued behind a paused one names the bug", async (t) => {
   await sandbox.repair();
   assert.deepEqual([(await first.result()).stock, (await second.result()).stock].sort(), [3n, 4n]);
 });
+
+// A scan remembers 2,000 of these keys.
+test("a scan returns each row that the call moves once, or pauses the call", async (t) => {
+  const { depot } = await start(t);
+  for (const sweep of [
+    { rows: 20, batch: 1, raise: 250 },
+    { rows: 20, batch: 1, raise: -250 },
+    { rows: 20, batch: 3, raise: 5000 },
+    { rows: 20, batch: 1, raise: 250, detour: true },
+    { rows: 2100, batch: 500, raise: 0 },
+    { rows: 2100, batch: 2, raise: 350 },
+    { rows: 2100, batch: 2100, raise: 1000000 },
+    { rows: 2100, batch: 100, raise: 2000000 }, // beyond the scan's end
+  ])
+    assert.equal((await depot.reprice(sweep)).rows, sweep.rows);
+  await assert.rejects(depot.reprice({ rows: 2100, batch: 100, raise: 1000000 }), /is paused: .*prices.byCents: the call has moved too many/);
+});

@@ -1,0 +1,330 @@
+/* scan_moves: the rows that a durable call has moved from behind one of its scans to ahead of it.
+ *
+ * The node skips such rows only within a transaction, so the call keeps their keys in its own memory. This
+ * file is for scans.h and the TypeScript engine, not for authors. sdk/rust/moves.rs follows the same rules
+ * (docs/internals/abi.md).
+ *
+ * Threads: that of the call.
+ * Ownership: the including file defines mrn_moves_alloc and mrn_moves_free.
+ * Errors: a key that does not fit is *lost*. That matters only if the scan later meets a row that may be it. */
+#ifndef MRN_SCAN_MOVES_H
+#define MRN_SCAN_MOVES_H
+
+#include <stdbool.h>
+
+#include <maroon/module.h>
+
+#ifdef MRN_ABI_1 /* from the generated header; such a call may keep only 16 KiB */
+#    define MRN_MOVES_MAX_BYTES 4000
+#    define MRN_MOVES_RELEASE NULL
+#else
+#    define MRN_MOVES_MAX_BYTES 160000
+#    define MRN_MOVES_RELEASE MRN_RELEASE_SPANS
+#endif
+
+/* Follows the scan's name. */
+#define MRN_MOVES_TOO_MANY                                                                      \
+    ": the call has moved too many rows ahead of this scan to skip them all; scan by the key, " \
+    "or by fields that the call does not change"
+
+/* Keeps a function's scratch memory out of the frames that a waiting call saves. */
+#define MRN_OUT_OF_LINE __attribute__((noinline, unused)) static
+
+struct mrn_index_layout {
+    uint32_t part_count, words;
+    uint32_t row_bytes, key_bytes, change_offset;
+    bool has_spans;
+};
+
+/* A node of a digital search tree, which branches on the bits of the key's hash. The key follows. */
+struct mrn_moved_row {
+    struct mrn_moved_row *children[2];
+};
+
+struct mrn_moves {
+    struct mrn_moves *next;
+    const void *owner; /* the scan, which is never read through this pointer */
+    struct mrn_index_layout layout;
+    const uint64_t *end; /* the position at which the scan ends, or NULL */
+    bool is_end_excluded;
+    bool is_losing; /* the write in progress is the first whose key is lost */
+    uint32_t row_count;
+    struct mrn_moved_row *rows;
+    uint64_t lost_change; /* the change number of that write, or 0 */
+    /* A copy of the scan. Its position follows, then the nearest position of a lost row, and then the key of
+     * the row that the scan returned last. */
+    struct mrn_scan scan;
+};
+
+/* Returns zeroed memory that is aligned to 8 bytes, or NULL. */
+static inline void *mrn_moves_alloc(size_t length_bytes);
+static inline void mrn_moves_free(void *memory, size_t length_bytes);
+
+/* ---- keys and positions ---- */
+
+static inline uint32_t mrn_moves_key_words(const struct mrn_index_layout *layout) {
+    return (layout->key_bytes + 7) / 8;
+}
+
+static inline size_t mrn_moves_scan_bytes(const struct mrn_index_layout *layout) {
+    return sizeof(struct mrn_scan) + layout->words * sizeof(uint64_t);
+}
+
+static inline size_t mrn_moves_bytes(const struct mrn_index_layout *layout) {
+    return sizeof(struct mrn_moves) +
+           (2 * layout->words + mrn_moves_key_words(layout)) * sizeof(uint64_t);
+}
+
+static inline size_t mrn_moves_node_bytes(const struct mrn_moves *moves) {
+    return sizeof(struct mrn_moved_row) + mrn_moves_key_words(&moves->layout) * sizeof(uint64_t);
+}
+
+static inline uint64_t *mrn_moves_position(struct mrn_moves *moves) {
+    return (uint64_t *)(void *)(moves + 1);
+}
+
+static inline uint64_t *mrn_moves_nearest_lost(struct mrn_moves *moves) {
+    return mrn_moves_position(moves) + moves->layout.words;
+}
+
+static inline uint64_t *mrn_moves_last_key(struct mrn_moves *moves) {
+    return mrn_moves_nearest_lost(moves) + moves->layout.words;
+}
+
+static inline const uint64_t *mrn_scan_position(const void *scan) {
+    return (const uint64_t *)scan + sizeof(struct mrn_scan) / sizeof(uint64_t);
+}
+
+static inline uint64_t mrn_word_at(const void *bytes, size_t offset) {
+    uint64_t word;
+    __builtin_memcpy(&word, (const char *)bytes + offset, sizeof word);
+    return word;
+}
+
+/* `row`, here and below: a stored key, or a row that the node has written, and whose key is padded with zeros. */
+static inline uint64_t mrn_moves_key_word(const struct mrn_moves *moves, const void *row,
+                                          uint32_t offset) {
+    const uint32_t left_bytes = moves->layout.key_bytes - offset;
+    const uint64_t word = mrn_word_at(row, offset);
+    return left_bytes >= 8 ? word : word & ~(UINT64_MAX << 8 * left_bytes);
+}
+
+static inline bool mrn_moves_has_key(const struct mrn_moves *moves, const void *row,
+                                     const void *key) {
+    for (uint32_t offset = 0; offset < moves->layout.key_bytes; offset += 8)
+        if (mrn_moves_key_word(moves, row, offset) != mrn_word_at(key, offset))
+            return false;
+    return true;
+}
+
+/* Returns a negative number if the scan reaches `a` before `b`, and 0 if they are equal. */
+static inline int mrn_moves_compare(const struct mrn_moves *moves, const uint64_t *a,
+                                    const uint64_t *b) {
+    for (uint32_t i = 0; i < moves->layout.words; i++)
+        if (a[i] != b[i])
+            return (a[i] < b[i]) == !(moves->scan.flags & MRN_SCAN_DOWN) ? -1 : 1;
+    return 0;
+}
+
+/* Whether a position has the values that the scan fixes. Its words are big-endian. */
+static inline bool mrn_moves_has_prefix(struct mrn_moves *moves, const uint64_t *position) {
+    for (uint32_t offset = 0; offset < moves->scan.fixed_bytes; offset += 8) {
+        const uint32_t left_bytes = moves->scan.fixed_bytes - offset;
+        const uint64_t difference = position[offset / 8] ^ mrn_moves_position(moves)[offset / 8];
+        if ((left_bytes >= 8 ? difference : difference >> (64 - 8 * left_bytes)) != 0)
+            return false;
+    }
+    return true;
+}
+
+static inline bool mrn_moves_is_ahead(struct mrn_moves *moves, const uint64_t *position) {
+    return mrn_moves_compare(moves, position, mrn_moves_position(moves)) > 0 &&
+           mrn_moves_has_prefix(moves, position) &&
+           (moves->end == NULL ||
+            mrn_moves_compare(moves, position, moves->end) < (moves->is_end_excluded ? 0 : 1));
+}
+
+/* Has the node compute a row's position in the index. `room` is for a scan. */
+static inline const uint64_t *mrn_moves_locate(const struct mrn_moves *moves, const void *row,
+                                               void *room) {
+    mrn_scan_begin(moves->scan.table, moves->scan.index, moves->layout.part_count, 0, 0, row, room);
+    return mrn_scan_position(room);
+}
+
+/* ---- the set of keys ---- */
+
+/* Returns the link that has the row's key, or the empty link at which it belongs. */
+MRN_OUT_OF_LINE struct mrn_moved_row **mrn_moves_find(struct mrn_moves *moves, const void *row) {
+    uint64_t hash = 0;
+    for (uint32_t offset = 0; offset < moves->layout.key_bytes; offset += 8)
+        hash = (hash ^ hash >> 32 ^ mrn_moves_key_word(moves, row, offset)) *
+               UINT64_C(0x9e3779b97f4a7c15);
+
+    struct mrn_moved_row **link = &moves->rows;
+    for (; *link != NULL && !mrn_moves_has_key(moves, row, *link + 1); hash <<= 1)
+        link = &(*link)->children[hash >> 63];
+    return link;
+}
+
+/* Returns false if there is no room. The limit is the same in a native build, whose pointers are larger. */
+static inline bool mrn_moves_add(struct mrn_moves *moves, struct mrn_moved_row **link,
+                                 const void *row) {
+    if (moves->row_count >= MRN_MOVES_MAX_BYTES / (8 + 8 * mrn_moves_key_words(&moves->layout)))
+        return false;
+    *link = (struct mrn_moved_row *)mrn_moves_alloc(mrn_moves_node_bytes(moves));
+    if (*link == NULL)
+        return false;
+
+    __builtin_memcpy(*link + 1, row, moves->layout.key_bytes);
+    moves->row_count++;
+    return true;
+}
+
+/* Any leaf below a node can take its place, because their hashes start alike. */
+MRN_OUT_OF_LINE void mrn_moves_remove(struct mrn_moves *moves, struct mrn_moved_row **link) {
+    struct mrn_moved_row *node = *link;
+    while ((*link)->children[0] != NULL || (*link)->children[1] != NULL)
+        link = &(*link)->children[(*link)->children[0] == NULL];
+
+    __builtin_memmove(node + 1, *link + 1, moves->layout.key_bytes);
+    mrn_moves_free(*link, mrn_moves_node_bytes(moves));
+    *link = NULL;
+    moves->row_count--;
+}
+
+/* ---- scans ---- */
+
+/* Adds a record to the front of the call's list. Returns NULL if there is no memory. */
+static inline struct mrn_moves *mrn_moves_open(struct mrn_moves **list, const void *scan,
+                                               const struct mrn_index_layout *layout) {
+    struct mrn_moves *moves = (struct mrn_moves *)mrn_moves_alloc(mrn_moves_bytes(layout));
+    if (moves == NULL)
+        return NULL;
+
+    moves->next = *list;
+    moves->owner = scan;
+    moves->layout = *layout;
+    return *list = moves;
+}
+
+MRN_OUT_OF_LINE void mrn_moves_close(struct mrn_moves **list, struct mrn_moves *moves) {
+    while (*list != moves)
+        list = &(*list)->next;
+    *list = moves->next;
+
+    while (moves->rows != NULL)
+        mrn_moves_remove(moves, &moves->rows);
+    mrn_moves_free(moves, mrn_moves_bytes(&moves->layout));
+}
+
+/* Records the scan's new position, and the row that it returns unless that is NULL. */
+static inline void mrn_moves_advance(struct mrn_moves *moves, const void *scan, const void *row) {
+    __builtin_memcpy((char *)moves + offsetof(struct mrn_moves, scan), scan,
+                     mrn_moves_scan_bytes(&moves->layout));
+    if (row != NULL)
+        __builtin_memcpy(mrn_moves_last_key(moves), row, moves->layout.key_bytes);
+}
+
+/* Whether the scan must pass each row to mrn_moves_judge. `moves` may be NULL. */
+static inline bool mrn_moves_any(const struct mrn_moves *moves) {
+    return moves != NULL && (moves->rows != NULL || moves->lost_change != 0);
+}
+
+enum mrn_moves_verdict { MRN_MOVES_RETURN, MRN_MOVES_SKIP, MRN_MOVES_STOP };
+
+/* Decides on the row that `scan` has just read. That may also be a copy of the owner that looks ahead. */
+static inline enum mrn_moves_verdict mrn_moves_judge(struct mrn_moves *moves, const void *scan,
+                                                     const void *row) {
+    struct mrn_moved_row **link = mrn_moves_find(moves, row);
+    if (*link != NULL) {
+        if (scan == moves->owner)
+            mrn_moves_remove(moves, link);
+        return MRN_MOVES_SKIP;
+    }
+
+    const bool may_be_lost =
+        moves->lost_change != 0 &&
+        mrn_word_at(row, moves->layout.change_offset) >= moves->lost_change &&
+        mrn_moves_compare(moves, mrn_scan_position(scan), mrn_moves_nearest_lost(moves)) >= 0;
+    return may_be_lost ? MRN_MOVES_STOP : MRN_MOVES_RETURN;
+}
+
+/* ---- writes ---- */
+
+enum mrn_write { MRN_WRITE_SAVE, MRN_WRITE_INSERT, MRN_WRITE_DELETE };
+
+/* Returns what mrn_row_delete does, or 0. */
+static inline uint32_t mrn_row_write(uint32_t table, void *row, enum mrn_write kind) {
+    switch (kind) {
+    case MRN_WRITE_SAVE: mrn_row_save(table, row); break;
+    case MRN_WRITE_INSERT: mrn_row_insert(table, row); break;
+    case MRN_WRITE_DELETE: return mrn_row_delete(table, row);
+    }
+    return 0;
+}
+
+/* The row with this key is about to get the position `to`, which is NULL unless it is ahead of the scan. */
+MRN_OUT_OF_LINE void mrn_moves_note(struct mrn_moves *moves, const void *key, const uint64_t *to) {
+    void (*const release)(const void *) = MRN_MOVES_RELEASE;
+    void *stored = __builtin_alloca(moves->layout.row_bytes);
+    const void *mark = release != NULL && moves->layout.has_spans ? mrn_call_alloc(0) : NULL;
+    const bool exists = mrn_row_get(moves->scan.table, key, stored) != 0;
+    if (mark != NULL)
+        release(mark);
+
+    struct mrn_moved_row **link = mrn_moves_find(moves, stored);
+    if (to == NULL && *link != NULL)
+        mrn_moves_remove(moves, link);
+    if (to == NULL || *link != NULL)
+        return;
+
+    /* The current row counts wherever it is: the call may have deleted it, or moved it out of the range. */
+    bool was_passed = mrn_moves_has_key(moves, stored, mrn_moves_last_key(moves));
+    if (!was_passed && exists) {
+        void *room = __builtin_alloca(mrn_moves_scan_bytes(&moves->layout));
+        const uint64_t *from = mrn_moves_locate(moves, stored, room);
+        was_passed = mrn_moves_has_prefix(moves, from) &&
+                     mrn_moves_compare(moves, from, mrn_moves_position(moves)) <= 0;
+    }
+    if (!was_passed || mrn_moves_add(moves, link, stored))
+        return;
+
+    moves->is_losing = moves->lost_change == 0;
+    if (moves->is_losing || mrn_moves_compare(moves, to, mrn_moves_nearest_lost(moves)) < 0)
+        __builtin_memcpy(mrn_moves_nearest_lost(moves), to, moves->layout.words * sizeof *to);
+}
+
+MRN_OUT_OF_LINE uint32_t mrn_moves_write_noted(struct mrn_moves *list, uint32_t table, void *row,
+                                               enum mrn_write kind) {
+    uint64_t room[2 + 64]; /* for a scan of the widest index */
+    uint32_t located_index = UINT32_MAX;
+    for (struct mrn_moves *moves = list; moves != NULL; moves = moves->next) {
+        if (moves->scan.table != table)
+            continue;
+        if (kind != MRN_WRITE_DELETE && moves->scan.index != located_index)
+            (void)mrn_moves_locate(moves, row, room);
+        located_index = moves->scan.index;
+
+        if (kind != MRN_WRITE_DELETE && mrn_moves_is_ahead(moves, mrn_scan_position(room)))
+            mrn_moves_note(moves, row, mrn_scan_position(room));
+        else if (moves->rows != NULL)
+            mrn_moves_note(moves, row, NULL);
+    }
+
+    const uint32_t result = mrn_row_write(table, row, kind);
+    for (struct mrn_moves *moves = list; moves != NULL; moves = moves->next)
+        if (moves->is_losing) {
+            moves->lost_change = mrn_word_at(row, moves->layout.change_offset);
+            moves->is_losing = false;
+        }
+    return result;
+}
+
+/* mrn_row_write for a call that has this list of records. */
+static inline uint32_t mrn_moves_write(struct mrn_moves *list, uint32_t table, void *row,
+                                       enum mrn_write kind) {
+    return list == NULL ? mrn_row_write(table, row, kind)
+                        : mrn_moves_write_noted(list, table, row, kind);
+}
+
+#endif

@@ -1,0 +1,238 @@
+/* scans: connects the generated C functions of a table to scan_moves.h. Authors need not look here.
+ *
+ * A scan is a plain struct that may be copied or abandoned at any time. So its record belongs to its address,
+ * and lasts until another scan advances there, or until MRN_SCANS_MAX other records are more recent.
+ *
+ * Threads: that of the call.
+ * Ownership: a module keeps the records in an arena, where mrn_release cannot free them. Natively, durable
+ * methods run only in tests, which never free a call's last records.
+ * Errors: a scan that may have met a lost row stops the call. */
+#ifndef MRN_SCANS_H
+#define MRN_SCANS_H
+
+#include <maroon/code.h>
+#include <maroon/scan_moves.h>
+
+#define MRN_SCANS_MAX 64
+
+struct mrn_index {
+    struct mrn_index_layout layout;
+    const char *too_many; /* the error message; NULL if rows cannot move in this index */
+};
+
+struct mrn_scans {
+    struct mrn_moves *list; /* the most recently advanced first */
+    bool is_durable;
+};
+
+/* ---- the call's memory: the variables are weak, so that all source files share them ---- */
+
+#ifdef __wasm__
+
+#    define MRN_SCANS_BLOCK_MAX_WORDS 256
+
+__attribute__((weak)) struct mrn_scans mrn_scans_of_call;
+__attribute__((weak)) struct mrn_scans_arena {
+    void *free_blocks[MRN_SCANS_BLOCK_MAX_WORDS]; /* a list for each size */
+    size_t used_words;
+    uint64_t words[65536];
+} mrn_scans_arena;
+
+static inline struct mrn_scans *mrn_scans(void) {
+    return &mrn_scans_of_call;
+}
+
+/* Runs before a durable method. */
+static inline void mrn_scans_enable(void) {
+    mrn_scans_of_call.is_durable = true;
+}
+
+static inline void *mrn_moves_alloc(size_t length_bytes) {
+    struct mrn_scans_arena *arena = &mrn_scans_arena;
+    const size_t words = length_bytes / 8;
+    void *block = arena->free_blocks[words];
+    if (block != NULL) {
+        __builtin_memcpy(&arena->free_blocks[words], block, sizeof block);
+        return __builtin_memset(block, 0, sizeof block);
+    }
+
+    if (arena->used_words + words > sizeof arena->words / 8)
+        return NULL;
+    arena->used_words += words;
+    return &arena->words[arena->used_words - words];
+}
+
+static inline void mrn_moves_free(void *memory, size_t length_bytes) {
+    void **list = &mrn_scans_arena.free_blocks[length_bytes / 8];
+    __builtin_memset(memory, 0, length_bytes);
+    *list = __builtin_memcpy(memory, list, sizeof *list);
+}
+
+#else
+
+/* Native calls share their global variables. */
+__attribute__((weak)) struct mrn_native_scans {
+    struct mrn_native_scans *next;
+    uint64_t call;
+    struct mrn_scans scans;
+} * mrn_native_scans;
+
+static inline struct mrn_scans *mrn_scans(void) {
+    static struct mrn_scans none;
+    for (struct mrn_native_scans *entry = mrn_native_scans; entry != NULL; entry = entry->next)
+        if (entry->call == mrn_call_id())
+            return &entry->scans;
+    return &none;
+}
+
+static inline void *mrn_moves_alloc(size_t length_bytes) {
+    return __builtin_calloc(1, length_bytes);
+}
+
+static inline void mrn_moves_free(void *memory, size_t length_bytes) {
+    (void)length_bytes;
+    __builtin_free(memory);
+}
+
+static inline void mrn_scans_enable(void) {
+    struct mrn_native_scans *entry = (struct mrn_native_scans *)mrn_moves_alloc(sizeof *entry);
+    if (entry == NULL)
+        mrn_call_stop(MRN_CODE_INTERNAL, "the test is out of memory");
+
+    entry->next = mrn_native_scans;
+    entry->call = mrn_call_id();
+    entry->scans.is_durable = true;
+    mrn_native_scans = entry;
+}
+
+#endif
+
+/* ---- records ---- */
+
+static inline bool mrn_scans_is_at(struct mrn_moves *moves, const struct mrn_scan *scan) {
+    return moves->scan.table == scan->table && moves->scan.index == scan->index &&
+           moves->scan.flags == scan->flags &&
+           mrn_moves_compare(moves, mrn_moves_position(moves), mrn_scan_position(scan)) == 0;
+}
+
+/* Returns the scan's own record, or else that of the scan of which it is a copy, or NULL. */
+static inline struct mrn_moves *mrn_scans_find(const struct mrn_scan *scan) {
+    struct mrn_moves *original = NULL;
+    for (struct mrn_moves *moves = mrn_scans()->list; moves != NULL; moves = moves->next) {
+        if (!mrn_scans_is_at(moves, scan))
+            continue;
+        if (moves->owner == scan)
+            return moves;
+        original = original != NULL ? original : moves;
+    }
+    return original;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the tree */
+MRN_OUT_OF_LINE bool mrn_scans_copy_rows(struct mrn_moves *moves, struct mrn_moved_row **link,
+                                         const struct mrn_moved_row *from) {
+    return from == NULL || (mrn_moves_add(moves, link, from + 1) &&
+                            mrn_scans_copy_rows(moves, &(*link)->children[0], from->children[0]) &&
+                            mrn_scans_copy_rows(moves, &(*link)->children[1], from->children[1]));
+}
+
+/* Returns the scan's own record, which is now the first of the list. `found` is from mrn_scans_find. */
+MRN_OUT_OF_LINE struct mrn_moves *mrn_scans_claim(const struct mrn_scan *scan,
+                                                  const struct mrn_index *index,
+                                                  struct mrn_moves *found) {
+    struct mrn_moves **list = &mrn_scans()->list, **link = list;
+    for (uint32_t count = 1; *link != NULL && (*link)->owner != scan && count < MRN_SCANS_MAX;
+         count++)
+        link = &(*link)->next;
+
+    /* The record at this address, or the oldest one of a full list. */
+    struct mrn_moves *replaced = *link;
+    if (replaced != NULL && replaced == found) {
+        *link = found->next;
+        found->next = *list;
+        found->owner = scan;
+        return *list = found;
+    }
+    if (replaced != NULL)
+        mrn_moves_close(link, replaced);
+
+    struct mrn_moves *moves = mrn_moves_open(list, scan, &index->layout);
+    if (moves == NULL || (found != NULL && !mrn_scans_copy_rows(moves, &moves->rows, found->rows)))
+        mrn_call_stop(MRN_CODE_INTERNAL, index->too_many);
+    if (found != NULL) {
+        moves->lost_change = found->lost_change;
+        __builtin_memcpy(moves + 1, found + 1, mrn_moves_bytes(&index->layout) - sizeof *moves);
+    }
+    return moves;
+}
+
+/* ---- scans ---- */
+
+/* Reads the next row that the scan may return. */
+static inline bool mrn_scans_read(struct mrn_scan *scan, const struct mrn_index *index,
+                                  struct mrn_moves *moves, void *ret_row, bool keeps_spans) {
+    void (*const release)(const void *) = MRN_MOVES_RELEASE;
+    const void *mark = release != NULL && index->layout.has_spans ? mrn_call_alloc(0) : NULL;
+    while (mrn_scan_next(scan, ret_row) != 0) {
+        const enum mrn_moves_verdict verdict = mrn_moves_judge(moves, scan, ret_row);
+        if (verdict == MRN_MOVES_STOP)
+            mrn_call_stop(MRN_CODE_INTERNAL, index->too_many);
+        if (mark != NULL && (verdict == MRN_MOVES_SKIP || !keeps_spans))
+            release(mark);
+        if (verdict == MRN_MOVES_RETURN)
+            return true;
+    }
+    return false;
+}
+
+/* The record outlasts the end of the scan, because a loop over mrn_list changes its last rows after that. */
+MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_returned,
+                                            const struct mrn_index *index, void *ret_row) {
+    struct mrn_moves *moves = *has_returned ? mrn_scans_find(scan) : NULL;
+    if (moves != NULL && (moves->owner != scan || moves != mrn_scans()->list))
+        moves = mrn_scans_claim(scan, index, moves);
+
+    const bool found = mrn_moves_any(moves) ? mrn_scans_read(scan, index, moves, ret_row, true)
+                                            : mrn_scan_next(scan, ret_row) != 0;
+    if (moves == NULL && found) {
+        moves = mrn_scans_claim(scan, index, NULL);
+        *has_returned = true;
+    }
+    if (moves != NULL)
+        mrn_moves_advance(moves, scan, found ? ret_row : NULL);
+    return found;
+}
+
+/* mrn_scan_next. `indexes` are those of the scan's table. */
+static inline bool mrn_scans_next(struct mrn_scan *scan, bool *has_returned,
+                                  const struct mrn_index *indexes, void *ret_row) {
+    return mrn_scans()->is_durable && indexes[scan->index].too_many != NULL
+               ? mrn_scans_next_durable(scan, has_returned, &indexes[scan->index], ret_row)
+               : mrn_scan_next(scan, ret_row) != 0;
+}
+
+/* mrn_skip_rows. A scan that `is_temporary` gets no record of its own. */
+static inline uint64_t mrn_scans_skip(struct mrn_scan *scan, bool has_returned,
+                                      const struct mrn_index *indexes, uint64_t count, void *row,
+                                      bool is_temporary) {
+    const struct mrn_index *index = &indexes[scan->index];
+    struct mrn_moves *moves = has_returned ? mrn_scans_find(scan) : NULL;
+    if (moves != NULL && !is_temporary)
+        moves = mrn_scans_claim(scan, index, moves);
+
+    uint64_t passed = 0;
+    if (mrn_moves_any(moves)) {
+        while (passed < count && mrn_scans_read(scan, index, moves, row, false))
+            passed++;
+    } else if (index->layout.has_spans) {
+        passed = mrn_skip_rows(scan, count, row, MRN_MOVES_RELEASE);
+    } else {
+        passed = mrn_skip_rows(scan, count, row, NULL);
+    }
+
+    if (moves != NULL && !is_temporary)
+        mrn_moves_advance(moves, scan, NULL);
+    return passed;
+}
+
+#endif
