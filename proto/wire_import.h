@@ -68,7 +68,7 @@ struct wire_import_rows {
 /* Takes the lowest ids of both kinds out of use. */
 struct wire_import_reserve {
     uint32_t ranges;
-    uint64_t task_ids; /* from WIRE_TASK_RANGE_FIRST on */
+    uint64_t task_ids; /* of the counter in call_ids.h */
 };
 
 /* Their sum is the number of leading rows that were handled. */

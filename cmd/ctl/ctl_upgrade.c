@@ -6,6 +6,7 @@
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
+#include "proto/call_ids.h"
 #include "proto/levels.h"
 
 struct levels {
@@ -107,6 +108,30 @@ static void print_old_readers(const struct ctl_options *options, uint64_t level)
     ctl_statuses_free(statuses);
 }
 
+/* Names the gateways whose key ranges become the ids of child and background calls. */
+static void print_displaced_gateways(const struct ctl_options *options,
+                                     const struct levels *levels) {
+    const uint64_t level = level_of(FEATURE_SIGNED_IDS), first = wire_tx_range(CALL_IDS_FIRST);
+    if (levels->level >= level || levels->newest < level)
+        return;
+
+    json_t *status = ctl_http_json(options->nodes[levels->place], "/v1/status");
+    json_t *ranges = json_object_get(status, "ranges"), *entry;
+    size_t index;
+    json_array_foreach(ranges, index, entry) {
+        if (call_ids_cover_range(ctl_number(entry, "range")))
+            printf("a gateway is pinned to key range %" PRIu64 ", which level %" PRIu64
+                   " reserves for background calls; set its key-range below %" PRIu64 "\n",
+                   ctl_number(entry, "range"), level, first);
+    }
+
+    if (ctl_number(status, "rangeCount") > json_array_size(ranges))
+        printf("only %zu key ranges were checked; make sure that each gateway's key-range is below "
+               "%" PRIu64 "\n",
+               json_array_size(ranges), first);
+    json_decref(status);
+}
+
 int ctl_upgrade(const struct ctl_options *options) {
     struct levels levels = levels_now(options);
     if (!levels.newest) {
@@ -128,6 +153,7 @@ int ctl_upgrade(const struct ctl_options *options) {
             levels.level + 1);
         print_features(levels.level + 1);
         print_old_readers(options, levels.newest);
+        print_displaced_gateways(options, &levels);
         if (options->check)
             return 0;
         if (!step(options, &levels))

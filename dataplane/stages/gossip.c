@@ -3,6 +3,7 @@
 
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include "proto/call_ids.h"
 
 /* ---- frames to nodes ---- */
 
@@ -68,6 +69,13 @@ static bool is_imported(const struct stage *s, uint64_t range) {
     return range < s->gossip.imported_ranges && s->gossip.range_floor < WIRE_TASK_RANGE_FIRST;
 }
 
+/* The gateway of such a range moves to a new one. That cannot help once new ranges have reached the ids of calls. */
+static bool is_reserved(const struct stage *s, uint64_t range) {
+    return is_imported(s, range) ||
+           (call_ids_cover_range(range) && level_has(s->gossip.facts.level, FEATURE_SIGNED_IDS) &&
+            !call_ids_cover_range(s->gossip.range_floor % WIRE_RANGE_COUNT));
+}
+
 static void put_progress(struct stage *s, const struct replica_action *a) {
     const struct replica *r = s->gossip.replica;
     uint64_t commit_seq, exec_seq, acknowledged_seq;
@@ -75,7 +83,7 @@ static void put_progress(struct stage *s, const struct replica_action *a) {
     replica_progress(r, &commit_seq, &exec_seq, &acknowledged_seq, &result_hash);
     struct answer answer = {
         .kind = ANSWER_PROGRESS, .frame_flags = a->frame_flags, .gateway = a->gateway};
-    if (is_imported(s, a->range))
+    if (is_reserved(s, a->range))
         answer.frame_flags |= WIRE_VECTOR_RESERVED;
     answer.progress.vector = (struct wire_vector){.commit_seq = commit_seq,
                                                   .exec_seq = exec_seq,
@@ -275,7 +283,7 @@ static void ask_range(struct stage *s, const struct ask *a) {
         message.kind = MAILBOX_UP_RANGE_REQUEST;
         message.nonce = a->request.nonce;
         message.owner = a->request.owner;
-        message.range = is_imported(s, a->request.range) ? WIRE_RANGE_NONE : a->request.range;
+        message.range = is_reserved(s, a->request.range) ? WIRE_RANGE_NONE : a->request.range;
         message.seq = is_imported(s, s->gossip.range_floor) ? s->gossip.imported_ranges
                                                             : s->gossip.range_floor;
         if (message.range != WIRE_RANGE_NONE)

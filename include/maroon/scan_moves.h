@@ -7,8 +7,8 @@
  * Threads: that of the call.
  * Ownership: the including file defines mrn_moves_alloc and mrn_moves_free.
  * Errors: a key that does not fit is *lost*. That matters only if the scan later meets a row that may be it. */
-#ifndef MRN_SCAN_MOVES_H
-#define MRN_SCAN_MOVES_H
+#ifndef MAROON_SCAN_MOVES_H
+#define MAROON_SCAN_MOVES_H
 
 #include <stdbool.h>
 
@@ -56,9 +56,11 @@ struct mrn_moves {
     struct mrn_scan scan;
 };
 
+/* NOLINTBEGIN(clang-diagnostic-undefined-internal) */
 /* Returns zeroed memory that is aligned to 8 bytes, or NULL. */
 static inline void *mrn_moves_alloc(size_t length_bytes);
 static inline void mrn_moves_free(void *memory, size_t length_bytes);
+/* NOLINTEND(clang-diagnostic-undefined-internal) */
 
 /* ---- keys and positions ---- */
 

@@ -7,8 +7,8 @@
  * Ownership: a module keeps the records in an arena, where mrn_release cannot free them. Natively, durable
  * methods run only in tests, which never free a call's last records.
  * Errors: a scan that may have met a lost row stops the call. */
-#ifndef MRN_SCANS_H
-#define MRN_SCANS_H
+#ifndef MAROON_SCANS_H
+#define MAROON_SCANS_H
 
 #include <maroon/code.h>
 #include <maroon/scan_moves.h>

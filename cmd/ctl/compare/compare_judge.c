@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "ctl/compare/compare_private.h"
+#include "proto/call_ids.h"
 #include "proto/reasons.h"
 
 struct judging {
@@ -14,7 +15,7 @@ struct judging {
 };
 
 static bool is_new_call(uint64_t id) {
-    return id >= wire_tx_id(WIRE_TASK_RANGE_FIRST, 0) + RUNTIME_FRESH_CALL;
+    return call_id_is_assigned(id) && call_id_counter(id) >= RUNTIME_FRESH_CALL;
 }
 
 static bool is_exposed(const struct comparison *comparison, uint64_t id) {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl_progress.h"
+#include "proto/call_ids.h"
 #include "proto/wire.h"
 
 #define POLL_US 100000
@@ -15,10 +16,10 @@ static void add_field(struct wire_import_reserve *ids, const struct schema_field
     if (field->kind != SCHEMA_UINT64 && field->kind != SCHEMA_INT64)
         return;
     memcpy(&id, row + field->offset, sizeof id);
-    const uint64_t range = wire_tx_range(id), task = id - wire_tx_id(WIRE_TASK_RANGE_FIRST, 0);
+    const uint64_t range = wire_tx_range(id), task = call_id_counter(id);
     if (range < WIRE_IMPORT_RANGES_MAX && range >= ids->ranges)
         ids->ranges = (uint32_t)range + 1;
-    if (task < WIRE_IMPORT_TASK_IDS_MAX && task >= ids->task_ids)
+    if (call_id_is_assigned(id) && task < WIRE_IMPORT_TASK_IDS_MAX && task >= ids->task_ids)
         ids->task_ids = task + 1;
 }
 

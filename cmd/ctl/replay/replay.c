@@ -6,9 +6,10 @@
 #include "ctl/ctl_history.h"
 #include "ctl/ctl_task.h"
 #include "ctl/replay/replay_values.h"
+#include "proto/call_ids.h"
 
 bool replay_is_of_client(uint64_t call) {
-    return wire_tx_range(call) < WIRE_TASK_RANGE_FIRST;
+    return !call_id_is_assigned(call);
 }
 
 bool replay_has_transaction(const struct runtime_epoch *epoch, uint64_t call) {

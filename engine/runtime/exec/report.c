@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/call_ids.h"
 #include "proto/reasons.h"
 #include "proto/wire_orders.h"
 #include "runtime/exec/import.h"
@@ -360,8 +361,7 @@ void report_task_failed(struct runtime *runtime, const struct maroon_task *task,
                         const void *message, size_t message_bytes) {
     if (code >= MRN_CODE_COUNT) /* TASKS_MOVED: the call restarts in another version */
         return;
-    bool awaited =
-        wire_tx_range(task->id) < WIRE_TASK_RANGE_FIRST || tasks_awaiting_parent(runtime, task->id);
+    bool awaited = !call_id_is_assigned(task->id) || tasks_awaiting_parent(runtime, task->id);
     enum app_log_kind kind = awaited                                  ? APP_LOG_DURABLE
                              : report_is_scheduled_run(runtime, task) ? APP_LOG_SCHEDULED
                                                                       : APP_LOG_BACKGROUND;
@@ -449,14 +449,13 @@ void report_compensation_dropped(struct runtime *runtime, const struct maroon_ta
 
 /* ---- scheduled methods ---- */
 
-void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule) {
-    static const char MESSAGE[] = "the state is full; raise state-bytes";
-    struct failure failure =
-        task_failure(runtime, schedule, APP_LOG_SCHEDULED, MRN_CODE_RESOURCE_EXHAUSTED);
+void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule,
+                        enum mrn_code code, const char *message) {
+    struct failure failure = task_failure(runtime, schedule, APP_LOG_SCHEDULED, code);
     snprintf(failure.prefix, sizeof failure.prefix, "scheduled call could not start");
     failure.call_id = 0;
-    failure.message = MESSAGE;
-    failure.message_bytes = sizeof MESSAGE - 1;
+    failure.message = message;
+    failure.message_bytes = strlen(message);
     log_failure(runtime, &failure);
 }
 

@@ -92,8 +92,9 @@ void report_unreceived(struct runtime *runtime, const struct maroon_task *task, 
 void report_compensation_dropped(struct runtime *runtime, const struct maroon_task *task,
                                  const char *name, const char *cause);
 
-/* The state had no room to start a run of the scheduled method that `schedule` stands for. */
-void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule);
+/* A run of the scheduled method that `schedule` stands for was not started. */
+void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule,
+                        enum mrn_code code, const char *message);
 
 /* Whether the call is the latest run of a scheduled method. */
 bool report_is_scheduled_run(const struct runtime *runtime, const struct maroon_task *task);

@@ -9,6 +9,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/repair.h"
 #include "runtime/tasks/restored.h"
@@ -211,8 +212,8 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
     }
     if (change_all(runtime, request, response))
         return MRN_CODE_OK;
-    struct maroon_task_scan scan = maroon_task_all_from(request->which.after + 1);
-    for (uint32_t i = 0; maroon_task_next(&scan, &task); i++) {
+    struct tasks_walk walk = tasks_walk_from(runtime, request->which.after + 1);
+    for (uint32_t i = 0; tasks_walk_next(&walk, &task); i++) {
         if (i == LOOKED_AT_MAX || response->count == CHANGED_MAX) {
             response->after = task.id - 1;
             break;

@@ -17,10 +17,10 @@ struct sums {
 };
 
 static void add(const struct runtime *runtime, struct sums *sums, const struct maroon_task *task) {
-    if (call_state_of(task) == CALL_SCHEDULE)
-        return;
     uint32_t length_bytes = task->request_bytes + task->saved_bytes;
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
+    if (call_state_of(task) == CALL_SCHEDULE)
+        return;
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
     sums->checkpoints += tasks_has_checkpoint(task);

@@ -12,6 +12,7 @@
 #include "runtime/tasks/attachments.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/queues.h"
@@ -23,7 +24,7 @@ static struct runtime *runtime_here(void) {
 /* ---- links ---- */
 
 bool tasks_child_link(const struct runtime *runtime, uint64_t id, struct maroon_child *ret_link) {
-    if (wire_tx_range(id) < WIRE_TASK_RANGE_FIRST || tasks_is_legacy(runtime))
+    if (!tasks_id_is_assigned(runtime, id) || tasks_is_legacy(runtime))
         return false;
     const struct generations *links = &tasks_table(runtime, TASKS_TABLE_CHILD)->rows;
     return runtime_generations_count(links) > 0 && runtime_generations_read(links, &id, ret_link);

@@ -8,6 +8,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 
 /* A batch ends when it has read or written about this many rows, which takes a few milliseconds. */
@@ -138,8 +139,8 @@ static void run_batch(void *user) {
         (void)repair(batch, &task);
         return;
     }
-    struct maroon_task_scan scan = maroon_task_all_from(request->which.after + 1);
-    for (uint32_t rows = 0; maroon_task_next(&scan, &task); rows += 4) {
+    struct tasks_walk walk = tasks_walk_from(module_current->runtime, request->which.after + 1);
+    for (uint32_t rows = 0; tasks_walk_next(&walk, &task); rows += 4) {
         if (rows >= BATCH_ROWS) {
             batch->response->after = task.id - 1;
             return;

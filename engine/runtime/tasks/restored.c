@@ -4,6 +4,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 
 #define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
@@ -101,16 +102,16 @@ static bool is_selected(const struct runtime *runtime, const struct maroon_chang
                             : tasks_read(runtime, id, &task) && tasks_fits(runtime, &which, &task);
 }
 
-/* A call has a higher id than its origin, so one pass also finds those that start meanwhile. */
+/* The walk reaches a call after its origin, so one pass also finds those that start meanwhile. */
 void tasks_reconcile(const struct maroon_change_request *request,
                      struct maroon_change_response *response) {
     struct runtime *runtime = module_current->runtime;
     uint64_t after = request->which.after;
-    struct maroon_task_scan scan = maroon_task_all_from(after != 0 ? after + 1 : request->id);
+    struct tasks_walk walk = tasks_walk_from(runtime, after != 0 ? after + 1 : request->id);
     struct maroon_task task;
     if (request->id == 0 && tasks_selects_all(request))
         tasks_head_write(runtime)->resumed_us = 0;
-    for (uint32_t rows = 0; maroon_task_next(&scan, &task); rows++) {
+    for (uint32_t rows = 0; tasks_walk_next(&walk, &task); rows++) {
         if (rows >= BATCH_ROWS) {
             response->after = task.id - 1;
             return;

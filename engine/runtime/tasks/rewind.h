@@ -2,7 +2,8 @@
  *
  * Service time does not move, so keys, timeouts, leases and retries need nothing. A background pass
  * moves back the logical times of calls that now lie in the future, and with them the ends of their
- * sleeps. It also gives each schedule its next run. The pass runs even while calls are paused.
+ * sleeps. It also gives each schedule its next time; past_runs.h keeps it from repeating a run. The
+ * pass runs even while calls are paused.
  *
  * Threads, determinism: as the runtime. */
 #ifndef MAROON_RUNTIME_TASKS_REWIND_H

@@ -9,6 +9,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/past_runs.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
@@ -33,6 +34,12 @@ static uint64_t next_turn(const struct runtime *runtime, const struct maroon_sch
 
 /* ---- which there are ---- */
 
+static void delete_row(struct runtime *runtime, uint64_t id) {
+    const struct maroon_task task = tasks_get(runtime, id);
+    past_runs_delete(&task);
+    call_delete(runtime, id);
+}
+
 static void begin(struct runtime *runtime, const struct method_entry *method,
                   struct maroon_schedule *schedule) {
     memset(schedule->every, 0, sizeof schedule->every);
@@ -42,7 +49,7 @@ static void begin(struct runtime *runtime, const struct method_entry *method,
     id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_SCHEDULE,
                         wire_method_key(schedule->service, schedule->method));
     if (schedule->task != 0)
-        call_delete(runtime, schedule->task);
+        delete_row(runtime, schedule->task);
     schedule->task = id;
     call_create_schedule(runtime, schedule, next_turn(runtime, schedule));
     maroon_schedule_save(schedule);
@@ -62,7 +69,7 @@ static void fit(void *user) {
         runtime_generations_at(rows, i, &schedule);
         if (goes_on(runtime, &schedule))
             continue;
-        call_delete(runtime, schedule.task);
+        delete_row(runtime, schedule.task);
         (void)maroon_schedule_delete(schedule.service, schedule.method);
     }
     for (uint32_t i = 0; i <= runtime->method_mask; i++) {
@@ -100,7 +107,8 @@ struct run {
     struct runtime *runtime;
     struct maroon_task *task;
     bool full;     /* the state has no room for a call */
-    bool left_out; /* set: nothing was begun */
+    bool left_out; /* set: it was busy or full */
+    bool repeats;  /* set: it ran for this time before a clock rewind */
 };
 
 /* A schedule has one call at a time, so a full backlog does not refuse it. */
@@ -121,14 +129,21 @@ static void run(void *user) {
     assert(there);
     (void)there;
     bool busy = tasks_read(runtime, schedule.running, &last) && !call_has_ended(&last);
-    r->left_out = busy || r->full;
-    if (r->left_out)
+    const uint64_t next = next_turn(runtime, &schedule); /* what was missed is one run */
+    const struct run_period period = {region(runtime)->logical_time_us, turn_at(next)};
+
+    r->repeats = past_runs_overlap(runtime, task, period);
+    r->left_out = !r->repeats && (busy || r->full);
+    if (r->left_out) {
         schedule.missed++;
-    else
+    } else if (!r->repeats) {
         schedule.running = begin_run(runtime, task);
+        past_runs_add(runtime, task, period);
+    }
+
     maroon_schedule_save(&schedule);
     task->changed_us = region(runtime)->logical_time_us;
-    call_set_turn(runtime, task, next_turn(runtime, &schedule)); /* what was missed is one run */
+    call_set_turn(runtime, task, next);
 }
 
 void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task) {
@@ -137,9 +152,13 @@ void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task) {
     if (!tasks_try(runtime, run, &r)) {
         *task = before;
         r.full = true;
-        report_run_skipped(runtime, task);
+        report_run_skipped(runtime, task, MRN_CODE_RESOURCE_EXHAUSTED,
+                           "the state is full; raise state-bytes");
         tasks_transact_turn(runtime, run, &r);
     }
+    if (r.repeats)
+        report_run_skipped(runtime, task, MRN_CODE_ALREADY_EXISTS,
+                           "it ran for this time before the clock was rewound");
     runtime->counters.runs_left_out += r.left_out;
 }
 

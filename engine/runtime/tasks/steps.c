@@ -13,6 +13,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -96,7 +97,7 @@ static void join_key(struct task_step *step) {
 
 void tasks_step_accept(struct runtime *runtime, struct task_step *step) {
     struct maroon_task *task = &step->task;
-    if (wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST) /* it was pinned: nobody is given one */
+    if (tasks_id_is_assigned(runtime, task->id)) /* it was pinned: nobody is given one */
         module_stop(
             MRN_CODE_FAILED_PRECONDITION,
             "ids of this key-range are for calls that begin by themselves: give the gateway "

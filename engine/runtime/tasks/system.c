@@ -57,10 +57,6 @@ uint64_t tasks_method_ids(const struct schema_method *method) {
            wire_name_id(method->name, strlen(method->name));
 }
 
-uint64_t tasks_id(struct runtime *runtime) {
-    return wire_tx_id(WIRE_TASK_RANGE_FIRST, 0) + tasks_head_write(runtime)->ids++;
-}
-
 bool tasks_find(const struct runtime *runtime, uint64_t id, struct maroon_task *ret_task,
                 uint64_t *ret_place) {
     const struct row_table *table = tasks_table(runtime, TASKS_TABLE_TASK);

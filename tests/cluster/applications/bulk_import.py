@@ -178,7 +178,7 @@ def new_ids(solo):
     """The gateway leaves its pinned range, whose ids the rows have, and does not return to it. A waiting client gets its response."""
     def next_id():
         return int(solo.call(SERVICE, "Await", {"id": 51}).headers["maroon-tx-id"])
-    last, background = 5 * 2**30 + 7, 2**64 - 2**50 + 10**6
+    last, background = 5 * 2**30 + 7, 2**63 - 2**60 + 10**6
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waiting = pool.submit(solo.call, SERVICE, "Await", {"id": last})
         wait_until(lambda: "Await" in solo.ctl("task", "list").stdout, 60, "the call waits")
@@ -191,7 +191,7 @@ def new_ids(solo):
     solo.gateway.start()
     solo.restart()
     assert last < next_id() < 2**40
-    assert int(solo.call(SERVICE, "Spawn", {}).json()["id"]) > background
+    assert background < int(solo.call(SERVICE, "Spawn", {}).json()["id"]) < 2**63
 
 
 def crash_and_full_state(solo):

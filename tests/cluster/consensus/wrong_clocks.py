@@ -32,14 +32,14 @@ class Almanac:
     def set_clocks(self, seconds, *indexes):
         wall_clock.set_clocks(self.cluster, START + seconds, [f"n{index}" for index in indexes or range(3)])
 
-    def call(self, method, note, seconds=0, key=None, status=200, **headers):
+    def call(self, method, note, seconds=0, key=None, status=200, until_date=False, **headers):
         self.calls += 1
         headers.update({"idempotency-key": key or f"call-{self.calls}", "maroon-read": "latest"})
-        return http.call_until(http.has_result, self.cluster.gateway_addresses[0], SERVICE, method, {"id": note, "seconds": seconds},
-                               headers).expect(status).json()
+        request = {"id": note, "seconds": seconds, "untilDate": until_date}
+        return http.call_until(http.has_result, self.cluster.gateway_addresses[0], SERVICE, method, request, headers).expect(status).json()
 
-    def begin(self, method, note, seconds):
-        task = self.call(method, note, seconds, status=202, prefer="respond-async")["id"]
+    def begin(self, method, note, seconds, until_date=False):
+        task = self.call(method, note, seconds, status=202, until_date=until_date, prefer="respond-async")["id"]
         wait_until(lambda: http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{task}").json().get("state") == "waiting",
                    60, "it waits")
 
@@ -198,12 +198,18 @@ def single_node(cluster):
     a = Almanac(cluster, 1)
     a.restart_with(2 * HOUR)
     a.expect_time(2 * HOUR)
+    a.begin("Sleep", LATE_SLEEP, HOUR, until_date=True)
+    a.begin("Sleep", HOUR_SLEEP, HOUR)
     a.restart_with(0)
     a.expect_alarms(("leader", TIME_WRONG))
     cluster.ctl("clock", "rewind", "--yes")
     a.expect_time(0)
     a.expect_alarms()
     assert "/v1/clock/rewind" in (cluster.workdir / "n0.data/audit.log").read_text()
+    a.restart_with(2 * HOUR)
+    a.expect({HOUR_SLEEP: 1, LATE_SLEEP: 0})
+    a.restart_with(4 * HOUR)
+    a.expect({LATE_SLEEP: 1})
 
 
 def app_dev(cluster):

@@ -1,5 +1,6 @@
 /* Durable calls: what they wait for, when they go on, and how they end. */
 #include "runtime/exec/read.h"
+#include "runtime/tasks/ids.h"
 #include "steps_cluster.h"
 
 static void test_one_that_does_not_wait_is_ordinary(void **state) {
@@ -322,6 +323,51 @@ static void test_ids_of_calls_are_no_gateways(void **state) {
     cluster_end(&c);
 }
 
+struct walked {
+    struct runtime *runtime;
+    uint64_t from, ids[8];
+    uint32_t count;
+};
+
+static void walk_calls(void *user) {
+    struct walked *walked = user;
+    struct tasks_walk walk = tasks_walk_from(walked->runtime, walked->from);
+    for (struct maroon_task task; walked->count < 8 && tasks_walk_next(&walk, &task);)
+        walked->ids[walked->count++] = task.id;
+}
+
+static void test_ids_fit_in_int64_from_level_10(void **state) {
+    (void)state;
+    struct cluster c = cluster_begin();
+    const struct step sleeps[] = {{STEP_SLEEP, SECOND, 0}, {0}};
+    const struct step begins[] = {{STEP_BEGIN, SECOND, 5}, {0}};
+    orders_raise_level(c.feed, 9);
+    const uint64_t client = cluster_begun(&c, sleeps);
+    feed_open(c.feed, wire_tx_range(CALL_IDS_FIRST), 7);
+    c.feed->next_id = CALL_IDS_FIRST;
+    steps_call(c.feed, "Once", begins);
+    const uint64_t pinned = cluster_begun(&c, sleeps); /* the id that the counter reaches next */
+
+    orders_raise_level(c.feed, 10);
+    steps_call(c.feed, "Once", begins);
+    const uint64_t refused = steps_call(c.feed, "Run", sleeps);
+    feed_run(c.feed);
+    assert_int_equal(feed_result(c.feed, refused)->code, MRN_CODE_FAILED_PRECONDITION);
+
+    const uint64_t ids[] = {client, CALL_IDS_LEGACY_FIRST, pinned, CALL_IDS_FIRST + 2};
+    for (uint32_t first = 0; first < 4; first++) {
+        struct walked walked = {.runtime = c.feed->runtime, .from = ids[first]};
+        assert_true(tasks_try(walked.runtime, walk_calls, &walked));
+        assert_int_equal(walked.count, 4 - first);
+        assert_memory_equal(walked.ids, &ids[first], walked.count * sizeof ids[0]);
+    }
+
+    cluster_later(&c, 2 * SECOND);
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(cluster_ended(&c, ids[i])->code, MRN_CODE_OK);
+    cluster_end(&c);
+}
+
 static void test_a_step_that_fails_leaves_nothing(void **state) {
     (void)state;
     struct cluster c = cluster_begin();
@@ -613,6 +659,49 @@ static void test_the_clock_calls(void **state) {
     cluster_end(&c);
 }
 
+/* Returns the number of runs in these minutes. */
+static uint64_t run_minutes(struct cluster *c, uint64_t first, uint64_t end) {
+    const uint64_t before = cluster_marks(c);
+    for (uint64_t minute = first; minute < end; minute++)
+        cluster_later(c, minute * 60 * SECOND + SECOND - c->feed->time_us);
+    return cluster_marks(c) - before;
+}
+
+static void rewind_to_minute(struct cluster *c, uint64_t minute) {
+    const struct wire_order_head order = {WIRE_ORDER_REWIND, ++orders_nonce};
+    c->feed->time_us = minute * 60 * SECOND + 30 * SECOND;
+    assert_int_equal(orders_try(c->feed, &order, sizeof order), 0);
+}
+
+static void test_a_rewind_repeats_no_run_from_level_10(void **state) {
+    (void)state;
+    const uint64_t year = 525600;
+    steps_clock_us = 0;
+    for (uint32_t level = 9; level <= 10; level++) {
+        struct cluster c = cluster_begin();
+        struct version *minutely = steps_version_by_clock(cluster_schema, 3, "* * * * *");
+        cluster_add(&c, minutely);
+        orders_upload(c.feed, minutely);
+        assert_int_equal(orders_activate(c.feed, minutely, c.versions[0]).code, MRN_CODE_OK);
+        orders_raise_level(c.feed, level);
+
+        assert_int_equal(run_minutes(&c, 1, 20), 19);
+        rewind_to_minute(&c, 15);
+        assert_int_equal(run_minutes(&c, 16, 22), level == 9 ? 6 : 2);
+
+        /* The clock is a year ahead, with an outage of five minutes. */
+        assert_int_equal(run_minutes(&c, year, year + 20), 20);
+        assert_int_equal(run_minutes(&c, year + 25, year + 30), 5);
+        rewind_to_minute(&c, 52);
+        assert_int_equal(run_minutes(&c, 53, 73), 20);
+        assert_int_equal(run_minutes(&c, year - 1, year + 31), level == 9 ? 32 : 7);
+
+        assert_int_equal(orders_activate(c.feed, c.versions[0], minutely).code, MRN_CODE_OK);
+        assert_null(tasks_check(c.feed->runtime));
+        cluster_end(&c);
+    }
+}
+
 /* A copy made for a look does nothing by itself, also if nothing but the clock would begin it. */
 static void test_the_clock_rests_in_a_new_cluster(void **state) {
     (void)state;
@@ -774,6 +863,8 @@ int main(int argc, char **argv) {
         cmocka_unit_test(test_what_is_overdue_goes_on_by_its_time),
         cmocka_unit_test(test_time_off_forgets_no_key),
         cmocka_unit_test(test_the_clock_calls),
+        cmocka_unit_test(test_a_rewind_repeats_no_run_from_level_10),
+        cmocka_unit_test(test_ids_fit_in_int64_from_level_10),
         cmocka_unit_test(test_the_clock_rests_in_a_new_cluster),
         cmocka_unit_test(test_internal_methods_are_for_the_system),
         cmocka_unit_test(test_a_read_begins_nothing),

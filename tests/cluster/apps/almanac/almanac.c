@@ -22,7 +22,10 @@ enum mrn_code almanac_get(const struct almanac_span *request, struct almanac_not
 
 enum mrn_code almanac_sleep(struct mrn_task *task, const struct almanac_span *request,
                             struct almanac_note *response) {
-    mrn_sleep(task, request->seconds * MRN_SECOND);
+    if (request->until_date)
+        mrn_sleep_until(task, mrn_time_us() + request->seconds * MRN_SECOND);
+    else
+        mrn_sleep(task, request->seconds * MRN_SECOND);
     return write_note(request->id, 0, response);
 }
 

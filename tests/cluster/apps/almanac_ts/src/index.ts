@@ -17,4 +17,4 @@ export async function sleep(span: Span): Promise<Note> {
 
 export async function wait(span: Span): Promise<Note> { return sleep(span); }
 
-export function daily(): Note { return put({id : 0, seconds : 0}); }
+export function daily(): Note { return put({id : 0, seconds : 0, untilDate : false}); }
