@@ -78,7 +78,7 @@ static enum ctl_admin_state upload_state(const struct file *file, const json_t *
         app_wasm_refuse_streams(file->bytes, file->count))
         return CTL_ADMIN_FAILED;
     if (wasm_needs_upgrade(file->bytes, file->count, level)) {
-        fputs("maroonctl: " WASM_UPGRADE_ADVICE "\n", stderr);
+        fprintf(stderr, "maroonctl: %s\n", wasm_upgrade_advice(file->bytes, file->count));
         app_wasm_explain_abi(file->bytes, file->count);
         return CTL_ADMIN_FAILED;
     }

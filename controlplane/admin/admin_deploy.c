@@ -200,7 +200,7 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
         status = MHD_HTTP_SERVICE_UNAVAILABLE;
     }
     if (!why && wasm_needs_upgrade(file, file_bytes, facts.level)) {
-        why = WASM_UPGRADE_ADVICE;
+        why = wasm_upgrade_advice(file, file_bytes);
         status = MHD_HTTP_CONFLICT;
     }
     if (why) {

@@ -27,7 +27,9 @@ uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi) {
         i++;
     if (abi == 1 && i >= IMPORT_mrn_call_release)
         return IMPORT_COUNT;
-    return (abi == 3) == (i >= IMPORT_mrn_abi) ? i : IMPORT_COUNT;
+    if ((abi == 4) != (i >= IMPORT_mrn_task_peek))
+        return IMPORT_COUNT;
+    return (abi >= 3) == (i >= IMPORT_mrn_abi) ? i : IMPORT_COUNT;
 }
 
 static bool is_type(char letter, uint8_t type) {
@@ -368,13 +370,17 @@ static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
     return place;
 }
 
+static void *response_at(struct code_run *run, uint32_t place, uint32_t at) {
+    const struct schema_message *response = module_task_response(place);
+    check_aligned(run, at, response->align);
+    machine_pay(run, response->bytes * WASM_MESSAGE_FUEL);
+    return machine_write(run, at, response->bytes);
+}
+
 static uint32_t task_answer(RUN, uint32_t place, uint32_t ret_response) {
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
-    const struct schema_message *response = module_task_response(place);
-    check_aligned(run, ret_response, response->align);
-    machine_pay(run, response->bytes * WASM_MESSAGE_FUEL);
-    return mrn_task_answer(place, machine_write(run, ret_response, response->bytes));
+    return mrn_task_answer(place, response_at(run, place, ret_response));
 }
 
 static uint64_t task_begin(RUN, uint32_t method, uint32_t request, uint64_t delay_us) {
@@ -425,6 +431,29 @@ static uint32_t task_inherited(RUN, uint32_t method, uint32_t place) {
     return mrn_task_inherited(method, place);
 }
 
+static uint32_t task_peek(RUN, uint32_t place, uint32_t ret_response) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    const uint32_t code = mrn_task_peek(place, NULL);
+    if (ret_response == 0 || code == MRN_WAIT_OVER)
+        return code;
+    return mrn_task_peek(place, response_at(run, place, ret_response));
+}
+
+static void task_collect(RUN, uint32_t place) {
+    (void)room;
+    machine_pay(run, WASM_READ_FUEL);
+    if (mrn_task_peek(place, NULL) != MRN_WAIT_OVER)
+        (void)mrn_task_answer(place, NULL);
+}
+
+static void task_attach(RUN, uint32_t place, uint32_t fields, uint32_t fields_bytes) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    machine_pay(run, fields_bytes);
+    mrn_task_attach(place, machine_read(run, fields, fields_bytes), fields_bytes);
+}
+
 typedef void (*function)(void);
 
 void (*const import_functions[IMPORT_COUNT])(void) = {
@@ -459,5 +488,8 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_task_on_end] = (function)task_on_end,
     [IMPORT_mrn_task_cancel] = (function)task_cancel,
     [IMPORT_mrn_task_expire] = (function)task_expire,
+    [IMPORT_mrn_task_peek] = (function)task_peek,
+    [IMPORT_mrn_task_collect] = (function)task_collect,
+    [IMPORT_mrn_task_attach] = (function)task_attach,
     [IMPORT_mrn_text_convert] = (function)machine_convert_text,
 };

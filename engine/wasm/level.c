@@ -16,9 +16,10 @@ static bool is_named(const uint8_t *name, uint32_t name_bytes, const char *wante
     return name != NULL && name_bytes == strlen(wanted) && memcmp(name, wanted, name_bytes) == 0;
 }
 
-/* `wanted` is a function of "maroon", or NULL for any import of ABI 3. Stops at the first entry that
+/* `wanted` is a function of the module `source`, or NULL for any. Stops at the first entry that
  * makes the module invalid at every level. */
-static bool imports_function(struct reader imports_section, const char *wanted) {
+static bool imports_function(struct reader imports_section, const char *source,
+                             const char *wanted) {
     struct reader *imports = &imports_section;
     uint32_t count = reader_u32(imports);
     for (uint32_t i = 0; i < count && i < WASM_IMPORTS_MAX && imports->wrong == NULL; i++) {
@@ -27,9 +28,8 @@ static bool imports_function(struct reader imports_section, const char *wanted) 
         const uint8_t *name = reader_name(imports, &name_bytes);
         if (reader_byte(imports) != IMPORT_KIND_FUNCTION)
             return false;
-        if (wanted == NULL
-                ? is_named(module, module_bytes, IMPORT_MODULE_V3)
-                : is_named(module, module_bytes, "maroon") && is_named(name, name_bytes, wanted))
+        if (is_named(module, module_bytes, source) &&
+            (wanted == NULL || is_named(name, name_bytes, wanted)))
             return true;
         (void)reader_u32(imports); /* its type */
     }
@@ -73,26 +73,41 @@ struct wasm_extent wasm_code_section(const void *file, size_t file_bytes) {
     return (struct wasm_extent){0};
 }
 
-static bool file_imports(const void *file, size_t file_bytes, const char *name) {
+static bool file_imports(const void *file, size_t file_bytes, const char *source,
+                         const char *name) {
     struct reader reader = reader_open(file, file_bytes);
     struct reader_section section;
     for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++)
         if (section.id == IMPORT_SECTION)
-            return imports_function(section.body, name);
+            return imports_function(section.body, source, name);
     return false;
 }
 
 bool wasm_calls_children(const void *file, size_t file_bytes) {
-    return file_imports(file, file_bytes, "mrn_task_call");
+    return file_imports(file, file_bytes, "maroon", "mrn_task_call");
 }
 
 bool wasm_uses_abi_3(const void *file, size_t file_bytes) {
-    return file_imports(file, file_bytes, NULL);
+    return file_imports(file, file_bytes, IMPORT_MODULE_V3, NULL);
+}
+
+bool wasm_uses_abi_4(const void *file, size_t file_bytes) {
+    return file_imports(file, file_bytes, IMPORT_MODULE_V4, NULL);
 }
 
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
     return (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2) ||
            (!level_has(level, FEATURE_ABI_3) && wasm_uses_abi_3(file, file_bytes)) ||
-           (!level_has(level, FEATURE_LOGGING) && file_imports(file, file_bytes, "mrn_call_log")) ||
+           (!level_has(level, FEATURE_ABI_4) && wasm_uses_abi_4(file, file_bytes)) ||
+           (!level_has(level, FEATURE_LOGGING) &&
+            file_imports(file, file_bytes, "maroon", "mrn_call_log")) ||
            (!level_has(level, FEATURE_CHILD_CALLS) && wasm_calls_children(file, file_bytes));
+}
+
+const char *wasm_upgrade_advice(const void *file, size_t file_bytes) {
+    if (wasm_uses_abi_4(file, file_bytes))
+        return "the application needs cluster level 10, because it uses ABI 4: once all nodes run "
+               "this release, run `maroonctl upgrade`";
+    return "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: "
+           "once all nodes run this release, run `maroonctl upgrade`";
 }

@@ -114,6 +114,18 @@ static const struct module_type *type_at(struct module *module, uint32_t place) 
     return &NONE;
 }
 
+/* Returns the argument for import_find, or 0 if the module cannot import from `source`. */
+static uint32_t abi_of_import(const struct module *module, const uint8_t *source,
+                              uint32_t source_bytes) {
+    if (source_bytes == 6 && memcmp(source, "maroon", 6) == 0)
+        return module->abi;
+    if (module->abi != 2 || source_bytes != strlen(IMPORT_MODULE_V3))
+        return 0;
+    if (memcmp(source, IMPORT_MODULE_V3, source_bytes) == 0)
+        return 3;
+    return memcmp(source, IMPORT_MODULE_V4, source_bytes) == 0 ? 4 : 0;
+}
+
 static void read_imports(struct module *module, struct reader *reader) {
     module->functions = many(module, reader, "imports", WASM_IMPORTS_MAX, sizeof *module->functions,
                              &module->import_count);
@@ -125,11 +137,8 @@ static void read_imports(struct module *module, struct reader *reader) {
         struct module_function *function = &module->functions[i];
         if (reader->wrong)
             return;
-        bool ours = room_bytes == 6 && memcmp(room, "maroon", 6) == 0;
-        bool v3 = module->abi == 2 && room_bytes == strlen(IMPORT_MODULE_V3) &&
-                  memcmp(room, IMPORT_MODULE_V3, room_bytes) == 0;
-        function->import =
-            ours || v3 ? import_find(name, name_bytes, v3 ? 3 : module->abi) : IMPORT_COUNT;
+        const uint32_t abi = abi_of_import(module, room, room_bytes);
+        function->import = abi != 0 ? import_find(name, name_bytes, abi) : IMPORT_COUNT;
         if (kind != 0 || function->import == IMPORT_COUNT) {
             module_fail(module,
                         "it needs %.*s of %.*s, which a node does not have: see maroon/app.h for "

@@ -70,12 +70,11 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
 /* Whether the module has an import of ABI 3. In all other respects, such a module is of ABI 2. */
 bool wasm_uses_abi_3(const void *file, size_t file_bytes);
+bool wasm_uses_abi_4(const void *file, size_t file_bytes);
 /* Whether the module imports mrn_task_call. */
 bool wasm_calls_children(const void *file, size_t file_bytes);
-#define WASM_UPGRADE_ADVICE                                                                       \
-    "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: once " \
-    "all "                                                                                        \
-    "nodes run this release, run `maroonctl upgrade`"
+/* Returns the static error message for a file that wasm_needs_upgrade refuses. */
+const char *wasm_upgrade_advice(const void *file, size_t file_bytes);
 
 /* Compiles the module, or loads it from the cache in `directory`, which is created if necessary.
  * Several processes may share the directory. Returns NULL on failure, for example if the module

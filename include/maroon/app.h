@@ -230,6 +230,56 @@ MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_timeout(struct mrn_task *task, 
     return place;
 }
 
+/* Declares that the method will not collect the call at `place`, so that it can make room at the limit of
+ * open calls. Its error is logged. Needs cluster level 10. */
+MRN_NEEDS_SEMANTICS_2 static inline void mrn_ignore(struct mrn_task *task, uint32_t place) {
+    (void)task;
+    (void)mrn_task_peek(place, NULL);
+}
+
+/* mrn_on_failure_of(task, payments_pay, place, payments_refund, &refund, payment_id, charge.id) registers a
+ * compensation that runs only if the call that this step has started at `place` succeeds. Up to eight pairs
+ * follow the request: one of its fields, and the field of the call's response that the node copies into it.
+ * Needs cluster level 10. */
+/* clang-format off */
+#define mrn_on_failure_of(task, call, place, compensation, request, ...)                    \
+    do {                                                                                    \
+        const mrn_attachable_##call *mrn_from = NULL; /* a durable child has no such type */ \
+        __typeof__(&*(request)) mrn_to = (request);                                         \
+        const uint32_t mrn_place = (place);                                                 \
+        const char mrn_fields[] = "" MRN_PAIRS(MRN_PAIR_TEXT, ##__VA_ARGS__);               \
+        const uint32_t mrn_comma = sizeof mrn_fields > 1;                                   \
+        MRN_PAIRS(MRN_PAIR_CHECK, ##__VA_ARGS__)                                            \
+        (void)mrn_from;                                                                     \
+        compensation##_on_failure(task, mrn_to);                                            \
+        mrn_task_attach(mrn_place, mrn_fields, (uint32_t)sizeof mrn_fields - 1 - mrn_comma); \
+    } while (0)
+
+/* Internal. Strings and bytes have the same type with and without a bound. */
+#define MRN_FIELD_TYPE(field)                                                               \
+    __typeof__(_Generic((field), char *: "", const char *: "", struct mrn_string: "",       \
+                        uint8_t *: NULL, const uint8_t *: NULL, struct mrn_bytes: NULL,     \
+                        default: (field)))
+#define MRN_PAIR_TEXT(to, from) #to "=" #from ","
+#define MRN_PAIR_CHECK(to, from)                                                            \
+    _Static_assert(__builtin_types_compatible_p(MRN_FIELD_TYPE(mrn_to->to),                 \
+                                                MRN_FIELD_TYPE(mrn_from->from)),            \
+                   #to " and " #from " have different types");
+#define MRN_PAIRS(f, ...)                                                                   \
+    MRN_PAIRS_OF(f, ##__VA_ARGS__, 8, ODD, 7, ODD, 6, ODD, 5, ODD, 4, ODD, 3, ODD, 2, ODD,  \
+                 1, ODD, 0, )(f, ##__VA_ARGS__)
+#define MRN_PAIRS_OF(_, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, count, ...) MRN_PAIRS_##count
+#define MRN_PAIRS_0(f)
+#define MRN_PAIRS_1(f, to, from) f(to, from)
+#define MRN_PAIRS_2(f, to, from, ...) f(to, from) MRN_PAIRS_1(f, __VA_ARGS__)
+#define MRN_PAIRS_3(f, to, from, ...) f(to, from) MRN_PAIRS_2(f, __VA_ARGS__)
+#define MRN_PAIRS_4(f, to, from, ...) f(to, from) MRN_PAIRS_3(f, __VA_ARGS__)
+#define MRN_PAIRS_5(f, to, from, ...) f(to, from) MRN_PAIRS_4(f, __VA_ARGS__)
+#define MRN_PAIRS_6(f, to, from, ...) f(to, from) MRN_PAIRS_5(f, __VA_ARGS__)
+#define MRN_PAIRS_7(f, to, from, ...) f(to, from) MRN_PAIRS_6(f, __VA_ARGS__)
+#define MRN_PAIRS_8(f, to, from, ...) f(to, from) MRN_PAIRS_7(f, __VA_ARGS__)
+/* clang-format on */
+
 /* ---- strings and lists ---- */
 
 /* response->orders_count = mrn_list(response->orders, shop_order_next, &scan): fills an array with the

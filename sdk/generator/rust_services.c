@@ -107,6 +107,19 @@ static void write_checkpoints(struct rust *rust, bool continues, const char *con
                    request, response, constant);
 }
 
+static void write_on_failure_of(struct rust *rust, const char *request) {
+    rust_print(rust,
+               "\n        /// Like `on_failure`, but it runs only if `call`, which this step has "
+               "started,\n"
+               "        /// succeeds. The node copies `fields` from that call's response.\n"
+               "        pub fn on_failure_of<R_: internal::NotFromDurableChild>(\n"
+               "            task: &mut maroon::Task, call: &maroon::Pending<R_>, request: &%s,\n"
+               "            fields: &[maroon::FieldCopy<%s, R_>],\n        ) {\n"
+               "            on_failure(task, request);\n"
+               "            internal::attach(call, fields);\n        }\n",
+               request, request);
+}
+
 static void write_calls(struct rust *rust, const struct service *service, uint32_t position) {
     const struct schema_method *method = &service->methods[position];
     const char *name = module_name(rust, method->name), *constant = constant_name(rust, method);
@@ -132,13 +145,16 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
     write_checkpoints(rust, !service->external && method->durable, constant, request, response);
     if (!service->external && !method->reads)
         write_background_calls(rust, constant, request, method->queue != NULL);
-    if (service->external || (!method->durable && !method->reads))
+    const bool compensates = service->external || (!method->durable && !method->reads);
+    if (compensates)
         rust_print(rust,
                    "\n        /// Registers a compensation, which runs if the durable call fails.\n"
                    "        pub fn on_failure(task: &mut maroon::Task, request: &%s) {\n"
                    "            internal::on_failure(task, %s, request);\n        }\n",
                    request, constant);
-    if (rust->schema->semantics >= 2 && (service->external || (!method->durable && !method->reads)))
+    if (rust->schema->semantics >= 2 && compensates)
+        write_on_failure_of(rust, request);
+    if (rust->schema->semantics >= 2 && compensates)
         rust_print(rust,
                    "\n        /// Like `on_failure`, but it also runs on success.\n"
                    "        pub fn on_end(task: &mut maroon::Task, request: &%s) {\n"

@@ -291,6 +291,41 @@ static void write_conversions(struct rust *rust, const struct schema_message *me
     rust_print(rust, "    }\n}\n\n");
 }
 
+/* ---- for on_failure_of ---- */
+
+static void write_field_names(struct rust *rust, const struct schema_message *message) {
+    rust_print(rust, "impl %s {\n", rust_message_type(rust, message));
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        char name[SCHEMA_NAME_BYTES];
+        schema_snake(field->name, name);
+        for (char *c = name; *c != '\0'; c++)
+            *c = (char)toupper((unsigned char)*c);
+        rust_print(
+            rust, "    pub const FIELD_%s: maroon::Field<Self, %s> = maroon::Field::new(\"%s\");\n",
+            name, rust_value_type(rust, field), field->name);
+    }
+    rust_print(rust, "}\n\n");
+}
+
+static bool is_attachable(const struct schema *schema, const struct schema_message *response) {
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        if (schema->outside[i].response == response)
+            return true;
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        if (schema->methods[i].response == response && !schema->methods[i].durable)
+            return true;
+    return false;
+}
+
+static void write_attachable(struct rust *rust, const struct schema_message *message) {
+    if (rust_form_of(message) == RUST_STRUCT && message->field_count > 0)
+        write_field_names(rust, message);
+    if (is_attachable(rust->schema, message))
+        rust_print(rust, "impl internal::NotFromDurableChild for %s {}\n\n",
+                   rust_message_type(rust, message));
+}
+
 void rust_write_types(struct rust *rust) {
     const struct schema *schema = rust->schema;
     for (uint32_t i = 0; i < schema->enum_count; i++)
@@ -301,5 +336,7 @@ void rust_write_types(struct rust *rust) {
             write_struct(rust, schema->messages[i]);
         if (form != RUST_MAP_ENTRY)
             write_conversions(rust, schema->messages[i]);
+        if (schema->semantics >= 2 && plugin_waits(schema))
+            write_attachable(rust, schema->messages[i]);
     }
 }

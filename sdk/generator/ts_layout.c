@@ -56,9 +56,9 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
     write_number(ts, "limit", is_array ? field->max_count : field->max_bytes + field->limit, 0);
     write_number(ts, "oneof", field->choice, 0);
     const bool has_patches = ts->deployed != ts->schema;
+    if (strcmp(field->name, ts_field_name(ts, field)) != 0)
+        ts_print(ts, ", protoName: \"%s\"", field->name);
     if (ts->actions.count > 0 || has_patches) { /* nothing else reads them */
-        if (strcmp(field->name, ts_field_name(ts, field)) != 0)
-            ts_print(ts, ", protoName: \"%s\"", field->name);
         write_number(ts, "number", field->number, 0);
         if (field->coding == SCHEMA_ZIGZAG || field->coding == SCHEMA_FIXED)
             ts_print(ts, ", coding: \"%s\"", field->coding == SCHEMA_FIXED ? "fixed" : "zigzag");

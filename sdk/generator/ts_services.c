@@ -39,15 +39,16 @@ static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
     if (schema_is_route_action(method))
         return;
     ts_write_comment(ts, "  ", ts_method_subject(ts, method), NULL);
-    ts_print(ts, "  %s: $native.%s(%u) as $.Callable<%s>", ts_camel(ts, method->name, false),
-             methods.external ? "externalMethod" : "ownMethod", i, both_types(ts, method));
+    ts_print(ts, "  %s: $native.%s(%u) as $.%sCallable<%s>", ts_camel(ts, method->name, false),
+             methods.external ? "externalMethod" : "ownMethod", i,
+             !methods.external && method->durable ? "Durable" : "", both_types(ts, method));
     if (!methods.external && !method->reads)
         ts_print(ts, " & $.Startable<%s>", request);
     bool compensates = methods.external || (!method->reads && !method->durable);
     if (compensates)
         ts_print(ts, " & $.Compensation<%s>", request);
     if (compensates && ts->schema->semantics >= 2)
-        ts_print(ts, " & $.Cleanup<%s>", request);
+        ts_print(ts, " & $.Cleanup<%s> & $.Attachable<%s>", request, request);
     if (ts->schema->semantics >= 2 && !methods.external && method->durable)
         ts_print(ts, " & $.Checkpoint<%s>", both_types(ts, method));
     else if (ts->schema->semantics >= 2)

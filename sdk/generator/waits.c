@@ -243,6 +243,27 @@ static void write_checkpoints(struct plugin_text *text) {
     fputc('\n', text->out);
 }
 
+/* ---- attached compensations ---- */
+
+static void write_attachable(struct plugin_text *text, const struct schema_method *method) {
+    struct called called;
+    describe(text, method, &called);
+    fprintf(text->out, "typedef struct %s mrn_attachable_%s;\n", called.response, called.name);
+}
+
+static void write_attachables(struct plugin_text *text) {
+    const struct schema *schema = text->schema;
+    fputs("/* ---- for mrn_on_failure_of: the responses of all calls but durable children ---- "
+          "*/\n\n",
+          text->out);
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        if (!schema->methods[i].durable)
+            write_attachable(text, &schema->methods[i]);
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        write_attachable(text, &schema->outside[i]);
+    fputc('\n', text->out);
+}
+
 /* ---- all of it ---- */
 
 void plugin_write_waits(struct plugin_text *text) {
@@ -279,6 +300,8 @@ void plugin_write_waits(struct plugin_text *text) {
     for (uint32_t i = 0; i < schema->outside_count; i++)
         write_outside(text, i);
     write_children(text);
-    if (schema->semantics >= 2)
-        write_checkpoints(text);
+    if (schema->semantics < 2)
+        return;
+    write_checkpoints(text);
+    write_attachables(text);
 }

@@ -6,6 +6,7 @@
 mod call;
 mod caller;
 pub mod cookie;
+mod field;
 #[doc(hidden)]
 pub mod flat;
 mod heap;
@@ -26,6 +27,7 @@ mod value;
 pub(crate) use call::log;
 pub use call::{id, now, random, secure_random, write_log, Level, Method};
 pub use caller::{caller, Caller};
+pub use field::{Field, FieldCopy};
 pub use flat::Message;
 pub use status::{Code, Result, Status};
 pub use table::{Change, Scan};
@@ -44,9 +46,13 @@ pub mod internal {
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
     pub use super::task::{
-        ask, begin, call, changed, continue_with, enqueue, inherited, on_end, on_failure, watch,
+        ask, attach, begin, call, changed, continue_with, enqueue, inherited, on_end, on_failure,
+        watch,
     };
 
     /// The generated code implements it if the schema has `option (maroon.semantics) = 2;`.
     pub trait HasOptionMaroonSemantics2 {}
+
+    /// The response of an external method, or of one that is not durable.
+    pub trait NotFromDurableChild {}
 }

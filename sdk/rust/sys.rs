@@ -57,6 +57,11 @@ imports! {
     fn mrn_task_inherited(method: u32, place: u32) -> u32;
 }
 
+imports! {
+    "maroon_v4":
+    fn mrn_task_attach(place: u32, fields: *const u8, fields_bytes: u32);
+}
+
 pub const CALLER_MAX_BYTES: usize = 512;
 pub const MESSAGE_MAX_BYTES: usize = 1024;
 pub const OUTSIDE: u32 = 0x10000;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::flat::{self, Message};
 use super::internal::HasOptionMaroonSemantics2;
 use super::table::Row;
-use super::{sys, App, Code, Method, Result, Status, Timestamp};
+use super::{sys, App, Code, FieldCopy, Method, Result, Status, Timestamp};
 
 /// As a timeout: none.
 pub const FOREVER: Duration = Duration::MAX;
@@ -182,7 +182,7 @@ impl Task {
 
 impl<R: Message> Pending<R> {
     fn new(place: u32) -> Self {
-        Pending { place, discard: |place| drop(read_answer::<R>(place)), response: PhantomData }
+        Pending { place, discard: discard::<R>, response: PhantomData }
     }
 
     fn into_place(self) -> u32 {
@@ -222,6 +222,13 @@ impl<R: Message> Pending<R> {
             unsafe { sys::mrn_task_expire(self.place) };
         }
         self.answer(task)
+    }
+}
+
+/// The node logs only the errors that are never collected.
+fn discard<R: Message>(place: u32) {
+    if let Err(error) = read_answer::<R>(place) {
+        super::log!(Warning, "an error was never received: {error}");
     }
 }
 
@@ -326,6 +333,13 @@ pub fn enqueue<Q: Message, R>(method: Method<Q, R>, delay: Duration, request: &Q
 #[inline(never)]
 pub fn on_failure<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) {
     unsafe { flat::lend(request, |at| sys::mrn_task_on_failure(method.number, at)) }
+}
+
+/// Attaches the compensation that was just registered.
+#[inline(never)]
+pub fn attach<Q, R>(call: &Pending<R>, fields: &[FieldCopy<Q, R>]) {
+    let text = fields.iter().map(|field| &*field.text).collect::<Vec<_>>().join(",");
+    unsafe { sys::mrn_task_attach(call.place, text.as_ptr(), text.len() as u32) }
 }
 
 #[inline(never)]

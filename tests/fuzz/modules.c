@@ -161,7 +161,8 @@ const struct schema_message *module_task_response(uint32_t place) {
 }
 
 uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
-    touch(ret_response, 8);
+    if (ret_response != NULL)
+        touch(ret_response, 8);
     return place;
 }
 
@@ -188,6 +189,15 @@ void mrn_task_continue(uint32_t method, const void *request) {
 
 uint32_t mrn_task_inherited(uint32_t method, uint32_t place) {
     return method + place;
+}
+
+uint32_t mrn_task_peek(uint32_t place, void *ret_response) {
+    return ret_response != NULL ? mrn_task_answer(place, ret_response) : place;
+}
+
+void mrn_task_attach(uint32_t place, const char *fields, uint32_t fields_bytes) {
+    if (memchr(fields, (int)place, fields_bytes) != NULL)
+        mrn_call_stop(MRN_CODE_INTERNAL, "no such field");
 }
 
 void mrn_task_on_failure(uint32_t method, const void *request) {

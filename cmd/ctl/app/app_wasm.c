@@ -90,6 +90,12 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
     const void *set = wasm_schema(file, file_bytes, &set_bytes, error.text);
     if (set == NULL || wasm_abi(file, file_bytes) != 2)
         return;
+    if (wasm_uses_abi_4(file, file_bytes)) {
+        fputs("maroonctl: ABI 4 is used by on_failure_of, by mrn_ignore, and by all TypeScript "
+              "modules with `option (maroon.semantics) = 2;`\n",
+              stderr);
+        return;
+    }
     if (wasm_uses_abi_3(file, file_bytes)) {
         fputs("maroonctl: the module needs level 9, because its .proto file has "
               "`option (maroon.semantics) = 2;`\n",

@@ -51,7 +51,7 @@ class Engine {
     ]);
     const maroon = Object.fromEntries(imports);
     /** @type {Record<string, any>} */
-    this.exports = new WebAssembly.Instance(module, { maroon, maroon_v3: maroon }).exports;
+    this.exports = new WebAssembly.Instance(module, { maroon, maroon_v3: maroon, maroon_v4: maroon }).exports;
     this.memory = Buffer.from(this.exports.memory.buffer);
   }
 
@@ -140,7 +140,7 @@ function dataSection(memory, start, end) {
 }
 
 /**
- * Returns an import section in which each import of ABI 3 is replaced by an older one of the same type, so that
+ * Returns an import section in which each import of ABI 3 or 4 is replaced by an older one of the same type, so that
  * the module deploys at level 8. The SDK of such a module never calls them.
  * @param {Buffer} content of the engine's section, whose counts, lengths and types each take one byte
  */

@@ -74,43 +74,98 @@ static struct rejection {
     bool from_call;
 } * rejections;
 
+/* Whether `test` holds for the error, or for all that a Promise.any has gathered in it. */
+static bool all_errors(JSValueConst reason, bool (*test)(JSValueConst error)) {
+    uint32_t count;
+    if (!JS_IsError(ctx, reason))
+        return false;
+    const JSValue *array = qjs_parts_of(reason, &count);
+    if (array == NULL)
+        return test(reason);
+
+    const JSValue *errors = qjs_parts_of(*array, &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (!JS_IsError(ctx, errors[i]) || !test(errors[i]))
+            return false;
+    return count > 0;
+}
+
+static bool is_from_call(JSValueConst error) {
+    return JS_GetOwnProperty(ctx, NULL, error, engine.from_call) > 0;
+}
+
 void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
                           JS_BOOL handled, void *user) {
     (void)user;
-    if (handled)
+    if (handled || all_errors(reason, outcomes_has)) /* the node logs what is never collected */
         return;
     struct rejection *rejection = malloc(sizeof *rejection);
     if (rejection == NULL)
         abort();
-    bool from_call = JS_IsError(context, reason) &&
-                     JS_GetOwnProperty(context, NULL, reason, engine.from_call) > 0;
-    *rejection = (struct rejection){rejections, JS_DupValue(context, promise), from_call};
+    *rejection = (struct rejection){rejections, JS_DupValue(context, promise),
+                                    all_errors(reason, is_from_call)};
     rejections = rejection;
 }
 
 bool call_run_jobs(void) {
     JSContext *context;
     int status;
-    while ((status = JS_ExecutePendingJob(engine.runtime, &context)) > 0)
-        continue;
+    do {
+        if (engine.unreceived_count > 0)
+            outcomes_receive(qjs_next_received(engine.runtime));
+    } while ((status = JS_ExecutePendingJob(engine.runtime, &context)) > 0);
     return status == 0;
+}
+
+/* One error can reject several promises. Its `from_call` becomes false once it has been reported. */
+static bool mark_reported(JSValueConst error) {
+    if (is_from_call(error))
+        JS_DefinePropertyValue(ctx, error, engine.from_call, JS_FALSE, JS_PROP_CONFIGURABLE);
+    return true;
+}
+
+static bool log_once(JSValueConst error) {
+    char line[MRN_LOG_MAX_BYTES + 2];
+    if (outcomes_has(error) || !JS_ToBool(ctx, JS_GetProperty(ctx, error, engine.from_call)))
+        return true;
+
+    const char *text = JS_ToCString(ctx, error);
+    snprintf(line, sizeof line, "an error was never received: %s", text != NULL ? text : "");
+    JS_FreeCString(ctx, text);
+    mrn_call_log(MRN_LOG_WARNING, line, strlen(line));
+    return mark_reported(error);
 }
 
 bool call_check_rejections(bool at_end) {
     for (struct rejection **link = &rejections; *link != NULL;) {
         struct rejection *rejection = *link;
-        if (qjs_is_handled(rejection->promise)) {
-            *link = rejection->next;
-            JS_FreeValue(ctx, rejection->promise);
-            free(rejection);
-        } else if (rejection->from_call && !at_end) {
-            link = &rejection->next;
-        } else {
-            JS_Throw(ctx, JS_PromiseResult(ctx, rejection->promise));
-            return false;
+        if (!qjs_is_handled(rejection->promise)) {
+            if (rejection->from_call && !at_end && qjs_is_shared(rejection->promise)) {
+                link = &rejection->next;
+                continue;
+            }
+            JSValue reason = JS_PromiseResult(ctx, rejection->promise);
+            if (!rejection->from_call) {
+                JS_Throw(ctx, reason);
+                return false;
+            }
+            (void)all_errors(reason, log_once);
+            JS_FreeValue(ctx, reason);
         }
+
+        *link = rejection->next;
+        JS_FreeValue(ctx, rejection->promise);
+        free(rejection);
     }
     return true;
+}
+
+/* The method fails with `error`, so no code will await the other rejected promises. */
+static void log_other_errors(JSValueConst error) {
+    (void)all_errors(error, mark_reported);
+    for (const struct rejection *other = rejections; other != NULL; other = other->next)
+        if (other->from_call && !qjs_is_handled(other->promise))
+            (void)all_errors(JS_PromiseResult(ctx, other->promise), log_once);
 }
 
 /* ---- lost cleanup ---- */
@@ -181,6 +236,7 @@ void call_stop(uint32_t code) {
 /* Runs the event loop until the method's promise settles. Returns the code of a failure, or 0. */
 static uint32_t settle(JSValue *result) {
     bool is_promise = qjs_class_of(*result) == QJS_PROMISE;
+    engine.result = *result;
     for (;;) {
         if (!call_run_jobs())
             return fail(false);
@@ -188,11 +244,13 @@ static uint32_t settle(JSValue *result) {
             is_promise ? JS_PromiseState(ctx, *result) : JS_PROMISE_FULFILLED;
         if (state == JS_PROMISE_REJECTED) {
             JSValue error = JS_PromiseResult(ctx, *result);
+            outcomes_receive(error);
+            log_other_errors(error);
             warn_of_lost_writes(error);
             JS_Throw(ctx, error);
             return fail(false);
         }
-        if (!call_check_rejections(state == JS_PROMISE_FULFILLED || !waits_pending()))
+        if (!call_check_rejections(state == JS_PROMISE_FULFILLED))
             return fail(true);
         if (state == JS_PROMISE_FULFILLED)
             break;

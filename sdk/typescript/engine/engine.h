@@ -12,7 +12,7 @@
 #include "layout.h"
 
 /* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
-#define ENGINE_VERSION 4
+#define ENGINE_VERSION 5
 
 #define SDK_NAME "maroon-sdk" /* the file of generated code, which errors leave out */
 
@@ -38,7 +38,9 @@ extern struct engine {
     uint32_t write_count;
     JSValue new_failure, describe; /* see runtime/native.ts */
     bool has_waited;
-    uint64_t latest_change; /* of the row that this step read or wrote last */
+    uint32_t unreceived_count; /* see outcomes.c */
+    JSValueConst result;       /* the promise of the method */
+    uint64_t latest_change;    /* of the row that this step read or wrote last */
 } engine;
 
 /* ---- native.c ---- */
@@ -75,8 +77,28 @@ void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst
 /* Runs promise jobs until there are none. */
 bool call_run_jobs(void);
 /* Throws the reason of a rejected promise that has no handler. The failure of an external call or a
- * child call counts only if `at_end`, because the method may await it in a later step. */
+ * child call is only logged, once no code can await it any more or `at_end`. */
 bool call_check_rejections(bool at_end);
+
+/* ---- outcomes.c: outcomes that were peeked at ---- */
+
+/* Notes the response or Failure with which the promise of the call at `place` is about to settle. */
+void outcomes_add(uint32_t place, JSValueConst promise, JSValueConst value);
+bool outcomes_has(JSValueConst value);
+/* Collects the outcomes in a value that the author's code gets. */
+void outcomes_receive(JSValueConst value);
+/* Frees the values that no code can reach. The node keeps their outcomes. */
+void outcomes_sweep(void);
+
+/* ---- attach.c ---- */
+
+struct attached_fields {
+    uint32_t length_bytes;
+    char text[1024];
+};
+/* `fields` maps fields of the request to paths in the response, or is undefined. */
+bool attach_describe(const struct message *request, const struct message *response,
+                     JSValueConst fields, struct attached_fields *ret_fields);
 
 /* ---- the node's heap, which holds the spans of a message for the duration of one import ---- */
 

@@ -352,6 +352,163 @@ void qjs_drop_lost_reactions(JSRuntime *rt) {
     }
 }
 
+/* ---- following an outcome ---- */
+
+#define FOLLOWED_MAX 64 /* promises in one walk; beyond them, an outcome counts as noticed */
+
+struct walk {
+    JSValueConst result;
+    uint32_t together, followed;
+};
+
+/* What an exception would meet in a suspended async function. Each open `try` has an offset on the stack.
+ * Without a `catch`, the code there calls the `finally` block, unless that is empty, and throws again. */
+static enum qjs_fate fate_in_frame(const JSStackFrame *frame) {
+    const JSFunctionBytecode *code = JS_VALUE_GET_OBJ(frame->cur_func)->u.func.function_bytecode;
+    enum qjs_fate fate = QJS_LOST;
+    for (const JSValue *slot = frame->var_buf + code->var_count; slot < frame->cur_sp; slot++) {
+        if (JS_VALUE_GET_TAG(*slot) != JS_TAG_CATCH_OFFSET || JS_VALUE_GET_INT(*slot) == 0)
+            continue;
+        const uint8_t op = code->byte_code_buf[JS_VALUE_GET_INT(*slot)];
+        if (op != OP_gosub && op != OP_throw)
+            return QJS_RECEIVED;
+        fate = QJS_NOTICED;
+    }
+    return fate;
+}
+
+/* Whether a promise's handler gives its argument to the author's code, rather than passing it on. */
+static bool receives(const JSObject *handler) {
+    switch (handler->class_id) {
+    case JS_CLASS_PROMISE_RESOLVE_FUNCTION:
+    case JS_CLASS_PROMISE_REJECT_FUNCTION: return false;
+    case JS_CLASS_ASYNC_FUNCTION_REJECT:
+        return fate_in_frame(&handler->u.async_function_data->frame) == QJS_RECEIVED;
+    case JS_CLASS_C_FUNCTION_DATA: {
+        JSCFunctionData *function = handler->u.c_function_data_record->func;
+        return function != count_settled && function != js_promise_all_resolve_element &&
+               function != js_promise_then_finally_func;
+    }
+    default: return true;
+    }
+}
+
+/* NOLINTBEGIN(misc-no-recursion): FOLLOWED_MAX */
+
+static enum qjs_fate fate_in_handler(struct walk *walk, JSValueConst handler);
+
+static enum qjs_fate fate_in_promise(struct walk *walk, JSValueConst promise, bool reject,
+                                     int known_references) {
+    if (JS_VALUE_GET_PTR(promise) == JS_VALUE_GET_PTR(walk->result))
+        return QJS_RECEIVED;
+    if (++walk->followed > FOLLOWED_MAX)
+        return QJS_NOTICED;
+
+    enum qjs_fate fate = QJS_LOST;
+    struct list_head *link, *reactions = promise_data(promise)->promise_reactions;
+    list_for_each(link, &reactions[reject]) {
+        const JSPromiseReactionData *reaction = list_entry(link, JSPromiseReactionData, link);
+        JSValueConst next = JS_IsUndefined(reaction->handler) ? reaction->resolving_funcs[reject]
+                                                              : reaction->handler;
+        fate = max_int(fate, fate_in_handler(walk, next));
+    }
+    if (fate != QJS_LOST)
+        return fate;
+
+    /* The array of await_each refers to the promise too, but no code can reach it there. */
+    list_for_each(link, &reactions[0]) {
+        JSValueConst handler = list_entry(link, JSPromiseReactionData, link)->handler;
+        const JSCFunctionDataRecord *element = JS_GetOpaque(handler, JS_CLASS_C_FUNCTION_DATA);
+        known_references += element != NULL && element->func == count_settled;
+    }
+    return JS_VALUE_GET_OBJ(promise)->header.ref_count > known_references ? QJS_KEPT : QJS_LOST;
+}
+
+/* A combinator keeps the outcome until its last promise settles. */
+static enum qjs_fate fate_in_combinator(struct walk *walk, const JSCFunctionDataRecord *element) {
+    const bool is_fast = element->func == count_settled;
+    JSValueConst remaining = is_fast ? element->data[ALL_REMAINING]
+                                     : JS_VALUE_GET_OBJ(element->data[4])->u.array.u.values[0];
+    const bool may_end = (uint32_t)JS_VALUE_GET_INT(remaining) <= walk->together;
+    return min_int(fate_in_handler(walk, element->data[is_fast ? ALL_RESOLVE : 3]),
+                   may_end ? QJS_NOTICED : QJS_KEPT);
+}
+
+static enum qjs_fate fate_in_handler(struct walk *walk, JSValueConst handler) {
+    if (!JS_IsObject(handler))
+        return QJS_LOST;
+    const JSObject *object = JS_VALUE_GET_OBJ(handler);
+    if (receives(object))
+        return QJS_RECEIVED;
+
+    if (object->class_id == JS_CLASS_ASYNC_FUNCTION_REJECT) {
+        const JSAsyncFunctionState *function = object->u.async_function_data;
+        return max_int(fate_in_frame(&function->frame),
+                       fate_in_handler(walk, function->resolving_funcs[1]));
+    }
+    if (object->class_id == JS_CLASS_C_FUNCTION_DATA) {
+        const JSCFunctionDataRecord *record = object->u.c_function_data_record;
+        return record->func == js_promise_then_finally_func ? QJS_NOTICED
+                                                            : fate_in_combinator(walk, record);
+    }
+
+    const JSPromiseFunctionData *data = object->u.promise_function_data;
+    if (data->presolved->already_resolved)
+        return QJS_LOST;
+    return fate_in_promise(walk, data->promise,
+                           object->class_id == JS_CLASS_PROMISE_REJECT_FUNCTION,
+                           data->presolved->ref_count);
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+enum qjs_fate qjs_fate_of(JSValueConst promise, bool reject, JSValueConst result,
+                          uint32_t together) {
+    return fate_in_promise(&(struct walk){result, together, 0}, promise, reject, 1);
+}
+
+JSValueConst qjs_next_received(JSRuntime *rt) {
+    enum { HANDLER = 2, ARGUMENT = 4 };
+    if (list_empty(&rt->job_list))
+        return JS_UNDEFINED;
+    const JSJobEntry *job = list_entry(rt->job_list.next, JSJobEntry, link);
+    const bool has_handler =
+        job->job_func == promise_reaction_job && JS_IsObject(job->argv[HANDLER]);
+    return has_handler && receives(JS_VALUE_GET_OBJ(job->argv[HANDLER])) ? job->argv[ARGUMENT]
+                                                                         : JS_UNDEFINED;
+}
+
+static const JSValue *own_value(JSObject *object, JSAtom name) {
+    JSProperty *slot;
+    const JSShapeProperty *property = find_own_property(&slot, object, name);
+    return property != NULL && (property->flags & JS_PROP_TMASK) == JS_PROP_NORMAL ? &slot->u.value
+                                                                                   : NULL;
+}
+
+const JSValue *qjs_parts_of(JSValueConst value, uint32_t *ret_count) {
+    *ret_count = 0;
+    if (!JS_IsObject(value))
+        return NULL;
+    JSObject *object = JS_VALUE_GET_OBJ(value);
+    if (object->class_id == JS_CLASS_ARRAY && object->fast_array) {
+        *ret_count = object->u.array.count;
+        return object->u.array.u.values;
+    }
+
+    const JSValue *part = NULL;
+    if (object->class_id == JS_CLASS_ERROR)
+        part = own_value(object, JS_ATOM_errors);
+    else if (own_value(object, JS_ATOM_status) != NULL)
+        part = own_value(object, JS_ATOM_value) ?: own_value(object, JS_ATOM_reason);
+    *ret_count = part != NULL;
+    return part;
+}
+
+bool qjs_is_shared(JSValueConst value) {
+    return JS_VALUE_HAS_REF_COUNT(value) &&
+           ((const JSRefCountHeader *)JS_VALUE_GET_PTR(value))->ref_count > 1;
+}
+
 /* ---- positions ---- */
 
 /* `next`: the instruction after the current one, or NULL for the start of the function. */

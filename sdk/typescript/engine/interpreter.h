@@ -78,6 +78,30 @@ bool qjs_has_effect(JSValueConst function);
 /* Frees such handlers of all promises. Each would keep the result of its race alive. */
 void qjs_drop_lost_reactions(JSRuntime *rt);
 
+/* ---- following an outcome through promises, up to the code that receives it ---- */
+
+/* What settling a promise now would do. With several handlers, the highest value counts. */
+enum qjs_fate {
+    QJS_LOST,    /* nothing, now or later */
+    QJS_KEPT,    /* nothing yet, but code can still await the outcome */
+    QJS_NOTICED, /* code may run, such as a `finally` block */
+    QJS_RECEIVED /* code gets the outcome, or it settles `result` */
+};
+/* The caller has one reference to the pending promise. `result` is the method's own promise. `together`
+ * counts the promises that would settle at once, which can complete a Promise.any or allSettled. */
+enum qjs_fate qjs_fate_of(JSValueConst promise, bool reject, JSValueConst result,
+                          uint32_t together);
+
+/* Returns the borrowed value that the next job passes to the author's code, or undefined. */
+JSValueConst qjs_next_received(JSRuntime *rt);
+
+/* Returns the borrowed values that a combinator may have wrapped in this one: the elements of an array, the
+ * content of a result of allSettled, or the array of an AggregateError. Runs no JavaScript. */
+const JSValue *qjs_parts_of(JSValueConst value, uint32_t *ret_count);
+
+/* Whether the value has a reference besides the caller's. */
+bool qjs_is_shared(JSValueConst value);
+
 /* ---- positions ---- */
 
 /* Returns true to end the walk. Lines count from 1. */

@@ -72,6 +72,8 @@ static void read_field(JSValueConst from, struct field *ret_field) {
                                 .stride = number(from, "stride", 0),
                                 .oneof = number(from, "oneof", 0),
                                 .message = message != NOWHERE ? &layout.messages[message] : NULL};
+    if (!JS_IsUndefined(member(from, "protoName")))
+        ret_field->proto_name = JS_ValueToAtom(ctx, member(from, "protoName"));
     if (JS_IsUndefined(member(from, "element")))
         return;
     struct field *inner = malloc(sizeof *inner);

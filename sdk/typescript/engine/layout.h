@@ -38,7 +38,7 @@ struct span {
 };
 
 struct field {
-    JSAtom name;
+    JSAtom name, proto_name; /* the latter is JS_ATOM_NULL if they are the same */
     enum kind kind;
     uint32_t offset, has_offset, count_offset;
     uint32_t limit, stride;

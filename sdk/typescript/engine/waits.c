@@ -28,9 +28,13 @@
 struct waiter {
     struct waiter *next;
     JSValue target; /* a promise, or the callback of a timer with an id */
-    JSValue check;  /* of `until`: decides whether an event ends the wait; else undefined */
+    union {
+        JSValue check; /* of `until`: decides whether an event ends the wait; else undefined */
+        JSValue fault; /* of a call: its postponed Failure; else undefined */
+    };
     uint64_t due_us, interval_us;
     bool expires;                   /* due_us is from withTimeout */
+    bool is_date;                   /* due_us is from sleepUntil */
     uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
     uint32_t timer_id;              /* 0 unless from setTimeout or setInterval */
     const struct message *response; /* of a call */
@@ -41,6 +45,7 @@ struct waiter {
 static struct {
     struct waiter *first, **end; /* in the order of their creation */
     uint32_t last_timer_id;
+    uint32_t fault_count; /* of waiters with a postponed Failure */
     uint32_t collect_at_bytes;
 } waits = {.end = &waits.first, .collect_at_bytes = COLLECT_STEP_BYTES};
 
@@ -65,6 +70,10 @@ static void remove_waiter(struct waiter **link) {
     JS_FreeValue(ctx, waiter->target);
     JS_FreeValue(ctx, waiter->check);
     js_free(ctx, waiter);
+}
+
+static bool has_fault(const struct waiter *waiter) {
+    return waiter->response != NULL && !JS_IsUndefined(waiter->fault);
 }
 
 /* Returns the link to the waiter of a promise; it is NULL if there is none. */
@@ -122,7 +131,10 @@ static JSValue native_sleep(NATIVE_PARAMETERS) {
     uint64_t time_us;
     if (!call_allows(NEED_DURABLE, name, NULL) || !to_us(argv[0], name, &time_us))
         return JS_EXCEPTION;
-    return promise_for(add_waiter(magic ? time_us : from_now(time_us), 0));
+    struct waiter *waiter = add_waiter(magic ? time_us : from_now(time_us), 0);
+    if (waiter != NULL)
+        waiter->is_date = magic;
+    return promise_for(waiter);
 }
 
 /* `magic`: the timer repeats. */
@@ -164,9 +176,10 @@ static JSValue native_with_timeout(NATIVE_PARAMETERS) {
     if (waiter == NULL && (!is_promise || JS_PromiseState(ctx, argv[0]) == JS_PROMISE_PENDING))
         return JS_ThrowTypeError(ctx, "withTimeout: expected the promise of a call, a row wait or "
                                       "a sleep; to limit an async function, make it a child call");
-    if (waiter != NULL && from_now(timeout_us) < waiter->due_us) {
+    if (waiter != NULL && !has_fault(waiter) && from_now(timeout_us) < waiter->due_us) {
         waiter->due_us = from_now(timeout_us);
         waiter->expires = true;
+        waiter->is_date = false;
     }
     return JS_DupValue(ctx, argv[0]);
 }
@@ -310,6 +323,23 @@ static JSValue client_on_failure(NATIVE_PARAMETERS) {
     return send(magic, ACTION_COMPENSATE, argv[0], 0);
 }
 
+static JSValue client_on_failure_of(NATIVE_PARAMETERS) {
+    const struct method *method = method_of(magic);
+    if (!call_allows(NEED_DURABLE, method->name, "onFailureOf"))
+        return JS_EXCEPTION;
+    const struct waiter *call = qjs_class_of(argv[0]) == QJS_PROMISE ? *find_waiter(argv[0]) : NULL;
+    if (call == NULL || call->response == NULL)
+        return JS_ThrowTypeError(ctx, "onFailureOf: expected the promise of a call that this step "
+                                      "has started, not that of an async function or of `then`");
+
+    struct attached_fields fields;
+    if (!attach_describe(method->request, call->response, argv[2], &fields) ||
+        JS_IsException(send(magic, ACTION_COMPENSATE, argv[1], 0)))
+        return JS_EXCEPTION;
+    mrn_task_attach(call->place, fields.text, fields.length_bytes);
+    return JS_UNDEFINED;
+}
+
 static JSValue client_on_end(NATIVE_PARAMETERS) {
     if (!call_allows(NEED_DURABLE, method_of(magic)->name, "onEnd"))
         return JS_EXCEPTION;
@@ -327,7 +357,7 @@ static JSValue native_cancel(NATIVE_PARAMETERS) {
     return JS_NewBool(ctx, canceled);
 }
 
-/* As at the end of a method, an error that nobody has handled is thrown. */
+/* As at the end of a method, an error that nobody has handled is thrown, or logged if it is a call's. */
 static JSValue client_continue_with(NATIVE_PARAMETERS) {
     if (!call_allows(NEED_DURABLE, method_of(magic)->name, "continueWith") ||
         !call_check_rejections(true))
@@ -372,6 +402,8 @@ static JSValue native_client(NATIVE_PARAMETERS) {
         engine_define(client, "onEnd", client_on_end, 1, target);
     if (layout.semantics < 2)
         return client;
+    if (compensates)
+        engine_define(client, "onFailureOf", client_on_failure_of, 3, target);
     engine_define(client, "inherited", client_inherited, 0, target);
     if (magic != EXTERNAL && method->durable)
         engine_define(client, "continueWith", client_continue_with, 1, target);
@@ -388,7 +420,7 @@ static JSValue new_failure(uint32_t code, JSValue message) {
     JSValue failure = JS_Call(ctx, engine.new_failure, JS_UNDEFINED, COUNT(arguments), arguments);
     JS_FreeValue(ctx, arguments[1]);
     if (!JS_IsException(failure))
-        JS_DefinePropertyValue(ctx, failure, engine.from_call, JS_TRUE, 0);
+        JS_DefinePropertyValue(ctx, failure, engine.from_call, JS_TRUE, JS_PROP_CONFIGURABLE);
     return failure;
 }
 
@@ -408,15 +440,48 @@ static JSValue error_message(void) {
     return message;
 }
 
-__attribute__((noinline)) static bool deliver_response(const struct waiter *waiter) {
+__attribute__((noinline)) static bool is_fault(void) {
+    char text[ERROR_MAX_BYTES];
+    const uint32_t length_bytes = mrn_call_error(text, MRN_WITH_MARK);
+    return memmem(text, length_bytes, "\0" MRN_MARK_FAULT_START, sizeof MRN_MARK_FAULT_START) !=
+           NULL;
+}
+
+/* Whether code gets the outcome in this step, be it a response or an error. */
+static bool is_awaited(JSValueConst promise) {
+    return qjs_fate_of(promise, false, engine.result, 1) == QJS_RECEIVED &&
+           qjs_fate_of(promise, true, engine.result, 1) == QJS_RECEIVED;
+}
+
+/* Settles the promise of a call that has finished, or postpones its fault. A postponed one is read again,
+ * because a retry may have replaced it. */
+__attribute__((noinline)) static bool deliver_response(struct waiter *waiter) {
+    const bool was_postponed = has_fault(waiter);
+    const bool peeks = layout.semantics >= 2 && (was_postponed || !is_awaited(waiter->target));
     char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);
     void *mark = scratch_begin(waiter->response);
-    uint32_t code = mrn_task_answer(waiter->place, response);
-    JSValue outcome = code == MRN_CODE_OK ? decode_message(waiter->response, response)
-                                          : new_failure(code, error_message());
+    uint32_t code =
+        peeks ? mrn_task_peek(waiter->place, response) : mrn_task_answer(waiter->place, response);
+    JSValue outcome = code == MRN_CODE_OK     ? decode_message(waiter->response, response)
+                      : code == MRN_WAIT_OVER ? JS_DupValue(ctx, waiter->fault) /* it made room */
+                                              : new_failure(code, error_message());
     scratch_end(mark);
     if (JS_IsException(outcome))
         return false;
+
+    if (was_postponed) {
+        JS_FreeValue(ctx, waiter->fault);
+        waiter->fault = JS_UNDEFINED;
+        waits.fault_count--;
+    } else if (peeks && code != MRN_CODE_OK && is_fault()) {
+        waiter->fault = outcome;
+        waiter->due_us = NEVER;
+        waits.fault_count++;
+        return true;
+    }
+
+    if (peeks)
+        outcomes_add(waiter->place, waiter->target, outcome);
     qjs_settle(ctx, waiter->target, outcome, code != MRN_CODE_OK);
     JS_FreeValue(ctx, outcome);
     return true;
@@ -467,7 +532,39 @@ static bool deliver_row(struct waiter **link, bool changed) {
     return true;
 }
 
+/* The error of a crashed read is postponed while that makes no difference to the program. If it goes uncaught,
+ * the node rolls back one step and retries the read, so the promise must still be pending before that step. */
+static bool is_due_fault(const struct waiter *waiter, uint32_t fault_count) {
+    return has_fault(waiter) &&
+           qjs_fate_of(waiter->target, true, engine.result, fault_count) != QJS_KEPT;
+}
+
+static bool deliver_faults(bool all) {
+    const uint32_t fault_count = waits.fault_count;
+    for (struct waiter **link = &waits.first; *link != NULL;) {
+        if (!all && !is_due_fault(*link, fault_count))
+            link = &(*link)->next;
+        else if (deliver_response(*link))
+            remove_waiter(link);
+        else
+            return false;
+    }
+    return true;
+}
+
+/* Sets *ret_all if none is due, but nothing else could wake the call. */
+static bool has_due_faults(bool *ret_all) {
+    uint32_t waiter_count = 0;
+    *ret_all = false;
+    for (const struct waiter *w = waits.first; w != NULL; w = w->next, waiter_count++)
+        if (is_due_fault(w, waits.fault_count))
+            return true;
+    *ret_all = waiter_count == waits.fault_count;
+    return *ret_all;
+}
+
 static bool deliver_place(uint32_t place) {
+    const uint32_t faults_before = waits.fault_count;
     for (struct waiter **link = &waits.first; *link != NULL;) {
         const struct waiter *waiter = *link;
         if (waiter->place != place) {
@@ -475,12 +572,14 @@ static bool deliver_place(uint32_t place) {
             continue;
         }
         bool is_call = waiter->table == NULL;
-        if (!(is_call ? deliver_response(waiter) : deliver_row(link, true)))
+        if (!(is_call ? deliver_response(*link) : deliver_row(link, true)))
             return false;
-        if (is_call)
+        if (is_call && has_fault(waiter))
+            link = &(*link)->next;
+        else if (is_call)
             remove_waiter(link);
     }
-    return true;
+    return waits.fault_count <= faults_before || deliver_faults(false);
 }
 
 /* The callback may clear timers, so the list is updated first. */
@@ -555,6 +654,7 @@ static bool collects_apart(uint32_t used_bytes) {
 static void shrink_heap(void) {
     const bool counts =
         mrn_task_wait(0, MRN_WAIT_COLLECT | MRN_WAIT_FOR(MRN_WAIT_OVER)) == MRN_WAIT_OVER;
+    outcomes_sweep();
     decode_forget_shapes();
     uint32_t used_bytes = heap_scrub();
     if (used_bytes < waits.collect_at_bytes)
@@ -564,6 +664,7 @@ static void shrink_heap(void) {
     qjs_drop_lost_reactions(engine.runtime);
     JS_RunGC(engine.runtime);
     drop_losers(UINT32_MAX);
+    outcomes_sweep();
     used_bytes = heap_scrub();
     waits.collect_at_bytes =
         used_bytes +
@@ -574,11 +675,11 @@ bool waits_pending(void) {
     return waits.first != NULL;
 }
 
-/* If an operator has moved the time back, the timers move with it. */
+/* If an operator has moved the time back, the timers move with it, except for dates. */
 static void follow_rewind(uint64_t expected_us) {
     uint64_t now_us = mrn_call_time_us();
     for (struct waiter *w = waits.first; now_us < expected_us && w != NULL; w = w->next)
-        if (w->due_us != NEVER)
+        if (w->due_us != NEVER && !w->is_date)
             w->due_us -= w->due_us < expected_us - now_us ? w->due_us : expected_us - now_us;
 }
 
@@ -588,6 +689,11 @@ bool waits_next(void) {
     shrink_heap();
     if (!waits_pending())
         return true;
+    bool all;
+    if (waits.fault_count > 0 && has_due_faults(&all)) {
+        end_step();
+        return deliver_faults(all);
+    }
     struct waiter **timer = first_timer(&flags);
     uint64_t now_us = mrn_call_time_us(), due_us = timer != NULL ? (*timer)->due_us : NEVER;
     /* A wait that is over before it starts would not commit, so look first. */
@@ -601,6 +707,8 @@ bool waits_next(void) {
     follow_rewind(place == MRN_WAIT_OVER && timer != NULL && due_us > now_us ? due_us : now_us);
     if (place != MRN_WAIT_OVER)
         return deliver_place(place);
+    if (timer != NULL && (*timer)->is_date && due_us > mrn_call_time_us())
+        return true; /* a rewind has woken it early */
     return timer == NULL || ((*timer)->expires ? expire(timer) : deliver_timer(timer));
 }
 

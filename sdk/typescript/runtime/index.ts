@@ -5,7 +5,7 @@ export { type Caller, caller } from "./caller";
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
 export { type CookieOptions, formatCookie } from "./cookie";
-export type { Callable, Checkpoint, Cleanup, Compensation, Inherited, Startable } from "./methods";
+export type { Attachable, Callable, Checkpoint, Cleanup, Compensation, DurableCallable, Inherited, Startable } from "./methods";
 export type { Index, Scan, ScanOptions, Table, UniqueIndex } from "./tables";
 
 /** Returns the call's id. It is unique, the same in all steps of a call, and does not increase with time. */

@@ -38,7 +38,7 @@ export interface Field {
   /** For protobuf, in a schema with actions or PATCH routes. An integer without `coding` is a varint. */
   number?: number;
   coding?: "zigzag" | "fixed";
-  /** In such a schema: the name in the .proto file, if it differs. */
+  /** The name in the .proto file, if it differs. */
   protoName?: string;
   /** For an enum, in a schema with actions: its numbers, by their names in the .proto file. */
   values?: Record<string, number>;

@@ -8,6 +8,12 @@ import { receivePatch } from "./patches";
 /** Starts an external call or a child call. The promise rejects with a `Failure`. Only for durable methods. */
 export type Callable<Request, Response> = (...request: Arguments<Request>) => Promise<Response>;
 
+/** The promise of a durable child. Its member exists only in the type, so that `onFailureOf` can refuse it. */
+export interface DurableChild<Response> extends Promise<Response> {
+  readonly isDurableChild?: "a durable child must register its own compensations";
+}
+export type DurableCallable<Request, Response> = (...request: Arguments<Request>) => DurableChild<Response>;
+
 export interface Startable<Request> {
   /** Starts an independent call when the current step commits. Returns its id. */
   begin(...request: Arguments<Request>): bigint;
@@ -20,13 +26,40 @@ export interface Compensation<Request> {
   onFailure(...request: Arguments<Request>): void;
 }
 
+type Leaf = boolean | number | bigint | string | Date | Uint8Array | readonly unknown[] | ReadonlyMap<unknown, unknown>;
+
+/** The paths of the fields that have the type `Value`, as in "charge.id". Messages can be recursive, so it stops at four names. */
+type PathTo<Message, Value, Depth extends 0[] = []> = Depth["length"] extends 4
+  ? never
+  : Message extends Leaf
+    ? never
+    : string extends keyof Message
+      ? never
+      : {
+          [Name in keyof Message & string]:
+            | ([NonNullable<Message[Name]>, Value] extends [Value, NonNullable<Message[Name]>] ? Name : never)
+            | `${Name}.${PathTo<NonNullable<Message[Name]>, Value, [...Depth, 0]>}`;
+        }[keyof Message & string];
+
+export interface Attachable<Request> {
+  /**
+   * Like `onFailure`, but the compensation runs only if `call`, which this step has started, succeeds. `fields` names
+   * the fields of the request that are copied from that call's response: `{ paymentId: "reference" }`.
+   */
+  onFailureOf<Response>(
+    call: Promise<Response> & { readonly isDurableChild?: never },
+    request: Init<Request>,
+    fields?: { readonly [Name in keyof Request]?: PathTo<Response, NonNullable<Request[Name]>> },
+  ): void;
+}
+
 export interface Cleanup<Request> {
   /** Like `onFailure`, but the call is also made on success, before the result is delivered. */
   onEnd(...request: Arguments<Request>): void;
 }
 
 export interface Inherited<Response> {
-  /** Returns the calls of this method that were still open at the last checkpoint, oldest first. */
+  /** Returns the calls of this method whose outcomes no code had received at the last checkpoint, oldest first. */
   inherited(): Promise<Response>[];
 }
 
@@ -64,6 +97,7 @@ function declarationOf(served: Function & { [wrapped]?: Function }): string {
 // A mark before a message tells the gateway what clients get (maroon/module.h).
 const MARKED = 0x200;
 const MARK_HIDDEN = "[maroon:0 HIDDEN] ";
+const MARK_FAULT_START = "[maroon:0 FAULT";
 const MARK_HTTP = "[maroon:0 HTTP] ";
 const MARK_LONG = `${MARK_HTTP}0000`;
 const MARK_HTTP_ROOM_BYTES = 1000;
@@ -94,9 +128,19 @@ function describeFailure(failure: Failure, hasMarks: boolean): [number, string, 
   return [Code.Internal, "the status and body of a Failure need `option (maroon.semantics) = 2;` in the .proto file", true];
 }
 
+/** Finds the error of a crashed read, also within that of `Promise.any` or as a cause. The node retries that read. */
+function faultIn(error: unknown, depth = 0): Failure | undefined {
+  if (error instanceof Failure) return (error as { [privateMark]?: string })[privateMark]?.startsWith(MARK_FAULT_START) ? error : undefined;
+  if (!(error instanceof Error) || depth === 4) return undefined;
+  const causes: unknown[] = error instanceof AggregateError ? error.errors : [error.cause];
+  return causes.map((cause) => faultIn(cause, depth + 1)).find(Boolean);
+}
+
 function describe(error: unknown, method: Function, unhandled: boolean, hasMarks: boolean): [number, string, isBug: boolean] {
   const isFailure = error instanceof Failure && typeof error.code === "number" && error.code in Code;
   if (isFailure && !unhandled) return describeFailure(error, hasMarks);
+  const fault = faultIn(error);
+  if (fault !== undefined) return describeFailure(fault, hasMarks);
   const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
   const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
   const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;

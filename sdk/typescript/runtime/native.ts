@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 4;
+const ENGINE_VERSION = 5;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };

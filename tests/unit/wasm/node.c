@@ -165,6 +165,15 @@ uint32_t mrn_task_inherited(uint32_t method, uint32_t place) {
     return method + place;
 }
 
+uint32_t mrn_task_peek(uint32_t place, void *ret_response) {
+    return ret_response != NULL ? mrn_task_answer(place, ret_response) : place;
+}
+
+void mrn_task_attach(uint32_t place, const char *fields, uint32_t fields_bytes) {
+    if (memchr(fields, (int)place, fields_bytes) != NULL)
+        mrn_call_stop(MRN_CODE_INTERNAL, "no such field");
+}
+
 void mrn_task_on_failure(uint32_t method, const void *request) {
     (void)method;
     (void)request;
