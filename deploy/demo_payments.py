@@ -29,7 +29,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         with lock:
             requests += 1
             if self.path.endswith("/Refund"):
-                for key in [key for key, paid in charges.items() if paid["order"] == charge["order"]]:
+                for key in [key for key, paid in charges.items() if paid["reference"] == charge["paymentId"]]:
                     del charges[key]
                 self.reply({})
             else:

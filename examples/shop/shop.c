@@ -52,9 +52,11 @@ enum mrn_code shop_checkout(struct mrn_task *task, const struct shop_buy_request
     shop_order_save(order);
     struct shop_charge charge = {.order = order->id, .cents = order->cents};
     struct shop_receipt receipt;
-    payments_refund_on_failure(task, &charge);
-    code = payments_pay(task, &charge, &receipt);
-    if (code != MRN_CODE_OK) /* the compensations run: refund, then release */
+    struct shop_refund_request refund = {.order = order->id};
+    uint32_t payment = payments_pay_ask(task, &charge);
+    mrn_on_failure_of(task, payments_pay, payment, payments_refund, &refund, payment_id, reference);
+    code = payments_pay_answer(task, payment, &receipt);
+    if (code != MRN_CODE_OK) /* nothing was paid, so only the release runs */
         return code == MRN_CODE_FAILED_PRECONDITION ? mrn_fail(code, "card refused") : code;
 
     shop_order_get(order->id, order); /* read it again after the wait */

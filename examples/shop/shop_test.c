@@ -98,10 +98,25 @@ MRN_TEST(a_refused_card_gives_the_stock_back) {
     struct shop_order order;
     uint64_t task = check_out();
     mrn_refuse(payments_pay, MRN_CODE_FAILED_PRECONDITION, "card refused");
-    mrn_answer(payments_refund, &(struct shop_receipt){0});
     mrn_check_code(mrn_await(shop_checkout, task, &order), MRN_CODE_FAILED_PRECONDITION);
     mrn_check_equal(mrn_message(), "card refused");
-    mrn_check_equal(mrn_asked(payments_refund), 1);
+    mrn_check_equal(mrn_asked(payments_refund), 0);
+    check_stock(3);
+}
+
+MRN_TEST(a_payment_that_succeeds_after_a_cancellation_is_refunded) {
+    struct shop_refund_request refund;
+    struct shop_order order;
+    uint64_t task = check_out();
+    mrn_time_skip(11 * MRN_SECOND);
+    mrn_answer(payments_refund, &(struct shop_receipt){0});
+    mrn_cancel_call(task);
+    mrn_check(mrn_waits(task));
+
+    mrn_answer(payments_pay, &(struct shop_receipt){.reference = "r-1"});
+    mrn_check_code(mrn_await(shop_checkout, task, &order), MRN_CODE_CANCELED);
+    mrn_request(payments_refund, 0, &refund);
+    mrn_check_equal(refund.payment_id, "r-1");
     check_stock(3);
 }
 

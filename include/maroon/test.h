@@ -90,6 +90,9 @@
     ((void)sizeof(method##_begin(__VA_ARGS__)), \
      mrn_test_repair(MRN_TEST_PLACE, task, #method, __VA_ARGS__))
 
+/* Cancels a waiting call, as `maroonctl task cancel` does. */
+#define mrn_cancel_call(task) mrn_test_cancel(MRN_TEST_PLACE, task)
+
 /* ---- rows and versions: these need the module, so they fail with --native ---- */
 
 /* mrn_seed(shop_item, &item): stores a row, or replaces the one with its key, or the configuration. */
@@ -175,6 +178,7 @@ uint64_t mrn_test_begin(const char *place, const char *method, const void *reque
 enum mrn_code mrn_test_await(const char *place, const char *method, uint64_t task,
                              void *ret_response);
 int mrn_test_ended(uint64_t task);
+void mrn_test_cancel(const char *place, uint64_t task);
 void mrn_test_answer(const char *place, const char *method, enum mrn_code code, const char *message,
                      const void *response);
 uint32_t mrn_test_asked(const char *place, const char *method);

@@ -29,6 +29,7 @@ NAMES = ("ada", "alan", "barbara", "edsger", "frances", "grace", "john", "leslie
 WAITS, PAID, REFUSED = 1, 2, 3
 
 C_EDITS = {
+    "    uint32_t payment =": "    if (request->count == 3)\n        payments_refund_on_failure(task, &refund);\n    uint32_t payment =",
     "    if (shop_order_wait(task, order, 10 * MRN_SECOND))": """    for (int i = 0; request->count == 2 && i < 8; i++)
         mrn_sleep(task, MRN_SECOND / 20);
     if (shop_order_wait(task, order, request->count == 1 ? 3600 * MRN_SECOND : MRN_SECOND / 4))""",
@@ -51,10 +52,10 @@ enum mrn_code mail_send(struct mrn_task *task, const struct mail_letter *request
 
 def pay(request):
     """Refuses the payment of REFUSED teas, and never responds to its refund."""
+    if request.path.endswith("/Refund"):
+        threading.Event().wait()
     charge = request.json()
     refused = int(charge["cents"]) == REFUSED * ITEMS["assam-tea"]
-    if refused and request.path.endswith("/Refund"):
-        threading.Event().wait()
     time.sleep(0.2)
     reply = {"code": "failed_precondition", "message": "card refused"} if refused else {"reference": f"rcpt-{charge['order']}"}
     request.reply(400 if refused else 200, reply)

@@ -17,6 +17,7 @@
 #include "schema/plan.h"
 
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
+#define HEAL_MAX_US UINT64_C(3700000000)          /* exceeds the longest pause between retries */
 #define ENCODED_MAX_BYTES SCHEMA_VALUE_MAX_BYTES  /* also the default max-transaction-bytes */
 #define ERROR_BYTES 2048
 #define EPOCHS_PER_CPU_CHECK 16
@@ -331,13 +332,26 @@ static const char *add_paused_call(struct app_calls *calls) {
     return calls->error;
 }
 
+/* A call that a crashed read has paused resumes if a retry succeeds, so it gets some time for that. */
+static bool stays_paused(struct app_calls *calls, uint64_t id, uint64_t due_us,
+                         uint64_t *heal_by_us) {
+    if (!app_calls_paused(calls, id)) {
+        *heal_by_us = 0;
+        return false;
+    }
+    if (*heal_by_us == 0)
+        *heal_by_us = app_calls_now_us(calls) + HEAL_MAX_US;
+    return due_us > *heal_by_us || !app_outside_retries_read(calls->outside);
+}
+
 const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_outcome *ret_outcome) {
     uint64_t end_us = app_calls_now_us(calls) + AWAIT_MAX_US;
     const struct app_result *result;
+    uint64_t heal_by_us = 0;
     while (!(result = app_epochs_result(calls->epochs, id))) {
-        if (app_calls_paused(calls, id))
-            return calls->text;
         uint64_t due_us = runtime_due_us(app_epochs_runtime(calls->epochs));
+        if (stays_paused(calls, id, due_us, &heal_by_us))
+            return calls->text;
         if (due_us > end_us && (!waits_until(calls, id) || due_us > INT64_MAX))
             return add_paused_call(calls);
         if (due_us > end_us)

@@ -283,6 +283,11 @@ int mrn_test_ended(uint64_t task) {
     return app_calls_ended(all_calls, task);
 }
 
+void mrn_test_cancel(const char *place, uint64_t task) {
+    begin_call(place, "mrn_cancel_call");
+    finish_call(place, "mrn_cancel_call", app_calls_cancel(all_calls, task));
+}
+
 void mrn_test_answer(const char *place, const char *method, enum mrn_code code, const char *message,
                      const void *response) {
     uint32_t position;

@@ -23,6 +23,7 @@
 /* A copy of an app_outcome. */
 struct answer {
     enum mrn_code code;
+    bool is_fault;
     char *message;
     size_t response_bytes;
     uint8_t response[];
@@ -35,6 +36,7 @@ struct request {
     struct answer *answer; /* its own, until it is delivered */
     bool offered;          /* to the listener */
     bool answered;
+    bool faulted; /* its latest answer was a fault, so the node may retry it */
 };
 
 struct method {
@@ -98,6 +100,7 @@ static struct answer *copy_answer(const struct app_outcome *from) {
     struct answer *answer =
         ctl_must(calloc(1, sizeof *answer + response_bytes + message_bytes + 1));
     answer->code = from->code;
+    answer->is_fault = from->is_fault;
     answer->response_bytes = response_bytes;
     answer->message = memcpy(answer->response + response_bytes, from->message, message_bytes);
     if (response_bytes > 0)
@@ -105,11 +108,23 @@ static struct answer *copy_answer(const struct app_outcome *from) {
     return answer;
 }
 
+/* A gateway does not take these codes for a service's refusal, whereas an action's Failure always is one. */
+static struct answer *mock_answer(const struct schema_method *method,
+                                  const struct app_outcome *from) {
+    struct answer *answer = copy_answer(from);
+    const enum mrn_code code = from->code;
+    answer->is_fault |= method->reads && !method->action &&
+                        (code == MRN_CODE_UNKNOWN || code == MRN_CODE_INTERNAL ||
+                         code == MRN_CODE_UNAVAILABLE || code == MRN_CODE_DATA_LOSS ||
+                         code == MRN_CODE_DEADLINE_EXCEEDED || code == MRN_CODE_CANCELED);
+    return answer;
+}
+
 void app_outside_answer(struct app_outside *outside, uint32_t method,
                         const struct app_outcome *answer) {
     struct method *to = &outside->methods[method];
     free(to->answer);
-    to->answer = copy_answer(answer);
+    to->answer = mock_answer(&outside->schema->outside[method], answer);
     to->intercepted = false;
 }
 
@@ -138,9 +153,9 @@ struct app_bytes app_outside_request(const struct app_outside *outside, uint32_t
 bool app_outside_respond(struct app_outside *outside, uint32_t method, uint32_t number,
                          const struct app_outcome *answer) {
     struct request *request = &outside->methods[method].requests[number];
-    if (request->answered || request->answer)
+    if ((request->answered && !request->faulted) || request->answer)
         return false;
-    request->answer = copy_answer(answer);
+    request->answer = mock_answer(&outside->schema->outside[method], answer);
     return true;
 }
 
@@ -308,7 +323,8 @@ static int deliver(struct app_outside *outside, uint64_t ask, struct answer *ans
     Maroon__V1__AnswerResponse *response;
     said.ask = ask;
     said.gateway = GATEWAY;
-    said.outcome = MAROON__V1__OUTCOME__OUTCOME_ANSWERED;
+    said.outcome = answer->is_fault ? MAROON__V1__OUTCOME__OUTCOME_FAULT
+                                    : MAROON__V1__OUTCOME__OUTCOME_ANSWERED;
     said.code = answer->code;
     said.message = answer->message;
     if (answer->response_bytes > PARTS_PART_BYTES) {
@@ -351,8 +367,38 @@ static struct answer *check_route(struct app_outside *outside, const Maroon__V1_
     }
     snprintf(message, sizeof message, "cannot send %.100s/%.60s: %.300s", ask->service, ask->method,
              why);
-    return copy_answer(
-        &(struct app_outcome){.code = MRN_CODE_INVALID_ARGUMENT, .message = message});
+    return copy_answer(&(struct app_outcome){
+        .code = MRN_CODE_INVALID_ARGUMENT, .message = message, .is_fault = true});
+}
+
+/* The retry of a crashed read gets a new answer from the mock. */
+static int take_again(struct app_outside *outside, struct method *method, uint32_t number) {
+    struct request *request = &method->requests[number];
+    if (!request->faulted)
+        return give_back(outside, request->ask);
+
+    request->answered = request->offered = request->faulted = false;
+    if (method->first_open > number)
+        method->first_open = number;
+    return 0;
+}
+
+bool app_outside_retries_read(struct app_outside *outside) {
+    Maroon__V1__AskKey key = MAROON__V1__ASK_KEY__INIT;
+    for (uint32_t i = 0; i < outside->schema->outside_count; i++)
+        for (uint32_t number = 0; number < outside->methods[i].request_count; number++) {
+            const struct request *request = &outside->methods[i].requests[number];
+            key.id = request->ask;
+            Maroon__V1__Ask *ask = request->faulted
+                                       ? app_outside_read(outside->epochs, "Asked", &key.base,
+                                                          &maroon__v1__ask__descriptor)
+                                       : NULL;
+            if (ask) {
+                maroon__v1__ask__free_unpacked(ask, NULL);
+                return true;
+            }
+        }
+    return false;
 }
 
 /* Records a claimed request for the mocks, unless it was claimed before or cannot be sent. */
@@ -362,7 +408,7 @@ static int take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
         return give_back(outside, ask->id);
     for (uint32_t number = method->request_count; number-- > 0;)
         if (method->requests[number].ask == ask->id)
-            return give_back(outside, ask->id);
+            return take_again(outside, method, number);
     struct request request = {.ask = ask->id,
                               .bytes = copy_request(outside, ask),
                               .length_bytes = ask->request.len + ask->long_request_bytes};
@@ -457,6 +503,7 @@ static int serve_request(struct app_outside *outside, uint32_t method, uint32_t 
         return outside->listener(outside->user, method, number);
     }
     request->answered = true;
+    request->faulted = answer->is_fault;
     int error = deliver(outside, request->ask, answer);
     free(request->answer);
     request->answer = NULL;

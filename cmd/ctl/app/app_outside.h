@@ -24,6 +24,7 @@ struct app_outcome {
     struct app_bytes response; /* empty with any other code */
     uint32_t http_status;      /* a failure's own, or 0 */
     const char *http_body;     /* likewise, or ""; not for mocks */
+    bool is_fault;             /* only for mocks: the error is a crash, and not a refusal */
 };
 
 struct app_outside;
@@ -57,6 +58,9 @@ bool app_outside_respond(struct app_outside *outside, uint32_t method, uint32_t 
 #define APP_OUTSIDE_TEXT_BYTES 400
 bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
                            char ret_text[APP_OUTSIDE_TEXT_BYTES]);
+
+/* Whether the node is going to retry a read that has crashed. */
+bool app_outside_retries_read(struct app_outside *outside);
 
 /* Calls a read method of maroon.v1.Tasks. Returns the response, which the caller frees, or NULL. */
 void *app_outside_read(struct app_epochs *epochs, const char *name, const ProtobufCMessage *request,

@@ -173,6 +173,7 @@ static bool read_answer(struct sandbox *sandbox, const json_t *command, uint32_t
         return fail(sandbox, "`code` is %" PRIu64 ", but must be 0 to %d", code,
                     MRN_CODE_UNAUTHENTICATED);
     *ret_answer = (struct app_outcome){.code = (enum mrn_code)code, .message = ""};
+    ret_answer->is_fault = code != MRN_CODE_OK && json_is_true(json_object_get(command, "crashed"));
     if (code != MRN_CODE_OK)
         return read_text(sandbox, command, "message", &ret_answer->message);
     return read_message(sandbox, command, "response", sandbox->schema->outside[method].response,

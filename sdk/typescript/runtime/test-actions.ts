@@ -27,7 +27,7 @@ async function call({ layout }: Project, action: Action, request: unknown, conte
     if (result.outcome === "failed-final" || (result.outcome === "failed" && !inDoubt)) throw result.error;
     const retries = reads || (action.idempotency === "IDEMPOTENT" && result.outcome !== "unusable");
     if (retries && ++failures < ATTEMPTS) continue;
-    if (reads) throw new Failure(Code.Internal, String(result.error));
+    if (reads) throw Object.assign(new Failure(Code.Internal, String(result.error)), { crashed: true });
     throw new Error(`a cluster would ${retries ? "keep retrying" : "hold"} this call of ${action.name}: ${String(result.error)}`, {
       cause: result.error,
     });

@@ -201,7 +201,7 @@ class Session {
   }
 
   private encodeAnswer(method: Method, answer: unknown): Line {
-    if (answer instanceof Failure) return { code: answer.code, message: answer.message };
+    if (answer instanceof Failure) return { code: answer.code, message: answer.message, crashed: "crashed" in answer };
     return { response: encodeImage(this.layout, method.response, answer) };
   }
 

@@ -149,7 +149,7 @@ def languages(cluster):
     for order, stage in stages.items():
         ended = wait_ended(cluster, order)
         assert ended["result"]["receipt"] == f"Pay {order}" if stage == "STAGE_PAID" else ended["message"] == "card refused", ended
-        assert len(set(payments.keys("Pay", order))) == 1 and bool(payments.keys("Refund", order)) == (stage != "STAGE_PAID")
+        assert len(set(payments.keys("Pay", order))) == 1 and not payments.keys("Refund", order)
     assert {order["id"]: order["stage"] for order in orders(cluster, ann)} == stages
 
     for client in (*adders, buyer):

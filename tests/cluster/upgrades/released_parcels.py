@@ -143,8 +143,9 @@ def from_directories(cluster, rebuilt):
     check_history(reader)
     depot.check_stored()
     depot.finish_calls()
-    depot.deploy(rebuilt, 151)
+    assert "needs cluster level 10" in cluster.try_ctl("app", "deploy", rebuilt / "parcels.wasm", "--yes").stderr
     depot.upgrade()
+    depot.deploy(rebuilt, 151)
     depot.deploy(SAMPLE, 152)
     assert depot.result("Label", 33, "stamp")["text"] in depot.worker.tail(), "the released worker serves at the newest level"
     assert {put["row"]["code"]: put["row"] for put in puts(reader)} == depot.rows()

@@ -22,9 +22,9 @@ def checkout(cluster):
     assert paid["result"]["stage"] == "STAGE_PAID" and paid["result"]["receipt"] == f"Pay {good}", paid
     assert (refused["code"], refused["message"]) == ("failed_precondition", "card refused"), refused
     assert {order["id"]: order["stage"] for order in orders(cluster, customer)} == {good: "STAGE_PAID", bad: "STAGE_CANCELLED"}
-    for method, order in (("Pay", good), ("Pay", bad), ("Refund", bad)):
+    for method, order in (("Pay", good), ("Pay", bad)):
         assert len(set(payments.keys(method, order))) == 1, payments.requests
-    assert not payments.keys("Refund", good), payments.requests
+    assert not payments.keys("Refund", good) + payments.keys("Refund", bad), payments.requests
 
     left = STOCK - 1
     assert cluster.call(SHOP, "Buy", {"customer": customer, "sku": "tea", "count": left + 1}, status=400)["message"] == "not in stock"

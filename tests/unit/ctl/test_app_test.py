@@ -431,6 +431,42 @@ def examples(work):
     assert missing.returncode == 2 and "orderbook" in missing.stderr, missing
 
 
+def attached(work):
+    """In the shop that `examples` has written: mistakes in mrn_on_failure_of, ignored calls, and a read that crashes."""
+    folder = work / "shop"
+    source = (folder / "shop.c").read_text()
+    for right, wrong, error in (("payment_id, reference", "order, reference", "order and reference have different types"),
+                                ("payment_id, reference", "payment_id, referenc", "no member named"),
+                                ("task, payments_pay,", "task, shop_checkout,", "mrn_attachable_shop_checkout")):
+        (folder / "shop.c").write_text(source.replace(right, wrong))
+        assert error in app_test(folder, 1)[1], wrong
+
+    schema = folder / "shop.proto"
+    look = "rpc Look(Charge) returns (Receipt) { option idempotency_level = NO_SIDE_EFFECTS; }"
+    schema.write_text(schema.read_text().replace("rpc Pay(", f"{look} rpc Pay("))
+    (folder / "shop.c").write_text(source.replace(", payment_id, reference", "").replace("    uint32_t payment =", """
+    for (int i = 0; i < 1010; i++) {
+        mrn_ignore(task, i == 0 ? shop_cancel_ask(task, &key) : shop_stock_ask(task, &(struct shop_item){0}));
+        if (i % 100 == 99)
+            mrn_sleep(task, MRN_SECOND);
+    }
+    if ((code = payments_look(task, &charge, &receipt)) != MRN_CODE_OK)
+        return code;
+    uint32_t payment ="""))
+    with (folder / "shop_test.c").open("a") as tests:
+        tests.write("""MRN_TEST(heals) {
+    uint64_t task = check_out();
+    mrn_refuse(payments_look, MRN_CODE_INTERNAL, "crashed");
+    mrn_time_skip(30 * MRN_SECOND);
+    mrn_check(mrn_paused(task) != NULL);
+    mrn_answer(payments_look, &(struct shop_receipt){0});
+    mrn_answer(payments_pay, &(struct shop_receipt){0});
+    mrn_check_code(mrn_await(shop_checkout, task, &(struct shop_order){0}), MRN_CODE_OK);
+}""")
+    shown = app_test(folder, 0, "heal*")[0]
+    assert "never received" in shown, shown
+
+
 def names(work):
     """What `app new` takes as a name, and why not."""
     for name in ("Tally", "my-app", "1st", "", "a" * 33, "../up"):
@@ -458,6 +494,7 @@ def main():
         sources(work)
         not_there(work)
         examples(work)
+        attached(work)
 
 
 main()

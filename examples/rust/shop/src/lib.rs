@@ -50,11 +50,14 @@ impl Shop for App {
         order.stage = Stage::Paying;
         order.save();
         let charge = Charge { order: order.id, cents: order.cents };
-        payments::refund::on_failure(task, &charge);
-        let receipt = payments::pay(task, &charge).map_err(|error| match error.code() {
+        let payment = payments::pay::ask(task, &charge);
+        let refund = RefundRequest { order: order.id, ..Default::default() };
+        let payment_id = RefundRequest::FIELD_PAYMENT_ID.copy_of(Receipt::FIELD_REFERENCE);
+        payments::refund::on_failure_of(task, &payment, &refund, &[payment_id]);
+        let receipt = payment.answer(task).map_err(|error| match error.code() {
             Code::FailedPrecondition => Status::failed_precondition("card refused"),
             _ => error,
-        })?; // on an error: refund, then release
+        })?; // on an error, nothing was paid, so only the release runs
 
         order = Order::get_or_default(order.id); // read it again after the wait
         order.stage = Stage::Paid;

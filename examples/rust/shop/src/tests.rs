@@ -71,9 +71,25 @@ fn a_refused_card_returns_the_stock() -> Result<()> {
     let (mut app, request) = shop_with(3)?;
     let refusal = Status::failed_precondition("card refused");
     app.mock(payments::PAY, Err(refusal.clone()));
-    app.mock(payments::REFUND, Ok(Receipt::default()));
     assert_eq!(app.call(shop::CHECKOUT, &request), Err(refusal));
-    assert_eq!(app.requests(payments::REFUND).len(), 1);
+    assert_eq!(app.requests(payments::REFUND), []);
+    assert_stock(&mut app, request, 3);
+    Ok(())
+}
+
+#[test]
+fn a_payment_that_succeeds_after_a_cancellation_is_refunded() -> Result<()> {
+    let (mut app, request) = shop_with(3)?;
+    app.mock(payments::REFUND, Ok(Receipt::default()));
+    let checkout = app.begin(shop::CHECKOUT, &request);
+    app.skip(Duration::from_secs(11));
+    app.cancel(&checkout);
+    assert!(app.is_waiting(&checkout));
+
+    app.mock(payments::PAY, Ok(Receipt { reference: "r-1".into() }));
+    let refund = RefundRequest { order: checkout.id(), payment_id: "r-1".into() };
+    assert_eq!(app.finish(checkout).unwrap_err().code(), Code::Canceled);
+    assert_eq!(app.requests(payments::REFUND), [refund]);
     assert_stock(&mut app, request, 3);
     Ok(())
 }

@@ -27,10 +27,10 @@ export async function checkout(request: BuyRequest): Promise<Order> {
   if (await orders.changed(order, 10_000)) throw new Failure(Code.Aborted, "cancelled by the customer");
 
   orders.save({ ...order, stage: Stage.Paying });
-  const charge = { order: order.id, cents: order.cents };
-  payments.refund.onFailure(charge);
-  const { reference } = await payments.pay(charge).catch((error: Failure) => {
-    // The compensations run: refund, then release. Clients never see the provider's own message.
+  const payment = payments.pay({ order: order.id, cents: order.cents });
+  payments.refund.onFailureOf(payment, { order: order.id }, { paymentId: "reference" });
+  const { reference } = await payment.catch((error: Failure) => {
+    // Nothing was paid, so only the release runs. Clients never see the provider's own message.
     throw error.code === Code.FailedPrecondition ? new Failure(error.code, "card refused") : error;
   });
   return orders.save({ ...orders.get(order.id)!, stage: Stage.Paid, receipt: reference });

@@ -60,12 +60,24 @@ test("cancelling ends the checkout and returns the stock", async (t) => {
   await assert.rejects(shop.buy(tea(1)), { message: "not in stock" });
 });
 
-test("a refused card is refunded and returns the stock", async (t) => {
+test("a refused card returns the stock", async (t) => {
   const { shop, payments, tea, firstOrder } = await openShop(t);
   await payments.pay.mock(new Failure(Code.FailedPrecondition, "card refused"));
-  await payments.refund.mock({});
   await assert.rejects(shop.checkout(tea(100)), { code: Code.FailedPrecondition, message: /card refused/ });
-  assert.deepEqual(await payments.refund.requests(), await payments.pay.requests());
+  assert.deepEqual(await payments.refund.requests(), []);
   assert.equal((await firstOrder()).stage, Stage.Cancelled);
   await shop.buy(tea(100));
+});
+
+test("a payment that succeeds after a cancellation is refunded", async (t) => {
+  const { shop, payments, sandbox, tea } = await openShop(t);
+  await payments.refund.mock({});
+  const call = await shop.checkout.begin(tea(1));
+  await sandbox.skip(11_000);
+  await call.cancel();
+  assert.equal(await call.waits(), true);
+
+  await payments.pay.mock({ reference: "r-1" });
+  await assert.rejects(call.result(), { code: Code.Canceled });
+  assert.deepEqual(await payments.refund.requests(), [{ order: call.id, paymentId: "r-1" }]);
 });

@@ -22,6 +22,22 @@ impl Jobs for App {
         task.sleep(Duration::from_secs(1));
         match request.name.as_str() {
             "declined" => bank::pay(task, &request),
+            "crash" => bank::look(task, &request),
+            "attached" => {
+                let charge = bank::charge::ask(task, &request);
+                let name = Receipt::FIELD_PAID_JOB.then(Job::FIELD_NAME);
+                let fields = [Receipt::FIELD_PAYMENT_ID.copy_of(name)];
+                bank::reverse::on_failure_of(task, &charge, &Receipt::default(), &fields);
+                charge.answer(task)?;
+                Err(Status::aborted("as planned"))
+            }
+            "many" => {
+                for number in 0..1100 {
+                    let _ = bank::pay::ask(task, &Job { count: number, ..Default::default() });
+                    task.sleep(Duration::from_secs(1));
+                }
+                Ok(request)
+            }
             _ => Self::child(request),
         }
     }

@@ -16,7 +16,7 @@ const CASES: [action: string, steps: string[], outcome: number | RegExp | object
   ["idempotent", ["ok", "fail"], /would keep retrying/],
   ["idempotent", ["invalid", "ok"], /would hold .*Report.attempts: expected an integer/],
   ["read", ["invalid", "throw", "ok"], 3],
-  ["read", ["throw"], { code: Code.Internal, message: "Error: boom" }],
+  ["read", ["throw"], /is paused: .*Error: boom/],
 ];
 
 for (const [action, steps, outcome] of CASES) {

@@ -1,10 +1,10 @@
 import { bank, Code, Failure, type Job, jobs, notes, sleep, withTimeout } from "../gen";
+import { OUTCOMES } from "./outcomes";
 
 const ENDINGS: Record<string, () => unknown> = {
+  ...OUTCOMES,
   failure: () => child({ name: "fail", count: 0 }),
   declined: () => bank.pay({}),
-  unawaited: () => (void bank.pay({}), sleep(1000)),
-  unawaitedAtCheckpoint: () => (void bank.pay({}), sleep(1000).then(() => jobs.repeat.continueWith({}))),
   childFailure: () => jobs.child({ name: "fail" }),
   exception: () => child({ name: "bug", count: 0 }),
   rejection: () => (void Promise.reject(new RangeError("lost")), sleep(1000)),
@@ -31,6 +31,7 @@ export async function scatter(job: Job): Promise<Job> {
 
 export async function gather(job: Job): Promise<Job> {
   await sleep(1000);
+  if (job.name === "count") return { name: "", count: bank.pay.inherited().length + bank.count.inherited().length };
   const calls = [...bank.pay.inherited(), ...jobs.child.inherited(), ...bank.refund.inherited()];
   const results = await Promise.all(job.name === "timeout" ? calls.map((call) => withTimeout(call, 1000)) : calls);
   const again = await Promise.all(jobs.child.inherited());

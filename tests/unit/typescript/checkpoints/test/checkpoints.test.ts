@@ -12,8 +12,6 @@ async function open(t: TestContext, crash = true) {
 const ERRORS = {
   failure: Code.Aborted,
   declined: Code.FailedPrecondition,
-  unawaited: Code.Internal,
-  unawaitedAtCheckpoint: Code.FailedPrecondition,
   childFailure: Code.Aborted,
 };
 for (const [name, code] of Object.entries(ERRORS)) {
@@ -70,4 +68,73 @@ test("an inherited payment is awaited past its timeout, and its error compensate
 test("a call continues many times", async (t) => {
   const { jobs } = await open(t, false);
   assert.equal((await jobs.repeat({ count: 5000 })).name, "done");
+});
+
+async function openBank(t: TestContext, crash = false) {
+  const app = await open(t, crash);
+  await app.bank.pay.mock(({ name }) => (name === "bad" ? Promise.reject(new Failure(Code.FailedPrecondition, "declined")) : {}));
+  await app.bank.look.mock(new Failure(Code.Internal, "crashed"));
+  await app.bank.count.mock(7);
+  return app;
+}
+
+const UNRECEIVED: Record<string, [logged: number, inherited: number]> = {
+  unawaited: [1, 1],
+  chained: [1, 1],
+  inHelper: [1, 1],
+  inFinally: [1, 1],
+  lostRace: [1, 1],
+  lostAny: [1, 1],
+  rethrown: [1, 0],
+  silenced: [0, 0],
+  caughtLate: [0, 0],
+  awaitedLate: [0, 0],
+  wonRace: [0, 1],
+  pendingAll: [0, 3],
+  failedAll: [0, 1],
+  nestedAll: [0, 0],
+  unawaitedCrash: [1, 0],
+  caughtCrash: [0, 0],
+  settledCrash: [0, 0],
+};
+for (const [name, [logged, inherited]] of Object.entries(UNRECEIVED)) {
+  test(`an outcome is received, or else inherited and logged: ${name}`, async (t) => {
+    const { jobs, sandbox } = await openBank(t);
+    const warnings = async () => (await sandbox.log()).match(/never received/g)?.length ?? 0;
+    await jobs.run({ name });
+    assert.equal(await warnings(), logged);
+    assert.equal((await jobs.run({ name: `${name} checkpoint` })).count, inherited);
+    assert.equal(await warnings(), logged);
+  });
+}
+
+for (const name of ["crash", "lateCrash", "helperCrash", "allCrash", "anyCrash", "rethrownCrash"]) {
+  test(`a crashed read pauses its call until a retry succeeds: ${name}`, async (t) => {
+    const { jobs, bank, sandbox } = await openBank(t, true);
+    const call = await jobs.run.begin({ name });
+    await assert.rejects(call.result(), /is paused: .*crashed/);
+    await bank.look.mock({});
+    await call.result();
+    assert.deepEqual(await bank.refund.requests(), []);
+    await sandbox.log();
+  });
+}
+
+test("unawaited outcomes make room, and one step can receive all that are open", async (t) => {
+  const { jobs, bank } = await open(t, false);
+  await bank.pay.mock({});
+  await jobs.run({ name: "many" });
+  assert.equal((await jobs.run({ name: "wide checkpoint" })).count, 0);
+});
+
+test("attached compensations get the fields of the calls that have succeeded", async (t) => {
+  const { jobs, bank, sandbox } = await openBank(t, true);
+  await bank.charge.mock({ paidJob: { name: "p-1" } });
+  await bank.reverse.mock({});
+  await assert.rejects(jobs.run({ name: "attached" }), { code: Code.Aborted });
+  assert.deepEqual(await bank.reverse.requests(), [{ paidJob: { name: "", count: 3 }, paymentId: "p-1" }]);
+  assert.deepEqual(await bank.release.requests(), [{ name: "child", count: 2 }]);
+  await assert.rejects(jobs.run({ name: "attachedToHelper" }), /is paused: .*expected the promise of a call/);
+  await assert.rejects(jobs.run({ name: "mistyped" }), /is paused: .*Job has no field nam/);
+  await sandbox.log();
 });

@@ -120,9 +120,11 @@ test("a parent awaits many children", async (t) => {
 });
 
 test("a failed call may get its handler in a later step", async (t) => {
-  const { wait } = await open(t);
+  const { wait, sandbox } = await open(t);
   await assert.rejects(wait("failEarly", true), { code: Code.Unavailable, message: "job 1 failed" });
-  await assert.rejects(wait("failEarly", false), { code: Code.Internal, message: /^unhandled rejection: Failure: job \d failed/ });
+  await sandbox.log();
+  assert.equal(await wait("failEarly", false), false);
+  assert.equal((await sandbox.log()).match(/never received: Failure: job \d failed/g)?.length, 2);
 });
 
 test("Promise.all of repeated, settled and plain values", async (t) => {
