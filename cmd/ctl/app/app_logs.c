@@ -307,9 +307,16 @@ static void find_failure(void *user, const struct app_log_line *line) {
     *failed |= line->kind == APP_LOG_SCHEDULED || line->kind == APP_LOG_BACKGROUND;
 }
 
-static void print_first_warning(void *user, const struct app_log_line *line) {
+/* Whether the line reports an error that no code got, or a compensation that was dropped. */
+static bool reports_loss(const struct app_log_line *line) {
+    return line->kind == APP_LOG_EXTERNAL ||
+           strstr(line->text, "error was never received") != NULL ||
+           (line->kind == APP_LOG_COMPENSATION && strstr(line->text, "does not run") != NULL);
+}
+
+static void print_warning(void *user, const struct app_log_line *line) {
     bool *printed = user;
-    if (line->kind == APP_LOG_WORK && !*printed)
+    if (reports_loss(line) || (line->kind == APP_LOG_WORK && !*printed))
         print_test_line(NULL, line);
     *printed |= line->kind == APP_LOG_WORK;
 }
@@ -321,7 +328,7 @@ bool app_logs_end_test(enum app_logs_shown shown) {
     uint64_t newest = log != NULL ? app_log_newest(log) : 0;
     struct app_log_cursor cursor = {.sequence = seen};
     if (shown == APP_LOGS_WARNING && newest > seen)
-        (void)app_log_read(log, &(struct app_log_cursor){.sequence = seen}, print_first_warning,
+        (void)app_log_read(log, &(struct app_log_cursor){.sequence = seen}, print_warning,
                            &(bool){false});
     if (print && newest - seen > TEST_LINES_MAX) {
         cursor.sequence = newest - TEST_LINES_MAX;
@@ -343,7 +350,7 @@ static void take_line(void *user, const struct app_log_line *line) {
     find_failure(&taking->failed, line);
     if (taking->to != NULL)
         print_line(taking->to, line);
-    if (taking->warnings != NULL && line->kind == APP_LOG_WORK)
+    if (taking->warnings != NULL && (line->kind == APP_LOG_WORK || reports_loss(line)))
         print_line(taking->warnings, line);
 }
 

@@ -17,7 +17,7 @@ struct app_log *app_logs_of_tests(void);
 
 enum app_logs_shown {
     APP_LOGS_NONE,
-    APP_LOGS_WARNING, /* the first line about a call that neared its work limit */
+    APP_LOGS_WARNING, /* lost errors and compensations, and the first line about the work limit */
     APP_LOGS_ALL
 };
 
