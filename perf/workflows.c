@@ -77,6 +77,7 @@ void perf_workflows_poll(struct perf_workflows *w, uint64_t now_us) {
     Maroon__V1__ClaimRequest claim = MAROON__V1__CLAIM_REQUEST__INIT;
     claim.gateway = GATEWAY;
     claim.max = PERF_WORKFLOWS_MAX;
+    claim.line = 1;
     claim.n_services = 1;
     claim.services = &provider;
     claim.long_messages = claim.offers = true;

@@ -246,6 +246,13 @@ groups:
         annotations:
           summary: Actions wait for a worker
           runbook: docs/reference/alarms.md#applications-and-durable-calls
+      - alert: MaroonExternalCallsAtCeiling
+        expr: maroon_alarm{alarm="external_calls_at_ceiling"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: External calls wait at the ceiling of at-once
+          runbook: docs/reference/alarms.md#applications-and-durable-calls
       - alert: MaroonExternalCallsHeld
         expr: maroon_alarm{alarm="external_calls_held"} == 1
         labels: {severity: warning}

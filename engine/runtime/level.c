@@ -26,6 +26,8 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
         return MRN_ERR_NO_MEMORY;
     if (level == level_of(FEATURE_MANY_VERSIONS))
         runtime_versions_begin(runtime);
+    if (level == level_of(FEATURE_LINES))
+        tasks_queues_fit(runtime);
     if (level == level_of(FEATURE_STATE_GROWTH))
         return runtime_growth_begin(runtime);
     if (level == level_of(FEATURE_SYSTEM_TABLES))

@@ -313,7 +313,7 @@ static const char *external_problem(struct diagnosis *d, const struct maroon_tas
             continue;
         bool held = tasks_is_held(d->runtime, call);
         bool unclaimed =
-            !held && call->gateway == 0 && tasks_untaken(d->runtime, call->service, name);
+            !held && call->gateway == 0 && tasks_untaken(d->runtime, external_service(call), name);
         if (!held && !unclaimed && call->message[0] == '\0')
             continue;
         runtime_outside_name(d->runtime, call->text, call->names_bytes, name);

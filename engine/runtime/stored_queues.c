@@ -34,15 +34,17 @@ static uint32_t percent_of(uint64_t queued, uint32_t backlog) {
     return backlog != 0 ? (uint32_t)(queued * 100 / backlog) : 0;
 }
 
-static struct stored_queue describe(const struct maroon_queue *queue,
+static struct stored_queue describe(const struct runtime *runtime, const struct maroon_queue *queue,
                                     const struct maroon_queue_key *key) {
-    struct stored_queue described = {.queued = key->queued,
-                                     .running = key->running,
-                                     .percent = percent_of(key->queued, queue->backlog),
-                                     .concurrency = queue->concurrency,
-                                     .backlog = limit_of(queue->backlog),
-                                     .total_backlog = limit_of(queue->total_backlog),
-                                     .interval_us = queue->interval_us};
+    struct stored_queue described = {
+        .queued = key->queued,
+        .running = key->running,
+        .percent =
+            percent_of(tasks_queue_backlog_used(runtime, queue, key), tasks_queue_backlog(queue)),
+        .concurrency = queue->concurrency,
+        .backlog = limit_of(tasks_queue_backlog(queue)),
+        .total_backlog = limit_of(queue->total_backlog),
+        .interval_us = queue->interval_us};
     memcpy(described.method, queue->name, sizeof described.method - 1);
     memcpy(described.key, key->text, sizeof described.key - 1);
     return described;
@@ -59,7 +61,7 @@ bool stored_queue_at(const struct runtime *runtime, uint64_t position,
         tasks_queue_index(runtime, TASKS_TABLE_QUEUE_KEY, QUEUE_KEY_BY_QUEUED), end, true);
     if (found != NULL && found[0] == queue.method && found[1] > 0)
         (void)tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, found[2], &fullest);
-    *ret_queue = describe(&queue, &fullest);
+    *ret_queue = describe(runtime, &queue, &fullest);
     ret_queue->queued = queue.queued;
     ret_queue->running = queue.running;
     ret_queue->oldest_us = oldest_us(runtime, QUEUE_CALL_BY_METHOD, queue.method);
@@ -75,7 +77,7 @@ bool stored_queue_key_at(const struct runtime *runtime, uint64_t position,
     if (!row_at(runtime, TASKS_TABLE_QUEUE_KEY, position, &key))
         return false;
     (void)tasks_queue_row(runtime, TASKS_TABLE_QUEUE, key.method, &queue);
-    *ret_key = describe(&queue, &key);
+    *ret_key = describe(runtime, &queue, &key);
     ret_key->oldest_us = oldest_us(runtime, QUEUE_CALL_BY_KEY, key.id);
     return true;
 }

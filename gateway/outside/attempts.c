@@ -1,4 +1,4 @@
-/* One external call: fetches it from the nodes, and makes attempts as the outcome table directs. */
+/* One external call: fetches it from the nodes, and makes an attempt as the outcome table directs. */
 #include "gateway/outside/internal.h"
 
 #include <assert.h>
@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "proto/actions.h"
+#include "proto/levels.h"
 #include "proto/parts.h"
 #include "schema/schema.h"
 #include <maroon/code.h>
@@ -31,10 +32,18 @@ static void forget_token(struct outside_call *call) {
     call->token = NULL;
 }
 
+static void leave_pace(struct outside_call *call) {
+    if (call->is_paced)
+        pace_abandon(&call->queue->pace, &call->paced);
+    call->is_paced = false;
+}
+
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage) {
     call->queue->calls[call->stage]--;
     call->queue->calls[stage]++;
     call->stage = stage;
+    if (stage >= OUTSIDE_DECIDED)
+        leave_pace(call);
     if (stage >= OUTSIDE_DECIDED && call->queue->probe == call)
         call->queue->probe = NULL;
 }
@@ -45,8 +54,10 @@ void outside_call_abort(struct outside_call *call) {
     call->question = NULL;
     if (call->http)
         http_client_cancel(o->http, call->http);
+    if (call->worker_probe)
+        http_client_cancel(o->http, call->worker_probe);
     outside_request_end_span(call, MRN_CODE_UNKNOWN, 0);
-    call->http = NULL;
+    call->http = call->worker_probe = NULL;
     loop_timer_clear(o->loop, &call->timer);
     oauth_cancel(&call->token_waiter);
 }
@@ -55,6 +66,7 @@ void outside_call_end(struct outside_call *call) {
     struct outside_queue *queue = call->queue;
     outside_call_abort(call);
     forget_token(call);
+    leave_pace(call);
     outside_leases_remove(call);
     queue->calls[call->stage]--;
     if (queue->probe == call)
@@ -83,10 +95,6 @@ static void update_age(struct outside_call *call) {
     call->state.age_s =
         seconds_since(call, ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us);
     call->state.waited_s = seconds_since(call, ask->begun_us);
-}
-
-static uint64_t now_ms(const struct outside_call *call) {
-    return loop_now_ns(call->of->loop) / OUTSIDE_NS_PER_MS;
 }
 
 /* ---- after an attempt ---- */
@@ -144,58 +152,46 @@ static void mask(struct outside_call *call, char *text) {
     secrets_hide_credentials(text);
 }
 
-/* Whether the call spends its pause at this gateway, where it takes the place of another. */
-static bool keeps_claim(const struct outside_call *call, uint64_t pause_ms) {
-    if (!may_send(call))
-        return false;
-    return !call->ask->level ||
-           (pause_ms <= JUDGE_PAUSE_KEPT_MAX_MS && !call->queue->outage.probing &&
-            call->state.attempts < call->policy.attempts);
+/* Returns the call to the nodes without an attempt. */
+static void postpone(struct outside_call *call, enum judge_action action,
+                     const struct judge_verdict *v) {
+    outside_call_report(call, action, v, judge_pause_ms(v, call->state.attempts, &call->policy));
 }
 
-static void decide(struct outside_call *call, const struct judge_verdict *v) {
+static void decide(struct outside_call *call, struct judge_verdict *v) {
     memcpy(call->last_failure, v->message, sizeof call->last_failure);
-    call->may_be_done |=
-        !call->state.reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
     update_age(call);
-    enum judge_action action = judge_after(&call->state, &call->policy, v->class);
-    uint64_t pause_ms = judge_pause_ms(v, call->state.attempts, &call->policy);
-    if (action != JUDGE_SEND)
-        outside_call_report(call, action, v);
-    else if (keeps_claim(call, pause_ms))
-        loop_timer_set(call->of->loop, &call->timer, pause_ms, attempt, call);
-    else
-        outside_call_postpone(call, v);
-}
+    const struct judge_report report = judge_conclude(&call->state, &call->policy, v);
+    call->attempts -= !report.counts;
+    if (report.awaits_worker) {
+        snprintf(v->message, sizeof v->message, ACTIONS_NO_WORKER "%.400s", call->last_failure);
+        text_clean_string(v->message);
+    }
 
-/* The attempt does not count, and an operator's release stays valid. The call waits at the nodes, where
- * it takes nobody's place. Probing limits the attempts while workers are down; an outdated worker keeps
- * serving other calls, so this one backs off by itself. */
-static void wait_for_worker(struct outside_call *call, const struct judge_verdict *v) {
-    struct judge_verdict waiting = *v;
-    snprintf(waiting.message, sizeof waiting.message, ACTIONS_NO_WORKER "%.400s", v->message);
-    text_clean_string(waiting.message);
-    uint64_t pause_ms = v->outdated ? call->state.waited_s * 1000 / 4 : v->retry_after_ms;
-    waiting.retry_after_ms = pause_ms < ACTIONS_PAUSE_MAX_MS ? pause_ms : ACTIONS_PAUSE_MAX_MS;
-    call->attempts--;
-    call->state.attempts = 0; /* for the length of the pause; the nodes have the count */
-    outside_call_postpone(call, &waiting);
+    /* Below level 8, the nodes can neither count attempts nor pause between them. */
+    if (report.action == JUDGE_SEND && !call->ask->level && may_send(call))
+        loop_timer_set(call->of->loop, &call->timer, report.retry_after_ms, attempt, call);
+    else
+        outside_call_report(call, report.action, v, report.retry_after_ms);
 }
 
 static void conclude(struct outside_call *call, struct judge_verdict *v) {
     struct outside_queue *queue = call->queue;
-    judge_outage_add(&queue->outage, &call->policy, v->outdated ? JUDGE_TURNED_AWAY : v->class,
-                     now_ms(call));
+    const uint64_t now_ms = outside_now_ms(call->of);
+    if (call->is_paced) {
+        pace_end(&queue->pace, &call->paced, &call->policy, queue->waiting > 0, now_ms, v);
+        call->is_paced = false;
+        queue->outage = (struct judge_outage){0};
+    } else
+        judge_outage_add(&queue->outage, &call->policy, v->outdated ? JUDGE_TURNED_AWAY : v->class,
+                         now_ms);
     if (!queue->outage.probing)
         queue->probe = NULL;
+
     mask(call, v->message);
-    log_service(call, v);
-    update_age(call);
-    if (call->messages.action && v->class == JUDGE_NOT_STARTED &&
-        call->state.waited_s < call->policy.wait_for_s)
-        wait_for_worker(call, v);
-    else
-        decide(call, v);
+    if (!v->excused)
+        log_service(call, v);
+    decide(call, v);
 }
 
 /* A 401 did no work, and may only mean that the token was revoked. The attempt is repeated with a new
@@ -304,9 +300,9 @@ static void return_undeclared(struct outside_call *call) {
                     " do=\"activate a version that declares it: the gateway needs its types\"",
                     call->ask->service, call->ask->method, call->ask->task);
     if (call->ask->level)
-        outside_call_postpone(call, &v);
+        postpone(call, JUDGE_SEND, &v);
     else
-        outside_call_report(call, call->state.held ? JUDGE_KEEP_HELD : JUDGE_RETURN, &v);
+        postpone(call, call->state.held ? JUDGE_KEEP_HELD : JUDGE_RETURN, &v);
 }
 
 static void count_attempt(struct outside_call *call) {
@@ -316,7 +312,7 @@ static void count_attempt(struct outside_call *call) {
 
 /* Ends an attempt that sent nothing, and that a retry would not improve. */
 static void turn_away(struct outside_call *call, uint32_t code, const char *why) {
-    struct judge_verdict v = {.class = JUDGE_TURNED_AWAY, .code = code};
+    struct judge_verdict v = {.class = JUDGE_TURNED_AWAY, .code = code, .unsendable = true};
     snprintf(v.message, sizeof v.message, "cannot send %.100s/%.60s: %.300s", call->ask->service,
              call->ask->method, why);
     text_clean_string(v.message);
@@ -358,15 +354,47 @@ static void check_accepted(void *context) {
     conclude(call, &v);
 }
 
+static void on_probed(void *context, const struct http_answer *a) {
+    struct outside_call *call = context;
+    const struct judge_reply reply = {.error = a->error,
+                                      .status = a->status,
+                                      .type = http_answer_header(a, "Content-Type"),
+                                      .retry_after = http_answer_header(a, "Retry-After"),
+                                      .outcome = http_answer_header(a, "Maroon-Outcome"),
+                                      .body = a->body,
+                                      .body_bytes = a->body_bytes,
+                                      .text = a->text,
+                                      .now_s = time(NULL)};
+    struct judge_verdict v;
+    call->worker_probe = NULL;
+    call->worker_is_ready = judge_probe(&reply, &v);
+    if (call->worker_is_ready) {
+        attempt(call);
+        return;
+    }
+
+    count_attempt(call);
+    atomic_fetch_add(&call->of->counts.attempts, 1);
+    if (retry_with_new_token(call, a))
+        return;
+    log_request(call, a->status, v.class);
+    conclude(call, &v);
+}
+
 static void send_request(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request) {
     assert(may_send(call));
     assert(!call->http && call->stage == OUTSIDE_SENDING);           /* one attempt at a time */
     assert(judge_before(&call->state, &call->policy) == JUDGE_SEND); /* sending is safe */
-    if (outside_request_send(call, service, request, on_reply)) {
+    const bool probes = judge_needs_probe(&call->state) && !call->worker_is_ready;
+    if (probes ? outside_request_probe(call, service, request, on_probed)
+               : outside_request_send(call, service, request, on_reply)) {
         turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
         return;
     }
+    if (probes)
+        return;
+
     if (call->messages.action)
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_CONNECT_MS, check_accepted, call);
     count_attempt(call);
@@ -402,7 +430,7 @@ static void log_protocol(const struct outside_call *call, struct services_entry 
 static void leave(struct outside_call *call, const char *why) {
     struct judge_verdict v = {.code = MRN_CODE_UNAVAILABLE, .retry_after_ms = MISMATCH_PAUSE_MS};
     snprintf(v.message, sizeof v.message, "%s", why);
-    outside_call_postpone(call, &v);
+    postpone(call, JUDGE_SEND, &v);
 }
 
 /* The error that a request in the wrong protocol gets could pass for a refusal of work that another
@@ -449,6 +477,7 @@ static void apply_action_settings(struct outside_call *call, const struct servic
     call->format = (struct messages_format){.proto = true};
     call->policy = services_policy_of_action(service, call->ask->method);
     call->sent_key = action->idempotent;
+    call->state.action = true;
     call->state.reads = action->reads;
     call->state.keyless = !action->idempotent;
     call->queue->has_unrepeatable_actions |= !action->idempotent && !action->reads;
@@ -473,12 +502,23 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->state.keyless = !call->sent_key && verb != HTTP_RULE_PUT && verb != HTTP_RULE_DELETE;
 }
 
-/* The probe is claimed ahead of its time, because the nodes raise an alarm about a service whose calls
- * no gateway has. */
+/* Below level 10, the probe of an outage is claimed ahead of its time, because the nodes raise an alarm
+ * about a service whose calls no gateway has. */
 static uint64_t probe_delay_ms(const struct outside_call *call) {
-    uint64_t due_ms = call->queue->outage.probe_ms;
-    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms(call);
-    return waits ? due_ms - now_ms(call) : 0;
+    uint64_t due_ms = call->queue->outage.probe_ms, now_ms = outside_now_ms(call->of);
+    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms;
+    return waits ? due_ms - now_ms : 0;
+}
+
+/* Returns false if the service has no room for the call's method. */
+static bool join_pace(struct outside_call *call) {
+    const char *method = call->ask->method;
+    if (call->is_paced || !level_has(call->ask->level, FEATURE_LINES))
+        return true;
+    call->is_paced =
+        pace_begin(&call->queue->pace, wire_name_id(method, strlen(method)),
+                   judge_is_unrepeatable(&call->state), outside_now_ms(call->of), &call->paced);
+    return call->is_paced;
 }
 
 static void attempt(void *context) {
@@ -496,7 +536,9 @@ static void attempt(void *context) {
     update_age(call);
     enum judge_action action = judge_before(&call->state, &call->policy);
     if (action != JUDGE_SEND)
-        outside_call_report(call, action, NULL);
+        outside_call_report(call, action, NULL, 0);
+    else if (!join_pace(call))
+        outside_call_give_back(call);
     else if (probe_delay_ms(call))
         loop_timer_set(call->of->loop, &call->timer, probe_delay_ms(call), attempt, call);
     else if (call->messages.action)
@@ -630,7 +672,7 @@ static void fail_unfetched(struct outside_call *call) {
     mrn_log_warning("outside_request_too_large", "why=%s", mrn_log_quote(v.message));
     call->ask = maroon__v1__ask__unpack(NULL, 0, NULL);
     if (call->ask)
-        outside_call_report(call, JUDGE_FAIL_IF_UNSENT, &v);
+        outside_call_report(call, JUDGE_FAIL_IF_UNSENT, &v, 0);
     else
         outside_call_end(call);
 }
@@ -677,8 +719,7 @@ static void fetch_ask(void *context) {
 }
 
 void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
-                        const struct mrn_gateway_answer *ask) {
-    bool has_room = outside_queue_room(queue) > 0; /* it may have shrunk since it was offered */
+                        bool has_room, const struct mrn_gateway_answer *ask) {
     struct outside_call *call = calloc(1, sizeof *call);
     if (!call) /* its lease expires, and another gateway claims it */
         return;

@@ -21,8 +21,9 @@
 #define LOOK_FAILED_MS 500
 #define BUSY_NS UINT64_C(2000000000)
 #define RECOUNT_NS UINT64_C(1000000000)
-#define CHECK_NS UINT64_C(50000000)   /* the same while an offer stands */
-#define FLOWING_NS UINT64_C(20000000) /* since its last lease, an offer may be stuck */
+#define CHECK_NS UINT64_C(50000000)    /* the same while an offer stands */
+#define STARVED_NS UINT64_C(100000000) /* or while a starved line could exceed the limit */
+#define FLOWING_NS UINT64_C(20000000)  /* since its last lease, an offer may be stuck */
 #define PAUSE_LEAST_MS 10
 #define PAUSE_MOST_MS 1000
 #define LEASE_LEAST_US 1000000
@@ -56,7 +57,9 @@ uint32_t outside_queue_calls(const struct outside_queue *queue) {
 }
 
 uint32_t outside_queue_limit(const struct outside_queue *queue) {
-    return queue->outage.probing ? 1 : queue->limit;
+    const uint32_t outages = pace_outages(&queue->pace, outside_now_ms(queue->of));
+    const bool is_down = queue->outage.probing || (outages && outages == queue->pace.method_count);
+    return is_down ? 1 : queue->pace.limit;
 }
 
 uint64_t outside_queue_backlog_s(const struct outside_queue *queue) {
@@ -77,7 +80,7 @@ static bool may_call(const struct outside_queue *queue) {
 /* A probe does not wait for earlier requests. */
 uint32_t outside_queue_room(const struct outside_queue *queue) {
     uint32_t calls = outside_queue_calls(queue);
-    uint32_t room = queue->limit > calls ? queue->limit - calls : 0;
+    uint32_t room = queue->pace.limit > calls ? queue->pace.limit - calls : 0;
     return queue->outage.probing ? room && !queue->probe : room;
 }
 
@@ -88,6 +91,19 @@ uint32_t outside_queue_claimable(const struct outside_queue *queue) {
     if (queue->calls[OUTSIDE_FETCHING] > OUTSIDE_BATCH_CALLS || outside_leases_overdue(queue->of))
         return 0;
     return room < OUTSIDE_BATCH_CALLS ? room : OUTSIDE_BATCH_CALLS;
+}
+
+/* Whether the service has no room, except for starved lines. */
+static bool may_exceed(const struct outside_queue *queue) {
+    const uint32_t calls = outside_queue_calls(queue);
+    return queue->of->nodes_have_lines && calls >= queue->pace.limit &&
+           calls < queue->pace.ceiling && queue->calls[OUTSIDE_FETCHING] <= OUTSIDE_BATCH_CALLS &&
+           !outside_leases_overdue(queue->of);
+}
+
+static void make_plan(const struct outside_queue *queue, struct pace_plan *ret_plan) {
+    pace_plan(&queue->pace, outside_queue_calls(queue), queue->calls[OUTSIDE_FETCHING],
+              outside_now_ms(queue->of), ret_plan);
 }
 
 static bool is_active(const struct outside_queue *queue) {
@@ -150,8 +166,8 @@ static void log_untaken(struct outside *o, const char *service) {
 }
 
 /* Returns false if the read failed. */
-static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a,
-                         uint64_t *ret_count) {
+static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a, uint64_t *ret_count,
+                         uint64_t *ret_claimable) {
     Maroon__V1__WaitingResponse *response =
         a->error || a->code ? NULL
                             : maroon__v1__waiting_response__unpack(NULL, a->length_bytes, a->bytes);
@@ -159,7 +175,9 @@ static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a,
         look_in(o, has_external_services() ? LOOK_FAILED_MS : LOOK_RARELY_MS);
         return false;
     }
+    o->nodes_have_lines = level_has(response->level, FEATURE_LINES);
     *ret_count = response->count;
+    *ret_claimable = o->nodes_have_lines ? response->claimable : response->count;
     o->nodes_track_doubt = response->level != 0;
     o->nodes_take_offers = level_has(response->level, FEATURE_OFFERS);
     o->idempotency_span_s = response->idempotency_span_s;
@@ -175,17 +193,20 @@ static void on_counted(void *context, const struct mrn_gateway_answer *a) {
     struct outside_queue *queue = context;
     struct outside *o = queue->of;
     uint64_t now_ns = loop_now_ns(o->loop);
+    uint64_t count, claimable;
     queue->asking = false;
-    if (!read_waiting(o, a, &queue->waiting))
+    if (!read_waiting(o, a, &count, &claimable))
         return;
     queue->counted_ns = now_ns;
-    if (queue->waiting <= outside_queue_room(queue))
+    queue->waiting = queue->asked_starved ? count : claimable;
+    queue->starving = queue->asked_starved && claimable;
+    if (count == claimable && count <= outside_queue_room(queue))
         queue->backlog_ns = 0;
     else if (!queue->backlog_ns)
         queue->backlog_ns = now_ns;
-    if (queue->waiting)
+    if (count)
         queue->active_ns = now_ns;
-    else
+    if (!claimable)
         queue->pause_ms = 0;
     if (queue->waiting || o->active_ns > queue->asked_ns)
         poll_queue(queue);
@@ -194,6 +215,15 @@ static void on_counted(void *context, const struct mrn_gateway_answer *a) {
 static void count_waiting(struct outside_queue *queue) {
     struct outside *o = queue->of;
     Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
+    uint32_t skipped[PACE_METHODS_MAX];
+    struct pace_plan plan;
+    make_plan(queue, &plan);
+    for (uint32_t i = 0; i < plan.limit_count; i++)
+        if (plan.limits[i].max == 0)
+            skipped[request.n_skipped++] = plan.limits[i].method;
+    request.skipped = skipped;
+    request.starved = queue->asked_starved = may_exceed(queue);
+
     request.services = &queue->id;
     request.n_services = 1;
     queue->asked_ns = loop_now_ns(o->loop);
@@ -215,7 +245,19 @@ static void take_calls(struct outside_queue *queue, const Maroon__V1__ClaimRespo
         if (call) /* its earlier lease was lost */
             call->claimed_ns = 0;
         else
-            outside_call_begin(queue, response->asks[i]->id, queue->asked_ns, NULL);
+            outside_call_begin(queue, response->asks[i]->id, queue->asked_ns,
+                               queue->asked_starved || outside_queue_room(queue) > 0, NULL);
+    }
+}
+
+static void take_lines(struct outside_queue *queue, const Maroon__V1__ClaimResponse *response) {
+    queue->pace.line = response->line;
+    for (size_t i = 0; i < response->n_limits; i++) {
+        const Maroon__V1__MethodLimit *limit = response->limits[i];
+        pace_claimed(&queue->pace,
+                     &(struct pace_limit){
+                         .method = limit->method, .line = limit->line, .taken = limit->taken},
+                     outside_now_ms(queue->of));
     }
 }
 
@@ -236,32 +278,67 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
         a->error || a->code ? NULL
                             : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
     size_t count = response ? response->n_asks : 0;
-    queue->waiting =
-        count == queue->asked_for && queue->waiting > count ? queue->waiting - count : 0;
-    if (count) {
+    if (response)
+        take_lines(queue, response);
+    if (queue->asked_starved) /* more lines may be starving */
+        queue->counted_ns = count ? 0 : queue->counted_ns;
+    else
+        queue->waiting =
+            count == queue->asked_for && queue->waiting > count ? queue->waiting - count : 0;
+    if (count || (response && response->moved)) {
         take_calls(queue, response);
         queue->pause_ms = 0;
         outside_claims_wake(o);
     } else
         back_off(queue);
     queue->offer.claiming = false;
-    queue->offer.stands_ns = response ? 1000 * response->offer_us : 0;
+    if (!queue->asked_starved)
+        queue->offer.stands_ns = response ? 1000 * response->offer_us : 0;
     if (response)
         maroon__v1__claim_response__free_unpacked(response, NULL);
 }
 
-static void claim(struct outside_queue *queue) {
+struct method_limits {
+    Maroon__V1__MethodLimit list[PACE_METHODS_MAX], *pointers[PACE_METHODS_MAX];
+};
+
+/* The request then points into `limits`. */
+static void add_plan(const struct pace_plan *plan, struct method_limits *limits,
+                     Maroon__V1__ClaimRequest *request) {
+    request->line = plan->line;
+    request->unrepeatable_max = plan->unrepeatable_max;
+    request->limits = limits->pointers;
+    request->n_limits = plan->limit_count;
+    for (uint32_t i = 0; i < plan->limit_count; i++) {
+        Maroon__V1__MethodLimit *limit = limits->pointers[i] = &limits->list[i];
+        maroon__v1__method_limit__init(limit);
+        limit->method = plan->limits[i].method;
+        limit->max = plan->limits[i].max;
+        limit->line = plan->limits[i].line;
+        limit->unrepeatable = plan->limits[i].unrepeatable;
+    }
+}
+
+static void claim(struct outside_queue *queue, bool starved) {
     struct outside *o = queue->of;
     struct outside_offer *offer = &queue->offer;
     Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
+    struct method_limits limits;
+    struct pace_plan plan;
+    make_plan(queue, &plan);
+    if (o->nodes_have_lines)
+        add_plan(&plan, &limits, &request);
+    request.starved = queue->asked_starved = starved;
+    queue->starving = false;
+
     request.gateway = o->number;
-    request.offers = outside_offer_wanted(queue) || outside_offer_needs_claim(queue);
+    request.offers = !starved && (outside_offer_wanted(queue) || outside_offer_needs_claim(queue));
     if (request.offers) {
         offer->made = outside_offer_wanted(queue);
         request.next_lease = offer->claimed_lease = offer->known_end = offer->next_lease;
         request.max = outside_offer_update(queue) - offer->next_lease;
     } else
-        request.max = outside_queue_claimable(queue);
+        request.max = starved ? plan.max : outside_queue_claimable(queue);
     queue->asked_for = request.max;
     request.long_messages = o->nodes_track_doubt;
     request.actions = o->nodes_take_offers; /* both need level 9 */
@@ -287,18 +364,22 @@ static void poll_queue(struct outside_queue *queue) {
         return;
     uint32_t count = outside_queue_claimable(queue);
     bool stands = outside_offer_stands(queue);
-    if (now_ns - queue->counted_ns >= (stands ? CHECK_NS : RECOUNT_NS) ||
+    if (now_ns - queue->counted_ns >= (stands              ? CHECK_NS
+                                       : may_exceed(queue) ? STARVED_NS
+                                                           : RECOUNT_NS) ||
         (count && !queue->waiting && !stands))
         count_waiting(queue);
     else if (count && queue->waiting && (!stands || now_ns - queue->offer.leased_ns >= FLOWING_NS))
-        claim(queue);
+        claim(queue, false);
+    else if (queue->starving && may_exceed(queue))
+        claim(queue, true);
 }
 
 static void on_scanned(void *context, const struct mrn_gateway_answer *a) {
     struct outside *o = context;
-    uint64_t count;
+    uint64_t count, claimable;
     o->scanning = false;
-    if (!read_waiting(o, a, &count))
+    if (!read_waiting(o, a, &count, &claimable))
         return;
     for (struct outside_queue *q = SLIST_FIRST(&o->queues); count && q; q = SLIST_NEXT(q, link))
         if (!is_active(q) && may_ask(q))
@@ -316,7 +397,7 @@ static void look(void *context) {
     look_in(o, look_pause_ms(o));
     for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
         if (!q->asking && outside_offer_needs_claim(q))
-            claim(q);
+            claim(q, false);
     if (o->draining)
         return;
     request.services = idle;

@@ -1,5 +1,5 @@
 /* Shared by outside.c (the thread and the file), claims.c (which calls to take), offers.c (getting
- * them without a Claim), leases.c (keeping them), attempts.c (one call, from its claim to its last
+ * them without a Claim), leases.c (keeping them), attempts.c (one call, from its claim to the end of its
  * attempt), requests.c (the HTTP request of an attempt), reports.c (what the nodes are told) and
  * destinations.c (calls to partitions).
  *
@@ -20,6 +20,7 @@
 #include "gateway/outside/nodes.h"
 #include "gateway/outside/oauth.h"
 #include "gateway/outside/outside.h"
+#include "gateway/outside/pace.h"
 #include "gateway/outside/services.h"
 #include "proto/destinations.h"
 #include "proto/tasks.pb-c.h"
@@ -70,6 +71,8 @@ struct outside_queue {
     char service[SERVICES_NAME_BYTES], name[DESTINATION_NAME_BYTES];
     uint32_t destination, id; /* proto/destinations.h */
     uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
+    bool adapts;    /* `pace` may go beyond that */
+    struct pace pace;
     bool needs_level, keyless;
     bool has_unrepeatable_actions; /* it has had a call of one */
     uint32_t calls[OUTSIDE_STAGE_COUNT];
@@ -79,6 +82,8 @@ struct outside_queue {
     uint64_t asked_ns;              /* when the last one was sent */
     uint32_t asked_for;             /* by the last Claim */
     uint64_t waiting;               /* calls that Waiting reported, less those claimed since */
+    bool asked_starved;             /* the last Waiting or Claim was for starved lines */
+    bool starving;                  /* that Waiting has found some */
     uint64_t counted_ns, active_ns; /* when Waiting last responded, and last reported any */
     uint32_t pause_ms;              /* after the next Claim that returns nothing */
     uint64_t paused_until_ns;
@@ -87,6 +92,7 @@ struct outside_queue {
     bool away;               /* its last attempt failed, and the log says so */
     uint64_t quiet_until_ns; /* until then, the log omits failed requests */
 
+    /* Below level 10, a Claim cannot leave a method out, so an outage slows the whole service. */
     struct judge_outage outage;
     struct outside_call *probe; /* NULL unless `outage.probing` */
 };
@@ -106,7 +112,11 @@ struct outside_call {
     uint64_t lookup_ns;              /* when the first lookup of `messages` failed; 0: none has */
     struct nodes_question *question; /* in flight */
     struct http_call *http;          /* in flight */
-    struct otlp_span *span;          /* of that attempt; NULL: it is not traced here */
+    struct http_call *worker_probe;  /* in flight; it runs nothing */
+    bool worker_is_ready;
+    bool is_paced; /* `paced` has begun, and not ended */
+    struct pace_attempt paced;
+    struct otlp_span *span; /* of that attempt; NULL: it is not traced here */
     struct loop_timer timer;
     struct policy
         policy; /* of the last attempt, like the fields below it: the file may change meanwhile */
@@ -119,7 +129,6 @@ struct outside_call {
     struct judge_call state;
     char last_failure[JUDGE_MESSAGE_BYTES]; /* under this claim or an earlier one */
     uint32_t attempts;                      /* under this claim */
-    bool may_be_done;                       /* by an attempt under this claim */
     struct outside_report report;
     uint8_t *response;
     size_t response_bytes;
@@ -160,7 +169,7 @@ struct outside {
     uint32_t report_count;              /* in flight */
 
     bool nodes_track_doubt; /* the cluster's level reports every call that is in doubt */
-    bool nodes_take_offers;
+    bool nodes_take_offers, nodes_have_lines;
     uint32_t idempotency_span_s;       /* the cluster's, from level 9 on */
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
@@ -175,12 +184,16 @@ static inline void outside_run_within(struct outside *o, struct loop_timer *time
         loop_timer_set(o->loop, timer, ms, handler, o);
 }
 
+static inline uint64_t outside_now_ms(const struct outside *o) {
+    return loop_now_ns(o->loop) / OUTSIDE_NS_PER_MS;
+}
+
 /* ---- attempts.c ---- */
 
-/* Starts work on a call whose lease began at `claimed_ns` or later, or returns it if the service has no
- * room. `ask` is the response of Asked, or NULL if that is still to be read. */
+/* Starts work on a call whose lease began at `claimed_ns` or later, or returns it unless the service
+ * `has_room`. `ask` is the response of Asked, or NULL if that is still to be read. */
 void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
-                        const struct mrn_gateway_answer *ask);
+                        bool has_room, const struct mrn_gateway_answer *ask);
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage);
 /* Cancels whatever the call is waiting for. */
 void outside_call_abort(struct outside_call *call);
@@ -207,6 +220,10 @@ int outside_request_make(const struct outside_call *call, const struct services_
 int outside_request_send(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request,
                          void (*done)(void *context, const struct http_answer *answer));
+/* Sends the probe for an action's request, and sets `call->worker_probe`. Errors as above. */
+int outside_request_probe(struct outside_call *call, const struct services_entry *service,
+                          const struct outside_request *request,
+                          void (*done)(void *context, const struct http_answer *answer));
 /* Exports the span of the attempt that outside_request_send has started, if there is one. */
 void outside_request_end_span(struct outside_call *call, uint32_t code, long status);
 void outside_request_free(struct outside_request *request);
@@ -215,14 +232,13 @@ void outside_request_free(struct outside_request *request);
 
 /* Returns the hold that the message of a claimed call records. */
 enum judge_hold outside_hold_of(const Maroon__V1__Ask *ask);
-/* Reports an action other than JUDGE_SEND until the nodes have it, and then ends the call. `verdict`
- * is that of the last attempt, or NULL if the action comes from judge_before. */
+/* Reports an action until the nodes have it, and then ends the call. `verdict` is that of the last
+ * attempt, or NULL if the action comes from judge_before. SEND and RETURN leave the call with the nodes
+ * for `retry_after_ms`, which they ignore below level 8. */
 void outside_call_report(struct outside_call *call, enum judge_action action,
-                         const struct judge_verdict *verdict);
-/* Returns the call to the nodes for the length of a pause, which they ignore below level 8. */
-void outside_call_postpone(struct outside_call *call, const struct judge_verdict *verdict);
+                         const struct judge_verdict *verdict, uint64_t retry_after_ms);
 /* Aborts an undecided call and returns it to the nodes, so that no gateway waits for its lease. Like
- * the two functions above, it ends the call only later. */
+ * the function above, it ends the call only later. */
 void outside_call_give_back(struct outside_call *call);
 
 /* ---- claims.c ---- */

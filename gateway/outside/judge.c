@@ -6,13 +6,17 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/mutant.h"
 #include "common/text.h"
+#include "proto/actions.h"
+#include "proto/levels.h"
 #include "transcode/json_tokens.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
 #define RETRY_AFTER_MAX_S 3600
 #define OUTAGE_ATTEMPTS 5
+#define RETURN_PAUSE_MIN_MS 1000
 
 static void classify(struct judge_verdict *v, enum judge_class class, uint32_t code) {
     v->class = class;
@@ -375,6 +379,27 @@ void judge_reply(const struct judge_reply *r, const struct policy *policy,
         judge_error(r, policy, v);
     v->retry_after_ms = retry_after_ms(r);
     text_clean_string(v->message);
+
+    const bool unknown = v->class == JUDGE_UNKNOWN;
+    v->throttled =
+        (unknown || v->class == JUDGE_NOT_STARTED) && (r->status == 429 || r->status == 503);
+    v->timed_out = r->error == MRN_ERR_TIMEOUT;
+    /* A proxy reports its own broken connection as 502 or 503. */
+    v->crashed = r->action && unknown && !r->outcome &&
+                 (r->error == MRN_ERR_UNKNOWN_OUTCOME || r->status == 502 || r->status == 503);
+}
+
+bool judge_probe(const struct judge_reply *r, struct judge_verdict *v) {
+    memset(v, 0, sizeof *v);
+    if (r->outcome && !header_is(r->outcome, "not-started"))
+        return true;
+
+    if (!judge_incomplete(r, v))
+        (void)read_connect_error(r, v);
+    classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+    v->retry_after_ms = retry_after_ms(r);
+    text_clean_string(v->message);
+    return false;
 }
 
 /* ---- the call ---- */
@@ -427,7 +452,63 @@ uint64_t judge_pause_ms(const struct judge_verdict *v, uint32_t attempts,
     return v->retry_after_ms > pause_ms ? v->retry_after_ms : pause_ms;
 }
 
-/* ---- the service ---- */
+bool judge_needs_probe(const struct judge_call *call) {
+    return call->action && judge_is_unrepeatable(call) && !MUTANT(saga_probe_skipped);
+}
+
+/* ---- the report ---- */
+
+/* The attempt does not count, and an operator's release stays valid. An outage limits the attempts while
+ * workers are down; an outdated worker keeps serving other calls, so this one backs off by itself. */
+static struct judge_report await_worker(struct judge_call *call, const struct policy *policy,
+                                        const struct judge_verdict *v) {
+    const uint64_t pause_ms = v->outdated ? call->waited_s * 1000 / 4 : v->retry_after_ms;
+    const struct judge_verdict capped = {
+        .retry_after_ms = pause_ms < ACTIONS_PAUSE_MAX_MS ? pause_ms : ACTIONS_PAUSE_MAX_MS};
+    call->attempts--;
+    return (struct judge_report){.action = JUDGE_SEND,
+                                 .awaits_worker = true,
+                                 .retry_after_ms = judge_pause_ms(&capped, 0, policy)};
+}
+
+struct judge_report judge_conclude(struct judge_call *call, const struct policy *policy,
+                                   const struct judge_verdict *v) {
+    if (call->action && v->class == JUDGE_NOT_STARTED && call->waited_s < policy->wait_for_s)
+        return await_worker(call, policy, v);
+
+    call->attempts -= v->excused;
+    call->may_be_done |= !call->reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
+    struct judge_report report = {.action = judge_after(call, policy, v->class),
+                                  .counts = !v->excused};
+    if (report.action == JUDGE_SEND || report.action == JUDGE_RETURN)
+        report.retry_after_ms = judge_pause_ms(v, call->attempts, policy);
+    if (report.action == JUDGE_RETURN && report.retry_after_ms < RETURN_PAUSE_MIN_MS)
+        report.retry_after_ms = RETURN_PAUSE_MIN_MS;
+    return report;
+}
+
+enum judge_outcome judge_outcome_of(const struct judge_call *call, enum judge_action action,
+                                    const struct judge_verdict *v, uint32_t level) {
+    const bool fault = v && level_has(level, FEATURE_DECISIONS) &&
+                       (v->unsendable || v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
+    const enum judge_outcome doubt = v && v->crashed && level_has(level, FEATURE_SETTLED_WRITES)
+                                         ? JUDGE_OUTCOME_CRASHED
+                                         : JUDGE_OUTCOME_UNKNOWN;
+    switch (action) {
+    case JUDGE_SEND: return call->may_be_done ? doubt : JUDGE_OUTCOME_LEFT;
+    case JUDGE_RETURN: return doubt;
+    case JUDGE_DELIVER: return fault ? JUDGE_OUTCOME_FAULT : JUDGE_OUTCOME_ANSWERED;
+    case JUDGE_DELIVER_EMPTY: return JUDGE_OUTCOME_ANSWERED;
+    case JUDGE_FAIL_IF_UNSENT: return fault ? JUDGE_OUTCOME_FAULT : JUDGE_OUTCOME_NOT_DONE;
+    case JUDGE_HOLD_UNUSABLE:
+    case JUDGE_HOLD_EXPIRED:
+    case JUDGE_HOLD_KEYLESS:
+    case JUDGE_KEEP_HELD: break;
+    }
+    return JUDGE_OUTCOME_UNKNOWN;
+}
+
+/* ---- outages ---- */
 
 /* The pause between probes equals the length of the outage so far, so it doubles. */
 void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
@@ -441,7 +522,7 @@ void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
     uint64_t length_ms = now_ms - outage->since_ms;
     uint64_t pause_ms = length_ms > policy->pause_ms ? length_ms : policy->pause_ms;
     pause_ms = pause_ms < policy->pause_max_ms ? pause_ms : policy->pause_max_ms;
-    pause_ms = pause_ms < JUDGE_PAUSE_KEPT_MAX_MS ? pause_ms : JUDGE_PAUSE_KEPT_MAX_MS;
+    pause_ms = pause_ms < JUDGE_OUTAGE_PAUSE_MAX_MS ? pause_ms : JUDGE_OUTAGE_PAUSE_MAX_MS;
     outage->probing = outage->attempts >= OUTAGE_ATTEMPTS && length_ms / 1000 < policy->wait_for_s;
     outage->probe_ms = now_ms + pause_ms;
 }

@@ -18,7 +18,7 @@
 #include "gateway/outside/policy.h"
 
 #define JUDGE_MESSAGE_BYTES 512
-#define JUDGE_PAUSE_KEPT_MAX_MS 3000 /* a call spends a longer pause at the nodes */
+#define JUDGE_OUTAGE_PAUSE_MAX_MS 3000 /* between the attempts during an outage */
 
 /* ---- one attempt ---- */
 
@@ -56,9 +56,14 @@ struct judge_reply {
 
 struct judge_verdict {
     enum judge_class class;
-    uint32_t code;           /* enum mrn_code; OK only with SUCCESS */
-    bool has_body;           /* SUCCESS: the body is the response; otherwise it is empty */
-    bool outdated;           /* NOT_STARTED: the worker runs, but cannot serve this call */
+    uint32_t code;  /* enum mrn_code; OK only with SUCCESS */
+    bool has_body;  /* SUCCESS: the body is the response; otherwise it is empty */
+    bool outdated;  /* NOT_STARTED: the worker runs, but cannot serve this call */
+    bool throttled; /* it has failed with 429 or 503 */
+    bool timed_out;
+    bool crashed;            /* UNKNOWN: the connection to the worker broke during the attempt */
+    bool unsendable;         /* TURNED_AWAY: the gateway cannot make this request */
+    bool excused;            /* a raised limit got it throttled, so the attempt does not count */
     uint64_t retry_after_ms; /* 0 if the service asked for no delay */
     char message[JUDGE_MESSAGE_BYTES]; /* printable UTF-8 */
 };
@@ -67,6 +72,10 @@ struct judge_verdict {
  * into UNUSABLE if that fails. */
 void judge_reply(const struct judge_reply *reply, const struct policy *policy,
                  struct judge_verdict *ret_verdict);
+
+/* Classifies the reply to a probe. Returns true if a worker is ready; otherwise the verdict is
+ * NOT_STARTED. */
+bool judge_probe(const struct judge_reply *reply, struct judge_verdict *ret_verdict);
 
 /* ---- the call ---- */
 
@@ -79,7 +88,9 @@ enum judge_hold {
 struct judge_call {
     bool reads;   /* the method is NO_SIDE_EFFECTS, or a GET */
     bool keyless; /* a retry has no idempotency key, and is neither a PUT nor a DELETE */
+    bool action;
     bool in_doubt;
+    bool may_be_done;     /* by an attempt under this claim */
     enum judge_hold held; /* as the nodes handed the call out */
     bool forced;          /* an operator has asked for one more attempt */
     uint32_t attempts;    /* made so far */
@@ -110,7 +121,41 @@ enum judge_action judge_after(struct judge_call *call, const struct policy *poli
 uint64_t judge_pause_ms(const struct judge_verdict *verdict, uint32_t attempts,
                         const struct policy *policy);
 
-/* ---- the service ---- */
+static inline bool judge_is_unrepeatable(const struct judge_call *call) {
+    return call->keyless && !call->reads;
+}
+
+/* Whether a worker must answer a probe first. A proxy's 502 would leave the attempt in doubt. */
+bool judge_needs_probe(const struct judge_call *call);
+
+/* ---- the report ---- */
+
+enum judge_outcome { /* enum Outcome of proto/tasks.proto */
+                     JUDGE_OUTCOME_UNKNOWN,
+                     JUDGE_OUTCOME_ANSWERED,
+                     JUDGE_OUTCOME_NOT_DONE,
+                     JUDGE_OUTCOME_LEFT,
+                     JUDGE_OUTCOME_FAULT,
+                     JUDGE_OUTCOME_CRASHED
+};
+
+struct judge_report {
+    enum judge_action action;
+    bool counts;        /* toward `attempts` */
+    bool awaits_worker; /* the message starts with ACTIONS_NO_WORKER */
+    uint64_t retry_after_ms;
+};
+
+/* Decides all that follows an attempt, which `call->attempts` already counts, and updates the call. */
+struct judge_report judge_conclude(struct judge_call *call, const struct policy *policy,
+                                   const struct judge_verdict *verdict);
+
+/* Returns what the nodes are told; SEND returns the call to them. `verdict` may be NULL after
+ * judge_before, and `level` is Ask.level. */
+enum judge_outcome judge_outcome_of(const struct judge_call *call, enum judge_action action,
+                                    const struct judge_verdict *verdict, uint32_t level);
+
+/* ---- outages ---- */
 
 /* A series of attempts that did not start. All zeros: the last attempt started. */
 struct judge_outage {

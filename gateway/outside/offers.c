@@ -25,7 +25,8 @@ static struct outside_queue *queue_by_id(struct outside *o, uint32_t id) {
 /* Without keys, a call that was leased to a dead gateway would be held, although nobody sent it. */
 bool outside_offer_wanted(const struct outside_queue *queue) {
     return queue->of->nodes_take_offers && queue->limit && !queue->keyless &&
-           !queue->has_unrepeatable_actions && !queue->of->draining;
+           !queue->has_unrepeatable_actions && !queue->of->draining &&
+           !pace_outages(&queue->pace, outside_now_ms(queue->of));
 }
 
 uint32_t outside_offer_update(struct outside_queue *queue) {
@@ -114,7 +115,9 @@ void outside_offers_take(void *context, const struct mrn_gateway_answer *a, uint
     struct mrn_gateway_answer ask = *a;
     ask.bytes += sizeof lease;
     ask.length_bytes -= sizeof lease;
-    outside_call_begin(queue, lease.ask, leased_ns, ask.length_bytes ? &ask : NULL);
+    const bool has_room =
+        outside_queue_room(queue) > 0; /* it may have shrunk since it was offered */
+    outside_call_begin(queue, lease.ask, leased_ns, has_room, ask.length_bytes ? &ask : NULL);
     if (lease.more && !outside_offer_stands(queue))
         outside_claims_look(o);
 }

@@ -18,6 +18,7 @@
 #define STOP_MS 1000
 #define LEASE_USUAL_NS UINT64_C(10000000000) /* until a Claim reports it */
 #define BACKLOG_LOGGED_S 60
+#define BACKLOG_ALARM_S 2
 #define CALLS_LEAST 100       /* are allowed however short descriptors are */
 #define SPARE_DESCRIPTORS 512 /* for name lookups, token requests and secrets */
 #define QUEUES_MAX (SERVICES_MAX * (1 + WIRE_PARTITIONS_MAX)) /* of the listed services */
@@ -28,6 +29,7 @@ static _Atomic bool runs, drains, drained, ends;
 
 static struct {
     pthread_mutex_t mutex;
+    char at_ceiling[DESTINATION_NAME_BYTES]; /* a service, or "" */
     uint32_t count;
     struct {
         char label[DESTINATION_NAME_BYTES];
@@ -37,8 +39,9 @@ static struct {
 
 /* ---- limits ---- */
 
-/* Raises the soft limit on descriptors, and returns how many of the wanted calls it allows. */
-static uint32_t fit_descriptors(const struct outside *o, uint32_t wanted) {
+/* Raises the soft limit on descriptors, and returns how many of the wanted calls it allows. It warns
+ * unless that covers the `configured` ones. */
+static uint32_t fit_descriptors(const struct outside *o, uint32_t configured, uint32_t wanted) {
     struct rlimit limit;
     rlim_t others = o->other_descriptors + SPARE_DESCRIPTORS, needed = others + wanted;
     if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur >= needed)
@@ -47,12 +50,12 @@ static uint32_t fit_descriptors(const struct outside *o, uint32_t wanted) {
                                   limit.rlim_max};
     rlim_t allowed = setrlimit(RLIMIT_NOFILE, &raised) ? limit.rlim_cur : raised.rlim_cur;
     uint32_t fitting = allowed > others + CALLS_LEAST ? (uint32_t)(allowed - others) : CALLS_LEAST;
-    if (fitting >= wanted)
-        return wanted;
+    if (fitting >= configured)
+        return fitting < wanted ? fitting : wanted;
     mrn_log_warning("few_descriptors_for_external_calls",
                     "at_once=%u used=%u do=\"let this process open %" PRIu64
                     " files (ulimit -n, LimitNOFILE), or lower watches-max\"",
-                    wanted, fitting, (uint64_t)needed);
+                    configured, fitting, (uint64_t)(others + configured));
     return fitting;
 }
 
@@ -67,21 +70,31 @@ static uint32_t total_calls(const struct outside *o, uint32_t cap) {
     return total;
 }
 
-/* If descriptors are short, the highest limits are lowered first. */
+/* If descriptors are short, the highest limits are lowered first. Limits that adapt share what is left. */
 static void set_limits(struct outside *o) {
+    uint32_t adapting = 0;
     for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
         const struct services_entry *service = services_find(o->services, q->service);
         q->limit = service ? service->at_once : 0;
         q->needs_level = service && outside_needs_level(service);
         q->keyless = service && !*service->key_header;
+        q->adapts = service && !service->sets_at_once && !q->keyless;
+        adapting += q->adapts;
         if (!service)
             q->waiting = q->backlog_ns = 0;
     }
-    uint32_t cap = SERVICES_AT_ONCE_MAX, fitting = fit_descriptors(o, total_calls(o, cap));
+
+    uint32_t cap = SERVICES_AT_ONCE_MAX;
+    const uint32_t configured = total_calls(o, cap);
+    const uint32_t fitting =
+        fit_descriptors(o, configured, configured + adapting * (PACE_CEILING - PACE_LEAST));
+    const uint32_t share = adapting && fitting > configured ? (fitting - configured) / adapting : 0;
     while (cap > 1 && total_calls(o, cap) > fitting)
         cap--;
-    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
         q->limit = capped(q, cap);
+        pace_set_bounds(&q->pace, q->limit, q->limit + (q->adapts ? share : 0));
+    }
     http_client_keep_connections(o->http, fitting);
 }
 
@@ -89,11 +102,12 @@ static void set_limits(struct outside *o) {
 
 static void log_backlog(struct outside_queue *queue) {
     bool lasts = outside_queue_backlog_s(queue) >= BACKLOG_LOGGED_S;
-    if (lasts && !queue->backlog_logged && !queue->outage.probing) {
+    if (lasts && !queue->backlog_logged && !queue->outage.probing &&
+        !pace_outages(&queue->pace, outside_now_ms(queue->of))) {
         mrn_log_warning("outside_backlog",
                         "service=%s limit=%u why=\"calls have been queuing for %d s\" "
                         "do=\"raise at-once if the service can take more, or add gateways\"",
-                        queue->name, queue->limit, BACKLOG_LOGGED_S);
+                        queue->name, queue->pace.limit, BACKLOG_LOGGED_S);
         queue->backlog_logged = true;
     }
     queue->backlog_logged &= lasts;
@@ -102,6 +116,7 @@ static void log_backlog(struct outside_queue *queue) {
 static void publish_gauges(const struct outside *o) {
     pthread_mutex_lock(&gauges.mutex);
     gauges.count = 0;
+    *gauges.at_ceiling = '\0';
     for (const struct outside_queue *queue = SLIST_FIRST(&o->queues);
          queue && gauges.count < QUEUES_MAX; queue = SLIST_NEXT(queue, link)) {
         if (!queue->limit)
@@ -114,6 +129,10 @@ static void publish_gauges(const struct outside *o) {
         values[OUTSIDE_GAUGE_CALLS] = outside_queue_calls(queue);
         values[OUTSIDE_GAUGE_CALLS_MAX] = outside_queue_limit(queue);
         values[OUTSIDE_GAUGE_BACKLOG_S] = outside_queue_backlog_s(queue);
+        if (!*gauges.at_ceiling && values[OUTSIDE_GAUGE_BACKLOG_S] >= BACKLOG_ALARM_S &&
+            pace_is_at_ceiling(&queue->pace,
+                               outside_queue_calls(queue) + queue->calls[OUTSIDE_SETTLING]))
+            memcpy(gauges.at_ceiling, queue->name, sizeof queue->name);
     }
     pthread_mutex_unlock(&gauges.mutex);
 }
@@ -123,6 +142,13 @@ void outside_write_gauge(struct metric metric, enum outside_gauge gauge) {
     for (uint32_t i = 0; i < gauges.count; i++)
         metric_series(metric, "service", gauges.services[i].label,
                       gauges.services[i].values[gauge]);
+    pthread_mutex_unlock(&gauges.mutex);
+}
+
+void outside_alarms(struct alarms *alarms) {
+    pthread_mutex_lock(&gauges.mutex);
+    if (*gauges.at_ceiling)
+        ALARM_RAISE(alarms, external_calls_at_ceiling, gauges.at_ceiling);
     pthread_mutex_unlock(&gauges.mutex);
 }
 

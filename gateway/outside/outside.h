@@ -6,7 +6,7 @@
  * All attempts of a call have the same Idempotency-Key, and the nodes accept only one result.
  * Claims are limited per service, so an unresponsive service delays only its own calls.
  *
- * Threads: runs its own thread. Any thread may call outside_facts and outside_write_gauge.
+ * Threads: runs its own thread. Any thread may call outside_facts and the functions below it.
  * Ownership: paths are copied. */
 #ifndef MAROON_OUTSIDE_H
 #define MAROON_OUTSIDE_H
@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/alarms.h"
 #include "common/metrics.h"
 #include <maroon/gateway.h>
 
@@ -56,5 +57,8 @@ enum outside_gauge {
 
 /* Writes a series for each listed service. The values are at most a second old. */
 void outside_write_gauge(struct metric metric, enum outside_gauge gauge);
+
+/* Raises at most one alarm, for the first service whose calls wait at a ceiling. */
+void outside_alarms(struct alarms *alarms);
 
 #endif

@@ -16,11 +16,12 @@
 #define HELD "unusable: "
 #define HELD_IN_DOUBT HELD "outcome unknown"
 
-#define RETURN_PAUSE_MIN_MS 1000
 #define NO_ROOM_PAUSE_MS 1000
 #define BATCH_MS 1
 /* In flight. Renewals of leases queue behind reports, so a burst of responses must not delay them for long. */
 #define REPORTS_MAX 256
+
+static_assert((int)JUDGE_OUTCOME_CRASHED == MAROON__V1__OUTCOME__OUTCOME_CRASHED, "the same enum");
 
 static void resend_report(void *context);
 static void flush_reports(void *context);
@@ -75,9 +76,10 @@ static void count_end(const struct outside_call *call) {
         atomic_fetch_add(&o->counts.held, 1);
     else if (outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED)
         atomic_fetch_add(&o->counts.answered, 1);
-    else if (outcome == MAROON__V1__OUTCOME__OUTCOME_NOT_DONE)
+    else if (outcome == MAROON__V1__OUTCOME__OUTCOME_NOT_DONE ||
+             outcome == MAROON__V1__OUTCOME__OUTCOME_FAULT)
         atomic_fetch_add(&o->counts.not_done, 1);
-    else if (outcome == MAROON__V1__OUTCOME__OUTCOME_UNKNOWN)
+    else if (outcome != MAROON__V1__OUTCOME__OUTCOME_LEFT)
         atomic_fetch_add(&o->counts.unknown, 1);
 }
 
@@ -183,9 +185,10 @@ static void select_part(struct outside_call *call, uint32_t part_bytes,
 static struct nodes_question *submit(struct outside_call *call) {
     struct outside_report *report = &call->report;
     Maroon__V1__AnswerRequest request = MAROON__V1__ANSWER_REQUEST__INIT;
-    /* The nodes take these two outcomes as proof that this claim had no effect. */
-    assert(!call->may_be_done || (report->outcome != MAROON__V1__OUTCOME__OUTCOME_NOT_DONE &&
-                                  report->outcome != MAROON__V1__OUTCOME__OUTCOME_LEFT));
+    /* The nodes take these outcomes as proof that this claim had no effect. */
+    assert(!call->state.may_be_done || (report->outcome != MAROON__V1__OUTCOME__OUTCOME_NOT_DONE &&
+                                        report->outcome != MAROON__V1__OUTCOME__OUTCOME_FAULT &&
+                                        report->outcome != MAROON__V1__OUTCOME__OUTCOME_LEFT));
     request.ask = call->id;
     request.gateway = call->of->number;
     request.outcome = report->outcome;
@@ -268,26 +271,16 @@ static void queue_report(struct outside_call *call) {
 /* ---- the interface ---- */
 
 void outside_call_report(struct outside_call *call, enum judge_action action,
-                         const struct judge_verdict *v) {
+                         const struct judge_verdict *v, uint64_t retry_after_ms) {
+    const Maroon__V1__Outcome outcome =
+        (Maroon__V1__Outcome)judge_outcome_of(&call->state, action, v, call->ask->level);
     const char *last = *call->last_failure ? call->last_failure : "no result was recorded";
     switch (action) {
-    case JUDGE_SEND: abort();
-    case JUDGE_DELIVER:
-        describe(call, MAROON__V1__OUTCOME__OUTCOME_ANSWERED, v->code, "", v->message);
-        break;
-    case JUDGE_DELIVER_EMPTY:
-        describe(call, MAROON__V1__OUTCOME__OUTCOME_ANSWERED, MRN_CODE_OK, "", "");
-        break;
-    case JUDGE_FAIL_IF_UNSENT:
-        describe_retry(call, MAROON__V1__OUTCOME__OUTCOME_NOT_DONE, v);
-        break;
-    case JUDGE_RETURN: {
-        uint64_t pause_ms = judge_pause_ms(v, call->state.attempts, &call->policy);
-        describe_retry(call, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN, v);
-        call->report.retry_after_ms =
-            pause_ms > RETURN_PAUSE_MIN_MS ? pause_ms : RETURN_PAUSE_MIN_MS;
-        break;
-    }
+    case JUDGE_DELIVER: describe(call, outcome, v->code, "", v->message); break;
+    case JUDGE_DELIVER_EMPTY: describe(call, outcome, MRN_CODE_OK, "", ""); break;
+    case JUDGE_SEND:
+    case JUDGE_RETURN:
+    case JUDGE_FAIL_IF_UNSENT: describe_retry(call, outcome, v); break;
     case JUDGE_HOLD_UNUSABLE: describe_hold(call, HELD, last); break;
     case JUDGE_HOLD_EXPIRED:
         describe_hold(call, HELD_IN_DOUBT " for longer than retry-for-s; last attempt: ", last);
@@ -301,22 +294,14 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
         break;
     case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
     }
-    queue_report(call);
-}
-
-void outside_call_postpone(struct outside_call *call, const struct judge_verdict *v) {
-    describe_retry(call,
-                   call->may_be_done ? MAROON__V1__OUTCOME__OUTCOME_UNKNOWN
-                                     : MAROON__V1__OUTCOME__OUTCOME_LEFT,
-                   v);
-    call->report.retry_after_ms = judge_pause_ms(v, call->state.attempts, &call->policy);
+    call->report.retry_after_ms = retry_after_ms;
     queue_report(call);
 }
 
 void outside_call_give_back(struct outside_call *call) {
-    call->may_be_done |= call->http && !call->state.reads;
+    call->state.may_be_done |= call->http && !call->state.reads;
     outside_call_abort(call);
-    if (call->may_be_done)
+    if (call->state.may_be_done)
         describe(call, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE, "",
                  "the gateway stopped working on the call");
     else

@@ -234,3 +234,34 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         outside_request_end_span(call, MRN_CODE_INTERNAL, 0);
     return error;
 }
+
+/* No worker has the version "probe", so one that does not know probes responds `outdated`. It does that
+ * only if it accepts the secret, and is not stopping. */
+int outside_request_probe(struct outside_call *call, const struct services_entry *service,
+                          const struct outside_request *request,
+                          void (*done)(void *context, const struct http_answer *answer)) {
+    char bearer[OAUTH_TOKEN_MAX_BYTES + 32];
+    const struct http_tls tls = {service->ca_file, service->certificate_file, service->key_file};
+    struct http_options options = {.url = request->url,
+                                   .body = "",
+                                   .connect_timeout_ms = OUTSIDE_CONNECT_MS,
+                                   .timeout_ms = OUTSIDE_CONNECT_MS,
+                                   .answer_max_bytes = OUTSIDE_BODY_MAX_BYTES,
+                                   .cache_authorities = true,
+                                   .proxy = service->proxy,
+                                   .tls = &tls,
+                                   .done = done,
+                                   .context = call};
+
+    size_t count = 0;
+    options.headers[count++] = "Content-Type: application/proto";
+    options.headers[count++] = "Maroon-Action: probe NONE";
+    options.headers[count++] = "Idempotency-Key: probe";
+    if (call->token) {
+        snprintf(bearer, sizeof bearer, "Authorization: Bearer %s", call->token);
+        options.headers[count++] = bearer;
+    }
+    for (size_t i = 0; service->headers[i]; i++)
+        options.headers[count++] = service->headers[i];
+    return http_client_call(call->of->http, &options, &call->worker_probe);
+}

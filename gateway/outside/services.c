@@ -9,6 +9,7 @@
 #include <maroon/code.h>
 
 #include "common/lines.h"
+#include "gateway/outside/pace.h"
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 #define TIMEOUT_MAX_MS 600000
@@ -345,7 +346,7 @@ static bool begin_service(struct reading *r, const char *name) {
     snprintf(r->service->name, sizeof r->service->name, "%s", name);
     snprintf(r->service->there, sizeof r->service->there, "%s", name);
     r->service->line = r->ini.line;
-    r->service->at_once = 16;
+    r->service->at_once = PACE_LEAST;
     memcpy(r->service->key_header, KEY_HEADER, sizeof KEY_HEADER);
     return true;
 }

@@ -130,6 +130,7 @@ static void rate_limited(struct metric metric, const struct auth_facts *f) {
 static void gateway_alarms(struct metric metric, const struct server *server) {
     struct alarms alarms = {0};
     security_alarms(net_security(server->net), &alarms);
+    outside_alarms(&alarms);
     alarms_write(metric, IN_GATEWAY, &alarms);
 }
 
@@ -176,7 +177,8 @@ static void append_alarm(void *context, const char *text) {
 }
 
 /* Writes the last members of the status, and its closing brace. Returns their length. */
-#define SECURITY_JSON_BYTES (128 + SECURITY_ALARMS_MAX * (TEXT_ESCAPED_MAX(ALARM_TEXT_BYTES) + 3))
+#define SECURITY_JSON_BYTES \
+    (128 + (SECURITY_ALARMS_MAX + 1) * (TEXT_ESCAPED_MAX(ALARM_TEXT_BYTES) + 3))
 static size_t security_json(const struct server *server, char *ret_text) {
     struct security *security = net_security(server->net);
     uint32_t refusal = gateway_refusal(server->gateway);
@@ -188,7 +190,9 @@ static size_t security_json(const struct server *server, char *ret_text) {
     else
         end = stpcpy(stpcpy(stpcpy(end, "\""), identity_refusal_name(refusal)), "\"");
     end = stpcpy(end, ",\"alarms\":[");
-    security_alarms(security, &(struct alarms){.on_text = append_alarm, .context = &end});
+    struct alarms alarms = {.on_text = append_alarm, .context = &end};
+    security_alarms(security, &alarms);
+    outside_alarms(&alarms);
     return (size_t)(stpcpy(end, "]}") - ret_text);
 }
 

@@ -6,15 +6,17 @@
 #include "schema/queue.h"
 
 static void describe(const struct schema_queue *queue, char ret_text[SCHEMA_WHAT_BYTES]) {
-    char key[80] = "", concurrency[32] = "", rate[32] = "";
+    char key[80] = "", concurrency[32] = "", rate[32] = "", total[32] = "";
     if (queue->key != NULL)
         snprintf(key, sizeof key, "key %.60s, ", queue->key->name);
     if (queue->concurrency != 0)
         snprintf(concurrency, sizeof concurrency, "concurrency %u, ", queue->concurrency);
     if (queue->interval_us != 0)
         snprintf(rate, sizeof rate, "rate %s, ", queue->rate);
-    snprintf(ret_text, SCHEMA_WHAT_BYTES, "%s%s%sbacklog %u of %u", key, concurrency, rate,
-             queue->backlog, queue->total_backlog);
+    if (!queue->has_default_total)
+        snprintf(total, sizeof total, " of %u", queue->total_backlog);
+    snprintf(ret_text, SCHEMA_WHAT_BYTES, "%s%s%sbacklog %u%s", key, concurrency, rate,
+             queue->backlog, total);
 }
 
 /* Returns a queue that follows this one in the active version, and precedes it in the next; or NULL. */

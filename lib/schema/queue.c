@@ -63,8 +63,10 @@ bool schema_queue_read(const void *options, const struct schema_method *method,
     struct schema_queue queue = {.concurrency = (uint32_t)values[FIELD_CONCURRENCY].bits,
                                  .backlog = (uint32_t)values[FIELD_BACKLOG].bits,
                                  .total_backlog = (uint32_t)values[FIELD_TOTAL].bits};
+    queue.has_default_total = queue.total_backlog == 0;
+    queue.has_default_backlog = queue.has_default_total && queue.backlog == 0;
     if (queue.total_backlog == 0)
-        queue.total_backlog = SCHEMA_QUEUE_TOTAL_BACKLOG;
+        queue.total_backlog = SCHEMA_QUEUE_BACKLOG;
     if (queue.backlog == 0)
         queue.backlog = queue.total_backlog;
     if (!method->durable)
@@ -76,6 +78,9 @@ bool schema_queue_read(const void *options, const struct schema_method *method,
         return false;
     if (queue.concurrency == 0 && queue.interval_us == 0)
         return bytes_say(ret_error, "it limits nothing; set `concurrency`, `rate` or both");
+    if (queue.backlog > queue.total_backlog && queue.has_default_total)
+        return bytes_say(ret_error, "a backlog above %u needs a total; set total_backlog too",
+                         queue.total_backlog);
     if (queue.backlog > queue.total_backlog)
         return bytes_say(ret_error,
                          "backlog is %u, but total_backlog is only %u; raise total_backlog",

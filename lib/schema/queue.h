@@ -10,14 +10,15 @@
 #include "schema/schema.h"
 
 #define SCHEMA_QUEUE_OPTION 50708
-#define SCHEMA_QUEUE_TOTAL_BACKLOG 10000 /* the default; a rule of level 9 */
+#define SCHEMA_QUEUE_BACKLOG 10000 /* the default; at level 9, also of total_backlog */
 
 struct schema_queue {
-    const struct schema_field *key; /* of the request; NULL: all calls have one key */
-    uint32_t concurrency;           /* 0: no limit */
-    uint32_t backlog, total_backlog;
-    uint64_t interval_us; /* between starts; 0: no limit */
-    char rate[16];        /* as declared */
+    const struct schema_field *key;              /* of the request; NULL: all calls have one key */
+    uint32_t concurrency;                        /* 0: no limit */
+    uint32_t backlog, total_backlog;             /* with the defaults of level 9 */
+    bool has_default_total, has_default_backlog; /* the second: neither is declared */
+    uint64_t interval_us;                        /* between starts; 0: no limit */
+    char rate[16];                               /* as declared */
 };
 
 static inline uint32_t schema_queue_key_number(const struct schema_queue *queue) {

@@ -148,6 +148,7 @@ foreach name, scenario : {
   'outside_http': ['workflows/outside_http.py', 400, []],
   'outside_rest': ['workflows/outside_rest.py', 400, []],
   'outside_authorities': ['workflows/outside_authorities.py', 240, []],
+  'outside_lines': ['workflows/outside_lines.py', 400, []],
   'outside_scale': ['workflows/outside_scale.py', 400, []],
   'outside_sizes': ['workflows/outside_sizes.py', 300, []],
   'child_calls': ['workflows/child_calls.py', 300, []],

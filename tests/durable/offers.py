@@ -97,7 +97,8 @@ class Gateway:
                 if number == self.received and self.alive:
                     self.accept(self.world.fetch(ask, self.number))
         self.claiming = True
-        self.submit(TASKS, "Claim", {1: self.number, 2: room, 4: [PROVIDER_ID], 5: 1, 6: 1, 7: first % NUMBERS}, claimed)
+        line = self.number % 3  # with 0, it is a gateway that knows no lines
+        self.submit(TASKS, "Claim", {1: self.number, 2: room, 4: [PROVIDER_ID], 5: 1, 6: 1, 7: first % NUMBERS, 9: line}, claimed)
 
     def check_listed(self, ask, lost):
         found = decode(self.world.runtime.read(TASKS, "Asked", {1: ask or lost or 0}))

@@ -12,15 +12,16 @@ import tempfile
 from repairs import name_id
 from runtime import Runtime, decode, encode, fields, items
 
-JOBS, TASKS = "queued.v1.Jobs", "maroon.v1.Tasks"
+JOBS, PROVIDER, TASKS = "queued.v1.Jobs", "queued.v1.Provider", "maroon.v1.Tasks"
 SECOND = 1_000_000
 CARRY_US = SECOND // 10
 OK, EXHAUSTED, CODES = 0, 8, 17
 CANCEL, PAUSE, RESUME, MOVE, REPAIR = 1, 3, 4, 5, 9  # enum Change
+ANSWERED = 1  # enum Outcome
 PAUSED = 3  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
 OUTER, PLAIN, INNER, PACED = range(4)
-Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 10000))
+Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 1 << 32))
 LIMITS = {1: {OUTER: Limits(1, 0, 4, 7), INNER: Limits(2, SECOND // 5, 5), PACED: Limits(0, SECOND // 2)},  # by version
           2: {OUTER: Limits(3, 0, 3), INNER: Limits(1, 0, 8), PACED: Limits(0, 3 * SECOND)}}
 ROUTES = [[OUTER], [OUTER], [INNER], [PACED], [PACED], [OUTER, INNER], [OUTER, PLAIN, INNER, PACED], [PLAIN, OUTER], [PLAIN, INNER]] * 2
@@ -245,6 +246,35 @@ class World:
         self.epoch()
 
 
+def check_rate_after_outage(runtime, jobs):
+    """No gateway claims for 15 s, in which 30 jobs start at 2/s. Their requests then share the turns with new starts."""
+    runtime.command("create", 0)
+    calls = [runtime.submit(JOBS, "Paced", {1: job, 9: 1}) for job in range(jobs)]
+    sent = []  # (time, whether the job started during the outage)
+    for now_us in range(SECOND, (19 + jobs // 2) * SECOND, SECOND // 20):
+        claim = runtime.submit(TASKS, "Claim", {1: 1, 2: 16 if now_us >= 16 * SECOND else 0, 4: [name_id(PROVIDER)], 5: 1, 9: 1})
+        for ask in items(next(data for call, _, data in runtime.command("epoch", now_us) if call == claim)):
+            sent.append((now_us, decode(runtime.read(TASKS, "Asked", {1: ask[1]}))[2] in calls[:30]))
+            runtime.submit(TASKS, "Answer", {1: ask[1], 2: 1, 3: ANSWERED})
+
+    assert len(sent) == jobs, f"turns go unused: only {len(sent)} of {jobs} requests were sent"
+    for (first, (from_us, _)), (last, (to_us, _)) in itertools.combinations(enumerate(sent), 2):
+        assert last - first <= 2 * (to_us - from_us + CARRY_US) / SECOND + 3, f"the requests exceed the rate: {sent[first:last + 1]}"
+    assert jobs == 30 or 9 <= sum(is_old for _, is_old in sent[4:24]) <= 11, f"requests and starts do not alternate: {sent}"
+
+
+def check_default_backlog(runtime):
+    """Delayed calls and those of other keys do not count."""
+    def accepted(count, tenant, delay_ms=0):
+        calls = {runtime.submit(JOBS, "Spawn", {2: tenant, 3: [PACED], 5: delay_ms}) for _ in range(count)}
+        return sum(call in calls and code == OK for call, code, _ in runtime.command("epoch", next(times_us)))
+    times_us = itertools.count(SECOND)
+    runtime.command("create", 0)
+    assert accepted(5, 1, delay_ms=60_000) == 5
+    assert sum(accepted(1001, 1) for _ in range(10)) == 1 + 10000
+    assert accepted(1, 2) == 1
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path)
@@ -264,6 +294,9 @@ def main():
             except AssertionError as error:
                 sys.exit(f"{error}\nreplay: python3 {__file__} {options.build} --first {seed} --seeds 1")
             seen += world.seen
+        for jobs in (30, 70):
+            check_rate_after_outage(runtime, jobs)
+        check_default_backlog(runtime)
         runtime.close()
     print(f"{options.seeds} seeds: {dict(seen)}")
 

@@ -150,7 +150,7 @@ struct offer { /* of one gateway, for the calls of one service (runtime/tasks/of
     uint64_t heard_us;        /* logical time of that transaction */
     uint32_t service;         /* wire_name_id */
     uint32_t next_lease, end; /* the numbers of the leases that it can still get, modulo 2^32 */
-    uint32_t reserved;
+    uint32_t line;            /* ClaimRequest.line */
 };
 
 struct offers {

@@ -67,7 +67,8 @@ static uint64_t find_external_call(const struct runtime *runtime, uint32_t appli
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
-        if (external_is_open(&ask) && any_version_declares(runtime, application, ask.service) &&
+        if (external_is_open(&ask) &&
+            any_version_declares(runtime, application, external_service(&ask)) &&
             may_own_call(runtime, application, ask.task))
             return ask.task;
     }

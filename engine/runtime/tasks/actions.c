@@ -23,9 +23,11 @@ bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outs
     if (!runtime_has(runtime, FEATURE_ACTIONS))
         return false;
     for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
-        if (has_actions(runtime, runtime_catalogue(runtime)->applications[i].active, ask->service))
+        if (has_actions(runtime, runtime_catalogue(runtime)->applications[i].active,
+                        external_service(ask)))
             return true;
-    return tasks_read(runtime, ask->task, &task) && has_actions(runtime, task.code, ask->service);
+    return tasks_read(runtime, ask->task, &task) &&
+           has_actions(runtime, task.code, external_service(ask));
 }
 
 void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *ask) {

@@ -369,7 +369,7 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
             count_late(request->task);
         return MRN_CODE_OK;
     }
-    tasks_offer_update(request, ask.service);
+    tasks_offer_update(request, external_service(&ask));
     const bool known = is_outcome_known(&ask, request);
     if (known && ask.undoes && request->outcome == MAROON_OUTCOME_NOT_DONE &&
         request->code == MRN_CODE_UNAVAILABLE)

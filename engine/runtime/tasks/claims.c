@@ -13,7 +13,9 @@
 #include "runtime/tasks/actions.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/lines.h"
 #include "runtime/tasks/offers.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
 #include "schema/external_routes.h"
@@ -23,6 +25,7 @@
 #define COUNTED_MAX 1000
 #define UNTAKEN_US (3 * UINT64_C(1000000)) /* gateways look ten times a second, and more often */
 #define UNTAKEN_LOOKED_AT 100
+#define CONTENDED_TICK_US UINT64_C(250000)
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -35,9 +38,14 @@ static bool next_service(const struct runtime *runtime, uint64_t from, uint64_t 
     const uint64_t key[3] = {from, 0, 0};
     uint32_t index = tasks_table(runtime, TASKS_TABLE_OUTSIDE)->first_index;
     const uint64_t *found = runtime_btree_above(&runtime->rows.btrees[index], key, true);
-    if (found != NULL)
-        *ret_service = found[0];
-    return found != NULL;
+    if (found == NULL || from > UINT32_MAX)
+        return false;
+    *ret_service = found[0];
+
+    const uint64_t line = tasks_lines_first(runtime, (uint32_t)from);
+    if (line != 0 && external_service_in(line) < *ret_service)
+        *ret_service = external_service_in(line);
+    return *ret_service <= UINT32_MAX;
 }
 
 /* Of this service, the least time from this one on at which a gateway can have a call; UINT64_MAX: none. */
@@ -48,6 +56,15 @@ static uint64_t next_free(const struct runtime *runtime, uint64_t service, uint6
     return found != NULL && found[0] == service ? found[1] : UINT64_MAX;
 }
 
+/* Returns the Outside.service of the calls that show whether any gateway takes this service. Calls stay in
+ * line during an outage, so a line counts only if no other call is due, in flight or between attempts. */
+static uint64_t untaken_range(const struct runtime *runtime, uint64_t service) {
+    return next_free(runtime, service, 0) == UINT64_MAX &&
+                   tasks_lines_exist(runtime, (uint32_t)service)
+               ? tasks_lines_first(runtime, (uint32_t)service)
+               : service;
+}
+
 uint64_t tasks_externals_free_us(const struct runtime *runtime) {
     const struct row_table *table = tasks_table(runtime, TASKS_TABLE_OUTSIDE);
     uint64_t now_us = tasks_service_us(runtime), least_us = UINT64_MAX, service = 0;
@@ -56,6 +73,15 @@ uint64_t tasks_externals_free_us(const struct runtime *runtime) {
     for (; next_service(runtime, service, &service); service++) {
         uint64_t free_us = next_free(runtime, service, now_us + 1);
         uint64_t untaken_us = next_free(runtime, service, 0);
+        /* Only an epoch advances the time by which a Waiting sees that a line is starved. */
+        const bool contended =
+            runtime_has(runtime, FEATURE_LINES) && free_us <= now_us + TASKS_LEASE_US &&
+            (untaken_us <= now_us || tasks_lines_exist(runtime, (uint32_t)service));
+        if (contended && now_us + CONTENDED_TICK_US < free_us)
+            free_us = now_us + CONTENDED_TICK_US;
+
+        if (untaken_us == UINT64_MAX)
+            untaken_us = next_free(runtime, untaken_range(runtime, service), 0);
         untaken_us += untaken_us <= now_us ? UNTAKEN_US : 0;
         if (untaken_us > now_us && untaken_us < free_us)
             free_us = untaken_us;
@@ -65,7 +91,8 @@ uint64_t tasks_externals_free_us(const struct runtime *runtime) {
 }
 
 bool tasks_externals_due(const struct runtime *runtime, uint64_t service) {
-    return next_free(runtime, service, 0) <= tasks_service_us(runtime);
+    return next_free(runtime, service, 0) <= tasks_service_us(runtime) ||
+           tasks_lines_exist(runtime, (uint32_t)service);
 }
 
 bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask) {
@@ -119,7 +146,8 @@ static bool waits_long(const struct runtime *runtime, uint64_t service, char ret
 
 bool tasks_untaken(const struct runtime *runtime, uint64_t service, char ret_name[200]) {
     return tasks_head(runtime)->paused == 0 && tasks_claims_have_room(runtime) &&
-           !is_under_way(runtime, service) && waits_long(runtime, service, ret_name);
+           !is_under_way(runtime, service) &&
+           waits_long(runtime, untaken_range(runtime, service), ret_name);
 }
 
 bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]) {
@@ -178,7 +206,7 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
     const struct schema *schema = tasks_read(runtime, ask->task, &task) && task.code != 0
                                       ? runtime->deployment->codes[task.code - 1]
                                       : NULL;
-    return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, ask->service);
+    return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, external_service(ask));
 }
 
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
@@ -186,11 +214,14 @@ bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t
     const bool paused = tasks_external_is_paused(runtime, ask) || ask->id >= RUNTIME_FRESH_NUMBER;
     if (ask->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
         tasks_claim_ended(ask, 0, true);
-    if (paused)
-        external_schedule(ask, tasks_service_us(runtime) + PAUSED_US);
+
+    const uint64_t now_us = tasks_service_us(runtime);
+    const uint64_t due_us = paused ? now_us + PAUSED_US : tasks_queue_take_turn(runtime, ask);
+    if (due_us > now_us)
+        external_schedule(ask, due_us);
     else
         external_claim(ask, gateway, mark);
-    return !paused;
+    return due_us <= now_us;
 }
 
 static bool makes_offer(const struct maroon_claim_request *request) {
@@ -198,32 +229,55 @@ static bool makes_offer(const struct maroon_claim_request *request) {
            runtime_has(runtime_here(), FEATURE_OFFERS);
 }
 
-static void take(const struct maroon_claim_request *request, uint64_t service, uint64_t now_us,
-                 uint32_t *looked_at, struct maroon_claim_response *response) {
-    struct runtime *runtime = runtime_here();
+struct claiming {
+    const struct maroon_claim_request *request;
+    struct maroon_claim_response *response;
+};
+
+static enum lines_verdict take(void *user, struct maroon_outside *ask) {
+    const struct runtime *runtime = runtime_here();
+    const struct maroon_claim_request *request = ((struct claiming *)user)->request;
+    struct maroon_claim_response *response = ((struct claiming *)user)->response;
+    if ((!request->long_messages && needs_long_messages(runtime, ask)) ||
+        (!request->actions && tasks_may_be_action(runtime, ask)) || !tasks_claim_fits(runtime, ask))
+        return LINES_SKIPPED;
+
+    const uint32_t mark =
+        makes_offer(request) ? tasks_lease_mark(request->next_lease + response->asks_count) : 0;
+    if (!tasks_external_lease(ask, request->gateway, mark))
+        return LINES_POSTPONED;
+    response->asks[response->asks_count++].id = ask->id;
+    return LINES_TAKEN;
+}
+
+static void take_all(const struct maroon_claim_request *request,
+                     struct maroon_claim_response *response) {
+    const struct runtime *runtime = runtime_here();
     const uint32_t room = sizeof response->asks / sizeof response->asks[0];
-    struct maroon_outside_scan scan = maroon_outside_by_service(service);
-    while (response->asks_count < request->max && response->asks_count < room &&
-           (*looked_at)++ < LOOKED_AT_MAX) {
-        struct maroon_outside ask;
-        if (!maroon_outside_next(&scan, &ask) || ask.free_us > now_us)
-            return;
-        if ((!request->long_messages && needs_long_messages(runtime, &ask)) ||
-            (!request->actions && tasks_may_be_action(runtime, &ask)) ||
-            !tasks_claim_fits(runtime, &ask))
-            continue;
-        uint32_t mark =
-            makes_offer(request) ? tasks_lease_mark(request->next_lease + response->asks_count) : 0;
-        if (tasks_external_lease(&ask, request->gateway, mark))
-            response->asks[response->asks_count++].id = ask.id;
+    const uint32_t max = request->max < room ? request->max : room;
+    struct lines_claim claim = {.max = max > response->asks_count ? max - response->asks_count : 0,
+                                .looks = LOOKED_AT_MAX,
+                                .take = take,
+                                .user = &(struct claiming){request, response}};
+    if (request->line != 0 && request->services_count == 1 && runtime_has(runtime, FEATURE_LINES)) {
+        claim.line = makes_offer(request) ? tasks_offer_line(request) : request->line;
+        claim.starved = request->starved;
+        claim.unrepeatable_max = request->unrepeatable_max;
+        claim.limit_count = response->limits_count = request->limits_count;
+        claim.limits =
+            memcpy(response->limits, request->limits, claim.limit_count * sizeof *claim.limits);
     }
+
+    for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++) {
+        claim.service = request->services[i];
+        tasks_lines_serve(&claim);
+    }
+    response->line = claim.line;
+    response->moved = claim.line != 0 ? claim.moved : 0;
 }
 
 enum mrn_code tasks_claim(const struct maroon_claim_request *request,
                           struct maroon_claim_response *response) {
-    struct runtime *runtime = runtime_here();
-    uint64_t now_us = tasks_service_us(runtime);
-    uint32_t looked_at = 0;
     if (request->gateway == 0)
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
                         "the gateway has no number");
@@ -231,8 +285,7 @@ enum mrn_code tasks_claim(const struct maroon_claim_request *request,
     renew(request, response);
     if (makes_offer(request))
         tasks_offer_list_missed(request, response);
-    for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++)
-        take(request, request->services[i], now_us, &looked_at, response);
+    take_all(request, response);
     if (makes_offer(request))
         tasks_offer_store(request, response);
     return MRN_CODE_OK;
@@ -245,10 +298,14 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
     for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++) {
         struct maroon_outside_scan scan = maroon_outside_by_service(request->services[i]);
         struct maroon_outside ask;
+        uint32_t unsorted = 0;
         for (uint64_t seen = response->count;
              seen < COUNTED_MAX && maroon_outside_next(&scan, &ask) && ask.free_us <= now_us;
              seen++)
-            response->count += tasks_claim_fits(runtime, &ask);
+            unsorted += tasks_claim_fits(runtime, &ask);
+        response->count += unsorted;
+        if (runtime_has(runtime, FEATURE_LINES))
+            tasks_lines_count(request, request->services[i], unsorted, response);
     }
     (void)tasks_untaken_first(runtime, response->untaken);
     tasks_offers_show(request, response);
@@ -302,9 +359,10 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     response->begun_us = ask.begun_us;
     response->unknown = ask.unknown;
     response->undoes = ask.undoes != 0;
-    response->destination = destination_of(text, ask.service, context->runtime->partitions);
+    response->destination =
+        destination_of(text, external_service(&ask), context->runtime->partitions);
     response->untaken = ask.free_us <= tasks_service_us(context->runtime) &&
-                        tasks_untaken(context->runtime, ask.service, response->service);
+                        tasks_untaken(context->runtime, external_service(&ask), response->service);
     response->lease_us = ask.free_us + tasks_head(context->runtime)->leaped_us;
     snprintf(response->service, sizeof response->service, "%s", text);
     snprintf(response->method, sizeof response->method, "%s", method);

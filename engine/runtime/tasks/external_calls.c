@@ -243,12 +243,12 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
         if (!external_is_open(&ask) || !awaited || ask.names_bytes > sizeof names)
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
-        (void)destination_name(names, destination_of(names, ask.service, runtime->partitions),
-                               service);
+        (void)destination_name(
+            names, destination_of(names, external_service(&ask), runtime->partitions), service);
         snprintf(text, 160, "%.100s/%.50s", service, names + strlen(names) + 1);
         if (!tasks_is_legacy_call() && tasks_is_held(runtime, &ask))
             snprintf(text + strlen(text), 160 - strlen(text), " (held)");
-        else if (tasks_untaken(runtime, ask.service, names))
+        else if (tasks_untaken(runtime, external_service(&ask), names))
             snprintf(text + strlen(text), 160 - strlen(text), ", which no gateway may call");
         return;
     }

@@ -4,6 +4,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/lines.h"
 #include "runtime/tasks/room.h"
 
 #define LOOKED_AT_MAX 250 /* calls, for one offer in one epoch */
@@ -98,6 +99,13 @@ void tasks_offer_list_missed(const struct maroon_claim_request *request,
     }
 }
 
+uint32_t tasks_offer_line(const struct maroon_claim_request *request) {
+    const struct offers *offers = tasks_offers(module_current->runtime);
+    const uint32_t index = find(offers, request->gateway, request->services[0]);
+    return index < offers->count && offers->list[index].line != 0 ? offers->list[index].line
+                                                                  : request->line;
+}
+
 /* An offer keeps its slot while it may have leases that its gateway has missed. */
 void tasks_offer_store(const struct maroon_claim_request *request,
                        struct maroon_claim_response *response) {
@@ -116,7 +124,8 @@ void tasks_offer_store(const struct maroon_claim_request *request,
                              .range = range,
                              .service = request->services[0],
                              .next_lease = request->next_lease + response->asks_count,
-                             .end = request->next_lease + request->max});
+                             .end = request->next_lease + request->max,
+                             .line = response->line});
     response->offer_us = TASKS_OFFER_US;
 }
 
@@ -152,26 +161,37 @@ void tasks_offers_show(const struct maroon_waiting_request *request,
 
 /* An expired lease is left to a Claim: after an outage, its renewal may be in the next epoch. The calls
  * behind it wait too, or a backlog would keep the gateways from ever claiming it. */
+static enum lines_verdict take(void *user, struct maroon_outside *ask) {
+    struct offer *offer = user;
+    struct runtime *runtime = module_current->runtime;
+    struct deployment *deployment = runtime->deployment;
+    if ((ask->gateway != 0 && !MUTANT(offer_takes_expired)) || !tasks_claim_fits(runtime, ask))
+        return LINES_STOP;
+    if (!tasks_external_lease(ask, offer->gateway, tasks_lease_mark(offer->next_lease)))
+        return LINES_POSTPONED;
+
+    deployment->leases[deployment->lease_count++] =
+        (struct epoch_lease){.ask = ask->id,
+                             .offer_index = (uint32_t)(offer - tasks_offers(runtime)->list),
+                             .number = offer->next_lease++,
+                             .request_bytes = ask->request_bytes};
+    return LINES_TAKEN;
+}
+
 static void serve(void *user) {
     const uint32_t index = *(const uint32_t *)user;
     struct runtime *runtime = module_current->runtime;
-    struct deployment *deployment = runtime->deployment;
     struct offer *offer = &offers_write(runtime, index + 1)->list[index];
-    struct maroon_outside_scan scan = maroon_outside_by_service(offer->service);
-    struct maroon_outside ask;
-    for (uint32_t i = 0;
-         i < LOOKED_AT_MAX && has_credit(offer) && deployment->lease_count < EPOCH_LEASES_MAX &&
-         maroon_outside_next(&scan, &ask) && ask.free_us <= tasks_service_us(runtime) &&
-         (ask.gateway == 0 || MUTANT(offer_takes_expired)) && tasks_claim_fits(runtime, &ask);
-         i++) {
-        if (!tasks_external_lease(&ask, offer->gateway, tasks_lease_mark(offer->next_lease)))
-            continue;
-        deployment->leases[deployment->lease_count++] =
-            (struct epoch_lease){.ask = ask.id,
-                                 .offer_index = index,
-                                 .number = offer->next_lease++,
-                                 .request_bytes = ask.request_bytes};
-    }
+    const uint32_t credit = offer->end - offer->next_lease + MUTANT(offer_overdrawn);
+    const uint32_t room = EPOCH_LEASES_MAX - runtime->deployment->lease_count;
+    struct lines_claim claim = {.service = offer->service,
+                                .max = credit < room ? credit : room,
+                                .looks = LOOKED_AT_MAX,
+                                .line = offer->line,
+                                .take = take,
+                                .user = offer};
+    tasks_lines_serve(&claim);
+    offer->line = claim.line;
 }
 
 void tasks_offers_serve(struct runtime *runtime) {

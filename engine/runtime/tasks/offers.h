@@ -4,7 +4,7 @@
  *   Claim --> standing --no transaction for TASKS_OFFER_US--> dormant --and for a lease--> replaceable
  *                ^------------ any transaction of its gateway ------------'
  *
- * At the end of each epoch, standing offers take the calls that are due, oldest first. The gateway that
+ * At the end of each epoch, standing offers take the calls that are due (lines.h). The gateway that
  * was heard last goes first. A gateway that dies thus gets at most the calls that it had room for, as
  * if it had just claimed them, and an idle gateway needs no heartbeat.
  *
@@ -32,6 +32,8 @@ static inline uint32_t tasks_lease_mark(uint32_t number) {
 /* A Claim with an offer begins by listing the leases that its gateway has missed, and renews them. */
 void tasks_offer_list_missed(const struct maroon_claim_request *request,
                              struct maroon_claim_response *response);
+/* Returns the line that it continues from: that of its offer, which has moved on since the last Claim. */
+uint32_t tasks_offer_line(const struct maroon_claim_request *request);
 /* It ends by storing the offer, unless all slots are in use. */
 void tasks_offer_store(const struct maroon_claim_request *request,
                        struct maroon_claim_response *response);

@@ -6,16 +6,21 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/observe.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
 #include "schema/bytes.h"
 #include "schema/join.h"
 #include "schema/pb_reader.h"
+#include "schema/queue.h"
 
 #define CARRY_US 100000 /* of the rate that a late start has left unused */
 #define REFUSAL_BYTES 448
-#define SHOWN_BYTES 54 /* of a key; a longer one gets a suffix that tells it from others */
-#define REFIT_KEYS 250 /* per epoch */
+#define SHOWN_BYTES 54        /* of a key; a longer one gets a suffix that tells it from others */
+#define REFIT_KEYS 250        /* per epoch */
+#define TURN_LEAST_US 1000000 /* for which a turn covers a call's requests */
+#define ANCESTORS_MAX 64
+#define BOOKED (UINT64_C(1) << 63) /* in QueueCall.number, with the time of an extra turn */
 
 /* ---- keys ---- */
 
@@ -53,6 +58,21 @@ uint64_t tasks_queue_key_due_us(const struct runtime *runtime, const struct maro
         (!has_slot || !tasks_queue_first(runtime, QUEUE_CALL_BY_KEY, key->id, &first)))
         return QUEUE_NEVER;
     return later_of(next_start_us(queue, key), tasks_service_us(runtime));
+}
+
+uint32_t tasks_queue_backlog(const struct maroon_queue *queue) {
+    return queue->backlog != QUEUE_DEFAULT_BACKLOG ? queue->backlog : SCHEMA_QUEUE_BACKLOG;
+}
+
+uint64_t tasks_queue_backlog_used(const struct runtime *runtime, const struct maroon_queue *queue,
+                                  const struct maroon_queue_key *key) {
+    const uint64_t first[4] = {QUEUE_IN_LINE, key->id},
+                   end[4] = {QUEUE_IN_LINE, key->id, UINT64_MAX}, *last;
+    if (queue->backlog != QUEUE_DEFAULT_BACKLOG)
+        return key->queued;
+    return runtime_btree_skip(tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY),
+                              (struct btree_bound){first, true}, (struct btree_bound){end, true},
+                              false, UINT32_MAX, &last);
 }
 
 /* Stores a key after any change to it or to its line. A key that stays due keeps its turn. */
@@ -166,22 +186,24 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
         *key = fresh;
     /* Calls for which a slot is free do not count, so it does not matter how soon they start. */
     const uint64_t slots = free_slots(queue, key) + MUTANT(queue_overfills);
+    const uint64_t backlog = tasks_queue_backlog(queue) + slots;
     ret_ticket->is_full =
-        key->queued >= queue->backlog + slots || queue->queued >= queue->total_backlog + slots;
+        (key->queued >= backlog && tasks_queue_backlog_used(runtime, queue, key) >= backlog) ||
+        queue->queued >= queue->total_backlog + slots;
 }
 
 /* Returns the length. Methods read this text, so it is not a stored reason. */
 static uint32_t describe_full(const struct queue_ticket *ticket, char ret_text[REFUSAL_BYTES]) {
     const struct maroon_queue *queue = &ticket->queue;
-    const bool of_key =
-        queue->backlog < queue->total_backlog && ticket->key.queued >= queue->backlog;
+    const uint32_t backlog = tasks_queue_backlog(queue);
+    const bool of_key = backlog < queue->total_backlog && ticket->key.queued >= backlog;
     const bool names_key = of_key && queue->key_number != 0;
     return (uint32_t)snprintf(ret_text, REFUSAL_BYTES,
                               "the queue of %s is full%s%s%s: its %s is %" PRIu32 "; retry later",
                               queue->name, names_key ? " for the key \"" : "",
                               names_key ? ticket->key.text : "", names_key ? "\"" : "",
                               of_key ? "backlog" : "total_backlog",
-                              of_key ? queue->backlog : queue->total_backlog);
+                              of_key ? backlog : queue->total_backlog);
 }
 
 void tasks_queue_refuse(struct runtime *runtime, const struct queue_ticket *ticket) {
@@ -193,7 +215,7 @@ void tasks_queue_refuse(struct runtime *runtime, const struct queue_ticket *tick
 
 static void line_up(struct runtime *runtime, struct maroon_queue_call *call) {
     call->state = QUEUE_IN_LINE;
-    if (call->number != 0 && !MUTANT(queue_place_lost))
+    if (call->number != 0 && call->number < BOOKED && !MUTANT(queue_place_lost))
         return;
     call->number = tasks_queue(runtime);
     call->since_us = tasks_service_us(runtime);
@@ -455,6 +477,96 @@ void tasks_queue_stepped(struct runtime *runtime, uint64_t id) {
         call.state == QUEUE_RUNNING && tasks_get(runtime, id).stage == MAROON_STAGE_PAUSED &&
         !MUTANT(queue_bug_keeps_slot))
         (void)tasks_try(runtime, give_up_slot, &id);
+}
+
+/* ---- extra turns ---- */
+
+static bool find_holder(const struct runtime *runtime, uint64_t id,
+                        struct maroon_queue_call *ret_call) {
+    struct maroon_child link;
+    for (uint32_t i = 0; i < ANCESTORS_MAX && find_call(runtime, id, ret_call); i++) {
+        if (ret_call->state != QUEUE_BELOW || !tasks_child_link(runtime, id, &link))
+            return ret_call->state == QUEUE_RUNNING;
+        id = link.parent;
+    }
+    return false;
+}
+
+uint64_t tasks_queue_key_of(const struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    return find_holder(runtime, id, &call) ? call.queue_key : 0;
+}
+
+/* Returns 0 if the number is still the call's place in line. */
+static uint64_t booked_us(uint64_t number) {
+    return number >= BOOKED ? number - BOOKED : 0;
+}
+
+static bool is_kept_for_start(const struct maroon_queue *queue, const struct maroon_queue_key *key,
+                              uint64_t turn_us) {
+    return key->due_us != QUEUE_NEVER && turn_us / queue->interval_us % 2 == 1;
+}
+
+/* The key has a running call, so the search finds one. */
+static uint64_t next_unbooked_us(const struct runtime *runtime, const struct maroon_queue *queue,
+                                 const struct maroon_queue_key *key) {
+    const uint64_t end[4] = {QUEUE_RUNNING, key->id, UINT64_MAX};
+    const uint64_t *last = runtime_btree_below(
+        tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY), end, true);
+    const uint64_t turn_us =
+        later_of(later_of(next_start_us(queue, key), tasks_service_us(runtime)),
+                 booked_us(last[2]) + queue->interval_us);
+    return turn_us + (is_kept_for_start(queue, key, turn_us) ? queue->interval_us : 0);
+}
+
+/* Returns the time of the call's extra turn, which may have passed. */
+static uint64_t extra_turn_us(const struct runtime *runtime, const struct maroon_queue *queue,
+                              const struct maroon_queue_key *key,
+                              const struct maroon_queue_call *call) {
+    const uint64_t now_us = tasks_service_us(runtime), own_us = booked_us(call->number);
+    const bool has_booked = own_us > call->since_us;
+    const bool goes_unused = next_start_us(queue, key) + queue->interval_us <= now_us;
+    if (goes_unused && !(has_booked && own_us <= now_us))
+        return now_us;
+
+    /* A start takes a turn as soon as it comes, before any gateway can. So a booking may take the next
+     * turn early, unless another has done that already. */
+    const bool is_honored =
+        key->started_us <= now_us + CARRY_US && !is_kept_for_start(queue, key, own_us);
+    return has_booked && (own_us > now_us || is_honored) ? own_us
+                                                         : next_unbooked_us(runtime, queue, key);
+}
+
+uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask) {
+    const uint64_t waited_us =
+        later_of(region(runtime)->logical_time_us, ask->begun_us) - ask->begun_us;
+    struct maroon_queue_call call;
+    if (waited_us <= TURN_LEAST_US || !runtime_has(runtime, FEATURE_LINES) ||
+        !find_holder(runtime, ask->task, &call) || MUTANT(saga_rate_bursts))
+        return 0;
+
+    struct maroon_queue queue;
+    (void)maroon_queue_get(call.method, &queue);
+    const uint64_t now_us = tasks_service_us(runtime),
+                   covered_us = later_of(queue.interval_us, TURN_LEAST_US);
+    const bool is_covered = call.number >= BOOKED && booked_us(call.number) <= call.since_us &&
+                            now_us - call.since_us <= covered_us;
+    if (queue.interval_us == 0 || waited_us <= covered_us || is_covered)
+        return 0;
+
+    struct maroon_queue_key key;
+    (void)maroon_queue_key_get(call.queue_key, &key);
+    (void)maroon_queue_call_get(call.task, &call);
+    const uint64_t turn_us = extra_turn_us(runtime, &queue, &key, &call);
+    call.number = BOOKED + turn_us;
+    if (turn_us <= now_us) {
+        call.since_us = now_us;
+        key.started_us = later_of(later_of(next_start_us(&queue, &key), turn_us),
+                                  later_of(now_us, CARRY_US) - CARRY_US);
+        key_store(runtime, &queue, &key);
+    }
+    maroon_queue_call_save(&call);
+    return turn_us > now_us ? turn_us : 0;
 }
 
 /* ---- new limits ---- */

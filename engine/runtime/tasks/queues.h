@@ -10,6 +10,10 @@
  * whatever the length of the line. Commands of operators only change a call's turn or stage, and the
  * queue reacts to that. A call that returns to the line gets its old place.
  *
+ * From level 10 on, a running call whose request has waited long needs an extra turn of its key, so that
+ * a backlog of requests reaches the service at the rate too. If no turn is free, the call books one
+ * behind the key's other bookings. While calls can start, only every second turn can be booked.
+ *
  * Rates count service time, so they ignore outages and jumps of the clock.
  *
  * The tables exist from the first deployment of a queue on. Until then, all functions do nothing.
@@ -21,6 +25,7 @@
 #include "runtime/tasks/tasks.h"
 
 #define QUEUE_NEVER UINT64_MAX
+#define QUEUE_DEFAULT_BACKLOG 0 /* in Queue.backlog, from level 10 on */
 
 enum queue_state {
     QUEUE_IN_LINE,
@@ -49,6 +54,19 @@ bool tasks_queue_first(const struct runtime *runtime, uint32_t index, uint64_t o
 /* Returns what the key's due_us is to be now. */
 uint64_t tasks_queue_key_due_us(const struct runtime *runtime, const struct maroon_queue *queue,
                                 const struct maroon_queue_key *key);
+
+/* Returns a key's limit, and how many of its calls count against that. The default counts no delayed ones. */
+uint32_t tasks_queue_backlog(const struct maroon_queue *queue);
+uint64_t tasks_queue_backlog_used(const struct runtime *runtime, const struct maroon_queue *queue,
+                                  const struct maroon_queue_key *key);
+
+/* ---- external calls ---- */
+
+/* Anywhere: returns the id of the key whose slot the call or its nearest ancestor holds, or 0. */
+uint64_t tasks_queue_key_of(const struct runtime *runtime, uint64_t id);
+/* Within module_system, before a lease: takes an extra turn if the request needs one. Returns 0, or the
+ * later service time until which the request must wait for it. */
+uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask);
 
 /* ---- new calls: within module_system or module_enter ---- */
 

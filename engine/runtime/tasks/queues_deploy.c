@@ -19,6 +19,10 @@ static void set_limits(struct runtime *runtime, struct maroon_queue *queue,
     queue->interval_us = limits->interval_us;
     queue->backlog = limits->backlog;
     queue->total_backlog = limits->total_backlog;
+    if (runtime_has(runtime, FEATURE_LINES) && limits->has_default_total)
+        queue->total_backlog = UINT32_MAX;
+    if (runtime_has(runtime, FEATURE_LINES) && limits->has_default_backlog)
+        queue->backlog = QUEUE_DEFAULT_BACKLOG;
 }
 
 static void retire_undeclared(struct runtime *runtime) {

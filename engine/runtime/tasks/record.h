@@ -182,6 +182,20 @@ static inline uint32_t external_code(const struct maroon_outside *ask) {
     return external_is_open(ask) ? MRN_CODE_OK : ask->code;
 }
 
+/* Outside.service has the id of the destination. While the call is in a line (lines.h), it has that id in
+ * its high half, and the line in its low half. The id 0 therefore has no lines. */
+static inline uint64_t external_line_word(uint32_t service, uint32_t line) {
+    return (uint64_t)service << 32 | line;
+}
+
+static inline uint32_t external_service_in(uint64_t word) {
+    return (uint32_t)(word > UINT32_MAX ? word >> 32 : word);
+}
+
+static inline uint32_t external_service(const struct maroon_outside *ask) {
+    return external_service_in(ask->service);
+}
+
 /* ---- OnFailure ---- */
 
 #define COMPENSATION_FIELDS(FIELD)                                                                \

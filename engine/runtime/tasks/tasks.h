@@ -416,7 +416,7 @@ bool tasks_externals_due(const struct runtime *runtime, uint64_t service);
 /* Whether its durable call is paused, so that it must not be made. */
 bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask);
 /* Within module_system: leases a call that is due and has room. `mark` is 0 or a tasks_lease_mark.
- * Returns false, and postpones the call, if it is paused. */
+ * Returns false, and postpones the call, if it is paused or must wait for its queue's rate. */
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
 
 /* Writes the call's Idempotency-Key. */

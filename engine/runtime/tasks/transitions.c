@@ -379,6 +379,12 @@ void external_save(struct maroon_outside *ask) {
     reserve_for_claim(tasks_claimed_room(ask) - before_bytes);
 
     report_external_state(ask->id, state);
+    ask->service = external_service(ask);
+    maroon_outside_save(ask);
+}
+
+void external_line_up(struct maroon_outside *ask, uint32_t line) {
+    ask->service = external_line_word(external_service(ask), line);
     maroon_outside_save(ask);
 }
 

@@ -97,6 +97,8 @@ void external_create(const struct maroon_task *task, struct maroon_outside *ask)
 /* Stores a change to fields that do not affect the state. */
 void external_save(struct maroon_outside *ask);
 
+/* Puts a call that is due in a line (lines.h). Any other change takes it out again. */
+void external_line_up(struct maroon_outside *ask, uint32_t line);
 /* Leases it to a gateway. `mark` is 0 or a tasks_lease_mark. */
 void external_claim(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
 void external_renew(struct maroon_outside *ask);

@@ -169,7 +169,7 @@ def outage(test, gateway):
     test.wait(lambda: gateway.gauge("service_calls_max") == 16, "the gateway has read its file")
     test.partner.close()
     test.dial(gateway, QUEUED, arguments.queued)
-    test.wait(lambda: gateway.gauge("service_calls_max") == 1 == gateway.gauge("service_calls"), "the gateway probes")
+    test.wait(lambda: gateway.gauge("service_calls_max") == 1, "the gateway probes")
     began, before = time.monotonic(), attempts()
     test.wait(lambda: attempts() >= before + 2, "it keeps probing")
     while time.monotonic() < began + arguments.outage_s or not gateway.gauge("backlog_seconds"):

@@ -130,7 +130,7 @@ class Queues(SharedCluster):
         assert self.sql("select queue_key, running, queued, backlog_percent, oldest_s > 0 from maroon_queue_keys order by 1") == \
             [["acme", 1, 4, 100, 1], ["other", 1, 0, 0, 0]]
         assert self.sql("select running, queued, concurrency, rate_per_s, backlog, total_backlog from maroon_queues order by method") == \
-            [[0, 0, 10, None, 100000, 100000], [2, 4, 1, None, 4, 10000]]
+            [[0, 0, 10, None, 100000, 100000], [2, 4, 1, None, 4, None]]
         assert self.sql("select id from maroon_tasks where holds_slot and queue_key = 'acme'") == [[ids[0]]]
         self.drain()
         for number in (4, 5):
@@ -163,7 +163,7 @@ class Queues(SharedCluster):
         accepted, output = self.deploy(bulk_first=True)
         assert not accepted and "queue now follows that of Bulk" in output and "their order in the schema cannot" in output, output
         accepted, output = self.deploy(SEND.replace("concurrency: 1", "concurrency: 3"))
-        assert accepted and "now queue key tenant, concurrency 3, backlog 4 of 10000" in output, output
+        assert accepted and "now queue key tenant, concurrency 3, backlog 4" in output, output
         self.expect_counts("Send", 3, 2)
         assert self.solo.ctl("app", "remove", "mail", "--yes", check=False).returncode == 1
         accepted, output = self.deploy("")

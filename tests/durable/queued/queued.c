@@ -38,6 +38,8 @@ static enum mrn_code work(struct mrn_task *task, const struct queued_job *job) {
     if (job->has_bug && VERSION == 1)
         __builtin_trap();
     record(job, false);
+    if (job->sends)
+        return provider_send(task, &(struct queued_nothing){0}, &(struct queued_nothing){0});
     if (job->fails)
         jobs_undo_on_failure(task, &(struct queued_event){.time_us = mrn_time_us() + MRN_SECOND});
     mrn_sleep(task, job->sleep_ms * MILLISECOND);

@@ -38,7 +38,7 @@ test('gateway_transport', executable('test_gateway_transport', 'test_transport.c
   dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', include_directories: root_inc,
   objects: maroon_gateway.extract_objects(gateway_learn_sources), dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-foreach name : ['outside_table', 'outside_text']
+foreach name : ['outside_pace', 'outside_table', 'outside_text']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', objects: maroon_gateway.extract_objects(gateway_outside_text_sources),
     include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach

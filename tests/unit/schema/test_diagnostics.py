@@ -365,7 +365,7 @@ def queues():
   {queue("F", 'rate: "0/s"')}  // must be a number
   {queue("G", 'rate: "1000001/s"')}  // must be a number
   {queue("H", 'key: "a" backlog: 5')}  // it limits nothing
-  {queue("I", 'concurrency: 1 backlog: 10001')}  // raise total_backlog
+  {queue("I", 'concurrency: 1 backlog: 10001')}  // set total_backlog too
   rpc J(M) returns (M) {{ option (maroon.queue).concurrency = 1; }}  // only durable methods
 }}
 service T {{ option (maroon.external) = true; rpc K(M) returns (M) {{ option (maroon.queue).rate = "1/s"; }} }}  // move it""")

@@ -1,0 +1,199 @@
+#include "gateway/outside/pace.h"
+
+#include "common/mutant.h"
+
+#define CLAIM_MAX 100
+#define STARVED_MAX 16 /* in one claim, so that a refusal can arrive before the next */
+#define CLAIMED_MS 100 /* a request that begins this soon after a cut was claimed before it */
+#define BACKOFF_MS 3000
+#define OUTAGE_KEPT_MS 10000 /* after its next attempt was due, if there was no request to send */
+#define IDLE_MS 60000        /* after which the limit starts over */
+#define SAMPLES 16           /* in an average of response times */
+#define NOISE_MS 20          /* a busy gateway adds this much to a response time by itself */
+
+static uint32_t lesser(uint32_t a, uint32_t b) {
+    return a < b ? a : b;
+}
+
+static uint32_t room_below(uint32_t limit, uint32_t used) {
+    return limit > used ? limit - used : 0;
+}
+
+static void start_over(struct pace *pace) {
+    pace->limit = pace->least;
+    pace->peak = pace->successes = 0;
+    pace->cut_ms = 0;
+}
+
+void pace_set_bounds(struct pace *pace, uint32_t least, uint32_t ceiling) {
+    if (pace->least == least && pace->ceiling == ceiling)
+        return;
+    pace->least = least;
+    pace->ceiling = ceiling;
+    start_over(pace);
+}
+
+static struct pace_method *method_of(struct pace *pace, uint32_t id) {
+    struct pace_method *oldest = pace->methods;
+    for (struct pace_method *m = pace->methods; m < pace->methods + pace->method_count; m++) {
+        if (m->id == id)
+            return m;
+        if (m->used_ms < oldest->used_ms)
+            oldest = m;
+    }
+
+    struct pace_method *fresh =
+        pace->method_count < PACE_METHODS_MAX ? &pace->methods[pace->method_count++] : oldest;
+    *fresh = (struct pace_method){.id = id};
+    return fresh;
+}
+
+/* ---- claims ---- */
+
+static bool has_outage(const struct pace_method *method, uint64_t now_ms) {
+    return method->outage.probing && now_ms < method->outage.probe_ms + OUTAGE_KEPT_MS;
+}
+
+uint32_t pace_outages(const struct pace *pace, uint64_t now_ms) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < pace->method_count; i++)
+        count += has_outage(&pace->methods[i], now_ms);
+    return count;
+}
+
+bool pace_is_at_ceiling(const struct pace *pace, uint32_t claimed) {
+    return claimed >= pace->ceiling || pace->unrepeatable >= pace->least;
+}
+
+/* An outage keeps its one attempt beyond the limit, or hanging requests would keep it from ending. */
+static uint32_t method_max(const struct pace_method *method, const struct pace_plan *plan,
+                           uint64_t now_ms) {
+    if (method->unrepeatable && plan->unrepeatable_max == 0)
+        return 0;
+    if (has_outage(method, now_ms))
+        return now_ms >= method->outage.probe_ms;
+    return plan->starved && now_ms < method->backs_off_until_ms ? 0 : CLAIM_MAX;
+}
+
+void pace_plan(const struct pace *pace, uint32_t claimed, uint32_t fetching, uint64_t now_ms,
+               struct pace_plan *plan) {
+    plan->starved = claimed >= pace->limit && !MUTANT(saga_line_starves);
+    plan->max = plan->starved ? lesser(room_below(pace->ceiling, claimed), STARVED_MAX)
+                              : lesser(room_below(pace->limit, claimed), CLAIM_MAX);
+    plan->unrepeatable_max = room_below(pace->least, pace->unrepeatable + fetching);
+    plan->line = pace->line ? pace->line : 1;
+
+    plan->limit_count = 0;
+    for (const struct pace_method *m = pace->methods; m < pace->methods + pace->method_count; m++) {
+        const uint32_t max = method_max(m, plan, now_ms);
+        if (max < CLAIM_MAX || (m->unrepeatable && pace->least < pace->ceiling))
+            plan->limits[plan->limit_count++] = (struct pace_limit){
+                .method = m->id, .max = max, .line = m->line, .unrepeatable = m->unrepeatable};
+    }
+}
+
+void pace_claimed(struct pace *pace, const struct pace_limit *limit, uint64_t now_ms) {
+    struct pace_method *method = method_of(pace, limit->method);
+    method->line = limit->line;
+    if (limit->taken > 0 && method->outage.probing) /* until the attempt's verdict sets the time */
+        method->outage.probe_ms = now_ms + JUDGE_OUTAGE_PAUSE_MAX_MS;
+}
+
+/* ---- attempts ---- */
+
+bool pace_begin(struct pace *pace, uint32_t id, bool unrepeatable, uint64_t now_ms,
+                struct pace_attempt *ret_attempt) {
+    struct pace_method *method = method_of(pace, id);
+    if (pace->sending == 0 && now_ms - pace->used_ms > IDLE_MS)
+        start_over(pace);
+    method->unrepeatable = unrepeatable;
+    method->used_ms = pace->used_ms = now_ms;
+    if (unrepeatable && pace->unrepeatable >= pace->least)
+        return false;
+
+    pace->unrepeatable += unrepeatable;
+    if (++pace->sending > pace->peak)
+        pace->peak = pace->sending;
+    *ret_attempt =
+        (struct pace_attempt){.method = id,
+                              .unrepeatable = unrepeatable,
+                              .crowded = pace->sending > pace->least && pace->least < pace->ceiling,
+                              .begun_ms = now_ms};
+    return true;
+}
+
+void pace_abandon(struct pace *pace, const struct pace_attempt *attempt) {
+    pace->sending--;
+    pace->unrepeatable -= attempt->unrepeatable;
+}
+
+/* An attempt that began before the last cut says nothing about the new limit. */
+static bool is_current(const struct pace *pace, const struct pace_attempt *attempt) {
+    return pace->cut_ms == 0 || attempt->begun_ms > pace->cut_ms;
+}
+
+static void cut(struct pace *pace, uint64_t now_ms) {
+    const uint32_t half = pace->limit / 2;
+    pace->limit = half > pace->least ? half : pace->least;
+    pace->peak = pace->successes = 0;
+    pace->cut_ms = now_ms;
+}
+
+/* A limit that is far from being used has not been tested. */
+static void grow(struct pace *pace) {
+    if (pace->limit >= lesser(pace->ceiling, 2 * pace->peak) ||
+        (pace->cut_ms != 0 && ++pace->successes < pace->limit))
+        return;
+    pace->limit++;
+    pace->successes = 0;
+}
+
+/* Returns whether the method's response time has doubled. */
+static bool add_sample(struct pace_method *method, bool crowded, double took_ms) {
+    const bool learns = method->samples < SAMPLES;
+    method->samples += learns;
+    method->recent_ms += (took_ms - method->recent_ms) / method->samples;
+    if (learns || !crowded)
+        method->usual_ms += (took_ms - method->usual_ms) / method->samples;
+    if (method->recent_ms <= 2 * method->usual_ms + NOISE_MS)
+        return false;
+
+    method->recent_ms = method->usual_ms;
+    return true;
+}
+
+void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struct policy *policy,
+              bool queuing, uint64_t now_ms, struct judge_verdict *v) {
+    struct pace_method *method = method_of(pace, attempt->method);
+    const bool raised = pace->limit > pace->least;
+    pace_abandon(pace, attempt);
+    pace->used_ms = now_ms;
+
+    /* A method that fails whatever the load lowers the limit only once, so it slows no other. */
+    if ((v->throttled || v->timed_out) && !method->has_cut) {
+        method->has_cut = true;
+        method->cut_ms = now_ms;
+        if (raised && is_current(pace, attempt))
+            cut(pace, now_ms);
+    } else if (v->class == JUDGE_SUCCESS || v->class == JUDGE_REFUSED) {
+        method->has_cut = false;
+        const bool slow =
+            add_sample(method, attempt->crowded, (double)(now_ms - attempt->begun_ms));
+        if (slow && raised && is_current(pace, attempt))
+            cut(pace, now_ms);
+        else if (!slow && queuing && is_current(pace, attempt))
+            grow(pace);
+    }
+
+    if (v->throttled)
+        method->backs_off_until_ms = now_ms + BACKOFF_MS;
+    v->excused =
+        v->throttled && attempt->crowded && attempt->begun_ms <= method->cut_ms + CLAIMED_MS;
+    if (v->excused)
+        return;
+
+    /* While one request waits out a pause, the nodes know that some gateway calls the service. */
+    judge_outage_add(&method->outage, policy, v->outdated ? JUDGE_TURNED_AWAY : v->class, now_ms);
+    if (method->outage.probing && now_ms + v->retry_after_ms < method->outage.probe_ms)
+        v->retry_after_ms = method->outage.probe_ms - now_ms;
+}

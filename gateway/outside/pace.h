@@ -1,0 +1,90 @@
+/* pace: how many requests a gateway sends to one service at once, and of which methods, from level 10 on
+ * (docs/reference/external-calls.md#concurrency).
+ *
+ *   pace_plan --Claim--> pace_claimed --for each request--> pace_begin --attempt--> pace_end
+ *
+ * The limit starts at `least`, and doubles each round while requests queue. Overload halves it, and
+ * it then grows by one each round. An outage slows only its method, which gets one request at a time.
+ *
+ * Purity: memory only. Times are milliseconds of any monotonic clock.
+ * Threads: one at a time. Ownership: a struct pace starts zeroed, and owns no memory. */
+#ifndef MAROON_OUTSIDE_PACE_H
+#define MAROON_OUTSIDE_PACE_H
+
+#include "gateway/outside/judge.h"
+
+#define PACE_LEAST 16 /* unless `at-once` is set; also the ceiling of unrepeatable requests */
+#define PACE_CEILING 1024
+#define PACE_METHODS_MAX 64 /* a further method replaces the one that was used longest ago */
+
+struct pace_method {
+    uint32_t id;   /* wire_name_id of its name */
+    uint32_t line; /* MethodLimit.line */
+    bool unrepeatable;
+    bool has_cut; /* it has lowered the limit, at `cut_ms`, and has not succeeded since */
+    uint64_t used_ms, cut_ms;
+    uint64_t backs_off_until_ms;
+    struct judge_outage outage;
+    uint32_t samples;
+    double usual_ms, recent_ms; /* its response time under light load, and lately */
+};
+
+struct pace {
+    uint32_t least, limit, ceiling;
+    uint32_t sending, unrepeatable; /* attempts in flight */
+    uint32_t peak;                  /* of `sending`, since the limit was last lowered */
+    uint32_t successes;             /* in this round */
+    uint64_t used_ms, cut_ms;       /* cut_ms is 0 while the limit doubles */
+    uint32_t line;                  /* ClaimRequest.line */
+    uint32_t method_count;
+    struct pace_method methods[PACE_METHODS_MAX];
+};
+
+/* A configured `at-once` is both bounds. */
+void pace_set_bounds(struct pace *pace, uint32_t least, uint32_t ceiling);
+
+/* ---- claims ---- */
+
+struct pace_limit { /* a MethodLimit */
+    uint32_t method, max, line, taken;
+    bool unrepeatable;
+};
+
+struct pace_plan { /* the fields of a ClaimRequest; there is nothing to claim if `max` is 0 */
+    uint32_t max, unrepeatable_max, line;
+    bool starved;
+    uint32_t limit_count;
+    struct pace_limit limits[PACE_METHODS_MAX];
+};
+
+/* The gateway has `claimed` requests, of which `fetching` have not reached pace_begin. */
+void pace_plan(const struct pace *pace, uint32_t claimed, uint32_t fetching, uint64_t now_ms,
+               struct pace_plan *ret_plan);
+/* Takes one of ClaimResponse.limits. The caller copies ClaimResponse.line to `pace->line`. */
+void pace_claimed(struct pace *pace, const struct pace_limit *limit, uint64_t now_ms);
+
+/* Returns how many methods have an outage. An offer cannot leave them out. */
+uint32_t pace_outages(const struct pace *pace, uint64_t now_ms);
+/* Whether a ceiling stops further requests. */
+bool pace_is_at_ceiling(const struct pace *pace, uint32_t claimed);
+
+/* ---- attempts ---- */
+
+struct pace_attempt {
+    uint32_t method;
+    bool unrepeatable;
+    bool crowded; /* it exceeds `least` */
+    uint64_t begun_ms;
+};
+
+/* Returns false if the request must go back to the nodes unsent, as OUTCOME_LEFT. */
+bool pace_begin(struct pace *pace, uint32_t method, bool unrepeatable, uint64_t now_ms,
+                struct pace_attempt *ret_attempt);
+/* Ends an attempt that has no verdict. */
+void pace_abandon(struct pace *pace, const struct pace_attempt *attempt);
+/* Call before judge_after. `queuing`: requests wait at the nodes. Sets `verdict->excused`, and during
+ * an outage raises `verdict->retry_after_ms`. */
+void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struct policy *policy,
+              bool queuing, uint64_t now_ms, struct judge_verdict *verdict);
+
+#endif
