@@ -18,6 +18,7 @@ CARRY_US = SECOND // 10
 OK, EXHAUSTED, CODES = 0, 8, 17
 CANCEL, PAUSE, RESUME, MOVE, REPAIR = 1, 3, 4, 5, 9  # enum Change
 ANSWERED = 1  # enum Outcome
+STATE_BYTES = 1  # the number of the setting
 PAUSED = 3  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
 OUTER, PLAIN, INNER, PACED = range(4)
@@ -270,6 +271,7 @@ def check_default_backlog(runtime):
         return sum(call in calls and code == OK for call, code, _ in runtime.command("epoch", next(times_us)))
     times_us = itertools.count(SECOND)
     runtime.command("create", 0)
+    runtime.command("set", STATE_BYTES << 48 | 64 << 20)
     assert accepted(5, 1, delay_ms=60_000) == 5
     assert sum(accepted(1001, 1) for _ in range(10)) == 1 + 10000
     assert accepted(1, 2) == 1
