@@ -35,7 +35,7 @@
 
 struct call {
     struct call *next, *previous;
-    bool query, answer_when_sent, answer_when_accepted, answered, has_key;
+    bool query, answer_when_sent, answer_when_accepted, answered, has_key, retries_bugs;
     bool reads, never_ordered; /* mrn_gateway_read */
     bool system;               /* gateway_submit_system */
     bool traced;               /* a struct wire_trace_context follows `bytes` */

@@ -105,9 +105,11 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
         trace->state.text_bytes = 0;
         trace = trace->state.unsampled ? NULL : trace;
     }
+    const bool retries_bugs = call->retries_bugs && call->has_key && gateway_has_decisions(g);
     return gateway_core_submit_traced(
-        g->core, g->now_us, call->caller, trace, call->service, call->method, call->bytes,
-        call->length_bytes, call->has_key ? call->key : NULL, call->hash, call, &call->id);
+        g->core, g->now_us, call->caller, trace, retries_bugs ? WIRE_BODY_RETRIES_BUGS : 0,
+        call->service, call->method, call->bytes, call->length_bytes,
+        call->has_key ? call->key : NULL, call->hash, call, &call->id);
 }
 
 /* Calls of the system are measured, but don't count as work: they could keep all others waiting. */

@@ -20,6 +20,7 @@ struct gateway_submit_options {
     size_t derived_bytes;
     /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
     bool answer_when_accepted;
+    bool retries_bugs; /* from level 10 on, a bug is not stored under the key */
 };
 
 /* As mrn_gateway_submit_as. */

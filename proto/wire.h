@@ -170,6 +170,9 @@ struct wire_hello {
 #define WIRE_BODY_TRACE 16
 /* With WIRE_BODY_TRACE: a state (wire_trace.h) follows the ids. Refused below FEATURE_TRACE_STATE. */
 #define WIRE_BODY_TRACE_STATE 32
+/* A bug is not stored under the idempotency key; only in a transaction's first part. Refused below
+ * FEATURE_DECISIONS. */
+#define WIRE_BODY_RETRIES_BUGS 64
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -709,8 +712,9 @@ static inline enum wire_drop wire_body_check(const void *body, size_t length_byt
     if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
         return WIRE_DROP_FRAME_LENGTH;
     memcpy(&header, body, sizeof header);
-    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED |
-                         WIRE_BODY_CALLER | WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE) ||
+    if (header.flags &
+            ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED | WIRE_BODY_CALLER |
+              WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE | WIRE_BODY_RETRIES_BUGS) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&

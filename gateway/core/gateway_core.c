@@ -195,14 +195,14 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
 
 int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
-                               const struct wire_trace_context *trace, uint32_t service,
-                               uint32_t method, const void *payload, uint32_t length_bytes,
-                               const uint8_t *key, const uint8_t *request_hash, void *user,
-                               uint64_t *ret_id) {
-    const struct wire_body_header header = {.service = service,
-                                            .method = method,
-                                            .flags =
-                                                caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0};
+                               const struct wire_trace_context *trace, uint16_t flags,
+                               uint32_t service, uint32_t method, const void *payload,
+                               uint32_t length_bytes, const uint8_t *key,
+                               const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+    const struct wire_body_header header = {
+        .service = service,
+        .method = method,
+        .flags = flags | (caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0)};
     return submit(c, now_us, header, caller, trace, payload, length_bytes, key, request_hash, user,
                   ret_id);
 }

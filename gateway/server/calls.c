@@ -203,7 +203,8 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                                           .timeout_us = call->timeout_us};
     const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,
                                                    .derived_bytes = r->rest.derived_bytes,
-                                                   .answer_when_accepted = r->respond_async};
+                                                   .answer_when_accepted = r->respond_async,
+                                                   .retries_bugs = r->retries_bugs};
     r->has_decisions = gateway_has_decisions(r->server->gateway);
     return r->reads
                ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)

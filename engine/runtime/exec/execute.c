@@ -99,6 +99,9 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
         memcpy(&request->extension, (const uint8_t *)body->bytes + at, sizeof request->extension);
         request->keyed = memcmp(request->extension.idempotency_key, none, sizeof none) != 0;
         at += (uint32_t)sizeof request->extension;
+        if ((request->header.flags & WIRE_BODY_RETRIES_BUGS) &&
+            runtime_has(runtime, FEATURE_DECISIONS))
+            known_flags |= WIRE_BODY_RETRIES_BUGS;
     }
     if ((request->header.flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
         if (body->length_bytes < at + sizeof(struct wire_trace))
@@ -256,6 +259,19 @@ execute_unlisted(struct execution *execution, uint64_t id, const struct request 
     return code;
 }
 
+/* Gateways must report all of these as unsettled (FAILURE_BUG and FAILURE_LIMIT). */
+static bool is_retried_bug(const struct mrn_context *context, const struct request *request,
+                           enum mrn_code code) {
+    if (!(request->header.flags & WIRE_BODY_RETRIES_BUGS) || code == MRN_CODE_OK ||
+        (uint32_t)code == WIRE_CODE_BEGUN)
+        return false;
+    const uint8_t *message = context->response + sizeof(uint32_t);
+    const enum reason_mark_kind mark = reason_mark_of(message, context->response_bytes).kind;
+    return mark == REASON_DETAIL || mark == REASON_HIDDEN ||
+           (code == MRN_CODE_RESOURCE_EXHAUSTED &&
+            reason_number(message, context->response_bytes) != 0);
+}
+
 static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
                                      struct request *request) {
     struct runtime *runtime = execution->runtime;
@@ -296,7 +312,8 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
         code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
     if (code == MRN_CODE_OK && tasks && method->schema->durable)
         code = tasks_step_finish(&runtime->context);
-    bool stores = request->keyed && runtime_idempotency_admit(runtime, &code);
+    bool stores = request->keyed && !is_retried_bug(&runtime->context, request, code) &&
+                  runtime_idempotency_admit(runtime, &code);
     runtime_transaction_end(runtime, code);
     if (stores)
         runtime_idempotency_store(runtime, &request->extension, code);

@@ -191,9 +191,9 @@ class Site:
 
     def grpc(self, method, kind, *flags):
         message = json.dumps({"kind": kind}).encode()
-        return subprocess.run(["curl", "-sSi", "--http2-prior-knowledge", "-H", "content-type: application/grpc+json", *flags, "--data-binary",
-                               "@-", f"http://{self.solo.address}/{SERVICE}/{method}"], input=bytes([0, 0, 0, 0, len(message)]) + message,
-                              stdout=subprocess.PIPE, check=True).stdout.decode()
+        return subprocess.run(["curl", "-sSi", "--http2-prior-knowledge", "-H", "content-type: application/grpc+json", *flags,
+                               "--data-binary", "@-", f"http://{self.solo.address}/{SERVICE}/{method}"],
+                              input=bytes([0, 0, 0, 0, len(message)]) + message, stdout=subprocess.PIPE, check=True).stdout.decode()
 
     def later(self, path):
         """Starts the call, and returns the path of its result."""

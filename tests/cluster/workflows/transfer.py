@@ -103,6 +103,10 @@ def refusals_and_bugs(banks):
     plan = first.deploy(banks.module)  # Reverse is registered too, but runs in the other partition
     assert re.findall(r"! (\S+) +compensation", plan) == ["Transfer.Refund"], plan
 
+    deploy_receive(banks, "")
+    wait_until(first.is_idle, 120, "the retry reaches the fixed method")
+    assert banks[1].balance("p1.bob") == before["p1.bob"] + 17 and banks.audit()
+
 
 def transfer(cluster):
     banks = Banks(cluster)

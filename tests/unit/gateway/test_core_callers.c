@@ -23,7 +23,7 @@ static void submit(struct world *w, uint32_t length_bytes) {
     uint64_t id;
     world_grant(w, RANGE, 0);
     world_vector(w, 0, 1, RANGE, 0, 0, 100);
-    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, &ann, NULL, 1, 2, payload,
+    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, &ann, NULL, 0, 1, 2, payload,
                                                 length_bytes, NULL, NULL, NULL, &id),
                      0);
     world_tick(w, 1);
@@ -78,7 +78,7 @@ static uint16_t submit_traced(struct world *w, uint32_t length_bytes, uint32_t p
     const uint32_t before = w->sent_count, sent_before = world_count(w, WIRE_TX);
     uint16_t flags = 0;
     uint64_t id;
-    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, NULL, &trace, 1, 2, payload,
+    assert_int_equal(gateway_core_submit_traced(w->core, w->now_us, NULL, &trace, 0, 1, 2, payload,
                                                 length_bytes, NULL, NULL, NULL, &id),
                      0);
     world_tick(w, 1);
