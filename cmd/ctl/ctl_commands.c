@@ -378,7 +378,8 @@ const struct ctl_command ctl_commands[] = {
      .run = ctl_task_held},
     {.name = "task cancel",
      .summary = "Cancel durable calls and run their compensations",
-     .description = "Makes the calls fail, which runs their compensations." SELECTION,
+     .description = "Makes the calls fail. Each waits for the writes that it may have sent, and "
+                    "then runs its compensations." SELECTION,
      .examples = {"task cancel 4711", "task cancel shop.v1.Shop/Checkout --older 3d --yes"},
      TASK_CHANGE()},
     {.name = "task retry",
@@ -404,8 +405,8 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Continue durable calls in fixed code",
      .description =
          "Restarts each call from its last checkpoint in the active version, without running its "
-         "compensations. It skips and lists the calls that have committed work since "
-         "then." SELECTION,
+         "compensations. It skips and lists the calls that have committed work or waited for a row "
+         "since then. A call that an operator paused stays paused." SELECTION,
      .examples = {"task repair --stage paused", "task repair 4711 --at Shop/Recover"},
      TASK_CHANGE(
          {"--at",

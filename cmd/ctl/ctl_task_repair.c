@@ -22,6 +22,7 @@ struct repair {
     json_t *first; /* of the calls to repair */
     uint64_t ids[CTL_WORDS_MAX];
     uint64_t count, skipped;
+    bool has_operator_pause;
     char target[NAME_BYTES + HEX_BYTES + 16]; /* "&at=...&request=..." */
 };
 
@@ -42,6 +43,8 @@ static bool visit(void *user, const json_t *page, const json_t *call) {
     struct repair *repair = user;
     const char *why = obstacle(repair->options, call);
     (void)page;
+    repair->has_operator_pause |=
+        !why && !strcmp(ctl_said(call, "stage"), "paused") && !*ctl_said(call, "message");
     if (!why && repair->by_id)
         repair->ids[repair->count] = ctl_number(call, "id");
     if (!why && repair->count++ == 0)
@@ -170,5 +173,7 @@ int ctl_task_repair(const struct ctl_options *options) {
         printf("repaired: %" PRIu64 " call%s, skipped: %" PRIu64 "\n", repaired,
                repaired == 1 ? "" : "s",
                repair.skipped + (repair.count > repaired ? repair.count - repaired : 0));
+    if (repaired > 0 && repair.has_operator_pause)
+        printf("calls that an operator paused wait for `maroonctl task resume`\n");
     return !done || (repair.by_id && repaired < options->word_count - 2);
 }

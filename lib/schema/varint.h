@@ -69,4 +69,13 @@ static inline bool varint_take(struct bytes *in, uint64_t *ret_number) {
     return next != NULL;
 }
 
+/* Returns the number of bytes written, at most ten. */
+static inline size_t pb_write_varint(uint8_t *to, uint64_t number) {
+    size_t count = 0;
+    for (; number > 127; number >>= 7)
+        to[count++] = (uint8_t)(number | 128);
+    to[count++] = (uint8_t)number;
+    return count;
+}
+
 #endif

@@ -9,15 +9,6 @@ static inline struct bytes buffer_bytes(const struct buffer *buffer) {
     return bytes_of(buffer->bytes, buffer->length_bytes);
 }
 
-/* Returns the number of bytes written, at most PB_VARINT_MAX_BYTES. */
-static inline size_t pb_write_varint(uint8_t *to, uint64_t number) {
-    size_t count = 0;
-    for (; number > 127; number >>= 7)
-        to[count++] = (uint8_t)(number | 128);
-    to[count++] = (uint8_t)number;
-    return count;
-}
-
 static inline void pb_put_varint(struct buffer *out, uint64_t value) {
     uint8_t *to = buffer_reserve(out, PB_VARINT_MAX_BYTES);
     if (to)

@@ -242,8 +242,7 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
     }
     tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
     if (!tasks_may_be_sent(ask) && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
-        (task.result != MRN_CODE_OK || external_get(ask, EXTERNAL_IS_CANCELED)) &&
-        (tasks_is_compensating(&task) || call_has_ended(&task)))
+        task.result != MRN_CODE_OK && (tasks_is_compensating(&task) || call_has_ended(&task)))
         tasks_external_settled(&task, ask);
     else if (tasks_drops_overdue(ask))
         settle(ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));

@@ -7,7 +7,6 @@
 #include "schema/bytes.h"
 #include "schema/join.h"
 #include "schema/pb_reader.h"
-#include "transcode/pb.h"
 
 #define COPIES_MAX 8
 #define PATH_DEPTH_MAX 4

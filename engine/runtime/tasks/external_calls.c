@@ -124,10 +124,12 @@ static void log_unreceived(const struct maroon_task *task, struct maroon_outside
     external_set(ask, EXTERNAL_IS_LOGGED, true);
 }
 
-/* Whether an open request must still get an outcome after its call has failed. */
+/* Whether an open request must still get an outcome after its call or an ancestor has failed. */
 static bool outlives_failure(const struct maroon_task *task, const struct maroon_outside *ask) {
+    /* A child that has succeeded never compensates, so dropping its write would leave its work half done. */
+    const bool has_succeeded = call_has_ended(task) && task->result == MRN_CODE_OK;
     if (tasks_has_rule(runtime_here(), FEATURE_SETTLED_WRITES))
-        return tasks_may_be_sent(ask) && !tasks_external_reads(task, ask);
+        return (has_succeeded || tasks_may_be_sent(ask)) && !tasks_external_reads(task, ask);
     return tasks_may_be_sent(ask) &&
            (task->undos > 0 || tasks_has_guardian(runtime_here(), task->id));
 }

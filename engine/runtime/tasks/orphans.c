@@ -58,7 +58,7 @@ bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *tas
         struct maroon_task orphan = tasks_get(runtime, link.id);
         link.canceled |=
             !call_has_ended(&orphan) && tasks_cancel_child(runtime, &orphan, MRN_CODE_CANCELED);
-        if (link.state == CHILD_SETTLING) /* it drops its requests in tasks_wind_down */
+        if (link.state == CHILD_SETTLING) /* it drops its reads in tasks_wind_down */
             call_wake(runtime, &orphan, 0);
         link.state = CHILD_STOPPING;
         maroon_child_save(&link);

@@ -10,7 +10,7 @@
  *   adopted    the call runs, or has ended and still has orphans to hand over
  *   stopping   the same, after the parent has failed and canceled it
  *   settling   the call has ended, and only its external calls remain
- *   draining   the same, after the parent has failed: only writes that may have been sent remain (level 10)
+ *   draining   the same, after the parent has failed: only its writes remain (level 10)
  *
  * A call may adopt any number of orphans, so it cancels them and hands them over in batches. An ended
  * call keeps taking turns for as long as it has any.

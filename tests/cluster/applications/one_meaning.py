@@ -139,7 +139,7 @@ class Run:
             else:
                 answer = self.call("Put", row)
                 assert answer.status == 200, answer
-        self.load("\n".join(lines).encode(), f" {len(lines)} inserted")
+        self.load("\n".join(lines).encode(), f" {len(lines)} inserted", "--bytes", "base64")
         return range(first, len(self.tiers) + 1)
 
     # ---- checks ----

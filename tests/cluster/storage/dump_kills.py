@@ -141,8 +141,9 @@ def changed_mib(arguments):
 
 def leader_rests(cluster, leader):
     """The leader has taken no snapshot for a dump: others could dump, also while one took longer than the interval."""
-    if cluster.leader() != leader or cluster.status(leader)["term"] != cluster.status((leader + 1) % 3)["term"]:
-        return
+    nodes = [cluster.nodes[i] for i in range(3)]
+    if cluster.leader() != leader or sum(node.log_path.read_text().count(" campaign_won ") for node in nodes) > 1:
+        return  # it may have dumped as a follower
     took = cluster.nodes[leader].log_path.read_text().count(" snapshot_taken ")
     others = sum(int(cluster.status(i)["dumps"]["dumps"]) for i in range(3) if i != leader)
     assert others >= 1 and not took, f"the leader n{leader} dumped as well: {took} snapshots, others {others} dumps"

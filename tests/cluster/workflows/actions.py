@@ -338,7 +338,7 @@ def rotates_the_secret_over_tls(site):
 def stops_waiting_if_told(site):
     site.worker.stop()
     site.outside.write_text(payout.sections(f"http://{site.address}", more="wait-for-s = 1\n"))
-    site.expect(site.begin_each("gives up"), [("unavailable", 0, 0)] * 3)
+    site.expect(site.begin_each("gives up"), [("internal", 0, 0)] * 3)  # clients get no codes of external calls
 
 
 def rollout(cluster):

@@ -109,11 +109,12 @@ enum mrn_code plays_count(struct mrn_task *task, const struct plays_plan *plan,
 
 enum mrn_code plays_finish(struct mrn_task *task, const struct plays_plan *plan,
                            struct plays_nothing *response) {
-    uint32_t commission[2];
-    if (provider_pay_inherited(task, commission, 2) != 1 ||
-        mrn_wait_any(task, MRN_FOREVER) != commission[0])
-        return mrn_fail(MRN_CODE_DATA_LOSS, "the commission is not the only inherited call");
-    enum mrn_code code = provider_pay_answer(task, commission[0], response);
+    uint32_t payments[3]; /* the tip, which nobody has received, and the commission */
+    if (provider_pay_inherited(task, payments, 3) != 2)
+        return mrn_fail(MRN_CODE_DATA_LOSS, "the tip and the commission are not inherited");
+    while (mrn_wait_any(task, MRN_FOREVER) != payments[1])
+        continue;
+    enum mrn_code code = provider_pay_answer(task, payments[1], response);
     mrn_sleep(task, 1000);
     struct plays_books books = books_of(plan);
     books.credited += AMOUNT;
@@ -160,7 +161,10 @@ enum mrn_code plays_audit(const struct plays_plan *plan, struct plays_nothing *r
 enum mrn_code plays_repeat(struct mrn_task *task, const struct plays_plan *plan,
                            struct plays_nothing *response) {
     struct plays_plan next = *plan;
-    uint32_t payment;
+    uint32_t payment, look;
+    struct plays_books books;
+    if (plays_look_inherited(task, &look, 1) == 1)
+        (void)plays_look_answer(task, look, &books);
     if (provider_pay_inherited(task, &payment, 1) == 1)
         (void)provider_pay_answer(task, payment, response);
     mrn_sleep(task, MRN_SECOND);
