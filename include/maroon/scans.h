@@ -111,7 +111,8 @@ static inline void mrn_scans_enable(void) {
 
 static inline bool mrn_scans_is_at(struct mrn_moves *moves, const struct mrn_scan *scan) {
     return moves->scan.table == scan->table && moves->scan.index == scan->index &&
-           moves->scan.flags == scan->flags &&
+           moves->scan.fixed_bytes == scan->fixed_bytes &&
+           ((moves->scan.flags ^ scan->flags) & MRN_SCAN_DOWN) == 0 &&
            mrn_moves_compare(moves, mrn_moves_position(moves), mrn_scan_position(scan)) == 0;
 }
 
@@ -186,7 +187,7 @@ static inline bool mrn_scans_read(struct mrn_scan *scan, const struct mrn_index 
 }
 
 /* The record outlasts the end of the scan, because a loop over mrn_list changes its last rows after that. */
-MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_returned,
+MRN_OUT_OF_LINE bool mrn_scans_next_tracked(struct mrn_scan *scan, bool *has_returned,
                                             const struct mrn_index *index, void *ret_row) {
     struct mrn_moves *moves = *has_returned ? mrn_scans_find(scan) : NULL;
     if (moves != NULL && (moves->owner != scan || moves != mrn_scans()->list))
@@ -203,12 +204,32 @@ MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_ret
     return found;
 }
 
+/* The usual cases have a function of their own, because ABI 1 also charges for branches that are not taken. */
+MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_returned,
+                                            const struct mrn_index *indexes, void *ret_row) {
+    const struct mrn_index *index = &indexes[scan->index];
+    if (index->too_many == NULL)
+        return mrn_scan_next(scan, ret_row) != 0;
+
+    struct mrn_moves *moves = mrn_scans()->list;
+    const bool continues_undisturbed =
+        *has_returned && moves != NULL && moves->owner == scan &&
+        mrn_word_at(&moves->scan, 0) == mrn_word_at(scan, 0) /* the table and the index */ &&
+        !mrn_moves_any(moves);
+    if (!continues_undisturbed)
+        return mrn_scans_next_tracked(scan, has_returned, index, ret_row);
+
+    if (mrn_scan_next(scan, ret_row) == 0)
+        return false;
+    mrn_moves_advance(moves, scan, ret_row);
+    return true;
+}
+
 /* mrn_scan_next. `indexes` are those of the scan's table. */
 static inline bool mrn_scans_next(struct mrn_scan *scan, bool *has_returned,
                                   const struct mrn_index *indexes, void *ret_row) {
-    return mrn_scans()->is_durable && indexes[scan->index].too_many != NULL
-               ? mrn_scans_next_durable(scan, has_returned, &indexes[scan->index], ret_row)
-               : mrn_scan_next(scan, ret_row) != 0;
+    return mrn_scans()->is_durable ? mrn_scans_next_durable(scan, has_returned, indexes, ret_row)
+                                   : mrn_scan_next(scan, ret_row) != 0;
 }
 
 /* mrn_skip_rows. A scan that `is_temporary` gets no record of its own. */
