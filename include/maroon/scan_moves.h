@@ -119,6 +119,7 @@ static inline bool mrn_moves_has_key(const struct mrn_moves *moves, const void *
     return true;
 }
 
+/* NOLINTBEGIN(clang-analyzer-core.UndefinedBinaryOperatorResult): the node has written the positions */
 /* Returns a negative number if the scan reaches `a` before `b`, and 0 if they are equal. */
 static inline int mrn_moves_compare(const struct mrn_moves *moves, const uint64_t *a,
                                     const uint64_t *b) {
@@ -138,6 +139,8 @@ static inline bool mrn_moves_has_prefix(struct mrn_moves *moves, const uint64_t 
     }
     return true;
 }
+
+/* NOLINTEND(clang-analyzer-core.UndefinedBinaryOperatorResult) */
 
 static inline bool mrn_moves_is_ahead(struct mrn_moves *moves, const uint64_t *position) {
     return mrn_moves_compare(moves, position, mrn_moves_position(moves)) > 0 &&

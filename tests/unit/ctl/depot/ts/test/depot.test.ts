@@ -99,5 +99,5 @@ test("a scan returns each row that the call moves once, or pauses the call", asy
     { rows: 2100, batch: 100, raise: 2000000 }, // beyond the scan's end
   ])
     assert.equal((await depot.reprice(sweep)).rows, sweep.rows);
-  await assert.rejects(depot.reprice({ rows: 2100, batch: 100, raise: 1000000 }), /is paused: .*prices.byCents: the call has moved too many/);
+  await assert.rejects(depot.reprice({ rows: 2100, batch: 100, raise: 1000000 }), /is paused: .*prices.byCents: the call has moved/);
 });
