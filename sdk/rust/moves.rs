@@ -20,8 +20,8 @@ const HEAD_WORDS: usize = 2;
 const POSITION_MAX_WORDS: usize = 64;
 
 thread_local! {
-    static IS_DURABLE: Cell<bool> = const { Cell::new(false) };
-    static RECORDS: RefCell<Vec<Rc<RefCell<Record>>>> = const { RefCell::new(Vec::new()) };
+    static IS_DURABLE: Cell<bool> = Cell::default();
+    static RECORDS: RefCell<Vec<Rc<RefCell<Record>>>> = RefCell::default();
 }
 
 /// An index in which rows can move.
