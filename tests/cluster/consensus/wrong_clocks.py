@@ -258,6 +258,9 @@ def typescript_timers(cluster):
     a = Almanac(cluster, 1, folder)
     a.restart_with(2 * DAY)
     a.call("Put", LATE_SLEEP)
+    for _ in range(2):
+        a.call("Put", HOUR_SLEEP)
+    a.begin("Sleep", HOUR_SLEEP, HOUR, until_date=True)
     a.begin("Sleep", LATE_SLEEP, HOUR)
     a.set_clocks(0)
     a.expect_alarms(("leader", TIME_WRONG))
@@ -265,7 +268,9 @@ def typescript_timers(cluster):
     a.call("Put", LATE_SLEEP)
     a.expect({LATE_SLEEP: 2})
     a.restart_with(2 * HOUR)
-    a.expect({LATE_SLEEP: 3})
+    a.expect({LATE_SLEEP: 3, HOUR_SLEEP: 2})
+    a.restart_with(2 * DAY + 2 * HOUR)
+    a.expect({HOUR_SLEEP: 3})
 
 
 if __name__ == "__main__":

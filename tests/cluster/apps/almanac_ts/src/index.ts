@@ -1,5 +1,5 @@
 // Implements ../../almanac/almanac.proto. Here a sleep's timer is pending while the call waits for its note to be written again.
-import {type Note, notes, sleep as pause, type Span} from "../gen";
+import {type Note, notes, sleep as pause, sleepUntil, type Span} from "../gen";
 
 export function put({id}: Span): Note {
     const note = notes.getOrDefault(id);
@@ -9,7 +9,7 @@ export function put({id}: Span): Note {
 export function get({id}: Span): Note { return notes.getOrDefault(id); }
 
 export async function sleep(span: Span): Promise<Note> {
-    const timer = pause(span.seconds * 1000);
+    const timer = span.untilDate ? sleepUntil(Date.now() + span.seconds * 1000) : pause(span.seconds * 1000);
     await notes.until(span.id, ({writes}) => writes > 1);
     await timer;
     return put(span);

@@ -72,7 +72,9 @@ test("queued calls can be canceled and time out, and a cleanup keeps its slot", 
   await assert.rejects(canceled.result(), { code: Code.Canceled, message: "the application canceled it" });
   assert.deepEqual([await holder.waits(), await last.waits()], [true, true]);
   await bank.release.respond(0, {});
-  assert.deepEqual([await holder.waits(), await last.waits()], [false, false]);
+  assert.deepEqual([await holder.waits(), await last.waits()], [false, true]); // its unawaited payment keeps the slot too
+  await bank.pay.respond(0, {});
+  assert.equal(await last.waits(), false);
   assert.equal((await jobs.listNotes({})).name, "");
   await sandbox.log();
 });
