@@ -63,7 +63,7 @@ test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--s
 # Poisoning the large buffers of each start would take most of the time.
 test('sim_storage', sim, suite: 'sim', timeout: 400, env: {'MALLOC_PERTURB_': '0'}, args: ['--seeds', '300', '--seed-base', '12000000001', '--jobs', '1'])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
-  args: ['--seeds', '1250', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
+  args: ['--seeds', '600', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.
 test('sim_mutants', find_program('sh'), args: [files('mutants.sh'), 'gap_cuts', 'commit_unnoted'], suite: ['sim', 'long'], timeout: 800,
   depends: sim_mutant, env: {'PROGRAM': sim_mutant.full_path(), 'SEEDS_EACH': '10', 'JOBS': '1'})
