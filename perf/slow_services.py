@@ -2,6 +2,7 @@
 
 Each measurement gets one node on disk, a gateway, and a mock. Workflows make three calls in a row, for 128 clients."""
 import concurrent.futures
+import shutil
 import threading
 import time
 from typing import Any, Callable
@@ -73,6 +74,8 @@ def slow_services(cluster: Any) -> None:
                 cells.append(measure(site, service))
                 site.gateway.stop()
                 site.node.stop()
+                shutil.rmtree(site.source.parent)  # the next site may get the same port, and so the same folder
+                cluster.others.clear()
         print(f"{title:44}{cells[0]:24}{cells[1]:24}{target}", flush=True)
     print(f"{'':44}{'default':24}{'at-once = 16':24}target")
     row("delay beside twelve hanging customers", "2 s", healthy_delay, 0)
