@@ -177,6 +177,7 @@ struct compensating {
     struct maroon_task task;
     struct maroon_on_failure undo; /* the newest */
     bool waits;                    /* for external calls or descendants */
+    bool passes_orphans;
     char message[sizeof(((struct maroon_on_failure *)0)->message)];
 };
 
@@ -221,6 +222,12 @@ static void wait_for_answers(void *user) {
         call_wake(u->runtime, &u->task, 0);
     else
         call_set_turn(u->runtime, &u->task, TURN_NEVER);
+}
+
+static void pass_orphans(void *user) {
+    struct compensating *u = user;
+    tasks_orphans_pass(u->runtime, &u->task);
+    call_wake(u->runtime, &u->task, 0);
 }
 
 /* Stores the compensation as an external call, for a gateway to claim. */
@@ -387,6 +394,7 @@ bool tasks_awaits_descendants(const struct maroon_task *task) {
 
 static void read_newest(void *user) {
     struct compensating *u = user;
+    u->passes_orphans = tasks_has_orphans_to_pass(u->runtime, &u->task);
     u->waits = (tasks_awaits_requests(&u->task) && awaits_external(&u->task)) ||
                (u->task.result != MRN_CODE_OK && tasks_awaits_descendants(&u->task));
     if (u->task.undos > 0)
@@ -398,7 +406,9 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
     struct compensating u = {.runtime = runtime, .task = *task};
     assert(call_state_of(task) == CALL_COMPENSATING);
     (void)module_system(&runtime->context, read_newest, &u);
-    if (u.waits)
+    if (u.passes_orphans)
+        tasks_transact_turn(runtime, pass_orphans, &u);
+    else if (u.waits)
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);

@@ -91,6 +91,28 @@ static void hand_over(struct runtime *runtime, struct maroon_child *link, uint64
     maroon_child_save(link);
 }
 
+/* Returns how many orphans it has handed over. */
+static uint32_t hand_over_batch(struct runtime *runtime, const struct maroon_task *task,
+                                uint64_t guardian) {
+    struct maroon_child orphan;
+    uint32_t moved = 0;
+    for (; moved < BATCH_LINKS && find_orphan(task, CHILD_DRAINING, &orphan); moved++)
+        hand_over(runtime, &orphan, guardian);
+    return moved;
+}
+
+bool tasks_has_orphans_to_pass(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_child orphan;
+    return task->result == MRN_CODE_OK && tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) &&
+           find_orphan(task, CHILD_DRAINING, &orphan) && tasks_has_guardian(runtime, task->id);
+}
+
+void tasks_orphans_pass(struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_child link;
+    if (guardian_link(runtime, task->id, &link) && hand_over_batch(runtime, task, link.parent) > 0)
+        notify(runtime, link.parent);
+}
+
 /* Task.asks is not updated after the end of a call. */
 static bool has_external_calls(const struct maroon_task *task) {
     if (task->asks == 0)
@@ -114,7 +136,7 @@ static bool keeps_slot(struct runtime *runtime, const struct maroon_task *task) 
 }
 
 uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
-    struct maroon_child link, orphan;
+    struct maroon_child link;
     assert(call_has_ended(task));
     uint64_t guardian = guardian_link(runtime, task->id, &link) ? link.parent : 0;
     const bool stops = guardian != 0 && link.state == CHILD_STOPPING &&
@@ -123,9 +145,7 @@ uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
         tasks_externals_end(task, MRN_CODE_CANCELED);
     const bool has_slot = keeps_slot(runtime, task);
 
-    uint32_t moved = 0;
-    for (; moved < BATCH_LINKS && find_orphan(task, CHILD_DRAINING, &orphan); moved++)
-        hand_over(runtime, &orphan, guardian);
+    const uint32_t moved = hand_over_batch(runtime, task, guardian);
     bool more = moved == BATCH_LINKS;
     bool settling = (guardian != 0 || tasks_is_unreconciled(task)) && has_external_calls(task);
     bool uncollected = guardian != 0 && link.state < CHILD_RELEASED;

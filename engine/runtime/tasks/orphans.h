@@ -31,6 +31,11 @@ bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *r
 /* Cancels a batch of a failed call's orphans. Returns whether more remain. */
 bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *task);
 
+/* From level 10 on, a call that has succeeded hands over its orphans before its cleanups run, so that an
+ * ancestor's failure reaches them meanwhile. The second function hands over one batch. */
+bool tasks_has_orphans_to_pass(const struct runtime *runtime, const struct maroon_task *task);
+void tasks_orphans_pass(struct runtime *runtime, const struct maroon_task *task);
+
 /* For a call that has ended, whenever its link or its external calls change, and in its turn. Hands
  * over a batch of its orphans, updates its link, and returns its next turn. */
 uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task);
