@@ -118,6 +118,7 @@ try wasm_differential_abi_2 python3 "$here/unit/wasm/test_differential.py" "$BUI
     "$BUILD/tests/unit/wasm/tricks.wasm" --abi 2 --seeds 300 --first "$seed"
 try typescript_sdk env SOAK=1 python3 "$here/unit/typescript/test_typescript.py" "$BUILD/maroonctl" Sdk
 try durable_model python3 "$here/durable/model.py" "$BUILD" --first "$seed" --seeds 20000
+try durable_rules python3 "$here/durable/rules/run.py" "$BUILD" --first "$seed" --seeds 100000 --transitions
 try durable_cleanup python3 "$here/durable/model.py" "$BUILD" --cleanup --first "$seed" --seeds 2000
 for level in 8 upgrade; do
     try "durable_model_$level" python3 "$here/durable/model.py" "$BUILD" --level "$level" --first "$seed" --seeds 2000

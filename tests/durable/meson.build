@@ -12,6 +12,7 @@ foreach version : ['1', '2']
 endforeach
 subdir('semantics_2')
 subdir('relay')
+subdir('rules')
 test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '100'], suite: 'sim',
   timeout: 300, env: cluster_environment, depends: durable_model)
 transfers = []

@@ -5,7 +5,7 @@
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
 # Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs of pending reads
-# to sim-reads-mutant, bugs of offers, queues, workflows and partitions to tests/durable, and bugs of revocation to tests/cluster/security/revocation.py.
+# to sim-reads-mutant, bugs of offers, queues, workflows, sagas and partitions to tests/durable, and bugs of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -58,6 +58,7 @@ test_of() {
     pending_*) echo reads ;;
     offer_* | cleanup_* | trace_*) echo model ;;
     destination_*) echo destinations ;;
+    saga_*) echo rules/run ;;
     queue_*) echo queues ;;
     workflow_*) echo repairs ;;
     partition_*) echo partitions ;;
@@ -83,7 +84,7 @@ run() {
         ;;
     watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
-    destinations | model | partitions | queues | repairs)
+    destinations | model | partitions | queues | repairs | rules/run)
         ran=$((before + $2))
         echo "$ran" >"$counts/$1"
         failed=

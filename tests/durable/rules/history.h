@@ -1,0 +1,88 @@
+/* All that the oracle may see: responses, logs, the programs' rows, the provider's ledger, and what the
+ * test itself has done. A time of 0 means "never". */
+#ifndef MAROON_TESTS_RULES_HISTORY_H
+#define MAROON_TESTS_RULES_HISTORY_H
+
+#include "common/app_log.h"
+#include "scenario.h"
+
+#define ERROR_TEXT "refused op " /* its number follows */
+
+/* The ledger's entry for one request or compensation. */
+struct entry {
+    uint32_t tried_ms, last_tried_ms; /* a gateway has attempted it, even in vain */
+    uint32_t reached_ms;              /* the first attempt that started */
+    uint32_t landed_ms, landings;
+    uint32_t payment;                 /* Receipt.id, or a compensation's Effect.payment */
+    uint32_t refused_ms, answered_ms; /* the second: a gateway has got the outcome */
+    uint32_t attempts, running;
+    uint32_t killed_ms, killed_before_ms; /* the last two attempts that died with their worker */
+    uint32_t held_ms, released_ms;
+    bool in_doubt, denied; /* the second: an operator has resolved it with an error */
+    char key[80];          /* under which its outcome is stored */
+};
+
+struct op_history {
+    struct entry request, compensation;
+    uint32_t ran_ms, woken_ms, seen_ms, thrown_ms; /* logged, so perhaps rolled back */
+    uint32_t performed_ms, value;
+    uint32_t received_ms, code, receipt;
+    uint32_t undo_event; /* Event.number of its Undo */
+    bool error_logged;
+};
+
+struct note {
+    Fact fact;
+    uint32_t op, value, at_ms;
+};
+
+struct call_history {
+    uint64_t id;
+    uint32_t accepted_ms, started_ms, returned_ms, ended_ms, ends, code;
+    uint32_t canceled_ms, moved_ms, miscounted_ms;
+    struct note last; /* that its method has logged */
+    bool blocked;     /* the log says that the step of `last` has paused it */
+    uint32_t blocked_without_bug_ms;
+    bool paused;
+    uint32_t paused_ms, ran_paused_ms, repaired_ms, forced_ms; /* the first of each */
+    bool rollback_logged;
+};
+
+/* What may delay calls, or leave their requests in doubt. */
+enum disturbance {
+    NODE_DOWN = 1,
+    GATEWAY_LOST = 2,
+    STATE_FULL = 4,
+    ALL_PAUSED = 8,
+    ANY_DISTURBANCE = 15
+};
+
+struct history {
+    struct call_history calls[ROUTINES_MAX];
+    struct op_history ops[OPS_MAX];
+    uint32_t unhealthy_ms[TARGET_COUNT]; /* its first attempt that failed */
+    uint32_t upgraded_ms; /* what began earlier may break the rules as level 9 does */
+    bool settled;         /* the node has ended and forgotten all calls */
+    bool all_paused;
+    void (*on_first_run)(uint32_t op); /* called within an epoch */
+};
+extern struct history history;
+
+/* Returns -1 if the id is no routine's. */
+int history_routine(uint64_t id);
+void history_name(uint32_t routine, uint64_t id);
+/* Returns the first child of the current step that has no id. One that a full backlog refuses has no request. */
+uint32_t history_unnamed_child(void);
+void history_add_result(uint64_t id, uint32_t code);
+void history_add_line(const struct app_log_line *line);
+void history_add_event(const Event *event);
+
+void history_disturb(enum disturbance kind, uint32_t length_ms);
+bool history_is_disturbed(unsigned kinds, uint32_t from_ms, uint32_t to_ms);
+
+static inline void keep_first(uint32_t *first_ms, uint32_t time_ms) {
+    if (time_ms && (!*first_ms || time_ms < *first_ms))
+        *first_ms = time_ms;
+}
+
+#endif

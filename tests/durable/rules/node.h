@@ -1,0 +1,48 @@
+/* The real runtime, without consensus. Each epoch takes a millisecond, and its results and log lines go
+ * to the history. Errors abort the process. */
+#ifndef MAROON_TESTS_RULES_NODE_H
+#define MAROON_TESTS_RULES_NODE_H
+
+#include "scenario.h"
+#include <maroon/gateway.h>
+
+#define RUNNER "rules.v1.Runner"
+#define TASKS "maroon.v1.Tasks"
+
+/* The answer is valid until the callback returns. */
+typedef void (*node_callback)(void *context, const struct mrn_gateway_answer *answer);
+
+/* Creates the state from which all seeds of a dialect start, with version 1 active. */
+void node_create(const char *directory, enum dialect dialect);
+void node_destroy(void);
+
+/* Returns a new key range. `leased` gets the leases of its offers. */
+uint32_t node_connect(node_callback leased, void *context);
+/* Adds a transaction to the next epoch, and returns its id. `request` is a protobuf-c message. */
+uint64_t node_submit(uint32_t range, const char *service, const char *method, const void *request,
+                     node_callback done, void *context);
+/* The answer is valid until the next call of this module. */
+struct mrn_gateway_answer node_read(const char *service, const char *method, const void *request);
+/* The same, but returns the unpacked response, or NULL after an error. */
+void *node_query(const char *service, const char *method, const void *request,
+                 const ProtobufCMessageDescriptor *type);
+
+/* These run an epoch at once. node_change returns whether Tasks/Change has changed a call. */
+bool node_change(const void *request);
+void node_deploy(uint32_t version);
+void node_configure(bool flag);
+void node_upgrade(void);
+/* Lowers state-bytes to little more than is in use, or restores it. */
+void node_limit_state(bool tight);
+
+/* Restarts from a snapshot. Reads fail meanwhile, and transactions wait. */
+void node_crash(uint32_t down_ms);
+bool node_is_down(void);
+/* Whether all calls and requests have ended. */
+bool node_is_idle(void);
+/* Lets time pass, and returns whether they have left no row behind. With `checks_state`, it removes
+ * the application first. */
+bool node_forgets_all(void);
+void node_check_state(void);
+
+#endif
