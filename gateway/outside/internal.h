@@ -74,7 +74,7 @@ struct outside_queue {
     bool adapts;    /* `pace` may go beyond that */
     struct pace pace;
     bool needs_level, keyless;
-    bool has_unrepeatable_actions; /* it has had a call of one */
+    bool has_unrepeatable_actions; /* some version has declared one */
     uint32_t calls[OUTSIDE_STAGE_COUNT];
     struct outside_offer offer;
 

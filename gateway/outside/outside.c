@@ -13,6 +13,7 @@
 #include "gateway/outside/route_calls.h"
 #include "gateway/server/catalog.h"
 #include "proto/wire_settings.h"
+#include "schema/route_actions.h"
 
 #define TICK_MS 1000
 #define STOP_MS 1000
@@ -226,6 +227,19 @@ static void log_unused(const struct outside *o, unsigned line, const char *servi
         mrn_log_quote(o->file), line, mrn_log_quote(section), method ? "method" : "service");
 }
 
+static bool declares_unrepeatable_action(const struct catalog *catalog, const char *service) {
+    for (uint32_t i = 0; i < catalog->outside_count; i++) {
+        const struct schema *schema = catalog->outside[i].schema;
+        for (uint32_t k = 0; schema && k < schema->outside_count; k++) {
+            const struct schema_method *method = &schema->outside[k];
+            if (method->action && !method->idempotent && !method->reads &&
+                !schema_is_route_action(method) && !strcmp(method->service, service))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Whenever the file or the catalog changes: adds the queues of new partitions, and names the sections
  * that apply to nothing. */
 static void check_sections(struct outside *o) {
@@ -247,6 +261,8 @@ static void check_sections(struct outside *o) {
     outside_claims_look(o); /* it looks rarely while no application has external services */
     for (uint32_t i = 0; i < o->services->count; i++) {
         const struct services_entry *service = o->services->entries[i];
+        service->queue->has_unrepeatable_actions |=
+            declares_unrepeatable_action(catalog, service->name);
         if (!is_declared(catalog, service->name, NULL)) {
             log_unused(o, service->line, service->name, NULL);
             continue;
