@@ -269,6 +269,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         .unread = is_unread(call),
         .keyless = !call->sent_key,
         .action = call->messages.action != NULL,
+        .has_queue_key = call->ask->has_queue_key,
         .withheld = !http_call_was_sent(a->call)};
     const struct rest_head head = {a->status, header_at, a};
     struct judge_verdict v;
@@ -696,7 +697,8 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
     }
     call->fetched_us = a->logical_time_us;
     call->fetched_ns = loop_now_ns(call->of->loop);
-    call->state = (struct judge_call){.in_doubt = ask->level ? ask->in_doubt : ask->unknown > 0,
+    call->state = (struct judge_call){.id = call->id,
+                                      .in_doubt = ask->level ? ask->in_doubt : ask->unknown > 0,
                                       .held = outside_hold_of(ask),
                                       .forced = ask->released,
                                       .attempts = ask->attempts};

@@ -383,6 +383,7 @@ void judge_reply(const struct judge_reply *r, const struct policy *policy,
     const bool unknown = v->class == JUDGE_UNKNOWN;
     v->throttled =
         (unknown || v->class == JUDGE_NOT_STARTED) && (r->status == 429 || r->status == 503);
+    v->of_key = r->has_queue_key && complete && !r->action && v->class == JUDGE_NOT_STARTED;
     v->timed_out = r->error == MRN_ERR_TIMEOUT;
     /* A proxy reports its own broken connection as 502 or 503. */
     v->crashed = r->action && unknown && !r->outcome &&
@@ -453,7 +454,7 @@ uint64_t judge_pause_ms(const struct judge_verdict *v, uint32_t attempts,
 }
 
 bool judge_needs_probe(const struct judge_call *call) {
-    return call->action && judge_is_unrepeatable(call) && !MUTANT(saga_probe_skipped);
+    return call->action && !MUTANT(saga_probe_skipped);
 }
 
 /* ---- the report ---- */
@@ -471,6 +472,16 @@ static struct judge_report await_worker(struct judge_call *call, const struct po
                                  .retry_after_ms = judge_pause_ms(&capped, 0, policy)};
 }
 
+/* Lengthens the backoff by up to half. Calls that failed together would otherwise retry together, and
+ * overload the service again after each pause. */
+static uint64_t jittered_pause_ms(const struct judge_call *call, const struct policy *policy,
+                                  const struct judge_verdict *v) {
+    const uint64_t share = (call->id * UINT64_C(0x9e3779b97f4a7c15)) >> 48; /* of 2^16 */
+    struct policy own = *policy;
+    own.pause_ms += (uint32_t)((policy->pause_ms / 2 * share) >> 16);
+    return judge_pause_ms(v, call->attempts, &own);
+}
+
 struct judge_report judge_conclude(struct judge_call *call, const struct policy *policy,
                                    const struct judge_verdict *v) {
     if (call->action && v->class == JUDGE_NOT_STARTED && call->waited_s < policy->wait_for_s)
@@ -481,7 +492,7 @@ struct judge_report judge_conclude(struct judge_call *call, const struct policy 
     struct judge_report report = {.action = judge_after(call, policy, v->class),
                                   .counts = !v->excused};
     if (report.action == JUDGE_SEND || report.action == JUDGE_RETURN)
-        report.retry_after_ms = judge_pause_ms(v, call->attempts, policy);
+        report.retry_after_ms = jittered_pause_ms(call, policy, v);
     if (report.action == JUDGE_RETURN && report.retry_after_ms < RETURN_PAUSE_MIN_MS)
         report.retry_after_ms = RETURN_PAUSE_MIN_MS;
     return report;

@@ -51,6 +51,7 @@ struct judge_reply {
     bool conditional;        /* the request can have a header to which 304 is a success */
     bool keyless;            /* the request had no idempotency key */
     bool action;             /* the request went to a worker */
+    bool has_queue_key;      /* as in Ask */
     bool withheld;           /* its body was never sent */
 };
 
@@ -60,6 +61,7 @@ struct judge_verdict {
     bool has_body;  /* SUCCESS: the body is the response; otherwise it is empty */
     bool outdated;  /* NOT_STARTED: the worker runs, but cannot serve this call */
     bool throttled; /* it has failed with 429 or 503 */
+    bool of_key;    /* NOT_STARTED: the service is up, and may admit other queue keys */
     bool timed_out;
     bool crashed;            /* UNKNOWN: the connection to the worker broke during the attempt */
     bool unsendable;         /* TURNED_AWAY: the gateway cannot make this request */
@@ -86,6 +88,7 @@ enum judge_hold {
 };
 
 struct judge_call {
+    uint64_t id;  /* seeds the jitter of its pauses */
     bool reads;   /* the method is NO_SIDE_EFFECTS, or a GET */
     bool keyless; /* a retry has no idempotency key, and is neither a PUT nor a DELETE */
     bool action;
@@ -125,7 +128,8 @@ static inline bool judge_is_unrepeatable(const struct judge_call *call) {
     return call->keyless && !call->reads;
 }
 
-/* Whether a worker must answer a probe first. A proxy's 502 would leave the attempt in doubt. */
+/* Whether a worker must answer a probe first. A proxy's 502 would leave a write in doubt, and use up
+ * the attempts of a read. */
 bool judge_needs_probe(const struct judge_call *call);
 
 /* ---- the report ---- */

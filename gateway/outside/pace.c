@@ -192,8 +192,11 @@ void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struc
     if (v->excused)
         return;
 
+    /* An outage would stop every key. A throttled key needs none, because its queue limits it. */
+    const bool serves_others = v->outdated || v->of_key;
+    judge_outage_add(&method->outage, policy, serves_others ? JUDGE_TURNED_AWAY : v->class, now_ms);
+
     /* While one request waits out a pause, the nodes know that some gateway calls the service. */
-    judge_outage_add(&method->outage, policy, v->outdated ? JUDGE_TURNED_AWAY : v->class, now_ms);
     if (method->outage.probing && now_ms + v->retry_after_ms < method->outage.probe_ms)
         v->retry_after_ms = method->outage.probe_ms - now_ms;
 }

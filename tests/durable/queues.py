@@ -21,7 +21,7 @@ ANSWERED = 1  # enum Outcome
 STATE_BYTES = 1  # the number of the setting
 PAUSED = 3  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
-OUTER, PLAIN, INNER, PACED = range(4)
+OUTER, PLAIN, INNER, PACED, SHARED = range(5)
 Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 1 << 32))
 LIMITS = {1: {OUTER: Limits(1, 0, 4, 7), INNER: Limits(2, SECOND // 5, 5), PACED: Limits(0, SECOND // 2)},  # by version
           2: {OUTER: Limits(3, 0, 3), INNER: Limits(1, 0, 8), PACED: Limits(0, 3 * SECOND)}}
@@ -247,15 +247,17 @@ class World:
         self.epoch()
 
 
-def check_rate_after_outage(runtime, jobs):
+def check_rate_after_outage(runtime, jobs, route=(PACED,)):
     """No gateway claims for 15 s, in which 30 jobs start at 2/s. Their requests then share the turns with new starts."""
     runtime.command("create", 0)
-    calls = [runtime.submit(JOBS, "Paced", {1: job, 9: 1}) for job in range(jobs)]
+    calls = [runtime.submit(JOBS, "Paced", {1: job, 3: list(route), 9: 1}) for job in range(jobs)]
     sent = []  # (time, whether the job started during the outage)
     for now_us in range(SECOND, (19 + jobs // 2) * SECOND, SECOND // 20):
         claim = runtime.submit(TASKS, "Claim", {1: 1, 2: 16 if now_us >= 16 * SECOND else 0, 4: [name_id(PROVIDER)], 5: 1, 9: 1})
         for ask in items(next(data for call, _, data in runtime.command("epoch", now_us) if call == claim)):
-            sent.append((now_us, decode(runtime.read(TASKS, "Asked", {1: ask[1]}))[2] in calls[:30]))
+            asked = decode(runtime.read(TASKS, "Asked", {1: ask[1]}))
+            assert asked[26], "Ask.has_queue_key is not set"
+            sent.append((now_us, asked[2] in calls[:30]))
             runtime.submit(TASKS, "Answer", {1: ask[1], 2: 1, 3: ANSWERED})
 
     assert len(sent) == jobs, f"turns go unused: only {len(sent)} of {jobs} requests were sent"
@@ -298,6 +300,7 @@ def main():
             seen += world.seen
         for jobs in (30, 70):
             check_rate_after_outage(runtime, jobs)
+        check_rate_after_outage(runtime, 30, (PACED, PLAIN, SHARED))
         check_default_backlog(runtime)
         runtime.close()
     print(f"{options.seeds} seeds: {dict(seen)}")

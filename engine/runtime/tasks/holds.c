@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 
@@ -53,6 +54,8 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
         return;
     (void)maroon_delivery_get(ask->id, &delivery);
     response->level = runtime_level(runtime);
+    response->has_queue_key =
+        runtime_has(runtime, FEATURE_LINES) && tasks_queue_has_key(runtime, ask->task);
     response->attempts = delivery.attempts;
     response->released = delivery.released != 0;
     response->held_us = delivery.held_us;

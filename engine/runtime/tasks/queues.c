@@ -481,20 +481,44 @@ void tasks_queue_stepped(struct runtime *runtime, uint64_t id) {
 
 /* ---- extra turns ---- */
 
-static bool find_holder(const struct runtime *runtime, uint64_t id,
+struct holders { /* a walk from a call up through its ancestors */
+    uint64_t id; /* the next to visit, or 0 */
+    uint32_t visited;
+};
+
+/* Finds the next call that holds a slot. */
+static bool next_holder(const struct runtime *runtime, struct holders *walk,
                         struct maroon_queue_call *ret_call) {
-    struct maroon_child link;
-    for (uint32_t i = 0; i < ANCESTORS_MAX && find_call(runtime, id, ret_call); i++) {
-        if (ret_call->state != QUEUE_BELOW || !tasks_child_link(runtime, id, &link))
-            return ret_call->state == QUEUE_RUNNING;
-        id = link.parent;
+    while (walk->id != 0 && walk->visited++ < ANCESTORS_MAX &&
+           find_call(runtime, walk->id, ret_call)) {
+        struct maroon_child link;
+        walk->id = tasks_child_link(runtime, walk->id, &link) ? link.parent : 0;
+        if (ret_call->state == QUEUE_RUNNING)
+            return true;
     }
     return false;
 }
 
+static bool find_keyed_holder(const struct runtime *runtime, uint64_t id,
+                              struct maroon_queue_call *ret_call) {
+    struct maroon_queue queue;
+    for (struct holders walk = {.id = id}; next_holder(runtime, &walk, ret_call);)
+        if (tasks_queue_row(runtime, TASKS_TABLE_QUEUE, ret_call->method, &queue) &&
+            queue.key_number != 0)
+            return true;
+    return false;
+}
+
+bool tasks_queue_has_key(const struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    return find_keyed_holder(runtime, id, &call);
+}
+
 uint64_t tasks_queue_key_of(const struct runtime *runtime, uint64_t id) {
     struct maroon_queue_call call;
-    return find_holder(runtime, id, &call) ? call.queue_key : 0;
+    const bool found = find_keyed_holder(runtime, id, &call) ||
+                       next_holder(runtime, &(struct holders){.id = id}, &call);
+    return found ? call.queue_key : 0;
 }
 
 /* Returns 0 if the number is still the call's place in line. */
@@ -537,14 +561,8 @@ static uint64_t extra_turn_us(const struct runtime *runtime, const struct maroon
                                                          : next_unbooked_us(runtime, queue, key);
 }
 
-uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask) {
-    const uint64_t waited_us =
-        later_of(region(runtime)->logical_time_us, ask->begun_us) - ask->begun_us;
-    struct maroon_queue_call call;
-    if (waited_us <= TURN_LEAST_US || !runtime_has(runtime, FEATURE_LINES) ||
-        !find_holder(runtime, ask->task, &call) || MUTANT(saga_rate_bursts))
-        return 0;
-
+static uint64_t take_turn(struct runtime *runtime, struct maroon_queue_call call,
+                          uint64_t waited_us) {
     struct maroon_queue queue;
     (void)maroon_queue_get(call.method, &queue);
     const uint64_t now_us = tasks_service_us(runtime),
@@ -567,6 +585,21 @@ uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outs
     }
     maroon_queue_call_save(&call);
     return turn_us > now_us ? turn_us : 0;
+}
+
+uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask) {
+    const uint64_t waited_us =
+        later_of(region(runtime)->logical_time_us, ask->begun_us) - ask->begun_us;
+    if (waited_us <= TURN_LEAST_US || !runtime_has(runtime, FEATURE_LINES) ||
+        MUTANT(saga_rate_bursts))
+        return 0;
+
+    struct maroon_queue_call call;
+    uint64_t due_us = 0;
+    for (struct holders walk = {.id = ask->task};
+         due_us == 0 && next_holder(runtime, &walk, &call);)
+        due_us = take_turn(runtime, call, waited_us);
+    return due_us;
 }
 
 /* ---- new limits ---- */

@@ -62,10 +62,13 @@ uint64_t tasks_queue_backlog_used(const struct runtime *runtime, const struct ma
 
 /* ---- external calls ---- */
 
-/* Anywhere: returns the id of the key whose slot the call or its nearest ancestor holds, or 0. */
+/* Anywhere: returns the id of the key whose slot the call or its nearest ancestor holds, or 0.
+ * A queue without a `key` counts only if no other has one. */
 uint64_t tasks_queue_key_of(const struct runtime *runtime, uint64_t id);
-/* Within module_system, before a lease: takes an extra turn if the request needs one. Returns 0, or the
- * later service time until which the request must wait for it. */
+/* Anywhere: whether that queue has a `key`. */
+bool tasks_queue_has_key(const struct runtime *runtime, uint64_t id);
+/* Within module_system, before a lease: takes the extra turns that the request needs, in the queues of its
+ * call and of all ancestors. Returns 0, or the later service time until which it must wait for one. */
 uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask);
 
 /* ---- new calls: within module_system or module_enter ---- */

@@ -12,7 +12,7 @@ import sys
 import time
 
 from lib import cluster as c
-from lib import errand, http, local, payout, released, scenario, typescript
+from lib import errand, http, local, mock, payout, released, scenario, typescript
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -103,6 +103,16 @@ def waits_for_a_worker(site):
     wait_until(site.has_alarm, 60, "the alarm")
     site.start_worker()
     site.expect([*names, "rushed"], [("ok", 1, 1)] * 3 + [("ok", 5, 1), ("deadline_exceeded", 0, 0)])
+
+
+def waits_behind_a_proxy(site):
+    """A proxy without a worker puts no call in doubt, so the first refusal is final."""
+    proxy, direct = mock.Server(lambda request: request.reply(502, "Bad Gateway")), f"http://{site.address}"
+    site.reconfigure(direct, proxy.url)
+    names = site.begin_each("proxied", "fail")
+    site.wait_turned_away(names, "no worker has started it")
+    site.reconfigure(proxy.url, direct)
+    site.expect(names, [(DECLINED, 1, 0)] * 3)
 
 
 def follows_the_table(site):
@@ -231,7 +241,7 @@ def is_restored(site):
 
 def table(cluster):
     site = Site(cluster)
-    for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out,
+    for check in (waits_for_a_worker, waits_behind_a_proxy, follows_the_table, an_operator_retries, converts_values, compensates, times_out,
                   drains_after_an_overdue_attempt, dies_while_blocked, survives_an_uncaught_exception, serves_until_it_can_restart):
         check(site)
     is_killed(site, site.worker)

@@ -9,7 +9,7 @@
 
 #define MILLISECOND (MRN_SECOND / 1000)
 
-enum { OUTER, PLAIN, INNER, PACED };
+enum { OUTER, PLAIN, INNER, PACED, SHARED };
 
 static void record(const struct queued_job *job, bool calls_child) {
     struct queued_event event = {.number = (uint32_t)queued_event_count(),
@@ -21,7 +21,8 @@ static void record(const struct queued_job *job, bool calls_child) {
 }
 
 static void call_child(struct mrn_task *task, const struct queued_job *job) {
-    struct queued_job child = {.id = job->id + 1, .tenant = job->tenant, .sleep_ms = job->sleep_ms};
+    struct queued_job child = {
+        .id = job->id + 1, .tenant = job->tenant, .sleep_ms = job->sleep_ms, .sends = job->sends};
     struct queued_nothing nothing;
     for (uint32_t i = 1; i < job->route_count; i++)
         child.route[child.route_count++] = job->route[i];
@@ -30,6 +31,7 @@ static void call_child(struct mrn_task *task, const struct queued_job *job) {
     case OUTER: (void)jobs_outer_call(task, &child, &nothing); break;
     case PLAIN: (void)jobs_plain_call(task, &child, &nothing); break;
     case INNER: (void)jobs_inner_call(task, &child, &nothing); break;
+    case SHARED: (void)jobs_shared_call(task, &child, &nothing); break;
     default: (void)jobs_paced_call(task, &child, &nothing); break;
     }
 }
@@ -38,7 +40,7 @@ static enum mrn_code work(struct mrn_task *task, const struct queued_job *job) {
     if (job->has_bug && VERSION == 1)
         __builtin_trap();
     record(job, false);
-    if (job->sends)
+    if (job->sends && job->route_count <= 1)
         return provider_send(task, &(struct queued_nothing){0}, &(struct queued_nothing){0});
     if (job->fails)
         jobs_undo_on_failure(task, &(struct queued_event){.time_us = mrn_time_us() + MRN_SECOND});
@@ -63,6 +65,7 @@ JOB_METHOD(jobs_outer)
 JOB_METHOD(jobs_plain)
 JOB_METHOD(jobs_inner)
 JOB_METHOD(jobs_paced)
+JOB_METHOD(jobs_shared)
 
 enum mrn_code jobs_spawn(const struct queued_job *job, struct queued_event *response) {
     const uint64_t delay_us = job->delay_ms * MILLISECOND;

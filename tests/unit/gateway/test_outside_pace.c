@@ -90,6 +90,39 @@ static void test_an_outage_slows_one_method(void **state) {
     assert_int_equal(plan.limits[0].max, 0);
 }
 
+static void test_a_throttled_key_is_no_outage(void **state) {
+    (void)state;
+    struct judge_reply replies[] = {{.status = 429},
+                                    {.status = 403, .remaining = "0"},
+                                    {.status = 503, .retry_after = "1"},
+                                    {.error = MRN_ERR_UNAVAILABLE}};
+    for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
+        replies[i].has_queue_key = true;
+        for (uint32_t k = 0; k < 10; k++) {
+            struct pace_attempt attempt;
+            struct judge_verdict v = verdict_of(replies[i]);
+            assert_true(pace_begin(&pace, POST, false, now_ms, &attempt));
+            pace_end(&pace, &attempt, &policy, true, now_ms, &v);
+        }
+        assert_int_equal(pace_outages(&pace, now_ms), replies[i].error != 0);
+    }
+}
+
+static void test_retries_spread_out(void **state) {
+    (void)state;
+    const struct judge_verdict v = verdict_of((struct judge_reply){.status = 429});
+    uint32_t per_second[8] = {0};
+    for (uint64_t id = 1; id <= 80; id++) {
+        struct judge_call call = {.id = id, .attempts = 6};
+        const uint64_t pause_s = judge_conclude(&call, &policy, &v).retry_after_ms / 1000;
+        assert_in_range(pause_s, 16, 23);
+        assert_true(++per_second[pause_s - 16] <= 15);
+
+        call.attempts = 20;
+        assert_int_equal(judge_conclude(&call, &policy, &v).retry_after_ms, policy.pause_max_ms);
+    }
+}
+
 static void test_unrepeatable_requests_share_a_ceiling(void **state) {
     (void)state;
     struct pace_attempt attempt;
@@ -136,7 +169,9 @@ static void test_only_a_ready_worker_passes_the_probe(void **state) {
     (void)state;
     struct judge_verdict v;
     assert_true(judge_needs_probe(&(struct judge_call){.action = true, .keyless = true}));
-    assert_false(judge_needs_probe(&(struct judge_call){.action = true}));
+    assert_true(judge_needs_probe(&(struct judge_call){.action = true}));
+    assert_true(judge_needs_probe(&(struct judge_call){.action = true, .reads = true}));
+    assert_false(judge_needs_probe(&(struct judge_call){.keyless = true}));
     assert_true(judge_probe(&(struct judge_reply){.status = 501, .outcome = "outdated"}, &v));
     assert_false(judge_probe(
         &(struct judge_reply){.status = 503, .outcome = "not-started", .body = ""}, &v));
@@ -150,6 +185,8 @@ int main(void) {
         cmocka_unit_test_setup(test_finds_what_a_service_admits, reset),
         cmocka_unit_test_setup(test_an_outage_slows_one_method, reset),
         cmocka_unit_test_setup(test_unrepeatable_requests_share_a_ceiling, reset),
+        cmocka_unit_test_setup(test_a_throttled_key_is_no_outage, reset),
+        cmocka_unit_test(test_retries_spread_out),
         cmocka_unit_test(test_outcomes_by_level),
         cmocka_unit_test(test_only_a_ready_worker_passes_the_probe),
     };
