@@ -2,6 +2,7 @@
 //
 // A gateway sends a request's body only after 100 Continue, and an action starts only after the whole body.
 // Until then, a worker may close a connection or exit without leaving any call in doubt.
+// A proxy hides that from the gateway, so a worker that has answered a probe stays for the attempt that follows.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Buffer } from "node:buffer";
 import * as http from "node:http";
@@ -32,6 +33,8 @@ const ROUTE_MESSAGE_MAX_LENGTH = 1024;
 const TIMEOUT_MAX_MS = 600_000;
 /** After an uncaught exception, attempts get this long to end normally. */
 const GRACE_MS = 5000;
+/** How long a worker keeps listening after it has answered a probe. */
+const READY_FOR_MS = 1000;
 const LISTEN_BACKLOG = 4096;
 /** The status that the Connect protocol gives to each code. */
 const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
@@ -85,6 +88,8 @@ class Worker {
   private openCount = 0;
   private accepting = true;
   private exitsWhenIdle = false;
+  private draining = false;
+  private readyUntilMs = 0;
   /** Gives up the attempt that started the running callback. */
   private readonly abandon = new AsyncLocalStorage<(error: unknown) => void>();
 
@@ -110,11 +115,17 @@ class Worker {
     });
   }
 
-  /** Stops listening, and exits when the attempts in flight have ended. */
+  /** Refuses probes, then stops listening, and exits when the attempts in flight have ended. */
   drain(): void {
+    if (this.draining) return;
+    this.draining = true;
+    this.exitsWhenIdle = true;
+    setTimeout(() => this.stopListening(), Math.max(0, this.readyUntilMs - performance.now()));
+  }
+
+  private stopListening(): void {
     if (this.openCount > 0) log(`waits for ${this.openCount} attempts to end`);
     this.accepting = false;
-    this.exitsWhenIdle = true;
     this.server.close();
     this.exitIfDrained();
   }
@@ -137,9 +148,8 @@ class Worker {
 
   private exitIfDrained(): void {
     if (!this.exitsWhenIdle || this.openCount > 0) return;
-    this.accepting = false;
-    this.server.close();
-    process.stderr.write("", () => process.exit());
+    if (this.server.listening) this.drain();
+    else process.stderr.write("", () => process.exit());
   }
 
   /** Decides by the headers alone. The URL may have a prefix. */
@@ -149,9 +159,10 @@ class Worker {
     if (!this.isAuthorized(headers.authorization ?? "")) {
       return notStarted(Code.Unauthenticated, "the worker does not accept the secret; check `header = Authorization: Bearer ...`");
     }
-    if (!this.accepting) return notStarted(Code.Unavailable, "the worker is stopping");
     const [version, idempotency] = String(headers["maroon-action"]).split(" ");
-    if (version === "probe") return READY;
+    const isProbe = version === "probe";
+    if (!this.accepting || (isProbe && this.draining)) return notStarted(Code.Unavailable, "the worker is stopping");
+    if (isProbe) return READY;
     const level = IDEMPOTENCY_LEVELS.findIndex((name) => name === idempotency);
     const isRoute = idempotency === "ROUTE";
     if (method !== "POST" || (level < 0 && !isRoute) || headers["idempotency-key"] === undefined) {
@@ -170,6 +181,7 @@ class Worker {
   private async handle(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     if (!this.firstUseMs.has(request.socket)) this.firstUseMs.set(request.socket, performance.now());
     const admitted = this.admit(request);
+    if (admitted === READY) this.readyUntilMs = performance.now() + READY_FOR_MS;
     if ("outcome" in admitted) return this.respond(response, admitted);
 
     const abort = new AbortController();
@@ -236,7 +248,7 @@ class Worker {
   private respond(response: http.ServerResponse, result: Result | Refusal | typeof READY): void {
     const ageMs = performance.now() - this.firstUseMs.get(response.req.socket)!;
     const send = (status: number, type: string, body: Buffer) => {
-      const closing = !this.accepting || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
+      const closing = !this.accepting || this.draining || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
       response.writeHead(status, { "Content-Type": type, "Content-Length": body.length, "Maroon-Outcome": result.outcome, ...closing });
       response.end(body);
     };

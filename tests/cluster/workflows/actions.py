@@ -115,6 +115,17 @@ def waits_behind_a_proxy(site):
     site.expect(names, [(DECLINED, 1, 0)] * 3)
 
 
+def stays_after_a_probe(site):
+    """Behind a proxy, a closed port would leave the attempt that follows in doubt."""
+    probed = time.monotonic()
+    headers = {"Maroon-Action": "probe NONE", "Authorization": f"Bearer {payout.SECRET}"}
+    assert http.request(site.address, "/", headers=headers, timeout=60).headers["maroon-outcome"] == "ready"
+    site.worker.signal(signal.SIGTERM)
+    wait_until(lambda: not payout.is_listening(site.address), 60, "the worker stops listening")
+    assert time.monotonic() - probed > 0.5 and site.worker.popen.wait(60) == 0
+    site.start_worker()
+
+
 def follows_the_table(site):
     names = [name for script in TABLE for name in site.begin_each(str(script), *script)]
     site.expect(names, [cell for cells in TABLE.values() for cell in cells])
@@ -241,8 +252,9 @@ def is_restored(site):
 
 def table(cluster):
     site = Site(cluster)
-    for check in (waits_for_a_worker, waits_behind_a_proxy, follows_the_table, an_operator_retries, converts_values, compensates, times_out,
-                  drains_after_an_overdue_attempt, dies_while_blocked, survives_an_uncaught_exception, serves_until_it_can_restart):
+    for check in (waits_for_a_worker, waits_behind_a_proxy, stays_after_a_probe, follows_the_table, an_operator_retries, converts_values,
+                  compensates, times_out, drains_after_an_overdue_attempt, dies_while_blocked, survives_an_uncaught_exception,
+                  serves_until_it_can_restart):
         check(site)
     is_killed(site, site.worker)
     is_killed(site, site.solo.gateway)

@@ -1,9 +1,16 @@
 import { actions, Code, Failure, hasty, type Order, payouts, sleep, type Values, withTimeout } from "../gen";
 import { describe } from "./describe";
 
+const FAULT_CODES = [Code.Internal, Code.ResourceExhausted, Code.DeadlineExceeded];
+
+/** A read's fault would pause the call. */
+function failOnFault(error: Failure): never {
+  throw FAULT_CODES.includes(error.code) ? new Failure(error.code, error.message) : error;
+}
+
 export async function pay(order: Order) {
   if (order.delayMs > 0) await sleep(order.delayMs);
-  return { ...actions, ...hasty }[order.action as "once"](order);
+  return { ...actions, ...hasty }[order.action as "once"](order).catch(failOnFault);
 }
 
 export const rush = (order: Order) => withTimeout(actions.once(order), 1000);
