@@ -196,11 +196,8 @@ static void arrive(struct http_call *call) {
     const bool is_down = lasts(down_until_ms[service]);
     call->sent = !is_down || is_proxied(call);
     if (is_down) {
-        const struct target *target = &TARGETS[call->target];
-        const bool is_probed = target->writes && !target->keyed;
         show(call, "finds the service down");
-        if (call->entry && call->sent &&
-            (!is_probed || now_ms - crashed_ms[service] < PROBE_GAP_MS))
+        if (call->entry && call->sent && now_ms - crashed_ms[service] < PROBE_GAP_MS)
             call->entry->in_doubt = true;
         disconnect(call);
     } else if (call->entry) {
