@@ -107,6 +107,8 @@ struct reason_mark reason_mark_of(const void *message, size_t length_bytes) {
         return mark;
     if (mark.kind != REASON_HTTP && take_prefix(&slice, " "))
         mark.call = take_number(&slice);
+    if (mark.is_fault && take_prefix(&slice, " "))
+        mark.deadline_us = take_number(&slice);
     if (mark.kind == REASON_HTTP ? !take_http_mark(&slice, &mark) : !take_prefix(&slice, "] "))
         return (struct reason_mark){.kind = REASON_UNMARKED};
     mark.length_bytes = (uint32_t)(slice.at - (const char *)message);

@@ -65,9 +65,10 @@ struct reason_mark {
     uint32_t length_bytes; /* of the mark */
     uint32_t status;       /* REASON_HTTP; 0: that of the code */
     uint32_t body_bytes;
-    const char *body; /* in the message */
-    uint64_t call;    /* 0: none */
-    bool is_fault;    /* REASON_HIDDEN with MRN_MARK_FAULT_START; `call` is the external call */
+    const char *body;     /* in the message */
+    uint64_t call;        /* 0: none */
+    bool is_fault;        /* REASON_HIDDEN with MRN_MARK_FAULT_START; `call` is the external call */
+    uint64_t deadline_us; /* of that call, in service time; 0: none */
 };
 
 /* Reads the mark at the start of a stored message. Accepts any bytes. */

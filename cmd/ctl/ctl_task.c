@@ -218,9 +218,11 @@ static const char *waits_for(const json_t *task, char ret_text[WAITS_BYTES]) {
     const char *message = ctl_said(task, "message");
     if (!*message)
         return ctl_said(task, "waitsFor");
-    snprintf(ret_text, WAITS_BYTES, "%s: %.*s",
-             strcmp(ctl_said(task, "repair"), "possible") ? "repair --at" : "repair",
-             (int)strcspn(message, "\n"), message);
+
+    const char *remedy = ctl_said(task, "waitsFor");
+    if (!strcmp(remedy, "an operator"))
+        remedy = strcmp(ctl_said(task, "repair"), "possible") ? "repair --at" : "repair";
+    snprintf(ret_text, WAITS_BYTES, "%s: %.*s", remedy, (int)strcspn(message, "\n"), message);
     return ret_text;
 }
 

@@ -140,7 +140,7 @@ static void set_repair(json_t *object, const Maroon__V1__TaskLine *line) {
     set_text(object, "repairNote", REPAIRS[line->repair].note);
     if (!line->blocked)
         return;
-    set_text(object, "waitsFor", "an operator");
+    set_text(object, "waitsFor", line->retried ? "an automatic retry" : "an operator");
     set_message(object, MRN_CODE_UNKNOWN, line->waits_for);
 }
 

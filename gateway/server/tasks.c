@@ -33,6 +33,7 @@ static void take_line(struct request *r, const Maroon__V1__TaskLine *line, uint6
     r->waits_for =
         strdup(!line->blocked            ? line->waits_for
                : failures_are_visible(r) ? reason_text(MRN_CODE_UNKNOWN, line->waits_for, &error)
+               : line->retried           ? "an automatic retry"
                                          : "an operator");
 }
 

@@ -223,9 +223,12 @@ MRN_NEEDS_SEMANTICS_2 static inline bool mrn_cancel(uint64_t id) {
  * call's writes is in flight, and so may wait longer. */
 MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_timeout(struct mrn_task *task, uint32_t place,
                                                          uint64_t limit_us) {
+    const uint64_t deadline_us = mrn_call_time_us() + MRN_SPAN_US(limit_us);
     if (mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place)) == MRN_WAIT_OVER) {
         mrn_sleep(task, 0); /* a result in the deadline's epoch wins */
         mrn_task_expire(place);
+    } else if (limit_us != UINT64_MAX) {
+        (void)mrn_task_wait(deadline_us, MRN_WAIT_DEADLINE | MRN_WAIT_FOR(place));
     }
     return place;
 }

@@ -155,8 +155,8 @@ uint32_t MRN_NODE(mrn_task_call)(uint32_t method, const void *request);
 /* Only this place ends the wait, besides the limit; MRN_WAIT_OVER: none does. Answers of what was asked
  * before stay for later waits. */
 #define MRN_WAIT_FOR(place) (2U | (uint32_t)(place) << 8)
-/* ABI 2, with a limit of 0: the rest of the step only collects garbage (docs/internals/abi.md). */
-#define MRN_WAIT_COLLECT 4U
+#define MRN_WAIT_COLLECT 4U /* the rest of the step only collects garbage (docs/internals/abi.md) */
+#define MRN_WAIT_DEADLINE 8U /* declares the deadline of a finished call (docs/internals/abi.md) */
 uint32_t MRN_NODE(mrn_task_wait)(uint64_t limit_us, uint32_t flags);
 
 /* The answer at this place, which must be there: a code, and the response with MRN_CODE_OK. Once. */

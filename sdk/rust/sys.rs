@@ -78,6 +78,7 @@ pub const END_INCLUDED: u64 = 1;
 pub const END_EXCLUDED: u64 = 2;
 pub const WAIT_OVER: u32 = u32::MAX;
 pub const WAIT_SLEEP: u32 = 1;
+pub const WAIT_DEADLINE: u32 = 8;
 
 pub const fn wait_for(place: u32) -> u32 {
     2 | (place << 8)

@@ -217,7 +217,11 @@ impl<R: Message> Pending<R> {
     where
         for<'a> &'a App: HasOptionMaroonSemantics2,
     {
-        if !self.ready(task, timeout) {
+        let deadline_us = unsafe { sys::mrn_call_time_us() }.saturating_add(micros(timeout));
+        if self.ready(task, timeout) {
+            let flags = sys::WAIT_DEADLINE | sys::wait_for(self.place);
+            task.wait(Duration::from_micros(deadline_us), flags);
+        } else {
             task.sleep(Duration::ZERO); // a result in the deadline's epoch wins
             unsafe { sys::mrn_task_expire(self.place) };
         }

@@ -26,16 +26,17 @@ service Bank {
 service Closed { option (maroon.external) = true; rpc Pay(Job) returns (Job); }
 service Unlisted { option (maroon.external) = true; rpc Pay(Job) returns (Job); }
 """
-PAY, QUOTE, CLOSED, UNLISTED, RELEASE, SLEEP = range(6)
+PAY, QUOTE, CLOSED, UNLISTED, RELEASE, SLEEP, CRASH, LONG_CRASH, MOVED, OTHER_MOVED = range(10)
 SOURCE = """
 enum mrn_code jobs_run(struct mrn_task *task, const struct NAME_job *job, struct NAME_job *response) {
     uint32_t place;
     switch (job->kind) {
     case 0: place = bank_pay_ask(task, job); break;
-    case 1: place = bank_quote_ask(task, job); break;
+    case 1: case 6: case 7: place = bank_quote_ask(task, job); break;
     case 2: place = closed_pay_ask(task, job); break;
     case 3: place = unlisted_pay_ask(task, job); break;
     case 4: bank_release_on_end(task, job); *response = *job; return MRN_CODE_OK;
+    case 8: case 9: bank_release_on_failure(task, job); mrn_sleep(task, MRN_FOREVER); return MRN_CODE_OK;
     default: mrn_sleep(task, MRN_FOREVER); return MRN_CODE_OK;
     }
     return bank_pay_answer(task, mrn_timeout(task, place, job->call * MRN_SECOND), response);
@@ -48,20 +49,21 @@ enum mrn_code jobs_stop(const struct NAME_job *job, struct NAME_job *response) {
 
 
 class Bank(mock.Server):
-    """Responds once its gate is open."""
+    """Responds once its gate is open. Quotes then crash."""
     gate, methods = threading.Event(), []
 
     def respond(self, request):
         self.methods.append(request.path.split("/")[-1])
         self.gate.wait()
-        request.reply(200, {"kind": 7})
+        request.reply(500 if request.path.endswith("Quote") else 200, {"kind": 7})
 
 
 def timeouts(cluster):
     bank, outside = Bank(keep_alive=False), cluster.workdir / "outside.conf"
     closed = socket.socket()
     closed.bind(("127.0.0.1", 0))  # it never listens
-    outside.write_text(f"[one.v1.Bank]\nurl = {bank.url}\n[one.v1.Closed]\nurl = http://127.0.0.1:{closed.getsockname()[1]}\n")
+    outside.write_text(f"[one.v1.Bank]\nurl = {bank.url}\n[one.v1.Closed]\nurl = http://127.0.0.1:{closed.getsockname()[1]}\n"
+                       "[one.v1.Bank/Quote]\nattempts = 1\n")
     solo = Solo(cluster, free_port(), gateway_flags=("--outside-file", outside))
     for name in ("one", "two"):
         solo.deploy(solo.write(name, PROTO, SOURCE.replace("NAME", name)))
@@ -88,6 +90,20 @@ def timeouts(cluster):
     sleeper = begin(SLEEP)
     assert [solo.call(f"{name}.v1.Jobs", "Stop", {"call": sleeper}).json().get("kind", 0) for name in ("two", "one", "one")] == [0, 1, 0]
     assert run(SLEEP).json() == {"code": "canceled", "message": "the application canceled it"}
+
+    begin(LONG_CRASH, 3600)
+    assert (result := run(CRASH, 2).json())["code"] == "deadline_exceeded", result
+    wait_until(lambda: "an automatic retry: " in solo.ctl("task", "list").stdout, 120, "a fault is listed as retried")
+
+    bank.gate.clear()
+    moved = [begin(MOVED), begin(OTHER_MOVED)]
+    for call in moved:
+        solo.ctl("task", "move", call)
+    wait_until(lambda: all(stage(call) == "undoing" for call in moved), 120, "the moved calls compensate")
+    assert [solo.call("one.v1.Jobs", "Stop", {"call": moved[0]}).json().get("kind", 0) for _ in range(2)] == [1, 0]
+    solo.ctl("task", "cancel", moved[1])
+    bank.gate.set()
+    assert [run(kind).json()["message"] for kind in (MOVED, OTHER_MOVED)] == ["the application canceled it", "an operator canceled it"]
 
     assert http.request(solo.admin, "/v1/status").json()["durableCalls"]["lateAnswers"] == "0", "a dropped read is not late"
 

@@ -190,8 +190,21 @@ static void settle_detached(struct maroon_task *task, const struct maroon_outsid
     tasks_store(runtime_here(), task);
 }
 
+static bool fits_attachments(const struct maroon_outside *ask, struct answer answer) {
+    struct maroon_task task;
+    return !external_get(ask, EXTERNAL_IS_ATTACHED) || answer.code != MRN_CODE_OK ||
+           !maroon_task_get(ask->task, &task) ||
+           tasks_attachments_fit(&task, ask->id, answer.bytes, answer.length_bytes);
+}
+
 static void settle(struct maroon_outside *ask, struct answer answer) {
     struct maroon_task task;
+    if (!fits_attachments(ask, answer)) {
+        tasks_parts_drop(ask);
+        hold_for(ask, REASON_ATTACHMENT, "%s", TASKS_COPIES_TOO_LARGE_TEXT);
+        return;
+    }
+
     tasks_observe_response(runtime_here(), ask, answer.code, answer.bytes, answer.length_bytes);
     tasks_parts_drop(ask);
     bool there = maroon_task_get(ask->task, &task), ended = !there || call_has_ended(&task);
@@ -348,6 +361,25 @@ static struct answer error_of(const struct maroon_outside *ask,
     return answer;
 }
 
+/* After a failed attempt. A blocked call has no timer, so the retries of its fault keep the method's timeout. */
+static void apply_fault_deadline(uint64_t task_id, uint64_t id) {
+    const struct runtime *runtime = runtime_here();
+    struct maroon_task task;
+    struct maroon_outside ask;
+    if (!tasks_read(runtime, task_id, &task) || tasks_retried_fault(runtime, &task) != id)
+        return;
+
+    const uint64_t deadline_us = tasks_fault_deadline_us(runtime, &task);
+    (void)maroon_outside_get(id, &ask);
+    if (deadline_us == 0 || external_state_of(&ask) != EXTERNAL_PENDING ||
+        (tasks_may_be_sent(&ask) && !tasks_external_reads(&task, &ask)))
+        return;
+    if (deadline_us <= tasks_service_us(runtime))
+        settle(&ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));
+    else if (deadline_us < ask.free_us)
+        external_schedule(&ask, deadline_us);
+}
+
 enum mrn_code tasks_answer(const struct maroon_answer_request *request,
                            struct maroon_answer_response *response) {
     struct maroon_outside ask;
@@ -384,6 +416,8 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
                (struct answer){MRN_CODE_OK, request->response, request->response_bytes, false});
     else
         settle(&ask, error_of(&ask, request));
+    if (!known || request->code != MRN_CODE_OK)
+        apply_fault_deadline(ask.task, ask.id);
     return MRN_CODE_OK;
 }
 
@@ -406,6 +440,8 @@ static void check_response(const struct maroon_outside *ask, struct answer answe
     char error[SCHEMA_ERROR_BYTES];
     if (!maroon_task_get(ask->task, &task) || call_has_ended(&task))
         return;
+    if (!fits_attachments(ask, answer))
+        module_stop_reason(REASON_ATTACHMENT, NULL, "%s", TASKS_COPIES_TOO_LARGE_TEXT);
     struct mrn_context *context = module_current->context;
     const struct schema_method *method = outside_method(&task, ask);
     uint64_t used_bytes = context->arena_used_bytes;

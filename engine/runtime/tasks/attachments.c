@@ -11,6 +11,7 @@
 #define COPIES_MAX 8
 #define PATH_DEPTH_MAX 4
 #define FIELDS_MAX_BYTES 1024
+#define FIELD_HEAD_MAX_BYTES (UINT64_C(2) * PB_VARINT_MAX_BYTES)
 
 #define REFUSE(...) module_stop_reason(REASON_ATTACHMENT, NULL, __VA_ARGS__)
 
@@ -164,7 +165,7 @@ static void append(struct maroon_on_failure *undo, const void *bytes, size_t len
 
 static void append_field(struct maroon_on_failure *undo, uint32_t number, uint32_t wire_type,
                          struct pb_value value) {
-    uint8_t head[2 * PB_VARINT_MAX_BYTES];
+    uint8_t head[FIELD_HEAD_MAX_BYTES];
     size_t head_bytes = pb_write_varint(head, (uint64_t)number << 3 | wire_type);
     if (wire_type == PB_FIXED32 || wire_type == PB_FIXED64) {
         memcpy(head + head_bytes, &value.bits, sizeof value.bits);
@@ -179,15 +180,45 @@ static void append_field(struct maroon_on_failure *undo, uint32_t number, uint32
 }
 
 /* A source without presence always has a value. Leaving out an amount of 0 could mean a full refund. */
-static void append_copy(struct maroon_on_failure *undo, const struct field_copy *copy,
-                        struct pb_value message) {
+static bool find_source(const struct field_copy *copy, struct pb_value message,
+                        struct pb_value *ret_value) {
     uint32_t depth = 0;
     for (; depth + 1 < PATH_DEPTH_MAX && copy->source[depth + 1] != 0; depth++)
         message = pb_last_as_decoded(pb_bytes(message), copy->source[depth], PB_DELIMITED);
 
-    if (!copy->is_optional || pb_find(message, copy->source[depth]).number != 0)
-        append_field(undo, copy->target, copy->wire_type,
-                     pb_last_as_decoded(pb_bytes(message), copy->source[depth], copy->wire_type));
+    *ret_value = pb_last_as_decoded(pb_bytes(message), copy->source[depth], copy->wire_type);
+    return !copy->is_optional || pb_find(message, copy->source[depth]).number != 0;
+}
+
+static uint64_t copies_max_bytes(const struct maroon_on_failure *undo, struct pb_value response) {
+    struct attachment attachment;
+    struct pb_value value;
+    uint64_t bytes = 0;
+    pieces_read(module_current->runtime, undo->text, PIECE_ATTACHMENT, 0, &attachment,
+                sizeof attachment);
+    for (const struct field_copy *copy = attachment.copies;
+         copy < attachment.copies + attachment.count; copy++)
+        if (find_source(copy, response, &value))
+            bytes += FIELD_HEAD_MAX_BYTES + (copy->wire_type == PB_DELIMITED ? value.bits : 0);
+    return bytes;
+}
+
+bool tasks_attachments_fit(const struct maroon_task *task, uint64_t id, const void *response,
+                           uint32_t response_bytes) {
+    uint64_t total_bytes = task->undo_bytes;
+    for (uint32_t number = 0; number < task->undos; number++) {
+        struct maroon_on_failure undo;
+        (void)maroon_on_failure_get(task->id, number, &undo);
+        if (tasks_attached_to(&undo) != id)
+            continue;
+
+        const uint64_t bytes = copies_max_bytes(&undo, (struct pb_value){response_bytes, response});
+        total_bytes += bytes;
+        if (undo.request_bytes + bytes > PARTS_MESSAGE_BYTES ||
+            total_bytes > COMPENSATIONS_MAX_BYTES)
+            return false;
+    }
+    return true;
 }
 
 /* Merges the copies into the request, whose fields are in the order of their numbers. */
@@ -211,7 +242,10 @@ static void complete(struct maroon_task *task, struct maroon_on_failure *undo,
             if (field.number < copy->target)
                 kept.end = field.rest.at;
         append(undo, kept.at, pb_length(kept));
-        append_copy(undo, copy, response);
+
+        struct pb_value value;
+        if (find_source(copy, response, &value))
+            append_field(undo, copy->target, copy->wire_type, value);
     }
     append(undo, rest.at, pb_length(rest));
     module_scratch_release(mark);

@@ -22,6 +22,13 @@ uint64_t tasks_attached_to(const struct maroon_on_failure *undo);
 /* The compensation is about to be deleted. */
 void tasks_attachment_delete(const struct maroon_on_failure *undo);
 
+/* Whether the compensations stay within their size limits with the fields of this response. If not, an external
+ * call is held, and a child's step fails as for any other limit. */
+bool tasks_attachments_fit(const struct maroon_task *task, uint64_t id, const void *response,
+                           uint32_t response_bytes);
+#define TASKS_COPIES_TOO_LARGE_TEXT \
+    "the copied fields exceed the limit of 1 MiB for its request, or 4 MiB for all compensations"
+
 /* The external or child call `id` has its outcome. The caller stores `task`. O(its compensations). */
 void tasks_attachments_settle(struct maroon_task *task, uint64_t id, uint32_t code,
                               const void *response, uint32_t response_bytes);

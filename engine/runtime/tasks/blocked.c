@@ -10,7 +10,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/observe.h"
 
-#define FAULT_MARK_BYTES 48
+#define FAULT_MARK_BYTES 64
 
 /* Whether any table has rows in an older layout. `settled` alone would not do: a node that has just
  * restored its state has not set it yet. */
@@ -39,21 +39,46 @@ bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroo
 
 /* ---- faults ---- */
 
-enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id) {
+void tasks_note_deadline(struct task_step *step, uint32_t place, uint64_t time_us) {
+    const struct runtime *runtime = module_current->runtime;
+    const uint64_t now_us = region(runtime)->logical_time_us;
+    const uint64_t left_us = time_us > now_us ? time_us - now_us : 0;
+    step->deadline_place = place % TASKS_WAIT_PLACES;
+    step->deadline_us = left_us < TURN_AT_MAX ? tasks_service_us(runtime) + left_us : 0;
+}
+
+uint64_t tasks_noted_deadline_us(const struct task_step *step, uint32_t place) {
+    return step->deadline_place == place % TASKS_WAIT_PLACES ? step->deadline_us : 0;
+}
+
+enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id,
+                               uint64_t deadline_us) {
     char mark[FAULT_MARK_BYTES];
-    const int mark_bytes = snprintf(mark, sizeof mark, MRN_MARK_FAULT_START " %" PRIu64 "] ", id);
+    const int mark_bytes = snprintf(
+        mark, sizeof mark, MRN_MARK_FAULT_START " %" PRIu64 " %" PRIu64 "] ", id, deadline_us);
     return runtime_mark(context, code, mark, (size_t)mark_bytes);
+}
+
+/* The mark's `body` is not valid. */
+static struct reason_mark blocking_mark(const struct runtime *runtime,
+                                        const struct maroon_task *task) {
+    char start[FAULT_MARK_BYTES] = "";
+    if (call_state_of(task) == CALL_BLOCKED)
+        pieces_read(runtime, task->id, PIECE_BLOCKED, 0, start, sizeof start);
+    return reason_mark_of(start, sizeof start);
+}
+
+uint64_t tasks_fault_deadline_us(const struct runtime *runtime, const struct maroon_task *task) {
+    return blocking_mark(runtime, task).deadline_us;
 }
 
 /* Finds the external call whose fault has blocked the call. */
 static bool find_fault(const struct runtime *runtime, const struct maroon_task *task,
                        struct maroon_outside *ret_ask) {
-    char start[FAULT_MARK_BYTES];
     if (call_state_of(task) != CALL_BLOCKED)
         return false;
 
-    pieces_read(runtime, task->id, PIECE_BLOCKED, 0, start, sizeof start);
-    const struct reason_mark mark = reason_mark_of(start, sizeof start);
+    const struct reason_mark mark = blocking_mark(runtime, task);
     return mark.is_fault && maroon_outside_get(mark.call, ret_ask) && ret_ask->task == task->id;
 }
 
@@ -129,7 +154,7 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, const st
                  enum mrn_code code) {
     /* A method in C can return a fault's code after another error has replaced its message. */
     if (code == step->fault_code && runtime->context.response_bytes == 0)
-        (void)tasks_mark_fault(&runtime->context, code, step->fault_id);
+        (void)tasks_mark_fault(&runtime->context, code, step->fault_id, step->fault_deadline_us);
 
     const uint8_t *message = runtime->context.response + sizeof(uint32_t);
     uint32_t length_bytes = runtime->context.response_bytes;

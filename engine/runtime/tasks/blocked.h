@@ -7,7 +7,8 @@
  *
  * From level 10 on, it also applies to a returned *fault*: the error of a read that has crashed, or of a request
  * that cannot be sent. Its mark names the external call. If the rollback has restored that call, the node retries
- * it, and unblocks the durable call once there is a response or a refusal.
+ * it, and unblocks the durable call once there is a response or a refusal. The mark also has the deadline of
+ * the method's timeout, after which a failed attempt gives the outcome deadline_exceeded.
  *
  * The pieces of kind PIECE_BLOCKED hold the reason (proto/reasons.h).
  *
@@ -37,10 +38,18 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, const st
 /* Whether the call is blocked, and gateways keep sending its requests so that their keys do not expire. */
 bool tasks_sends_while_blocked(const struct runtime *runtime, const struct maroon_task *task);
 
+/* The step is about to read the outcome at `place`, whose timeout ends at this logical time. */
+void tasks_note_deadline(struct task_step *step, uint32_t place, uint64_t time_us);
+/* Returns that deadline in service time, or 0. */
+uint64_t tasks_noted_deadline_us(const struct task_step *step, uint32_t place);
+
 /* Marks the context's error as the fault of this external call. */
-enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id);
+enum mrn_code tasks_mark_fault(struct mrn_context *context, enum mrn_code code, uint64_t id,
+                               uint64_t deadline_us);
 /* Within module_system: returns the external call that is retried to unblock the call, or 0. */
 uint64_t tasks_retried_fault(const struct runtime *runtime, const struct maroon_task *task);
+/* Returns the deadline of that external call in service time, or 0. */
+uint64_t tasks_fault_deadline_us(const struct runtime *runtime, const struct maroon_task *task);
 
 /* Writes the stored reason of a blocked call. For any other call it writes nothing. */
 void tasks_blocked_reason(const struct runtime *runtime, const struct maroon_task *task,

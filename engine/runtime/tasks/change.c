@@ -51,9 +51,20 @@ void tasks_set_aside(struct runtime *runtime, uint64_t id) {
     (void)done;
 }
 
+static bool is_ending(const struct maroon_task *task) {
+    return task->result != MRN_CODE_OK || tasks_is_compensating(task);
+}
+
+/* Any call whose method would run again can be canceled. */
+static bool may_cancel(const struct runtime *runtime, const struct maroon_task *task) {
+    return !is_ending(task) ||
+           (task->result == TASKS_MOVED && !call_get(task, CALL_IS_MOVE_CANCELED) &&
+            runtime_has(runtime, FEATURE_DECISIONS));
+}
+
 /* A child that an operator paused stays paused, and fails when it is resumed. */
 bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
-    if (task->result != MRN_CODE_OK || tasks_is_compensating(task))
+    if (!may_cancel(runtime, task))
         return false;
     if (call_state_of(task) == CALL_BLOCKED)
         call_unblock(runtime, task);
@@ -112,7 +123,6 @@ static bool resume(struct runtime *runtime, struct maroon_task *task) {
 static bool apply(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
-    bool ends = tasks_is_compensating(task) || task->result != MRN_CODE_OK;
     if (call_has_ended(task)) /* external calls that it did not wait for may be open */
         return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
                retry(runtime, task, request->id != 0);
@@ -123,7 +133,9 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_RESOLVE: return false;
     case MAROON_CHANGE_CANCEL:
     case MAROON_CHANGE_MOVE:
-        if (ends || (what == MAROON_CHANGE_MOVE && !may_move(runtime, task, request->id != 0)))
+        if (what == MAROON_CHANGE_CANCEL
+                ? !may_cancel(runtime, task)
+                : is_ending(task) || !may_move(runtime, task, request->id != 0))
             return false;
         if (call_is_paused(task))
             call_resume(runtime, task);

@@ -403,6 +403,9 @@ static void settle_attachments(struct runtime *runtime, const struct maroon_task
     const uint64_t mark = module_scratch_mark();
     uint8_t *response = module_scratch(child->saved_bytes + 1);
     pieces_read(runtime, child->id, PIECE_TASK, 0, response, child->saved_bytes);
+    if (child->result == MRN_CODE_OK &&
+        !tasks_attachments_fit(&parent, child->id, response, child->saved_bytes))
+        module_stop_reason(REASON_ATTACHMENT, NULL, "%s", TASKS_COPIES_TOO_LARGE_TEXT);
     tasks_attachments_settle(&parent, child->id, child->result, response, child->saved_bytes);
     tasks_store(runtime, &parent);
     module_scratch_release(mark);

@@ -5,6 +5,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/attachments.h"
+#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/queues.h"
@@ -134,6 +135,7 @@ void mrn_task_expire(uint32_t place) {
     struct runtime *runtime = module_current->runtime;
     tasks_check_cleanup_allowed();
     tasks_step_has_effect(step);
+    tasks_note_deadline(step, place, 0); /* its outcome may already be a fault */
     const struct row_application *application = module_enter(tasks_application(runtime));
     if (!expire_external(step, place))
         expire_child(runtime, &step->task, place);

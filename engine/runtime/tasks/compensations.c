@@ -21,7 +21,6 @@
 
 /* Limits per call, because one transaction deletes all of its compensations. */
 #define COMPENSATIONS_MAX 1000
-#define COMPENSATIONS_MAX_BYTES (UINT32_C(4) << 20)
 #define COMPENSATIONS_LEGACY_MAX_BYTES (UINT32_C(1) << 20) /* below level 8 */
 #define PAUSE_MIN_US UINT64_C(1000000)
 #define PAUSE_MAX_US (UINT64_C(3600) * 1000000)

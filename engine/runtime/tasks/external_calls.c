@@ -391,7 +391,8 @@ static enum mrn_code fail_as_service(const struct schema_method *method,
                             code != MRN_CODE_UNKNOWN && code != MRN_CODE_UNAVAILABLE;
     (void)mrn_fail(context, code, message);
     if (runtime_has_marks(context) && external_get(ask, EXTERNAL_IS_FAULT))
-        return tasks_mark_fault(context, code, ask->id);
+        return tasks_mark_fault(context, code, ask->id,
+                                tasks_noted_deadline_us(module_current->step, ask->place));
     if (!runtime_has_marks(context) || is_authors)
         return code;
     return code == MRN_CODE_DEADLINE_EXCEEDED /* such as the method's own timeout */
@@ -406,6 +407,7 @@ static void receive(struct task_step *step, struct maroon_outside *ask, bool is_
     if (external_get(ask, EXTERNAL_IS_FAULT) && runtime_has_marks(module_current->context)) {
         step->fault_code = external_code(ask);
         step->fault_id = ask->id;
+        step->fault_deadline_us = tasks_noted_deadline_us(step, ask->place);
     }
 
     const bool is_inherited =

@@ -136,6 +136,8 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     line->repair = tasks_repair_verdict(runtime, task);
     line->blocked = call_state_of(task) == CALL_BLOCKED && line->repair != MAROON_REPAIR_NONE;
     if (line->blocked) {
+        line->retried =
+            tasks_retried_fault(runtime, task) != 0 && !call_get(task, CALL_IS_ALSO_PAUSED);
         pieces_read(runtime, task->id, PIECE_BLOCKED, 0, text, sizeof text - 1);
         text[sizeof text - 1] = '\0';
     }

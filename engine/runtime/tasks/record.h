@@ -37,6 +37,8 @@ static inline uint64_t record_put(uint64_t word, uint32_t field, uint64_t value)
 #define CALL_FIELDS(FIELD)                                                                   \
     FIELD(CALL_OPEN_CHILDREN, 0, 10)    /* whose outcome it can still collect */             \
     FIELD(CALL_IS_ALSO_PAUSED, 10, 1)   /* it is blocked, and an operator has paused it */   \
+    FIELD(CALL_IS_MOVE_CANCELED, 11, 1) /* it is canceled as soon as it restarts */          \
+    FIELD(CALL_MOVE_BLAMES_CODE, 12, 1) /* by the application */                             \
     FIELD(CALL_IS_TRACED, 13, 1)        /* traces.h */                                       \
     FIELD(CALL_IS_CHECKPOINTED, 14, 1)  /* checkpoints.h */                                  \
     FIELD(CALL_IS_RESTARTABLE, 15, 1)   /* repair.h */                                       \

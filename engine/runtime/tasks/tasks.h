@@ -35,6 +35,8 @@
 #define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* saved memory of a waiting call in ABI 1 */
 #define TASKS_WAIT_PLACES (UINT32_C(1) << 24)      /* MRN_WAIT_FOR keeps a place modulo this */
 #define TASKS_STEP_ERRORS_MAX 64
+/* For the requests of a call's compensations, because one transaction deletes them all. */
+#define COMPENSATIONS_MAX_BYTES (UINT32_C(4) << 20)
 #define TASKS_WATCHES_MAX 100                         /* watched rows per wait */
 #define TASKS_RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
 #define TASKS_MESSAGE_MAX_BYTES 1024                  /* of a failed call */
@@ -91,7 +93,9 @@ struct task_step {
     uint32_t error_count;
     uint32_t error_places[TASKS_STEP_ERRORS_MAX];
     uint32_t fault_code; /* of the last fault among them (blocked.h); OK: none */
-    uint64_t fault_id;
+    uint64_t fault_id, fault_deadline_us;
+    uint32_t deadline_place; /* of the last call whose timeout the step has declared */
+    uint64_t deadline_us;    /* in service time; 0: none */
     uint32_t watch_count;
     struct task_watch watches[TASKS_WATCHES_MAX];
     struct maroon_task before; /* a traced call as its turn found it; only if spans are reported */

@@ -252,6 +252,11 @@ bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id) {
 /* ---- ending ---- */
 
 void call_cancel(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    if (task->result == TASKS_MOVED) {
+        call_set(task, CALL_IS_MOVE_CANCELED, true);
+        tasks_store(runtime, task);
+        return;
+    }
     task->result = code;
     call_wake(runtime, task, 0);
 }
@@ -264,6 +269,7 @@ void call_refuse(struct runtime *runtime, struct maroon_task *task) {
 void call_blame_code(struct runtime *runtime, struct maroon_task *task) {
     tasks_unwatch(task);
     task->woken = RECORD_WOKEN_CANCELED_BY_CODE;
+    call_set(task, CALL_MOVE_BLAMES_CODE, task->result == TASKS_MOVED);
     tasks_store(runtime, task);
 }
 
@@ -285,6 +291,11 @@ static void restart_in_active_version(struct runtime *runtime, struct maroon_tas
         tasks_change_version(runtime, task, active->application->code);
     tasks_child_unlink(runtime, task->id);
     call_start_at(runtime, task, call_turn_now(runtime));
+
+    if (call_get(task, CALL_IS_MOVE_CANCELED))
+        call_cancel(runtime, task, MRN_CODE_CANCELED);
+    if (call_get(task, CALL_MOVE_BLAMES_CODE))
+        call_blame_code(runtime, task);
 }
 
 void call_end(struct runtime *runtime, struct maroon_task *task, uint32_t code) {

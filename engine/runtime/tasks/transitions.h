@@ -68,7 +68,7 @@ struct maroon_held call_unpaused(const struct runtime *runtime, const struct mar
 /* Returns the lowest id of a blocked call, or false. Anywhere; O(log calls). */
 bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id);
 
-/* The call fails with `code` in its next turn. */
+/* The call fails with `code` in its next turn, or in place of its restart if it is being moved. */
 void call_cancel(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* The same for a new child whose queue is full. */
 void call_refuse(struct runtime *runtime, struct maroon_task *task);

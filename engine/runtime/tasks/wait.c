@@ -3,6 +3,7 @@
 
 #include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
@@ -109,6 +110,13 @@ static bool should_yield(void) {
 
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     struct task_step *step = tasks_waiting_step();
+    if ((flags & (MRN_WAIT_DEADLINE | MRN_WAIT_SLEEP)) == MRN_WAIT_DEADLINE &&
+        runtime_has(module_current->runtime, FEATURE_DECISIONS)) {
+        *ret_place = flags >> 8;
+        tasks_note_deadline(step, *ret_place, limit_us);
+        return true;
+    }
+
     step->limit_us = limit_us;
     step->flags = flags;
     if (limit_us == 0 && (flags & MRN_WAIT_SLEEP)) {

@@ -72,6 +72,7 @@ static struct rejection {
     struct rejection *next;
     JSValue promise;
     bool from_call;
+    bool is_failure; /* so a later step may still handle it */
 } * rejections;
 
 /* Whether `test` holds for the error, or for all that a Promise.any has gathered in it. */
@@ -94,6 +95,11 @@ static bool is_from_call(JSValueConst error) {
     return JS_GetOwnProperty(ctx, NULL, error, engine.from_call) > 0;
 }
 
+/* Only in durable methods: see call_note_failure. */
+static bool is_failure(JSValueConst error) {
+    return is_from_call(error) || JS_GetOwnProperty(ctx, NULL, error, engine.writes_before) > 0;
+}
+
 void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
                           JS_BOOL handled, void *user) {
     (void)user;
@@ -102,8 +108,9 @@ void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst
     struct rejection *rejection = malloc(sizeof *rejection);
     if (rejection == NULL)
         abort();
-    *rejection = (struct rejection){rejections, JS_DupValue(context, promise),
-                                    all_errors(reason, is_from_call)};
+    *rejection =
+        (struct rejection){rejections, JS_DupValue(context, promise),
+                           all_errors(reason, is_from_call), all_errors(reason, is_failure)};
     rejections = rejection;
 }
 
@@ -140,7 +147,7 @@ bool call_check_rejections(bool at_end) {
     for (struct rejection **link = &rejections; *link != NULL;) {
         struct rejection *rejection = *link;
         if (!qjs_is_handled(rejection->promise)) {
-            if (rejection->from_call && !at_end && qjs_is_shared(rejection->promise)) {
+            if (rejection->is_failure && !at_end && qjs_is_shared(rejection->promise)) {
                 link = &rejection->next;
                 continue;
             }

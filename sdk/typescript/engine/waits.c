@@ -32,7 +32,11 @@ struct waiter {
         JSValue check; /* of `until`: decides whether an event ends the wait; else undefined */
         JSValue fault; /* of a call: its postponed Failure; else undefined */
     };
-    uint64_t due_us, interval_us;
+    uint64_t due_us;
+    union {
+        uint64_t interval_us; /* of a timer */
+        uint64_t deadline_us; /* of a call, from withTimeout; it outlasts due_us. 0: none */
+    };
     bool expires;                   /* due_us is from withTimeout */
     bool is_date;                   /* due_us is from sleepUntil */
     uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
@@ -176,6 +180,9 @@ static JSValue native_with_timeout(NATIVE_PARAMETERS) {
     if (waiter == NULL && (!is_promise || JS_PromiseState(ctx, argv[0]) == JS_PROMISE_PENDING))
         return JS_ThrowTypeError(ctx, "withTimeout: expected the promise of a call, a row wait or "
                                       "a sleep; to limit an async function, make it a child call");
+    if (waiter != NULL && waiter->response != NULL &&
+        (waiter->deadline_us == 0 || from_now(timeout_us) < waiter->deadline_us))
+        waiter->deadline_us = from_now(timeout_us);
     if (waiter != NULL && !has_fault(waiter) && from_now(timeout_us) < waiter->due_us) {
         waiter->due_us = from_now(timeout_us);
         waiter->expires = true;
@@ -456,6 +463,9 @@ static bool is_awaited(JSValueConst promise) {
 /* Settles the promise of a call that has finished, or postpones its fault. A postponed one is read again,
  * because a retry may have replaced it. */
 __attribute__((noinline)) static bool deliver_response(struct waiter *waiter) {
+    if (waiter->deadline_us != 0)
+        (void)mrn_task_wait(waiter->deadline_us, MRN_WAIT_DEADLINE | MRN_WAIT_FOR(waiter->place));
+
     const bool was_postponed = has_fault(waiter);
     const bool peeks = layout.semantics >= 2 && (was_postponed || !is_awaited(waiter->target));
     char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);

@@ -136,11 +136,15 @@ function faultIn(error: unknown, depth = 0): Failure | undefined {
   return causes.map((cause) => faultIn(cause, depth + 1)).find(Boolean);
 }
 
+const isValidFailure = (error: unknown): error is Failure => error instanceof Failure && typeof error.code === "number" && error.code in Code;
+
 function describe(error: unknown, method: Function, unhandled: boolean, hasMarks: boolean): [number, string, isBug: boolean] {
-  const isFailure = error instanceof Failure && typeof error.code === "number" && error.code in Code;
+  const isFailure = isValidFailure(error);
   if (isFailure && !unhandled) return describeFailure(error, hasMarks);
   const fault = faultIn(error);
   if (fault !== undefined) return describeFailure(fault, hasMarks);
+  const parts: unknown[] = error instanceof AggregateError && hasMarks && !unhandled ? error.errors : [];
+  if (parts.length > 0 && parts.every(isValidFailure)) return describeFailure(parts[0]!, hasMarks);
   const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
   const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
   const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;

@@ -23,6 +23,7 @@ impl Jobs for App {
         match request.name.as_str() {
             "declined" => bank::pay(task, &request),
             "crash" => bank::look(task, &request),
+            "limit" => bank::look::ask(task, &request).with_timeout(task, Duration::from_secs(100)),
             "attached" => {
                 let charge = bank::charge::ask(task, &request);
                 let name = Receipt::FIELD_PAID_JOB.then(Job::FIELD_NAME);

@@ -47,6 +47,17 @@ fn a_crashed_read_pauses_the_call_until_a_retry_succeeds() {
 }
 
 #[test]
+fn a_timeout_ends_the_retries_of_a_crashed_read() {
+    let mut app = sandbox();
+    app.mock(bank::LOOK, Err(Status::internal("crashed")));
+    let call = app.begin(jobs::RUN, &job("limit"));
+    app.skip(Duration::from_secs(95));
+    assert!(app.paused(&call).is_some());
+    app.skip(Duration::from_secs(10));
+    assert_eq!(app.requests(bank::REFUND).len(), 1);
+}
+
+#[test]
 fn an_attached_compensation_gets_a_nested_field() {
     let mut app = sandbox();
     app.mock(bank::CHARGE, Ok(Receipt { paid_job: Some(job("p-1")), ..Default::default() }));

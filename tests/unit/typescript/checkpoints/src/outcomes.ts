@@ -1,5 +1,5 @@
 // Ways to receive an outcome, or not to. The mocks decline the payment "bad", and the read "bad" crashes.
-import { bank, Code, Failure, jobs, sleep } from "../gen";
+import { bank, Code, Failure, jobs, sleep, withTimeout } from "../gen";
 
 const BAD = { name: "bad" };
 const pay = () => bank.pay({});
@@ -30,6 +30,14 @@ async function caught(call: Promise<unknown>) {
   }
 }
 
+const refuse = () => Promise.reject(new Failure(Code.Aborted, "as planned"));
+
+/** Each compensation gets the name in the call's response. */
+async function copyName(call: Promise<{ name: string }>, count: number, ownBytes: number) {
+  for (let i = 0; i < count; i++) bank.reverse.onFailureOf(call, { paidJob: { name: "x".repeat(ownBytes) } }, { paymentId: "name" });
+  await call;
+}
+
 const PROGRAMS: Record<string, () => unknown> = {
   unawaited: () => void declined(),
   chained: () => void declined().then(console.log).finally(Date.now),
@@ -58,6 +66,14 @@ const PROGRAMS: Record<string, () => unknown> = {
   allCrash: () => late(Promise.all([pay(), crashing(), crashing()])),
   anyCrash: () => Promise.any([crashing(), crashing(), late(declined())]),
   rethrownCrash: () => withFinally(crashing().catch(rethrow)),
+  limitedCrash: () => withTimeout(crashing(), 100_000),
+  lateLimitedCrash: () => late(helper(withTimeout(crashing(), 100_000))),
+
+  translatedLate: () => late(declined().catch(refuse)),
+  allDeclined: () => Promise.any([declined().catch(refuse), declined()]),
+
+  longCopy: () => copyName(pay(), 1, 600_000),
+  manyCopies: () => copyName(jobs.child({ name: "x".repeat(500_000) }), 9, 0),
 
   async many() {
     const kept = pay();

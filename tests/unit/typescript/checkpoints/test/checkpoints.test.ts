@@ -120,6 +120,35 @@ for (const name of ["crash", "lateCrash", "helperCrash", "allCrash", "anyCrash",
   });
 }
 
+for (const name of ["limitedCrash", "lateLimitedCrash"]) {
+  test(`a timeout ends the retries of a crashed read: ${name}`, async (t) => {
+    const { jobs, sandbox } = await openBank(t, true);
+    const call = await jobs.run.begin({ name });
+    await sandbox.skip(95_000);
+    assert.match((await sandbox.paused(call)) ?? "", /crashed/);
+    await sandbox.skip(10_000);
+    assert.equal(await call.waits(), false);
+    await assert.rejects(call.result(), { code: Code.DeadlineExceeded });
+    await sandbox.log();
+  });
+}
+
+for (const name of ["translatedLate", "allDeclined"]) {
+  test(`a Failure is a decision, however it reaches the method: ${name}`, async (t) => {
+    const { jobs, sandbox } = await openBank(t);
+    await assert.rejects(jobs.run({ name }), { code: Code.Aborted, message: "as planned" });
+    await sandbox.log();
+  });
+}
+
+test("copied fields count toward the limits of compensations", async (t) => {
+  const { jobs, bank, sandbox } = await open(t, false);
+  await bank.pay.mock({ name: "x".repeat(500_000) });
+  await assert.rejects(jobs.run({ name: "manyCopies" }), /is paused: .*copied fields exceed/);
+  await assert.rejects(jobs.run({ name: "longCopy" }), /held/);
+  await sandbox.log();
+});
+
 test("unawaited outcomes make room, and one step can receive all that are open", async (t) => {
   const { jobs, bank } = await open(t, false);
   await bank.pay.mock({});
