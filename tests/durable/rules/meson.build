@@ -1,15 +1,13 @@
-# C has no actions, so its modules declare an external service. Gateways get both options, as from a TypeScript module.
-rules_c_proto = custom_target('rules_c_proto', input: 'app/rules.proto', output: 'rules.proto', capture: true,
-  command: ['sed', 's/maroon.actions/maroon.external/', '@INPUT@'])
+# Gateways get both options for the actions, as from a TypeScript module.
 rules_served = custom_target('rules_served', input: 'app/rules.proto', output: 'served.proto', capture: true,
-  command: ['sed', '/maroon.actions/{p;s/actions/external/}', '@INPUT@'])
+  command: ['sed', '/; .. actions$/{p;s/external/actions/}', '@INPUT@'])
 rules_set = custom_target('rules_set', input: rules_served, output: 'rules.pb',
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '-I@OUTDIR@',
             '-I' + meson.project_source_root() / 'include', '@INPUT@'])
 rules_set_c = custom_target('rules_set_c', input: rules_set, output: 'rules_set.c', capture: true, command: [embed_py, 'rules_set', '@INPUT@'])
 
-rules_app = custom_target('rules_maroon', input: rules_c_proto, output: ['rules.h', 'rules_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+rules_app = custom_target('rules_maroon', input: 'app/rules.proto', output: ['rules.h', 'rules_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/app', '@INPUT@'])
 rules_modules = []
 foreach dialect, level : {'c': '10', 'c9': '9'}
   foreach version : ['1', '2']

@@ -34,7 +34,8 @@ def build_typescript(build: pathlib.Path, output: pathlib.Path) -> None:
         shutil.rmtree(project / "test")
         for version, has_bugs in ((1, "true"), (2, "false")):
             for name in SOURCES:
-                (project / name).write_text((HERE / "app" / name).read_text().replace("HAS_BUGS = true", f"HAS_BUGS = {has_bugs}"))
+                text = (HERE / "app" / name).read_text().replace("external) = true; // actions", "actions) = true;")
+                (project / name).write_text(text.replace("HAS_BUGS = true", f"HAS_BUGS = {has_bugs}"))
             subprocess.run([ctl, "app", "build"], cwd=project, check=True)
             shutil.copy(next(project.rglob("rules.wasm")), output / f"ts_{version}.wasm")
     stamp.write_text(digest)

@@ -98,6 +98,8 @@ static void act(void *context) {
 #undef X
     };
     const struct action *action = context;
+    if (!TABLE[action->kind].run)
+        return;
     if (node_is_down()) {
         if (action->kind != ACTION_CRASH_NODE)
             clock_after(NULL, ROUND_MS, act, context);
@@ -161,8 +163,7 @@ void world_run(void) {
     for (uint32_t i = 0; i < scenario.routine_count; i++)
         load_routine(i);
     for (uint32_t i = 0; i < scenario.action_count; i++)
-        if (scenario.actions[i].kind)
-            clock_after(NULL, scenario.actions[i].at_ms - now_ms, act, &scenario.actions[i]);
+        clock_after(NULL, scenario.actions[i].at_ms - now_ms, act, &scenario.actions[i]);
     clock_run_until(scenario.heals_ms);
 
     trace("all trouble ends");
