@@ -77,6 +77,15 @@ static bool has_waited(const struct runtime *runtime, uint64_t due_us, uint64_t 
 
 /* ---- starved lines ---- */
 
+/* A call that is due again, as for its queue's turn, does not wait the whole time once more. */
+static bool is_starved(const struct runtime *runtime, uint64_t id, uint64_t due_us) {
+    struct maroon_outside ask;
+    return has_waited(runtime, due_us, STARVED_US) ||
+           (has_waited(runtime, due_us, SORT_AFTER_US) &&
+            runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows, &id, &ask) &&
+            ask.begun_us + STARVED_US <= region(runtime)->logical_time_us);
+}
+
 struct starved_scan {
     uint32_t service, looks;
     uint64_t from;
@@ -118,7 +127,7 @@ static bool next_starved(const struct runtime *runtime, struct starved_scan *sca
     while (scan->looks++ < LINES_LOOKED_AT &&
            find_line(runtime, scan->service, scan->from, UINT32_MAX, ret_head)) {
         scan->from = (uint64_t)ret_head->line + 1;
-        if (!has_waited(runtime, ret_head->due_us, STARVED_US))
+        if (!is_starved(runtime, ret_head->id, ret_head->due_us))
             continue;
         if (!scan->knows_busy)
             find_busy(runtime, scan);
@@ -281,7 +290,7 @@ static uint32_t count_unsorted(const struct runtime *runtime,
     uint32_t count = 0;
     for (uint32_t i = 0; i < unsorted && i < UNSORTED_LOOKED_AT && maroon_outside_next(&scan, &ask);
          i++)
-        count += has_waited(runtime, ask.free_us, STARVED_US) ||
+        count += is_starved(runtime, ask.id, ask.free_us) ||
                  (!request->starved && !is_skipped(request, method_line_of(runtime, &ask)));
     return count;
 }
