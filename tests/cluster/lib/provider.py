@@ -46,13 +46,15 @@ class Provider(mock.Server):
         if method == "Reverse":
             self.credited[message["payee"]] = 0  # each payee gets one transfer
             return 200, {}
-        order, cents = message["order"], int(message["cents"])
+        order, cents = message["order"], int(message.get("cents", 0))
         if method == "Pay" and cents > 1000:
             return 400, {"code": "failed_precondition", "message": "card declined"}
         if method == "Pay":
             self.charged[order] += cents
-        elif self.charged[order]:
-            self.refunded[order] += cents
+        elif self.charged[order] and message.get("paymentId", "") in (f"Pay {order}", ""):  # a 204 has no reference
+            self.refunded[order] += self.charged[order]
+        else:
+            return 404, {"code": "not_found", "message": "no such payment"}
         return 200, {"reference": f"{method} {order}"}
 
     def admit(self, name):

@@ -113,6 +113,8 @@ class Calls:
     def repair(self):
         call, notes = self.find(stage="paused", is_repaired=False) or self.pause(is_repaired=False), self.notes()
         self.change("repair", call, "--at", "Chores/Recover", "--request", json.dumps({"id": call.number, "notes": notes}))
+        self.settle()  # it stays paused
+        self.change("resume", call)
         call.stage, call.is_repaired = "waiting", True
         call.events.append(("repaired", notes))
 
