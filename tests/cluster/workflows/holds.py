@@ -93,7 +93,7 @@ def skipped(desk):
     wait_until(lambda: shown(desk, call)["stage"] == "undoing", 60, "it is canceled")
     assert not desk.bank.keys("Refund", "skip"), "compensations wait for the hold"
     said = desk.ctl("task", "skip", call, "--yes")
-    assert "compensations will run although the work may be done" in said and key in said, said
+    assert "will compensate and fail, although the work may be done" in said and key in said, said
     assert desk.ended(call)["code"] == "canceled" and len(desk.bank.keys("Refund", "skip")) == 1
 
 

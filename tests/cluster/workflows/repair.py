@@ -135,7 +135,9 @@ def older_application(site):
     site.deploy(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "1000")))
     assert "lacks (maroon.semantics) = 2" in site.refused("repair", call)
     site.ctl("task", "pause", call)
-    site.ctl("task", "repair", call, "--at", "old.v1.Jobs/Run", "--yes")
+    assert "task resume" in site.ctl("task", "repair", call, "--at", "old.v1.Jobs/Run", "--yes").stdout
+    assert site.show(call)["stage"] == "paused"
+    site.ctl("task", "resume", call)
     assert site.end(call)["result"] == {"id": 7}
 
 
