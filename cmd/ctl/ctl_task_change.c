@@ -468,6 +468,8 @@ static bool skip_external(const struct ctl_options *options, uint64_t id, const 
              ctl_said(external, "service"), ctl_said(external, "method"), ctl_said(external, "key"),
              json_is_true(json_object_get(external, "undoes"))
                  ? "this compensation counts as done although it may not be, and is never retried"
+             : !strcmp(ctl_said(call, "stage"), "ended")
+                 ? "it is never retried, and nothing waits for it any longer"
                  : "the call will compensate and fail, although the work may be done or still in "
                    "progress",
              json_is_true(json_object_get(external, "resolvable"))
@@ -495,8 +497,10 @@ int ctl_task_skip(const struct ctl_options *options) {
     json_t *call = fetch_call(options, id);
     const json_t *externals = json_object_get(call, "outside");
     const json_t *undo = json_array_get(json_object_get(call, "undo"), 0);
-    bool undoing = !strcmp(ctl_said(call, "stage"), "undoing"), skipped = undoing;
-    if (call && !undoing)
+    const bool undoing = !strcmp(ctl_said(call, "stage"), "undoing");
+    bool skipped =
+        undoing || (!strcmp(ctl_said(call, "stage"), "ended") && json_array_size(externals));
+    if (call && !skipped)
         fprintf(stderr,
                 "maroonctl: %" PRIu64
                 " is %s, so it has no compensation to skip; cancel or resume it first\n",

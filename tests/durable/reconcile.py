@@ -15,7 +15,7 @@ CHECKOUT = Program([Op(Kind.UNTIL, 0, NEVER_MS), Op(Kind.PAY), Op(Kind.CHILD, PA
                     Op(Kind.RETURN)])
 # This call pays (operation 2) after a race between a cell and a child.
 RACE = Program([Op(Kind.CHILD, [Op(Kind.SLEEP, 0, NEVER_MS), Op(Kind.RETURN)]), Op(Kind.RACE, 0, NEVER_MS), Op(Kind.PAY),
-                Op(Kind.RETURN)])
+                Op(Kind.JOIN, 2, 1), Op(Kind.RETURN)])
 
 
 def reconcile(cluster):
@@ -70,7 +70,11 @@ def reconcile(cluster):
     approve(3)
     raced, = held(1)
     assert raced["key"].split("-")[0] == request["key"].split("-")[0], "the key must be one of the new cluster"
-    live.ctl("task", "resolve", raced["task"], "--key", raced["key"], "--response", "{}", "--yes")
+    live.ctl("task", "cancel", raced["task"])
+    wait_until(lambda: "undoing" in live.ctl("task", "show", raced["task"]).stdout, 120, "it waits for its held payment")
+    live.ctl("task", "resume", raced["task"], "--reconciled")
+    assert live.run(3, RACE).json()["code"] == "canceled"
+    paid(1)
 
     approve(1)
     held()

@@ -426,7 +426,8 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
     const char *stored = (const char *)current->context->response + sizeof(uint32_t);
     const struct reason_mark mark = reason_mark_of(stored, current->context->response_bytes);
-    uint32_t mark_bytes = mark.length_bytes;
+    uint32_t mark_bytes =
+        mark.is_fault && !runtime_has(current->runtime, FEATURE_DECISIONS) ? 0 : mark.length_bytes;
     const char *text = stored + mark_bytes;
     uint32_t length_bytes = current->context->response_bytes - mark_bytes;
     static_assert(sizeof REASON_RELAY == sizeof REASON_QUOTE, "either tag is removed");

@@ -122,8 +122,12 @@ static struct answer misfit_error(const struct schema_method *method, struct ans
 
 static void settle_attachments(struct maroon_task *task, const struct maroon_outside *ask,
                                struct answer answer) {
-    if (external_get(ask, EXTERNAL_IS_ATTACHED))
-        tasks_attachments_settle(task, ask->id, answer.code, answer.bytes, answer.length_bytes);
+    if (!external_get(ask, EXTERNAL_IS_ATTACHED))
+        return;
+
+    /* The limits of compensations bound these writes, which may exceed those of a method. */
+    module_current->writes_below = UINT64_MAX;
+    tasks_attachments_settle(task, ask->id, answer.code, answer.bytes, answer.length_bytes);
 }
 
 /* Stores the outcome for the method to collect. */

@@ -268,7 +268,7 @@ void tasks_attachments_settle(struct maroon_task *task, uint64_t id, uint32_t co
 
         if (code == MRN_CODE_OK || MUTANT(saga_attached_always_runs))
             complete(task, &undo, (struct pb_value){response_bytes, response});
-        else
-            tasks_compensation_remove(task, number);
+        else if (number == task->undos - 1) /* renumbering newer ones could overflow the undo log */
+            tasks_compensation_pop(task);
     }
 }

@@ -1,7 +1,7 @@
 /* attachments: compensations that run only if one external or child call has succeeded (ABI 4).
  *
  *   registered, waiting --the call succeeds--> an ordinary compensation, with fields of the response
- *            '--the call fails, is dropped or is skipped--> deleted
+ *            '--the call fails, is dropped or is skipped--> deleted once it is the newest
  *
  * The node copies the fields itself, because a canceled call has no memory in which code could do so. A
  * waiting compensation has a piece of the kind PIECE_ATTACHMENT.

@@ -123,7 +123,8 @@ static bool resume(struct runtime *runtime, struct maroon_task *task) {
 static bool apply(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
-    if (call_has_ended(task)) /* external calls that it did not wait for may be open */
+    if (call_has_ended(task) &&
+        what != MAROON_CHANGE_SKIP) /* external calls that it did not wait for may be open */
         return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
                retry(runtime, task, request->id != 0);
     switch (what) {

@@ -109,17 +109,10 @@ static void delete_row(struct maroon_task *task, const struct maroon_on_failure 
     (void)maroon_on_failure_delete(task->id, undo->number);
 }
 
-void tasks_compensation_remove(struct maroon_task *task, uint32_t number) {
+void tasks_compensation_pop(struct maroon_task *task) {
     struct maroon_on_failure undo;
-    (void)maroon_on_failure_get(task->id, number, &undo);
+    (void)maroon_on_failure_get(task->id, --task->undos, &undo);
     delete_row(task, &undo);
-
-    for (task->undos--; number < task->undos; number++) {
-        (void)maroon_on_failure_get(task->id, number + 1, &undo);
-        (void)maroon_on_failure_delete(task->id, number + 1);
-        undo.number = number;
-        maroon_on_failure_insert(&undo);
-    }
 }
 
 /* The cleanups are renumbered to close the gaps. */
@@ -182,9 +175,9 @@ struct compensating {
 
 /* The newest compensation has succeeded: schedules the next one, or the end of the call. */
 static void done(struct runtime *runtime, struct maroon_task *task) {
-    tasks_compensation_remove(task, task->undos - 1);
+    tasks_compensation_pop(task);
     if (MUTANT(undo_step_skipped) && task->undos > 0)
-        tasks_compensation_remove(task, task->undos - 1);
+        tasks_compensation_pop(task);
     call_wake(runtime, task, 0);
 }
 
@@ -311,6 +304,8 @@ static bool awaits_external(const struct maroon_task *task) {
 
 bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
     struct maroon_on_failure undo;
+    if (call_has_ended(task)) /* its request may hold up a failed ancestor, or a queue */
+        return tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) && skip_outside(runtime, task, step);
     if (!tasks_is_compensating(task))
         return false;
     if (awaits_external(task))
@@ -411,7 +406,7 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);
-    else if (compensation_get(&u.undo, COMPENSATION_AWAITS_CALL)) /* that call was dropped */
+    else if (compensation_get(&u.undo, COMPENSATION_AWAITS_CALL)) /* that call has not succeeded */
         tasks_transact_turn(runtime, succeeded, &u);
     else if (u.undo.names_bytes > 0)
         tasks_transact_turn(runtime, ask, &u);

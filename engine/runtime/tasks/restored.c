@@ -4,6 +4,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 
@@ -81,9 +82,16 @@ static uint32_t reconcile(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     uint32_t rows = 0;
-    for (; maroon_outside_next(&scan, &ask); rows++)
-        if (tasks_awaits_reconciliation(&ask))
-            external_release(&ask, false);
+    for (; maroon_outside_next(&scan, &ask); rows++) {
+        if (!tasks_awaits_reconciliation(&ask))
+            continue;
+
+        /* A failed call has kept the request only because a held one counts as sent. */
+        external_release(&ask, false);
+        if (external_get(&ask, EXTERNAL_IS_CANCELED) && task->result != MRN_CODE_OK &&
+            !tasks_may_be_sent(&ask))
+            tasks_external_settled(task, &ask);
+    }
     tasks_origin_delete(task);
     call_set(task, CALL_RECONCILED_MARK, reconciled_mark(runtime));
     tasks_store(runtime, task);

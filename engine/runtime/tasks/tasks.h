@@ -348,8 +348,8 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                               uint64_t text);
 /* Deletes the compensations of a call that has succeeded, except for its cleanups. */
 void tasks_compensations_delete(struct maroon_task *task);
-/* Deletes one, and renumbers the newer ones. */
-void tasks_compensation_remove(struct maroon_task *task, uint32_t number);
+/* Deletes the newest. */
+void tasks_compensation_pop(struct maroon_task *task);
 /* Lists them in `facts`, newest first. */
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts);
 /* Handles the response to a compensation that is an external call. */
@@ -358,7 +358,7 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
                                  const char *message, uint32_t message_bytes);
 /* Its last attempt did not reach the service, so the next one can have the same key. */
 void tasks_compensation_unsent(uint64_t task);
-/* Abandons what a failed call is waiting for: an external call, or the compensation that was
+/* Abandons what a failed or ended call is waiting for: an external call, or the compensation that was
  * tried last. False: the call is not waiting for `step`. */
 bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step);
 /* Returns the backoff after this many attempts: 1 s, doubling up to 1 h. */

@@ -395,6 +395,10 @@ void external_save(struct maroon_outside *ask) {
 }
 
 void external_line_up(struct maroon_outside *ask, uint32_t line) {
+    /* An expired lease must not keep the room for which the calls ahead of it in line are waiting. */
+    reserve_for_claim(-(int64_t)tasks_claimed_room(ask));
+    external_set(ask, EXTERNAL_HAS_ROOM, false);
+
     ask->service = external_line_word(external_service(ask), line);
     maroon_outside_save(ask);
 }

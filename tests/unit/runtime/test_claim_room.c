@@ -89,11 +89,47 @@ static void test_claims_wait_for_room(void **state) {
     feed_free(feed);
 }
 
+static void test_expired_leases_do_not_block_a_line(void **state) {
+    struct feed *feed = begin(level_of(FEATURE_LINES), 4 * MIB);
+    struct maroon_claim_request request = {
+        .gateway = TWO, .max = 10, .line = 1, .services_count = 1};
+    (void)state;
+    for (uint32_t i = 0; i < 800; i++)
+        (void)agency_submit(feed, FETCH);
+    assert_int_equal(feed_try(feed), 0);
+    const struct maroon_ask first = agency_take(feed, ONE);
+    request.services[0] = wire_name_id(first.service, strlen(first.service));
+    while (agency_claimed(feed, ONE) > 0)
+        ;
+    assert_true(claimed_bytes(feed) < UINT64_C(700) * TASKS_RESERVED_MAX_BYTES);
+
+    agency_later(feed, 11 * SECOND);
+    (void)agency_claim(feed, &request); /* one claim sorts only 500 calls */
+    assert_int_equal(agency_claim(feed, &request).asks_count, 10);
+    feed_free(feed);
+}
+
+static void test_a_skip_releases_the_request_of_an_ended_call(void **state) {
+    static const struct trips_step STEPS[] = {{TRIPS_STEP_SLEEP, 1}, {TRIPS_STEP_ASK, 1}, {0}};
+    struct feed *feed = begin(level_of(FEATURE_SETTLED_WRITES), MIB);
+    (void)state;
+    const uint64_t id = agency_book(feed, STEPS);
+    agency_later(feed, 2 * SECOND);
+    assert_int_equal(tasks_head(feed->runtime)->living, 0);
+
+    const uint64_t ask = agency_take(feed, ONE).id;
+    assert_int_equal(agency_change_step(feed, id, MAROON_CHANGE_SKIP, ask), 1);
+    assert_int_equal(claimed_bytes(feed), 0);
+    feed_free(feed);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_end_of_a_claim_releases_its_room),
         cmocka_unit_test(test_a_call_of_level_8_keeps_its_reservation),
         cmocka_unit_test(test_claims_wait_for_room),
+        cmocka_unit_test(test_expired_leases_do_not_block_a_line),
+        cmocka_unit_test(test_a_skip_releases_the_request_of_an_ended_call),
     };
     assert_true(argc > 1);
     agency_open(argv[1], argv[1]);
