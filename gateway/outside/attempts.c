@@ -507,7 +507,8 @@ static void apply_settings(struct outside_call *call, const struct services_entr
  * about a service whose calls no gateway has. */
 static uint64_t probe_delay_ms(const struct outside_call *call) {
     uint64_t due_ms = call->queue->outage.probe_ms, now_ms = outside_now_ms(call->of);
-    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms;
+    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms &&
+                 !level_has(call->ask->level, FEATURE_LINES);
     return waits ? due_ms - now_ms : 0;
 }
 

@@ -51,6 +51,7 @@ static uint32_t choice(JSValueConst object, const char *name, const char *const 
 
 static void *new_array(JSValueConst description, size_t element_bytes, uint32_t *ret_count) {
     *ret_count = number(description, "length", 0);
+    /* NOLINTNEXTLINE(clang-analyzer-optin.portability.UnixAPI): the engine's heap allocates empty blocks */
     void *array = calloc(*ret_count, element_bytes);
     if (array == NULL)
         abort();
