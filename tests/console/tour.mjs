@@ -262,7 +262,7 @@ await step(
     await see("counts as done", dialog);
     await button("Skip step").click();
     await see("failed_precondition", heading);
-    await see(/skip.*STAGE_CANCELLED.*exists already/s, labeled("Timeline"));
+    await see(/skip.*STAGE_CANCELLED.*Failed/s, labeled("Timeline"));
     await go("calls/12345");
     await see("No such call");
   },
@@ -355,7 +355,7 @@ await step("changing one call, by keyboard", async () => {
   await button("Move…").click();
   await button("Move call").click();
   await see("v2", labeled("Details"));
-  await see(/move.*STAGE_CANCELLED.*Failed/s, labeled("Timeline")); // the new run finds its order ID taken
+  await see(/move.*STAGE_CANCELLED.*exists already/s, labeled("Timeline")); // the new run finds its order ID taken
   await see("paused", heading);
   await shot("call-moved", true);
   await button("Cancel…").click();

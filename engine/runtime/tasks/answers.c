@@ -62,7 +62,7 @@ bool tasks_external_reads(const struct maroon_task *task, const struct maroon_ou
                                external_label(ask).position));
 }
 
-/* To read an answer and to write it anew. */
+/* Whether the arena has room to decode a response, and to encode it again. */
 static bool has_memory(const struct mrn_context *context, const struct schema_message *response) {
     uint64_t left_bytes = context->arena_bytes - context->arena_used_bytes;
     return left_bytes >= 7 * (uint64_t)response->bytes + 4096;
