@@ -174,7 +174,8 @@ class Run:
 
     def check_exports(self):
         ids = self.ids(fitting=True)
-        for form, flags in (("csv", []), ("jsonl", ["--null", "null"]), ("postgres-csv", ["--format", "postgres-csv"])):
+        for form, flags in (("csv", []), ("jsonl", ["--null", "null", "--bytes", "base64"]),
+                            ("postgres-csv", ["--format", "postgres-csv"])):
             self.check_import(self.export(form, ids), ids, *flags)
 
     def read_postgres(self, table, ids):
