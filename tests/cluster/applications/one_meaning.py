@@ -81,7 +81,7 @@ class Run:
         return maroonctl.run(*words, input=data, text=False).stdout
 
     def load(self, data, wanted, *flags):
-        output = self.ctl("import", "lab.Row", "--gateway", self.solo.address, *flags, data=data).decode()
+        output = self.ctl("import", "lab.Row", "--gateway", self.solo.address, "--bytes", "base64", *flags, data=data).decode()
         assert wanted in output, (flags, wanted, output)
 
     def export(self, form, ids):
@@ -139,7 +139,7 @@ class Run:
             else:
                 answer = self.call("Put", row)
                 assert answer.status == 200, answer
-        self.load("\n".join(lines).encode(), f" {len(lines)} inserted", "--bytes", "base64")
+        self.load("\n".join(lines).encode(), f" {len(lines)} inserted")
         return range(first, len(self.tiers) + 1)
 
     # ---- checks ----
@@ -174,8 +174,7 @@ class Run:
 
     def check_exports(self):
         ids = self.ids(fitting=True)
-        for form, flags in (("csv", []), ("jsonl", ["--null", "null", "--bytes", "base64"]),
-                            ("postgres-csv", ["--format", "postgres-csv"])):
+        for form, flags in (("csv", []), ("jsonl", ["--null", "null"]), ("postgres-csv", ["--format", "postgres-csv"])):
             self.check_import(self.export(form, ids), ids, *flags)
 
     def read_postgres(self, table, ids):
