@@ -244,8 +244,9 @@ def repair_from_peer(cluster):
     assert victim.stop() == 0
     victim.start()
     cluster.nodes[0].start()  # it lacks the deposit, which only the victim's journal has now
+    wait_until(lambda: "snapshot_fetched" in victim.tail(1000), 120, "the victim gets a peer's snapshot", alive=[victim])
     cluster.wait_equal(120, indexes=(0, 2))
-    assert "snapshot_fetched" in victim.tail(1000) and cluster.status(2)["incarnation"] == incarnation
+    assert cluster.status(2)["incarnation"] == incarnation
     wait_until(lambda: cluster.bank("Total", {}).json().get("total") == "10", 60, "the deposit survives", alive=[victim])
 
 
