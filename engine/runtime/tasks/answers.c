@@ -165,7 +165,7 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
 
     if (unblocks)
         call_unblock(runtime, task);
-    else if (tasks_waits_for(task->waits_for, ask->place) && !tasks_woken(task))
+    else if (tasks_external_is_awaited(ask, task->waits_for) && !tasks_woken(task))
         call_wake(runtime, task, ask->place);
     else
         tasks_store(runtime_here(), task);

@@ -12,7 +12,9 @@
  * limit of open calls, the oldest unawaited one makes room.
  *
  * Level 9 keeps an inherited call only until the next checkpoint. If it is unfinished then, a child becomes an
- * orphan (orphans.h), and an external call moves to TASKS_PLACE_DETACHED.
+ * orphan (orphans.h), and an external call moves to TASKS_PLACE_DETACHED. Code that was written for that rule
+ * must not take such an older call for its own. So older calls get the places after the new ones, and are
+ * *dormant*: they end no wait for any event until mrn_task_inherited picks them up.
  *
  * Such a call can change its version and its places, so each of its external calls and external
  * compensations has a *pin*: a piece with the number in its idempotency key, and the version that
@@ -88,8 +90,8 @@ const struct schema *tasks_external_schema(struct runtime *runtime, const struct
 
 /* ---- external_calls.c and children.c ---- */
 
-/* These two give up the received calls below the place `expired`, and renumber the others from `next` on. They
- * return the next free place. */
+/* These two give up the received calls below the place `expired`, and renumber the others from `next` on,
+ * those below `expired` last. They return the next free place. */
 uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next);
 uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *parent,
                                 uint32_t expired, uint32_t next);

@@ -54,7 +54,10 @@ static bool find_awaited(const struct maroon_task *parent, enum child_state stat
                          struct maroon_child *ret_link) {
     if (tasks_waits_for_any(flags)) {
         struct maroon_child_scan scan = maroon_child_by_parent(parent->id, state);
-        return maroon_child_next(&scan, ret_link);
+        while (maroon_child_next(&scan, ret_link))
+            if (state == CHILD_RUNNING || !(ret_link->canceled & CHILD_DORMANT))
+                return true;
+        return false;
     }
     for (uint64_t place = flags >> 8; place < parent->places; place += TASKS_WAIT_PLACES)
         if (find_at(parent->id, state, (uint32_t)place, ret_link))
@@ -134,12 +137,19 @@ static void release_all(struct runtime *runtime, struct maroon_task *parent,
 
 /* ---- within the parent's method ---- */
 
-/* Replaces `oldest` if this state has an unawaited child at a lower place. */
+/* Dormant children are older than the others, and the oldest of them have the highest places. */
+static bool is_older(const struct maroon_child *link, const struct maroon_child *other) {
+    if ((link->canceled ^ other->canceled) & CHILD_DORMANT)
+        return link->canceled & CHILD_DORMANT;
+    return link->canceled & CHILD_DORMANT ? link->place > other->place : link->place < other->place;
+}
+
+/* Replaces `oldest` if this state has an older unawaited child. */
 static void find_unawaited(uint64_t parent, enum child_state state, struct maroon_child *oldest) {
     struct maroon_child_scan scan = maroon_child_by_parent(parent, state);
     struct maroon_child link;
-    while (maroon_child_next(&scan, &link) && link.place < oldest->place)
-        if (link.canceled & CHILD_UNAWAITED)
+    while (maroon_child_next(&scan, &link))
+        if ((link.canceled & CHILD_UNAWAITED) && is_older(&link, oldest))
             *oldest = link;
 }
 
@@ -210,7 +220,7 @@ bool tasks_child_adopt(const struct task_step *step, uint32_t place,
     const bool found = find_open(&step->task, place, &link) &&
                        inherited_method(application->schema, &link) == wanted;
     if (found)
-        set_flags(&link, link.canceled & ~(uint32_t)CHILD_UNAWAITED);
+        set_flags(&link, link.canceled & ~(uint32_t)(CHILD_UNAWAITED | CHILD_DORMANT));
     if (found && link.state == CHILD_NOTIFIED)
         set_state(&link, CHILD_ENDED);
     (void)module_enter(application);
@@ -356,12 +366,18 @@ uint32_t tasks_children_inherit(struct runtime *runtime, struct maroon_task *par
     qsort(links, count, sizeof *links, compare_places);
 
     const bool keeps = tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES);
-    for (struct maroon_child *link = links; link < links + count; link++) {
+    uint32_t older_count = 0;
+    while (keeps && older_count < count && links[older_count].place < expired)
+        older_count++;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct maroon_child *link = &links[(older_count + i) % count];
         const bool is_unreceived = link->state == CHILD_RUNNING
                                        ? !MUTANT(workflow_checkpoint_releases_child)
                                        : (link->canceled & CHILD_UNRECEIVED) != 0;
         if (link->place >= expired || (keeps && is_unreceived && !MUTANT(saga_outcome_forgotten))) {
             link->canceled |= keeps ? CHILD_UNRECEIVED | CHILD_UNAWAITED : 0;
+            link->canceled |= link->place < expired ? CHILD_DORMANT : 0;
             link->place = next++;
             maroon_child_save(link);
         } else if (link->state == CHILD_RUNNING) {
@@ -437,7 +453,9 @@ bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) 
     }
     link.canceled |= tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES) ? CHILD_UNRECEIVED : 0;
     set_state(&link, CHILD_ENDED);
-    if (tasks_waits_for(parent.waits_for, link.place) && !tasks_woken(&parent) &&
+    const bool is_dormant =
+        (link.canceled & CHILD_DORMANT) && tasks_waits_for_any(parent.waits_for);
+    if (tasks_waits_for(parent.waits_for, link.place) && !is_dormant && !tasks_woken(&parent) &&
         !MUTANT(child_end_lost))
         call_wake(runtime, &parent, link.place);
     return true;

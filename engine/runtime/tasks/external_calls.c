@@ -182,6 +182,8 @@ static void keep_inherited(const struct maroon_task *task, struct maroon_outside
 
     external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
     external_set(ask, EXTERNAL_IS_UNAWAITED, true);
+    if (ask->place < expired)
+        external_set(ask, EXTERNAL_IS_DORMANT, true);
     tasks_pin_release(ask);
 }
 
@@ -189,7 +191,8 @@ uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uin
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     const bool keeps = tasks_has_rule(runtime_here(), FEATURE_KEPT_OUTCOMES);
-    uint32_t deleted_bytes = 0;
+    uint64_t older[EXTERNAL_CALLS_MAX];
+    uint32_t deleted_bytes = 0, older_count = 0;
     while (task->asks > 0 && maroon_outside_next(&scan, &ask) &&
            ask.place != TASKS_PLACE_DETACHED) {
         if (is_received(&ask, expired) ||
@@ -208,7 +211,20 @@ uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uin
             tasks_pin_external(task, &ask);
         if (keeps)
             keep_inherited(task, &ask, expired);
-        ask.place = ask.place < expired && !keeps ? TASKS_PLACE_DETACHED : next++;
+        if (ask.place >= expired) {
+            ask.place = next++;
+        } else if (keeps) {
+            assert(older_count < EXTERNAL_CALLS_MAX);
+            older[older_count++] = ask.id;
+        } else {
+            ask.place = TASKS_PLACE_DETACHED;
+        }
+        external_save(&ask);
+    }
+
+    for (uint32_t i = 0; i < older_count; i++) {
+        (void)maroon_outside_get(older[i], &ask);
+        ask.place = next++;
         external_save(&ask);
     }
     return next;
@@ -231,6 +247,11 @@ bool tasks_externals_retry(const struct maroon_task *task) {
     return any;
 }
 
+bool tasks_external_is_awaited(const struct maroon_outside *ask, uint32_t flags) {
+    return tasks_waits_for(flags, ask->place) &&
+           !(tasks_waits_for_any(flags) && external_get(ask, EXTERNAL_IS_DORMANT));
+}
+
 /* Writes the name of the first external call that the call waits for, such as
  * "payments.v1.Payments/Pay". Writes nothing if there is none. */
 void tasks_externals_text(const struct runtime *runtime, const struct maroon_task *task,
@@ -241,7 +262,7 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
     bool all = runtime_has(runtime, FEATURE_SETTLED_CHILDREN) &&
                (call_has_ended(task) || tasks_is_compensating(task));
     while (maroon_outside_next(&scan, &ask)) {
-        bool awaited = all || ask.undoes || tasks_waits_for(task->waits_for, ask.place);
+        bool awaited = all || ask.undoes || tasks_external_is_awaited(&ask, task->waits_for);
         if (!external_is_open(&ask) || !awaited || ask.names_bytes > sizeof names)
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
@@ -284,14 +305,19 @@ static void delete_in_step(struct task_step *step, struct maroon_outside *ask) {
 static bool make_room(struct task_step *step) {
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task(step->task.id);
-    struct maroon_outside ask;
+    const uint32_t inherited = tasks_checkpoint_of(runtime_here(), &step->task).inherited;
+    struct maroon_outside ask, oldest;
     bool found = false;
-    while (!found && maroon_outside_next(&scan, &ask))
-        found = !external_is_open(&ask) && external_get(&ask, EXTERNAL_IS_UNAWAITED);
+    while (maroon_outside_next(&scan, &ask) && !(found && ask.place >= inherited))
+        if (!external_is_open(&ask) && external_get(&ask, EXTERNAL_IS_UNAWAITED) &&
+            (!found || external_get(&ask, EXTERNAL_IS_DORMANT))) {
+            oldest = ask;
+            found = true;
+        }
 
     if (found) {
-        log_unreceived(&step->task, &ask);
-        delete_in_step(step, &ask);
+        log_unreceived(&step->task, &oldest);
+        delete_in_step(step, &oldest);
     }
     (void)module_enter(application);
     return found;
@@ -361,7 +387,9 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
                        method_of(application->schema, &ask) == wanted;
     if (found && external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
         external_set(&ask, EXTERNAL_IS_UNAWAITED, false);
+        external_set(&ask, EXTERNAL_IS_DORMANT, false);
         external_save(&ask);
+        step->quiet_below = 0;
     }
     if (found && external_state_of(&ask) == EXTERNAL_REPORTED &&
         !MUTANT(workflow_inherited_stays_notified)) {
@@ -508,7 +536,8 @@ static bool find_among_many(struct task_step *step, uint32_t flags,
         bool found = false;
         while (!found && maroon_outside_next(&scan, ret_ask)) {
             step->quiet_below = ret_ask->place + 1;
-            found = external_state_of(ret_ask) == EXTERNAL_ANSWERED;
+            found = external_state_of(ret_ask) == EXTERNAL_ANSWERED &&
+                    tasks_external_is_awaited(ret_ask, flags);
         }
         return found;
     }
@@ -535,7 +564,7 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
         const enum external_state state = external_state_of(&ask);
         const bool is_available =
             state == EXTERNAL_ANSWERED || (state == EXTERNAL_REPORTED && !any);
-        over = is_available && tasks_waits_for(flags, ask.place);
+        over = is_available && tasks_external_is_awaited(&ask, flags);
     }
     if (over)
         external_set_reported(&ask, !MUTANT(answer_counted_twice));

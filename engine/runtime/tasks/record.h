@@ -122,7 +122,8 @@ static inline bool call_is_canceled_by_code(const struct maroon_task *task) {
 /* ---- Outside ---- */
 
 #define EXTERNAL_FIELDS(FIELD)                                                              \
-    FIELD(EXTERNAL_ROOM_BYTES, 0, 22)            /* to reserve for its response */          \
+    FIELD(EXTERNAL_ROOM_BYTES, 0, 21)            /* to reserve for its response */          \
+    FIELD(EXTERNAL_IS_DORMANT, 21, 1)            /* checkpoints.h */                        \
     FIELD(EXTERNAL_IS_READ, 22, 1)               /* recorded from level 10 on */            \
     FIELD(EXTERNAL_IS_FAULT, 23, 1)              /* its error is no decision (blocked.h) */ \
     FIELD(EXTERNAL_IS_CANCELED, 24, 1)           /* its call or an ancestor has failed */   \

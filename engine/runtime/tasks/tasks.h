@@ -366,6 +366,8 @@ uint64_t tasks_pause_us(uint32_t attempts);
 
 /* ---- external_calls.c: within module_system, except tasks_external_ends_wait ---- */
 
+/* Whether the outcome of `ask` would end a wait with these flags. */
+bool tasks_external_is_awaited(const struct maroon_outside *ask, uint32_t flags);
 /* Whether a response has arrived that ends a wait with these flags. */
 bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Records that the response at `place`, if there is one, has ended a wait. */

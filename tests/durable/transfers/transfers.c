@@ -109,12 +109,14 @@ enum mrn_code plays_count(struct mrn_task *task, const struct plays_plan *plan,
 
 enum mrn_code plays_finish(struct mrn_task *task, const struct plays_plan *plan,
                            struct plays_nothing *response) {
-    uint32_t payments[3]; /* the tip, which nobody has received, and the commission */
+    /* As written for level 9, which no longer lists the tip that nobody has received. */
+    uint32_t commission, payments[3];
+    if (provider_pay_inherited(task, &commission, 1) != 1 ||
+        mrn_wait_any(task, MRN_FOREVER) != commission)
+        return mrn_fail(MRN_CODE_DATA_LOSS, "an older call has come before the commission");
     if (provider_pay_inherited(task, payments, 3) != 2)
-        return mrn_fail(MRN_CODE_DATA_LOSS, "the tip and the commission are not inherited");
-    while (mrn_wait_any(task, MRN_FOREVER) != payments[1])
-        continue;
-    enum mrn_code code = provider_pay_answer(task, payments[1], response);
+        return mrn_fail(MRN_CODE_DATA_LOSS, "the tip is not inherited");
+    enum mrn_code code = provider_pay_answer(task, commission, response);
     mrn_sleep(task, 1000);
     struct plays_books books = books_of(plan);
     books.credited += AMOUNT;

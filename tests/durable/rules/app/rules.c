@@ -60,13 +60,33 @@ static uint32_t list_inherited(struct run *run, enum rules_target target, uint32
     return 0;
 }
 
+/* A checkpoint lists the new calls first, and a repair lists them last. */
+static void order_inherited(struct rules_progress *progress) {
+    const struct rules_progress before = *progress;
+    uint32_t listed = 0;
+    for (uint32_t i = 0; i < before.order_count; i++)
+        listed |= 1U << before.order[i];
+
+    progress->open = progress->inherited |= progress->open;
+    progress->order_count = 0;
+    for (uint32_t pass = 0; pass < 2; pass++) {
+        const bool lists_new = (pass == 0) == (before.inherited == 0);
+        for (uint32_t i = 0; i < (lists_new ? STRIDE : before.order_count); i++) {
+            const uint32_t index = lists_new ? i : before.order[i];
+            if ((progress->inherited & (lists_new ? ~listed : listed)) >> index & 1)
+                progress->order[progress->order_count++] = index;
+        }
+    }
+}
+
 static void inherit(struct run *run) {
-    run->progress.open = run->progress.inherited |= run->progress.open;
+    order_inherited(&run->progress);
     for (enum rules_target target = 0; target < RULES_TARGET_REFUND; target++) {
         uint32_t places[STRIDE] = {0}, expected = 0, bits = 0;
         const uint32_t count = list_inherited(run, target, places);
-        for (uint32_t i = 0; i < run->routine.ops_count; i++) {
-            if (!(run->progress.inherited >> i & 1) || run->routine.ops[i].target != target)
+        for (uint32_t k = 0; k < run->progress.order_count; k++) {
+            const uint32_t i = run->progress.order[k];
+            if (run->routine.ops[i].target != target)
                 continue;
             run->places[i] = places[expected++];
             bits |= 1U << i;

@@ -53,8 +53,12 @@ class Interpreter {
   }
 
   inherit(): void {
+    // A checkpoint lists the new calls first, and a repair lists them last.
+    const { order, inherited } = this.progress;
+    const added = [...this.ops.keys()].filter((index) => !order.includes(index));
     this.progress.open = this.progress.inherited |= this.progress.open;
-    const indexes = [...this.ops.keys()].filter((index) => this.progress.inherited & (1 << index));
+    const indexes = (inherited ? [...order, ...added] : [...added, ...order]).filter((index) => this.isOpen(index));
+    this.progress.order = indexes;
     [...CHILDREN, ...REQUESTS].forEach((method, target: Target) => {
       const calls = method.inherited();
       const expected = indexes.filter((index) => this.ops[index]!.target === target);
