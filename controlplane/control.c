@@ -402,6 +402,7 @@ static int start_dumper(void *context) {
         .durable = config->durable,
         .digest_key = control->identity.digest_key,
         .genesis_hash = control->identity.genesis_hash,
+        .origin_hash = control->identity.origin_hash,
         .restored_seq = control->identity.restored_seq,
         .applications = config->applications,
         .application_count = config->application_count,
@@ -731,6 +732,7 @@ static void let_go_of_mailbox(void *context) {
 
 static int start_turns(void *context) {
     struct control *control = context;
+    control->dumps.status = mailbox_status(control->mailbox);
     if (control->dumps.dumper)
         dump_turns_start(&control->dumps);
     dump_retention_start(&control->retention, control->arbiter, control->dumps.dumper,

@@ -2,6 +2,7 @@
  * by the keys --store-url and so on, as for a node. */
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,8 +10,10 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "controlplane/dump/dump_history.h"
+#include "controlplane/dump/dump_expire.h"
 #include "controlplane/dump/dump_show.h"
+#include "controlplane/dump/dump_time.h"
+#include "controlplane/dump/dump_verify.h"
 #include "controlplane/from_config.h"
 #include "controlplane/restore/restore_cluster.h"
 #include "controlplane/store/from_config.h"
@@ -19,7 +22,6 @@
 #include "ctl/ctl_progress.h"
 #include "maroon/error.h"
 
-#define LIST_BATCH 32
 #define PAGE_BYTES 4096
 
 int ctl_dump_failed(const struct dump_command *c, const char *what, int error) {
@@ -58,53 +60,43 @@ static int named_by_etcd(struct dump_command *c, char ret_path[DUMP_NAME_MAX], u
     return error == MRN_ERR_NOT_FOUND ? 0 : error;
 }
 
-/* etcd learns of a dump after the store does, so the store may have a later one of the same cluster. */
-static void prefer_later(struct dump_command *c, uint64_t cluster_id, char path[DUMP_NAME_MAX],
-                         uint64_t *seq) {
-    char latest[DUMP_NAME_MAX];
-    uint64_t latest_seq;
-    struct dump_manifest manifest;
-    if (dump_latest(&c->store, latest, &latest_seq, c->text) || latest_seq <= *seq ||
-        dump_manifest_get(&c->store, &c->key, latest, &manifest, c->text))
-        return;
-    if (manifest.cluster_id == cluster_id) {
-        snprintf(path, DUMP_NAME_MAX, "%s", latest);
-        *seq = latest_seq;
-    }
-    dump_manifest_free(&manifest);
+uint64_t ctl_dump_cluster_id(const struct dump_command *c) {
+    return c->options->cluster_id == UINT64_MAX ? 0 : c->options->cluster_id;
 }
 
-/* Finds the newest dump that is not above c->options->epoch. */
-static int choose(struct dump_command *c, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq) {
+/* The cluster that --cluster-id or etcd names, or 0. */
+static uint64_t named_cluster(struct dump_command *c) {
+    char path[DUMP_NAME_MAX];
+    struct dump_manifest manifest = {0};
+    uint64_t seq, cluster_id = ctl_dump_cluster_id(c);
+    if (!cluster_id && !named_by_etcd(c, path, &seq) && path[0] &&
+        !dump_manifest_get(&c->store, &c->key, path, &manifest, c->text))
+        cluster_id = manifest.cluster_id;
+    dump_manifest_free(&manifest);
+    return cluster_id;
+}
+
+/* Reads the manifest of the newest dump that is not above c->options->epoch. */
+static int choose(struct dump_command *c, struct dump_manifest *ret_manifest) {
     struct dump_listed *list = NULL;
     uint32_t count = 0;
-    if (c->options->epoch == UINT64_MAX) {
-        struct dump_manifest manifest;
-        if (!named_by_etcd(c, ret_path, ret_seq) && ret_path[0] &&
-            !dump_manifest_get(&c->store, &c->key, ret_path, &manifest, c->text)) {
-            prefer_later(c, manifest.cluster_id, ret_path, ret_seq);
-            dump_manifest_free(&manifest);
-            return 0;
-        }
-        int error = dump_latest(&c->store, ret_path, ret_seq, c->text);
-        if (error != MRN_ERR_NOT_FOUND)
-            return error;
+    uint64_t cluster_id = named_cluster(c);
+    int error = dump_catalog_of(&c->store, &cluster_id, &list, &count, c->text);
+    bool found = false;
+    while (!error && !found && count-- > 0) {
+        if (list[count].seq > c->options->epoch)
+            continue;
+        error = dump_manifest_get(&c->store, &c->key, list[count].path, ret_manifest, c->text);
+        found = !error && (!cluster_id || ret_manifest->cluster_id == cluster_id);
+        if (!error && !found)
+            dump_manifest_free(ret_manifest);
     }
-    /* Also without a pointer: a manifest is written when all it names is stored. */
-    int error = dump_list(&c->store, &list, &count, c->text);
-    if (error)
+    free(list);
+    if (error || found)
         return error;
-    error = MRN_ERR_NOT_FOUND;
     snprintf(c->text, sizeof c->text, "the store holds no dump%s",
              c->options->epoch == UINT64_MAX ? "" : " of this epoch or an earlier one");
-    for (uint32_t i = 0; i < count; i++)
-        if (list[i].seq <= c->options->epoch) {
-            snprintf(ret_path, DUMP_NAME_MAX, "%s", list[i].path);
-            *ret_seq = list[i].seq;
-            error = 0;
-        }
-    free(list);
-    return error;
+    return MRN_ERR_NOT_FOUND;
 }
 
 /* ---- commands ---- */
@@ -113,104 +105,109 @@ static void hex(const struct wire_hash *hash, char ret_text[65]) {
     dump_name_text(hash, ret_text);
 }
 
-/* Up to LIST_BATCH manifests at once: a list of many dumps waits for the store now and then, not
- * for each of them. */
-static int get_batch(struct dump_command *c, const struct dump_listed *listed, uint32_t count,
-                     struct dump_got *got) {
-    const char *names[LIST_BATCH];
-    uint64_t most[LIST_BATCH];
-    for (uint32_t i = 0; i < count; i++) {
-        got[i] = (struct dump_got){0};
-        names[i] = listed[i].path;
-        most[i] = DUMP_MANIFEST_MAX_BYTES;
-    }
-    int error = dump_store_get_many(&c->store, names, most, count, got);
-    snprintf(c->text, sizeof c->text, "%s", c->store.text);
-    /* One that is missing or damaged concerns its own line only. */
-    return error == MRN_ERR_NOT_FOUND || error == MRN_ERR_CORRUPT ? 0 : error;
-}
+struct listing {
+    struct dump_command *c;
+    struct ctl_table table;
+    json_t *array;
+    uint32_t bad;
+};
 
-static void list_row(const struct dump_listed *listed, const struct dump_manifest *m,
-                     struct ctl_table *table, json_t *array) {
-    char cells[6][40], hash[65] = "-", when[32];
+static int list_row(void *context, const struct dump_listed *listed, int error,
+                    struct dump_manifest *m) {
+    struct listing *listing = context;
+    if (error) {
+        fprintf(stderr, "maroonctl: %s: %s\n", listed->path, listing->c->text);
+        listing->bad++;
+        return 0;
+    }
+
+    char cells[7][40], hash[65] = "-", when[32], time[DUMP_TIME_BYTES];
     time_t at_s = (time_t)(listed->modified_ms / 1000);
-    hex(&m->tail.state_hash, hash);
+    const bool is_gap = !m->stretch_count && (!m->number || m->previous_seq < m->head.seq);
+    if (!m->is_log_only)
+        hex(&m->tail.state_hash, hash);
     strftime(when, sizeof when, "%FT%TZ", gmtime(&at_s));
+    (void)dump_time_text(m->head.logical_time_us, time);
     snprintf(cells[0], 40, "%" PRIu64, m->head.seq);
     snprintf(cells[1], 40, "%" PRIu64, m->head.term);
     snprintf(cells[2], 40, "%u", m->node);
     snprintf(cells[3], 40, "%" PRIu64, m->tail.page_count);
     snprintf(cells[4], 40, "%u", m->chunk_count);
-    snprintf(cells[5], 40, m->stretch_count ? "%" PRIu64 : "gap",
+    snprintf(cells[5], 40, is_gap ? "gap" : "%" PRIu64,
              m->stretch_count ? m->head.seq - m->stretches[0].first_seq + 1 : 0);
-    json_array_append_new(array, json_pack("{s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:s}", "seq",
-                                           cells[0], "term", cells[1], "node", (int)m->node,
-                                           "pages", cells[3], "epochsSince", cells[5], "writtenAt",
-                                           when, "manifest", listed->path, "stateHash", hash));
+    snprintf(cells[6], 40, "%" PRIx64, m->cluster_id);
+    json_array_append_new(listing->array,
+                          json_pack("{ss ss si ss ss ss ss ss sb ss ss}", "seq", cells[0], "term",
+                                    cells[1], "node", (int)m->node, "pages", cells[3],
+                                    "epochsSince", cells[5], "writtenAt", when, "manifest",
+                                    listed->path, "stateHash", hash, "base", !m->is_log_only,
+                                    "clusterId", cells[6], "time", time));
     hash[16] = '\0';
-    ctl_table_row(table, 8, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], when, hash);
-}
-
-/* Rows of one batch. Returns how many could not be read: each of them is said. */
-static uint32_t list_batch(struct dump_command *c, const struct dump_listed *listed, uint32_t count,
-                           struct dump_got *got, struct ctl_table *table, json_t *array) {
-    uint32_t bad = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct dump_manifest m;
-        int error = got[i].error;
-        if (error)
-            snprintf(c->text, sizeof c->text, "%s", mrn_error_text(error));
-        else
-            error = dump_manifest_take(&c->key, listed[i].path, &got[i].bytes, &m, c->text);
-        dump_bytes_free(&got[i].bytes);
-        if (error) {
-            fprintf(stderr, "maroonctl: %s: %s\n", listed[i].path, c->text);
-            bad++;
-            continue;
-        }
-        list_row(&listed[i], &m, table, array);
-        dump_manifest_free(&m);
-    }
-    return bad;
+    ctl_table_row(&listing->table, 10, cells[0], cells[1], cells[2], cells[3], cells[4], cells[5],
+                  when, hash, cells[6], time);
+    dump_manifest_free(m);
+    return 0;
 }
 
 static int list(struct dump_command *c) {
     struct dump_listed *all = NULL;
-    struct dump_got got[LIST_BATCH];
-    struct ctl_table table = {0};
-    uint32_t count = 0, bad = 0;
-    json_t *array = json_array();
+    struct listing listing = {.c = c, .array = json_array()};
+    uint32_t count = 0;
     int error = dump_list(&c->store, &all, &count, c->text);
-    ctl_table_row(&table, 8, "EPOCH", "TERM", "NODE", "PAGES", "CHUNKS", "EPOCHS SINCE", "WRITTEN",
-                  "STATE HASH");
-    for (uint32_t at = 0; !error && at < count; at += LIST_BATCH) {
-        uint32_t some = count - at < LIST_BATCH ? count - at : LIST_BATCH;
-        error = get_batch(c, all + at, some, got);
-        for (uint32_t i = 0; error && i < some; i++)
-            dump_bytes_free(&got[i].bytes);
-        if (!error)
-            bad += list_batch(c, all + at, some, got, &table, array);
-    }
+    ctl_table_row(&listing.table, 10, "EPOCH", "TERM", "NODE", "PAGES", "CHUNKS", "EPOCHS SINCE",
+                  "WRITTEN", "STATE HASH", "CLUSTER ID", "TIME OF EPOCH");
+    if (!error)
+        error = dump_catalog_read(&c->store, &c->key, all, count, list_row, &listing, c->text);
     free(all);
     if (c->options->config->json == CONFIG_ON) {
-        json_dumpf(array, stdout, JSON_INDENT(2));
+        json_dumpf(listing.array, stdout, JSON_INDENT(2));
         printf("\n");
     } else if (!error) {
-        ctl_table_print(&table, stdout);
+        ctl_table_print(&listing.table, stdout);
     }
-    json_decref(array);
-    return error ? ctl_dump_failed(c, "dump list", error) : bad > 0;
+    json_decref(listing.array);
+    return error ? ctl_dump_failed(c, "dump list", error) : listing.bad > 0;
 }
 
-/* To `file`, or "" to check only. */
-static int read_dump(struct dump_command *c, const char *path, const char *file,
-                     struct dump_manifest *ret_manifest) {
-    struct dump_show show = {.terminal = isatty(STDERR_FILENO), .since_ns = ctl_now_ns()};
-    int error = dump_read(&c->store, &c->key, path, file, ctl_tell, &show, ret_manifest, c->text);
-    ctl_progress_end();
+static void count_epoch(void *context, uint64_t seq) {
+    (void)context;
+    ctl_progress("Replaying", seq, 0, "epochs");
+}
+
+/* The base stays beside `file` until this succeeds, so that another attempt can resume its download. */
+static int replay_dump(struct dump_command *c, const struct dump_manifest *manifest,
+                       const char *file, struct dump_show *show) {
+    const struct restore_hooks hooks = {
+        .progress = ctl_tell, .executed = count_epoch, .context = show};
+    const uint64_t seq = manifest->head.seq;
+    struct restore_state state;
+    char base[PATH_MAX];
+    uint64_t end;
+    snprintf(base, sizeof base, "%s.base", file);
+    int error = restore_state_open_until(&state, &c->store, &c->key, manifest->cluster_id, seq, seq,
+                                         &end, c->text);
     if (!error)
-        printf("epoch %" PRIu64 ": %" PRIu64 " pages %s in %.2f s\n", ret_manifest->head.seq,
-               ret_manifest->tail.page_count, *file ? "fetched and checked" : "checked",
+        error = restore_state_run(&state, seq, base, &hooks, c->text);
+    if (!error)
+        error = restore_state_save(state.runtime, file, c->text);
+    if (!error)
+        (void)unlink(base);
+    restore_state_close(&state);
+    return error;
+}
+
+static int read_dump(struct dump_command *c, const struct dump_manifest *manifest,
+                     const char *file) {
+    struct dump_show show = {.terminal = isatty(STDERR_FILENO), .since_ns = ctl_now_ns()};
+    struct stat status;
+    int error = manifest->is_log_only ? replay_dump(c, manifest, file, &show)
+                                      : dump_read(&c->store, &c->key, manifest->path, file,
+                                                  ctl_tell, &show, NULL, c->text);
+    ctl_progress_end();
+    if (!error && stat(file, &status) == 0)
+        printf("epoch %" PRIu64 ": %" PRIu64 " pages fetched and checked in %.2f s\n",
+               manifest->head.seq,
+               ((uint64_t)status.st_size - snapshot_stream_bytes(0)) / SNAPSHOT_RECORD_BYTES,
                (double)(ctl_now_ns() - show.since_ns) / 1e9);
     return error;
 }
@@ -238,80 +235,99 @@ static int compare_signer(struct dump_command *c, const struct dump_manifest *ma
 
 enum verdict { VERIFIED, DAMAGED, SIGNER_UNKNOWN };
 
-static enum verdict verify_one(struct dump_command *c, const char *path) {
-    struct dump_manifest manifest = {0};
-    int error = read_dump(c, path, "", &manifest);
-    if (!error) {
-        ctl_progress("Checking the epochs", 0, 0, NULL);
-        error = dump_history_verify(&c->store, &c->key, &manifest, c->text);
-    }
+struct verifying {
+    struct dump_command *c;
+    struct dump_verify verify;
+    uint32_t bad;
+};
+
+static enum verdict verify_one(struct verifying *v, const struct dump_manifest *manifest) {
+    struct dump_command *c = v->c;
+    struct dump_verify *verify = &v->verify;
+    struct dump_show show = {.terminal = isatty(STDERR_FILENO), .since_ns = ctl_now_ns()};
+    verify->context = &show;
+    int error = dump_verify(verify, manifest, c->text);
+    verify->context = NULL;
+    ctl_progress_end();
     if (error) {
-        dump_manifest_free(&manifest);
         (void)ctl_dump_failed(c, "dump verify", error);
         return DAMAGED;
     }
-    if (manifest.stretch_count)
+
+    char base[48] = "", hash[65], signer[65];
+    if (manifest->is_log_only)
+        snprintf(base, sizeof base, " of the base of epoch %" PRIu64, verify->base_seq);
+    printf("epoch %" PRIu64 ": %" PRIu64 " pages%s checked in %.2f s\n", manifest->head.seq,
+           verify->base_pages, base, (double)(ctl_now_ns() - show.since_ns) / 1e9);
+    if (verify->first_seq <= verify->seq)
         printf("epochs %" PRIu64 " to %" PRIu64 ": every epoch and body checked, one chain\n",
-               manifest.stretches[0].first_seq, manifest.head.seq);
+               verify->first_seq, verify->seq);
     else
         printf("no epochs: this dump contains only the state\n");
-    char hash[65], signer[65];
-    hex(&manifest.tail.state_hash, hash);
-    hex((const struct wire_hash *)manifest.public_key, signer);
-    printf("sound: cluster %s, id %" PRIx64 ", state hash %s, signed by %s\n", manifest.cluster,
-           manifest.cluster_id, hash, signer);
-    error = compare_signer(c, &manifest);
-    dump_manifest_free(&manifest);
+    hex(manifest->is_log_only ? &manifest->head.result_hash : &manifest->tail.state_hash, hash);
+    hex((const struct wire_hash *)manifest->public_key, signer);
+    printf("sound: cluster %s, id %" PRIx64 ", %s hash %s, signed by %s\n", manifest->cluster,
+           manifest->cluster_id, manifest->is_log_only ? "result" : "state", hash, signer);
+    error = compare_signer(c, manifest);
     if (error)
         (void)ctl_dump_failed(c, "dump verify", error);
     return error ? SIGNER_UNKNOWN : VERIFIED;
 }
 
 /* Each dump by itself: one that is damaged is said, and the next one is looked at. */
-static int verify_all(struct dump_command *c) {
+static int verify_listed(void *context, const struct dump_listed *listed, int error,
+                         struct dump_manifest *manifest) {
+    struct verifying *v = context;
+    if (error)
+        (void)ctl_dump_failed(v->c, "dump verify", error);
+    const enum verdict verdict = error ? DAMAGED : verify_one(v, manifest);
+    if (verdict != VERIFIED)
+        printf("%s: %s\n", verdict == DAMAGED ? "damaged" : "intact, but its signer is unknown",
+               listed->path);
+    v->bad += verdict != VERIFIED;
+    dump_manifest_free(manifest);
+    return 0;
+}
+
+static int verify_all(struct verifying *v) {
+    struct dump_command *c = v->c;
     struct dump_listed *all = NULL;
-    uint32_t count = 0, bad = 0;
+    uint32_t count = 0;
     int error = dump_list(&c->store, &all, &count, c->text);
+    if (!error)
+        error = dump_catalog_read(&c->store, &c->key, all, count, verify_listed, v, c->text);
+    free(all);
+    if (!error && !count) {
+        snprintf(c->text, sizeof c->text, "the store holds no dump");
+        error = MRN_ERR_NOT_FOUND;
+    }
     if (error)
         return ctl_dump_failed(c, "dump verify", error);
-    if (!count) {
-        free(all);
-        snprintf(c->text, sizeof c->text, "the store holds no dump");
-        return ctl_dump_failed(c, "dump verify", MRN_ERR_NOT_FOUND);
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        const enum verdict verdict = verify_one(c, all[i].path);
-        if (verdict != VERIFIED) {
-            printf("%s: %s\n", verdict == DAMAGED ? "damaged" : "intact, but its signer is unknown",
-                   all[i].path);
-            bad++;
-        }
-    }
-    free(all);
-    printf("%u of %u dumps are sound\n", count - bad, count);
-    return bad > 0;
+    printf("%u of %u dumps are sound\n", count - v->bad, count);
+    return v->bad > 0;
 }
 
 static int verify(struct dump_command *c) {
-    char path[DUMP_NAME_MAX];
-    uint64_t seq;
+    struct verifying v = {.c = c, .verify = {.store = &c->store, .key = &c->key, .tell = ctl_tell}};
+    struct dump_manifest manifest = {0};
     if (c->options->all)
-        return verify_all(c);
-    int error = choose(c, path, &seq);
-    return error ? ctl_dump_failed(c, "dump verify", error) : verify_one(c, path) != VERIFIED;
+        return verify_all(&v);
+    int error = choose(c, &manifest);
+    int status =
+        error ? ctl_dump_failed(c, "dump verify", error) : verify_one(&v, &manifest) != VERIFIED;
+    dump_manifest_free(&manifest);
+    return status;
 }
 
 static int fetch(struct dump_command *c) {
-    char path[DUMP_NAME_MAX];
-    uint64_t seq;
     struct dump_manifest manifest = {0};
     if (!*c->options->words[2]) {
         fprintf(stderr, "maroonctl: dump fetch: the file name is empty\n");
         return 2;
     }
-    int error = choose(c, path, &seq);
+    int error = choose(c, &manifest);
     if (!error)
-        error = read_dump(c, path, c->options->words[2], &manifest);
+        error = read_dump(c, &manifest, c->options->words[2]);
     dump_manifest_free(&manifest);
     return error ? ctl_dump_failed(c, "dump fetch", error) : 0;
 }
@@ -325,9 +341,8 @@ static int bootstrap_file_failed(struct dump_command *c, const char *action, con
  * learns from its peers (protocol.md §7). */
 static int bootstrap(struct dump_command *c) {
     const char *data_dir = c->options->words[1];
-    char path[DUMP_NAME_MAX], dir[512], half[600], whole[600], store[600];
-    uint64_t seq;
-    struct dump_manifest manifest = {0};
+    char dir[512], half[600], whole[600], store[600];
+    static struct dump_manifest manifest;
     snprintf(store, sizeof store, "%.480s/journal/store", data_dir);
     if (access(store, F_OK) == 0) {
         snprintf(
@@ -336,9 +351,10 @@ static int bootstrap(struct dump_command *c) {
             data_dir);
         return ctl_dump_failed(c, "bootstrap", MRN_ERR_EXISTS);
     }
-    int error = choose(c, path, &seq);
+    int error = choose(c, &manifest);
     if (error)
         return ctl_dump_failed(c, "bootstrap", error);
+    const uint64_t seq = manifest.head.seq;
     snprintf(dir, sizeof dir, "%.480s/snapshots", data_dir);
     if (mkdir(data_dir, 0700) && errno != EEXIST)
         return bootstrap_file_failed(c, "create", data_dir);
@@ -351,7 +367,7 @@ static int bootstrap(struct dump_command *c) {
         printf("epoch %" PRIu64 " is already downloaded\n", seq);
         return 0;
     }
-    error = read_dump(c, path, half, &manifest);
+    error = read_dump(c, &manifest, half);
     dump_manifest_free(&manifest);
     if (!error && rename(half, whole))
         return bootstrap_file_failed(c, "rename", half);
@@ -371,8 +387,8 @@ static int prune(struct dump_command *c) {
     uint64_t seq;
     int error = named_by_etcd(c, named, &seq);
     if (!error)
-        error = dump_prune(&c->store, &c->key, 0, (uint32_t)c->options->keep, c->options->grace_s,
-                           named, &pruned, c->text);
+        error = dump_expire(&c->store, &c->key, ctl_dump_cluster_id(c), (uint32_t)c->options->keep,
+                            c->options->grace_s, named, &pruned, c->text);
     if (error)
         return ctl_dump_failed(c, "dump prune", error);
     printf("removed %u dumps, %u objects, %" PRIu64

@@ -20,6 +20,9 @@ struct dump_command {
  * error. */
 int ctl_dump_open(struct dump_command *ret_command, const struct ctl_options *options);
 
+/* --cluster-id, or 0. */
+uint64_t ctl_dump_cluster_id(const struct dump_command *command);
+
 /* Says it on stderr; 1. */
 int ctl_dump_failed(const struct dump_command *command, const char *what, int error);
 
@@ -44,6 +47,9 @@ int ctl_dump_cat(const struct ctl_options *options);
 int ctl_dump_prune(const struct ctl_options *options);
 int ctl_dump_bootstrap(const struct ctl_options *options);
 int ctl_dump_restore(const struct ctl_options *options);
+
+/* The line of `status` with the age of the newest dump that any node knows. */
+void ctl_dump_print_age(json_t *statuses[CTL_NODES_MAX]);
 
 /* `dump now`: has a node take a dump, and waits until the store holds every epoch that was committed
  * when the command started. Returns the exit status. */

@@ -1,4 +1,4 @@
-/* dump now: requests a dump from a node and follows it in the node's status. */
+/* dump now: requests a dump from a node and follows it in the node's status. Also the age of the last one. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +11,7 @@
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_task.h"
 
 #define POLL_US 200000
 #define ASK_AGAIN_MS 3000
@@ -46,9 +47,10 @@ static bool start(struct watch *w, const char *node, const json_t *status) {
 }
 
 /* A node that is cut off would never reach the target, so the leader takes its place. */
-static void ask_again(struct watch *w, const json_t *status) {
+static void ask_again(struct watch *w, const json_t *status, bool is_behind) {
     struct ctl_discovery *discovery = &w->discovery;
-    if (ctl_discovery_find_leader(discovery) && ctl_discovery_is_cut_off(discovery->status, status))
+    if (ctl_discovery_find_leader(discovery) &&
+        (is_behind || ctl_discovery_is_cut_off(discovery->status, status)))
         (void)start(w, discovery->address, discovery->status);
     else
         (void)ask(w);
@@ -92,8 +94,11 @@ static enum progress judge(struct watch *w, const json_t *status) {
     if (now_ms - w->dumping_ms >= STALLED_MS)
         return fail(w, "the node has not started the dump; see maroonctl status",
                     json_object_get(status, "notReady"));
-    if (!pending && now_ms - w->asked_ms >= ASK_AGAIN_MS) /* it lagged, or has restarted */
-        ask_again(w, status);
+    /* Only the leader can tell whether a dump that is ahead of this node belongs to another history. */
+    const bool is_behind = stored_seq > ctl_number(status, "execSeq");
+    if ((!pending || is_behind) &&
+        now_ms - w->asked_ms >= ASK_AGAIN_MS) /* it lagged, or has restarted */
+        ask_again(w, status, is_behind);
     return RUNNING;
 }
 
@@ -146,4 +151,26 @@ int ctl_dump_now(const struct ctl_options *options) {
     const int exit_status = accepted ? wait_for_dump(&w) : 1;
     ctl_discovery_close(&w.discovery);
     return exit_status;
+}
+
+void ctl_dump_print_age(json_t *statuses[CTL_NODES_MAX]) {
+    const json_t *newest = NULL;
+    bool has_store = false;
+    for (int i = 0; i < CTL_NODES_MAX; i++) {
+        const json_t *dumps = json_object_get(statuses[i], "dumps");
+        has_store |= json_object_get(dumps, "latestAgeS") != NULL;
+        if (ctl_number(dumps, "latestWallMs") > ctl_number(newest, "latestWallMs"))
+            newest = dumps;
+    }
+
+    char age[CTL_SPAN_BYTES];
+    if (newest)
+        printf("last backup: %s ago, up to epoch %" PRIu64 "%s\n",
+               ctl_task_span((uint64_t)json_integer_value(json_object_get(newest, "latestAgeS")) *
+                                 1000000,
+                             age),
+               ctl_number(newest, "latestSeq"),
+               json_is_true(json_object_get(newest, "diverged")) ? ", but of another history" : "");
+    else if (has_store)
+        printf("last backup: none yet\n");
 }

@@ -64,6 +64,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Select calls in this stage: `waiting`, `undoing`, `paused` or `ended`."},
     {OWN("--step", step, TEXT), .value = "STEP", .choices = "trust switch drop"},
     {OWN("--to-epoch", to_epoch, DECIMAL), .value = "N"},
+    {OWN("--to-time", to_time, TEXT), .value = "TIME"},
     {OWN("--wait-s", wait_s, DECIMAL), .value = "SECONDS"},
     {OWN("--wasm", wasm, SWITCH)},
     {OWN("--window", window_s, DECIMAL), .value = "SECONDS"},

@@ -1,4 +1,4 @@
-/* restore [--to-epoch N] DATA-DIR...: a new cluster, one directory for each of its nodes, with the
+/* restore [--to-epoch N | --to-time TIME] DATA-DIR...: a new cluster, one directory for each of its nodes, with the
  * state of an exact epoch. Also the way back when all nodes are lost. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,15 +7,18 @@
 #include <unistd.h>
 
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/dump/dump_time.h"
 #include "controlplane/from_config.h"
 #include "controlplane/restore/restore_cluster.h"
 #include "controlplane/restore/restore_revocations.h"
 #include "controlplane/revocation/revocation_store.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_commands.h"
+#include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_restore_source.h"
+#include "ctl/history/history.h"
 #include "maroon/error.h"
 #include "runtime/names.h"
 
@@ -29,7 +32,8 @@ struct restoring {
     struct dump_show show;
     struct revocations *revoked;
     const char *const *dirs;
-    uint64_t end; /* the store leads to here */
+    uint64_t to_seq; /* as requested, or RESTORE_NEWEST */
+    uint64_t end;    /* the store leads to here */
     uint64_t epochs, epochs_total;
     json_t *dropped; /* with --json and a source: what the epochs after --to-epoch held */
 };
@@ -90,10 +94,15 @@ static int check(struct restoring *r, const char *old_cluster) {
         return say(r, MRN_ERR_EXISTS,
                    "etcd already has a cluster of this name: choose another --cluster, or replace "
                    "it permanently with --replace");
-    if (c->options->to_epoch == 0)
+    if (strcmp(config->cluster, old_cluster) != 0)
+        fprintf(stderr,
+                "maroonctl: warning: the cluster %s is restored as %s; certificates name their "
+                "cluster, so to keep them, give --cluster %s --replace\n",
+                old_cluster, config->cluster, old_cluster);
+    if (r->to_seq == 0)
         return say(r, MRN_ERR_INVALID,
                    "--to-epoch must be at least 1; epoch 0 is an empty cluster");
-    if (!r->source && c->options->to_epoch != RESTORE_NEWEST && c->options->to_epoch > r->end) {
+    if (!r->source && r->to_seq != RESTORE_NEWEST && r->to_seq > r->end) {
         snprintf(c->text, sizeof c->text,
                  "the store reaches only epoch %" PRIu64 " (from the dump of epoch %" PRIu64 ")",
                  r->end, r->state.base ? r->state.base->head.seq : 0);
@@ -122,7 +131,7 @@ static void count_epoch(void *context, uint64_t seq) {
     struct restoring *r = context;
     (void)seq;
     r->epochs++;
-    ctl_progress("Replaying", r->epochs, r->epochs_total, "epochs");
+    ctl_progress_logged("Replaying", r->epochs, r->epochs_total, "epochs");
 }
 
 static void tell(void *context, const struct dump_progress *done) {
@@ -150,9 +159,10 @@ static bool step_back(struct restoring *r, uint64_t base, uint64_t *to) {
     struct restore_state before;
     uint64_t end;
     char none[DUMP_TEXT_BYTES];
-    bool found = base > 0 && !restore_state_open(&before, &c->store, &c->key,
-                                                 r->state.any->cluster_id, base - 1, &end, none);
-    bool newest = c->options->to_epoch == RESTORE_NEWEST;
+    bool found =
+        base > 0 && !restore_state_open_until(&before, &c->store, &c->key, r->state.any->cluster_id,
+                                              base - 1, *to, &end, none);
+    bool newest = r->to_seq == RESTORE_NEWEST;
     if (!found || (end < *to && !newest)) {
         if (base > 0)
             restore_state_close(&before);
@@ -184,15 +194,15 @@ static int reach(struct restoring *r, uint64_t *to, char file[600]) {
         if (r->state.runtime && reached >= base && reached && reached < *to) {
             /* The dump is whole; an epoch after it is not. */
             fprintf(stderr, "maroonctl: cannot restore epoch %" PRIu64 ": %s\n", reached + 1, why);
-            if (c->options->to_epoch != RESTORE_NEWEST) {
+            if (r->to_seq != RESTORE_NEWEST) {
                 snprintf(c->text, sizeof c->text,
                          "%.200s; epoch %" PRIu64 " can be restored (--to-epoch)", why, reached);
                 return error;
             }
             *to = reached;
             restore_state_close(&r->state);
-            error = restore_state_open(&r->state, &c->store, &c->key, id, base ? base : 1, &end,
-                                       c->text);
+            error = restore_state_open_until(&r->state, &c->store, &c->key, id, base ? base : 1,
+                                             *to, &end, c->text);
             if (error)
                 return error;
             continue;
@@ -208,6 +218,36 @@ static int reach(struct restoring *r, uint64_t *to, char file[600]) {
                 "%" PRIu64 "\n",
                 base, why, *to);
     }
+}
+
+/* Reports the restore point and all that follows it, before anything is written. */
+static void print_losses(const struct restoring *r) {
+    const struct restore_state *s = &r->state;
+    FILE *out = r->c->options->config->json == CONFIG_ON ? stderr : stdout;
+    struct runtime_facts facts;
+    char time[DUMP_TIME_BYTES];
+    ctl_progress_end();
+    runtime_facts(s->runtime, &facts);
+    fprintf(out, "the restored state is that of %s\n", dump_time_text(facts.logical_time_us, time));
+    if (r->end > s->seq)
+        fprintf(out, "left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the %s%s\n",
+                s->seq + 1, r->end, r->source ? "journal" : "store, up to ",
+                r->source ? "" : dump_time_text(s->any->head.logical_time_us, time));
+    if (!r->look.latest_known)
+        fprintf(out,
+                "lost: every epoch after %" PRIu64 "; their number is unknown, because etcd has no "
+                "record of the last epoch of cluster %s\n",
+                r->end, s->any->cluster);
+    else if (r->look.latest_seq > r->end)
+        fprintf(out,
+                "lost: epochs %" PRIu64 " to %" PRIu64
+                ", and possibly later ones, were committed but %s\n",
+                r->end + 1, r->look.latest_seq,
+                r->source ? "did not reach that node" : "are in no dump");
+    else
+        fprintf(out, "lost: nothing that was published (epoch %" PRIu64 " was the last)\n",
+                r->look.latest_seq);
+    (void)fflush(out);
 }
 
 static int create_cluster(struct restoring *r) {
@@ -239,17 +279,23 @@ static int create_cluster(struct restoring *r) {
     return error;
 }
 
+/* Returns 1 if the operator declines. */
 static int make(struct restoring *r) {
     struct dump_command *c = r->c;
     char file[600];
-    uint64_t to = c->options->to_epoch == RESTORE_NEWEST ? r->end : c->options->to_epoch;
+    uint64_t to = r->to_seq == RESTORE_NEWEST ? r->end : r->to_seq;
     int error = reach(r, &to, file);
     if (error)
         return error;
-    if (c->options->to_epoch == RESTORE_NEWEST)
-        r->end = to; /* what lies above was in the store, and is lost */
-    error = create_cluster(r);
-    if (!error)
+    /* Without a requested epoch, what lies above `to` was in the store, and is lost. */
+    r->end = r->to_seq == RESTORE_NEWEST ? to : r->state.any->head.seq;
+    print_losses(r);
+
+    /* Scripts that were written for earlier releases don't pass --yes. */
+    const bool is_agreed =
+        !isatty(STDIN_FILENO) || ctl_agreed(c->options, "Create the new cluster?");
+    error = is_agreed ? create_cluster(r) : 1;
+    if (error >= 0)
         (void)unlink(file);
     return error;
 }
@@ -309,34 +355,37 @@ static void print(const struct restoring *r) {
     if (revocations_count(r->revoked) > 0)
         printf("revoked names copied: %u; they also apply to certificates of a new CA\n",
                revocations_count(r->revoked));
-    if (r->end > s->seq)
-        printf("left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the %s\n", s->seq + 1,
-               r->end, r->source ? "journal" : "store");
-    if (!r->look.latest_known)
-        printf("lost: every epoch after %" PRIu64 "; their number is unknown, because etcd has no "
-               "record of the last epoch of cluster %s\n",
-               r->end, s->any->cluster);
-    else if (r->look.latest_seq > r->end)
-        printf("lost: epochs %" PRIu64 " to %" PRIu64
-               ", and possibly later ones, were committed but %s\n",
-               r->end + 1, r->look.latest_seq,
-               r->source ? "did not reach that node" : "are in no dump");
+    if (runtime_level(s->runtime) >= level_of(FEATURE_ARCHIVED_LOG))
+        printf("start the nodes with these directories; they may keep their store-url\n");
     else
-        printf("lost: nothing that was published (epoch %" PRIu64 " was the last)\n",
-               r->look.latest_seq);
-    printf("start the nodes with these directories; give them a new store-url, because their dumps "
-           "do not continue the old cluster's\n");
+        printf("start the nodes with these directories; give them a new store-url, because their "
+               "dumps do not continue the old cluster's, or run `maroonctl upgrade`\n");
+}
+
+/* Sets r->to_seq, and opens the dumps that lead there. */
+static int open_dumps(struct restoring *r, uint64_t time_us) {
+    struct dump_command *c = r->c;
+    uint64_t cluster_id = ctl_dump_cluster_id(c);
+    r->to_seq = c->options->to_epoch;
+    int error = c->options->to_time
+                    ? dump_time_find(&c->store, &c->key, time_us, &cluster_id, &r->to_seq, c->text)
+                    : 0;
+    return error ? error
+                 : restore_state_open_until(&r->state, &c->store, &c->key, cluster_id, r->to_seq,
+                                            r->to_seq, &r->end, c->text);
 }
 
 int ctl_restore(struct dump_command *c) {
     static struct restoring r;
+    uint64_t time_us = 0;
+    if (c->options->to_time && c->options->to_epoch != RESTORE_NEWEST)
+        return ctl_command_misused(c->options->command, "give either --to-time or --to-epoch");
+    if (c->options->to_time && !history_read_time(c->options->to_time, &time_us))
+        return 2;
     r.c = c;
     r.dirs = c->options->words + 1;
     r.show = (struct dump_show){.terminal = isatty(STDERR_FILENO), .since_ns = ctl_now_ns()};
-    int error =
-        restore_state_open(&r.state, &c->store, &c->key,
-                           c->options->cluster_id == UINT64_MAX ? 0 : c->options->cluster_id,
-                           c->options->to_epoch, &r.end, c->text);
+    int error = open_dumps(&r, time_us);
     if (!error && r.state.history.damaged)
         fprintf(stderr, "maroonctl: skipped %u manifests that cannot be read: %s\n",
                 r.state.history.damaged, r.state.history.damage);
@@ -352,7 +401,7 @@ int ctl_restore(struct dump_command *c) {
         print(&r);
     revocations_destroy(r.revoked);
     restore_state_close(&r.state);
-    return error ? ctl_dump_failed(c, "restore", error) : 0;
+    return error < 0 ? ctl_dump_failed(c, "restore", error) : error;
 }
 
 /* `id` is 0 for an admin command. */
@@ -412,7 +461,7 @@ static int make_from_source(struct restoring *r, struct ctl_restore_source *sour
     const struct restore_directory *directory = &source->directory;
     hooks = (struct restore_hooks){
         .executed = count_epoch, .dropped = list_dropped_epoch, .context = r};
-    const uint64_t to_seq = r->c->options->to_epoch;
+    const uint64_t to_seq = r->to_seq;
     const uint64_t last_seq = to_seq < directory->last_seq ? to_seq : directory->last_seq;
     if (last_seq > directory->origin.head.seq)
         r->epochs_total = last_seq - directory->origin.head.seq;
@@ -436,6 +485,7 @@ static int make_from_source(struct restoring *r, struct ctl_restore_source *sour
                 "maroonctl: warning: epochs %" PRIu64 " to %" PRIu64
                 " of the journal are incomplete, and are left out\n",
                 r->end + 1, directory->last_seq);
+    print_losses(r);
     return create_cluster(r);
 }
 
@@ -447,6 +497,8 @@ static const char *check_source_flags(const struct ctl_options *options) {
         return "give only one of --from-node, --from-dir and --store-url";
     if (options->cluster_id != UINT64_MAX)
         return "--cluster-id applies only to a restore from dumps";
+    if (options->to_time)
+        return "--to-time applies only to a restore from dumps";
     if (options->from_node && options->to_epoch != RESTORE_NEWEST)
         return "--to-epoch does not apply to --from-node; stop the node, and use --from-dir";
     if (options->from_node && (strchr(options->from_node, ',') ||
@@ -466,6 +518,7 @@ int ctl_restore_from_source(const struct ctl_options *options) {
     r.c = &c;
     r.dirs = options->words + 1;
     r.source = &source;
+    r.to_seq = options->to_epoch;
     r.dropped = options->config->json == CONFIG_ON ? ctl_must(json_array()) : NULL;
     r.revoked = ctl_must(revocations_create());
     configure(&r);

@@ -125,9 +125,9 @@ static int restore(struct dump_command *command, struct restore_state *state, co
     struct dump_show show = {.terminal = isatty(STDERR_FILENO), .since_ns = ctl_now_ns()};
     const struct restore_hooks hooks = {.progress = show_download, .context = &show};
     uint64_t end;
-    int error = restore_state_open(state, &command->store, &command->key,
-                                   options->cluster_id == UINT64_MAX ? 0 : options->cluster_id,
-                                   options->epoch, &end, command->text);
+    int error = restore_state_open_until(state, &command->store, &command->key,
+                                         ctl_dump_cluster_id(command), options->epoch,
+                                         options->epoch, &end, command->text);
     if (error)
         return error;
     const uint64_t epoch = options->epoch == RESTORE_NEWEST ? end : options->epoch;

@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_dump.h"
 #include "ctl/ctl_leader.h"
 #include "ctl/ctl_member.h"
 #include "ctl/ctl_security.h"
@@ -142,6 +143,7 @@ int ctl_status(const struct ctl_options *options) {
     partition_print(statuses);
     ctl_security_mode_print(statuses);
     usage_print(statuses);
+    ctl_dump_print_age(statuses);
     for (int i = 0; i < options->node_count; i++) {
         const char *why = statuses[i] ? ctl_text(statuses[i], "notReady") : "";
         if (*why && strcmp(why, "-") != 0)

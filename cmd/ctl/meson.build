@@ -11,7 +11,7 @@ ctl_sources += files('ctl_cert.c', 'ctl_cert_show.c')
 ctl_sources += files('ctl_key.c', 'ctl_revoke.c', 'ctl_signing_key.c')
 ctl_client_sources = files('ctl_http.c', 'ctl_progress.c', 'ctl_tables.c', 'ctl_terminal.c', 'ctl_tls.c')
 ctl_sources += ctl_client_sources
-ctl_sources += files('history/history.c', 'history/history_node.c', 'history/history_store.c', 'history/history_version.c')
+ctl_sources += files('history/history.c', 'history/history_node.c', 'history/history_relay.c', 'history/history_store.c', 'history/history_version.c')
 ctl_sources += files('compare/compare_command.c', 'compare/compare_fields.c', 'compare/compare_judge.c', 'compare/compare_map.c',
   'compare/compare_match.c', 'compare/compare_observe.c', 'compare/compare_report.c')
 ctl_sources += files('replay/replay.c', 'replay/replay_changed.c', 'replay/replay_trace.c', 'replay/replay_values.c')

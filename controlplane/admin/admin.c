@@ -12,6 +12,7 @@
 #include "common/hangup.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_access.h"
+#include "controlplane/admin/admin_archive.h"
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
 #include "controlplane/admin/admin_listener.h"
@@ -436,6 +437,8 @@ void admin_stop(struct admin *admin) {
     admin_waiting_look(admin, true);
     admin_members_stop(admin);
     admin_readers_stop(admin->setup.readers);
+    admin_archive_stop(admin->archive);
+    admin->archive = NULL;
     admin_reads_close(admin->reads);
     admin->reads = NULL;
     run(admin); /* lets requests that were resumed just now be answered */

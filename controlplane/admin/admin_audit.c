@@ -215,6 +215,8 @@ static char *access_key(const json_t *record, const char *path, const char *host
     set(copy, "address", admin_text(host));
     if (strcmp(path, "/v1/logs") == 0 || strcmp(path, "/v1/reader") == 0)
         (void)json_object_del(json_object_get(copy, "arguments"), "after");
+    if (strcmp(path, "/v1/archive") == 0) /* a replay reads thousands of objects */
+        (void)json_object_del(copy, "arguments");
     char *key = json_dumps(copy, JSON_COMPACT);
     json_decref(copy);
     return key;

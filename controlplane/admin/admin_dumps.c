@@ -7,6 +7,11 @@
 #include "controlplane/dump/dump_retention.h"
 #include "maroon/error.h"
 
+static uint64_t age_s(const struct dumper_status *status) {
+    const uint64_t now_ms = clock_read_us(CLOCK_REALTIME) / 1000;
+    return now_ms > status->latest_wall_ms ? (now_ms - status->latest_wall_ms) / 1000 : 0;
+}
+
 json_t *admin_dumps_json(const struct admin_setup *setup) {
     struct dumper_status status;
     if (!setup->dumps)
@@ -21,6 +26,11 @@ json_t *admin_dumps_json(const struct admin_setup *setup) {
         (void)json_object_set_new(object, "snapshotError",
                                   json_string(mrn_error_text(setup->dumps->snapshot_error)));
     admin_number(object, "latestSeq", status.latest_seq);
+    admin_number(object, "latestWallMs", status.latest_wall_ms);
+    (void)json_object_set_new(object, "latestAgeS",
+                              status.latest_wall_ms ? json_integer((json_int_t)age_s(&status))
+                                                    : json_null());
+    (void)json_object_set_new(object, "diverged", json_boolean(status.diverged));
     admin_number(object, "pointerSeq", arbiter_dump(setup->arbiter)->seq);
     admin_number(object, "dumps", status.dumps);
     admin_number(object, "failures", status.failures);

@@ -61,10 +61,24 @@ static void resume(struct stream *stream) {
     admin_run_soon(stream->readers->admin);
 }
 
-/* Forgets readers that have been gone too long. Returns whether one is left. */
+/* Without a journal, dumps take their epochs from the readers' log. */
+static bool serves_dumps(const struct admin_readers *readers) {
+    return readers->admin->setup.dumps && !readers->admin->setup.config->durable;
+}
+
+static void open_log(struct admin_readers *readers) {
+    const struct control_config *config = readers->admin->setup.config;
+    if (!config->durable && !readers->on_disk)
+        readers->on_disk =
+            reader_log_create(readers->admin->loop, config->data_dir, config->retain_bytes);
+}
+
+/* Forgets readers that have been gone too long. Returns whether one is left, or dumps need the log. */
 static bool update_retention(struct admin_readers *readers) {
     uint64_t now_ms = clock_now_ms(), retain_after = UINT64_MAX;
-    bool any = false;
+    if (serves_dumps(readers))
+        retain_after = dump_turns_retain_after(readers->admin->setup.dumps);
+    bool any = retain_after != UINT64_MAX;
     for (int i = 0; i < ADMIN_READERS_MAX; i++) {
         struct registration *entry = &readers->registrations[i];
         if (entry->seen_ms && now_ms - entry->seen_ms >= ADMIN_READER_RETAINED_MS) {
@@ -97,7 +111,7 @@ static void on_tick(void *context) {
     if (readers->on_disk)
         wanted |= reader_log_update(readers->on_disk, &readers->recent,
                                     atomic_load(&readers->tap->retain_after));
-    if (wanted)
+    if (wanted || serves_dumps(readers))
         loop_timer_set(readers->admin->loop, &readers->timer,
                        readers->streams ? STREAMING_TICK_MS : TICK_MS, on_tick, readers);
 }
@@ -290,7 +304,6 @@ static char *describe_node(const struct admin_setup *setup, uint64_t executing) 
 
 enum MHD_Result admin_readers_register(struct admin *admin, struct admin_request *request) {
     struct admin_readers *readers = admin->setup.readers;
-    const struct control_config *config = admin->setup.config;
     struct registration wanted;
     if (!parse_registration(request, &wanted))
         return admin_reply_message(
@@ -300,8 +313,7 @@ enum MHD_Result admin_readers_register(struct admin *admin, struct admin_request
     if (!entry)
         return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                                    "this node has 32 readers, which is the limit; stop one");
-    if (!config->durable && !readers->on_disk)
-        readers->on_disk = reader_log_create(admin->loop, config->data_dir, config->retain_bytes);
+    open_log(readers);
     if (!entry->seen_ms || entry->id != wanted.id)
         mrn_log_info("reader_registered", "name=%s", mrn_log_quote(wanted.name));
     *entry = wanted;
@@ -331,9 +343,13 @@ json_t *admin_readers_json(const struct admin_readers *readers) {
 
 struct admin_readers *admin_readers_open(struct admin *admin) {
     struct admin_readers *readers = calloc(1, sizeof *readers);
-    if (readers) {
-        readers->admin = admin;
-        readers->tap = mailbox_epoch_tap(admin->setup.mailbox);
+    if (!readers)
+        return NULL;
+    readers->admin = admin;
+    readers->tap = mailbox_epoch_tap(admin->setup.mailbox);
+    if (serves_dumps(readers)) {
+        open_log(readers);
+        (void)open_tap(readers);
     }
     return readers;
 }

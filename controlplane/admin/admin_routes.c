@@ -1,5 +1,6 @@
 #include "controlplane/admin/admin_routes.h"
 #include "controlplane/admin/admin_app_config.h"
+#include "controlplane/admin/admin_archive.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -478,6 +479,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/security", IDENTITY_ROLE_READ, admin_security_get},
     {ADMIN_GET, "/v1/epochs", IDENTITY_ROLE_READ, get_epochs},
     {ADMIN_GET, "/v1/settings", IDENTITY_ROLE_READ, get_settings},
+    {ADMIN_GET, "/v1/archive", IDENTITY_ROLE_DATA, admin_archive_get},
     {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, admin_snapshots_get},
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,

@@ -4,12 +4,16 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 #include "common/clock.h"
 #include "common/decimal.h"
 #include "common/files.h"
 #include "common/io.h"
 #include "common/pool.h"
+#include "maroon/error.h"
+#include "proto/wire_record.h"
 
 #define PREFIX "stretch-reader-" /* a node deletes stretch-* when it starts */
 #define PATH_BYTES 512
@@ -177,16 +181,63 @@ void reader_log_destroy(struct reader_log *log) {
     free(log);
 }
 
-int reader_log_open_segment(const char *tmp_dir, uint64_t epoch) {
-    char path[PATH_BYTES];
+/* The first epoch of the last segment that begins at or before `epoch`, or 0. */
+static uint64_t last_segment(const char *tmp_dir, uint64_t epoch) {
     uint64_t best = 0, first;
     DIR *directory = opendir(tmp_dir);
     if (!directory)
-        return -1;
+        return 0;
     for (const struct dirent *entry; (entry = readdir(directory));)
         if (!strncmp(entry->d_name, PREFIX, strlen(PREFIX)) &&
             decimal_read(entry->d_name + strlen(PREFIX), &first) && first <= epoch && first > best)
             best = first;
     (void)closedir(directory);
-    return best ? open(path_of(tmp_dir, best, path), O_RDONLY | O_CLOEXEC) : -1;
+    return best;
+}
+
+int reader_log_open_segment(const char *tmp_dir, uint64_t epoch) {
+    char path[PATH_BYTES];
+    const uint64_t first = last_segment(tmp_dir, epoch);
+    return first ? open(path_of(tmp_dir, first, path), O_RDONLY | O_CLOEXEC) : -1;
+}
+
+/* Emits the records from *next on, as far as they are written. */
+static int read_segment(int fd, uint64_t *next, uint64_t to_seq, dump_journal_emit *emit,
+                        void *context) {
+    struct stat status;
+    const size_t size_bytes = fstat(fd, &status) ? 0 : (size_t)status.st_size;
+    uint8_t *map = size_bytes ? mmap(NULL, size_bytes, PROT_READ, MAP_SHARED, fd, 0) : MAP_FAILED;
+    close(fd);
+    if (map == MAP_FAILED)
+        return 0;
+
+    int error = 0;
+    struct wire_record record;
+    for (size_t at = 0; !error && at < size_bytes && *next <= to_seq;) {
+        const int64_t length = wire_record_next(map + at, size_bytes - at, &record);
+        if (length < 0)
+            break;
+        if (record.seq == *next)
+            error = emit(context, (*next)++, &record.hash, map + at, (size_t)length);
+        at += (size_t)length;
+    }
+    (void)munmap(map, size_bytes);
+    return error;
+}
+
+int reader_log_read(const char *tmp_dir, const struct dump_journal_span *span,
+                    dump_journal_emit *emit, void *context, char *text) {
+    uint64_t next = span->after_seq + 1;
+    for (uint64_t tried = 0; next <= span->to_seq && next != tried;) {
+        const int fd = reader_log_open_segment(tmp_dir, tried = next);
+        const int error = fd < 0 ? 0 : read_segment(fd, &next, span->to_seq, emit, context);
+        if (error)
+            return error;
+    }
+    if (next > span->to_seq)
+        return 0;
+
+    /* A segment that begins later shows that the epoch will not come. */
+    snprintf(text, DUMP_TEXT_BYTES, "the catch-up log does not hold epoch %" PRIu64, next);
+    return last_segment(tmp_dir, UINT64_MAX) > next ? MRN_ERR_NOT_FOUND : MRN_ERR_UNAVAILABLE;
 }

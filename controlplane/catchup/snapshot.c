@@ -54,11 +54,12 @@ struct snapshot {
 
     /* from the store and from peers */
     struct snapshot_bootstrap bootstrap;
-    struct dumper *dumper;                   /* NULL: no store */
-    bool tried[FETCH_SOURCE_COUNT];          /* for this need */
-    uint64_t stretched_seq;                  /* needed_seq that the last stretch was for */
-    bool store_begun;                        /* the dumper has the order */
-    enum fetch_source source;                /* that is being tried, or whose file is being taken */
+    struct dumper *dumper;          /* NULL: no store */
+    bool tried[FETCH_SOURCE_COUNT]; /* for this need */
+    uint64_t stretched_seq;         /* needed_seq that the last stretch was for */
+    bool store_begun;               /* the dumper has the order */
+    enum fetch_source source;       /* that is being tried, or whose file is being taken */
+    enum fetch_source stretched_source;
     uint64_t source_since_ns, take_since_ns; /* when that began */
     uint64_t store_reads;                    /* of the key, before */
     struct dump_show show;
@@ -430,12 +431,26 @@ static void store_show(struct snapshot *snapshot, const struct dump_progress *pr
         mrn_log_info("bootstrap", "%s", text);
 }
 
+static void learn_fetched(struct snapshot *snapshot) {
+    snapshot->bootstrap.stage = SNAPSHOT_LEARNING;
+    take_begins(snapshot);
+    struct mailbox_down message = {.kind = MAILBOX_DOWN_LEARN, .node = snapshot->peer};
+    snprintf(message.text, sizeof message.text, "%.255s", snapshot->fetch_path);
+    snapshot->setup.send_down(snapshot->setup.context, &message);
+}
+
 static void store_fetched(struct snapshot *snapshot, const struct dumper_fetch *fetch) {
     if (strlen(fetch->file) >= MAILBOX_PATH_MAX) {
         store_failed(snapshot, MRN_ERR_TOO_LARGE, "the path is too long");
         return;
     }
     snprintf(snapshot->fetch_path, sizeof snapshot->fetch_path, "%.255s", fetch->file);
+    if (fetch->is_log) {
+        mrn_log_info("dump_log_fetched", "seq=%" PRIu64 " ms=%" PRIu64, fetch->seq,
+                     fetch->duration_ms);
+        learn_fetched(snapshot);
+        return;
+    }
     mrn_log_info("dump_fetched",
                  "seq=%" PRIu64 " pages=%" PRIu64 " bytes=%" PRIu64 " indexes_ms=%" PRIu64
                  " chunks_ms=%" PRIu64 " gets_ms=%" PRIu64 " unpack_ms=%" PRIu64 " end_ms=%" PRIu64
@@ -525,11 +540,7 @@ static void stretch_done(void *context, const struct http_answer *answer) {
         fetch_begin(snapshot);
         return;
     }
-    snapshot->bootstrap.stage = SNAPSHOT_LEARNING;
-    take_begins(snapshot);
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_LEARN, .node = snapshot->peer};
-    snprintf(message.text, sizeof message.text, "%.255s", snapshot->fetch_path);
-    snapshot->setup.send_down(snapshot->setup.context, &message);
+    learn_fetched(snapshot);
 }
 
 void snapshot_learned(struct snapshot *snapshot, const struct mailbox_up *message) {
@@ -551,6 +562,7 @@ void snapshot_learned(struct snapshot *snapshot, const struct mailbox_up *messag
     }
     snapshot->bootstrap.stretches++;
     snapshot->stretched_seq = needed_seq;
+    snapshot->stretched_source = snapshot->source;
     snapshot->bootstrap.last_seq = message->seq;
     fetch_file_drop(snapshot);
     snapshot->bootstrap.stage = SNAPSHOT_IDLE;
@@ -593,9 +605,10 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
 
 static bool may_try(const struct snapshot *snapshot, enum fetch_source source) {
     switch (source) {
-    case FETCH_STRETCH: /* without journals a peer has what follows the snapshot that it gave */
+    case FETCH_STRETCH: /* without journals a peer has what follows its snapshot, or the last dump */
         return snapshot->setup.config->durable ||
-               (snapshot->bootstrap.needed_seq && snapshot->giver < WIRE_NODES_MAX);
+               (snapshot->bootstrap.needed_seq &&
+                (snapshot->giver < WIRE_NODES_MAX || snapshot->dumper));
     case FETCH_STORE: return snapshot->dumper != NULL;
     case FETCH_PEER: return true;
     case FETCH_SOURCE_COUNT: break;
@@ -641,11 +654,11 @@ void snapshot_needed(struct snapshot *snapshot, const struct mailbox_up *message
     memset(snapshot->tried, 0, sizeof snapshot->tried);
     /* A stretch was taken and nothing of it executed: no more of the same. */
     if (snapshot->bootstrap.stretches && snapshot->stretched_seq == message->seq)
-        snapshot->tried[FETCH_STRETCH] = true;
+        snapshot->tried[FETCH_STRETCH] = snapshot->tried[snapshot->stretched_source] = true;
     memset(snapshot->asked, 0, sizeof snapshot->asked);
     snapshot->bootstrap.since_ns = loop_now_ns(snapshot->setup.loop);
     uint8_t first = message->peer < WIRE_NODES_MAX ? message->peer : 0;
-    if (may_try(snapshot, FETCH_STRETCH) && !config->durable)
+    if (may_try(snapshot, FETCH_STRETCH) && !config->durable && snapshot->giver < WIRE_NODES_MAX)
         first = snapshot->giver;
     snapshot->peer = snapshot->first_peer = first;
     mrn_log_info("snapshot_needed", "newer_than=%" PRIu64 " peer=%d", message->seq,

@@ -8,7 +8,7 @@
  * Sources (files go into data_dir/tmp)
  *   stretch  GET /v1/stretch: the epochs since, out of a peer's journal, or, without journals, what
  *            it has kept since it gave us its snapshot --> DOWN_LEARN
- *   store    the newest dump --> DOWN_SNAPSHOT_RESTORE
+ *   store    the newest base --> DOWN_SNAPSHOT_RESTORE; the log after it --> DOWN_LEARN
  *   peer     GET /v1/snapshot --> DOWN_SNAPSHOT_RESTORE
  *
  * A node that needs the same again after a stretch, because the dataplane could not use it, passes

@@ -37,11 +37,12 @@ static bool is_damage(int error) {
 }
 
 int dump_base_check_cluster(struct dump_store *store, const struct dump_key *key, const char *path,
-                            uint64_t configuration_id, char *text) {
+                            uint64_t configuration_id, uint64_t *ret_wall_ms, char *text) {
     struct dump_manifest manifest;
     char ignored[DUMP_TEXT_BYTES];
     if (!configuration_id || dump_manifest_get(store, key, path, &manifest, ignored))
         return 0;
+    *ret_wall_ms = manifest.wall_us / 1000;
     int error = manifest.head.configuration_id != configuration_id
                     ? other_cluster(text, manifest.cluster, manifest.head.configuration_id)
                     : 0;

@@ -1,4 +1,4 @@
-/* dump_base: what a new dump builds on: the newest one, when it is still whole.
+/* dump_base: what a new dump of format 1 builds on: the newest one, when it is still whole.
  *
  *   pointer --> manifest, indexes --> still whole? (dump_check) --yes--> its pages need not be sent
  *                                        '--no--> nothing is built on it: all pages are sent anew
@@ -31,6 +31,6 @@ int dump_base_load(struct dump_store *store, const struct dump_key *key, const c
 /* Returns MISMATCH if the manifest at `path` belongs to another cluster, and otherwise 0. A manifest
  * that cannot be read is left to the next dump. */
 int dump_base_check_cluster(struct dump_store *store, const struct dump_key *key, const char *path,
-                            uint64_t configuration_id, char *text);
+                            uint64_t configuration_id, uint64_t *ret_wall_ms, char *text);
 
 #endif

@@ -84,24 +84,24 @@ static int check_lists(struct dump_store *store, const struct dump_manifest *man
     return error;
 }
 
-static int check_chunk(struct dump_store *store, const struct dump_key *key,
-                       const struct dump_chunk *chunk, char *text) {
+int dump_check_object(struct dump_store *store, const struct dump_key *key,
+                      const struct dump_manifest *manifest, enum dump_kind kind,
+                      const struct wire_hash *name, uint64_t size_bytes, char *text) {
     struct dump_bytes object = {0}, payload = {0};
     char path[DUMP_NAME_MAX], why[DUMP_TEXT_BYTES] = "";
-    dump_object_path(DUMP_CHUNK, &chunk->name, path);
-    int error = dump_store_get(store, path, chunk->chunk_bytes, &object);
+    dump_path_in(manifest, kind, name, path);
+    int error = dump_store_get(store, path, size_bytes, &object);
     if (error)
         snprintf(why, sizeof why, "%s", store->text);
     else
-        error =
-            dump_object_open(DUMP_CHUNK, key, &chunk->name, object.at, object.count, &payload, why);
+        error = dump_object_open(kind, key, name, object.at, object.count, &payload, why);
     bool had = object.count > 0;
     bool damaged = error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND ||
                    error == MRN_ERR_TOO_LARGE || (had && error == MRN_ERR_DENIED);
     if (!error)
         store->checked_bytes += object.count;
     else if (damaged)
-        snprintf(text, DUMP_TEXT_BYTES, "%.100s, of the newest dump: %.150s", path, why);
+        snprintf(text, DUMP_TEXT_BYTES, "%.160s, of the newest dump: %.130s", path, why);
     else
         snprintf(text, DUMP_TEXT_BYTES, "%s", why);
     dump_bytes_free(&object);
@@ -115,7 +115,9 @@ int dump_check(struct dump_store *store, const struct dump_key *key,
     for (uint32_t i = 0; !error && i < DUMP_CHECK_CHUNKS && i < manifest->chunk_count; i++) {
         if (*next >= manifest->chunk_count)
             *next = 0;
-        error = check_chunk(store, key, &manifest->chunks[(*next)++], text);
+        const struct dump_chunk *chunk = &manifest->chunks[(*next)++];
+        error = dump_check_object(store, key, manifest, DUMP_CHUNK, &chunk->name,
+                                  chunk->chunk_bytes, text);
     }
     return error;
 }

@@ -18,7 +18,12 @@
 
 #define DUMP_CHECK_CHUNKS 2
 
-/* *next: the chunk that is read back next; moved on. */
+/* Reads back one object of a manifest of either format. */
+int dump_check_object(struct dump_store *store, const struct dump_key *key,
+                      const struct dump_manifest *manifest, enum dump_kind kind,
+                      const struct wire_hash *name, uint64_t size_bytes, char *text);
+
+/* For format 1. *next: the chunk that is read back next; moved on. */
 int dump_check(struct dump_store *store, const struct dump_key *key,
                const struct dump_manifest *manifest, uint32_t *next, char *text);
 

@@ -1,5 +1,7 @@
 /* dump_fetch: the newest dump becomes a snapshot file, for a node that lacks the state.
  *
+ * In format 2 that is the newest base. A node that has reached it gets a file of log records instead. Format 1:
+ *
  *   pointer given (of etcd) --its manifest is gone--> the store's pointer --> DIR/fetch-<name>
  *
  * The file is named after its manifest: a try after kill -9 takes up the pages that are there; one
@@ -18,7 +20,9 @@ struct dump_fetch {
     struct dump_store *store;
     const struct dump_key *key;
     uint64_t configuration_id; /* the dump's must be the same; 0: any */
-    const char *directory;     /* exists */
+    uint64_t cluster_id;
+    bool *ret_is_log;      /* set if the file has log records */
+    const char *directory; /* exists */
     uint64_t newer_than;
     const char *pointer; /* text; "": none */
     void (*tell)(void *context, uint64_t seq, const struct dump_progress *progress);

@@ -20,88 +20,85 @@ struct walk {
 
 /* ---- which manifests ---- */
 
-/* The manifests of the list that are whole, to `to`. */
-static int load(struct dump_history *history, const struct dump_listed *list, uint32_t count,
-                struct dump_manifest *to, uint32_t *ret_count, char *text) {
-    struct dump_got *got = calloc(count + 1, sizeof *got);
-    const char **names = calloc(count + 1, sizeof *names);
-    uint64_t *most = calloc(count + 1, sizeof *most);
-    uint32_t taken = 0;
-    int error = got && names && most ? 0 : MRN_ERR_NO_MEMORY;
-    for (uint32_t i = 0; !error && i < count; i++) {
-        names[i] = list[i].path;
-        most[i] = DUMP_MANIFEST_MAX_BYTES;
+struct loading {
+    struct dump_history *history;
+    uint64_t cluster_id;
+    struct dump_manifest *next; /* they are loaded from the last to the first */
+    char *text;
+};
+
+static int add_manifest(void *context, const struct dump_listed *listed, int error,
+                        struct dump_manifest *manifest) {
+    struct loading *loading = context;
+    struct dump_history *history = loading->history;
+    (void)listed;
+    if (error) {
+        history->damaged++;
+        history->error = error;
+        memcpy(history->damage, loading->text, sizeof history->damage);
+        return 0;
     }
-    if (!error)
-        error = dump_store_get_many(history->store, names, most, count, got);
-    if (error && error != MRN_ERR_NOT_FOUND && error != MRN_ERR_CORRUPT)
-        snprintf(text, DUMP_TEXT_BYTES, "%s", history->store->text);
+
+    loading->cluster_id = loading->cluster_id ? loading->cluster_id : manifest->cluster_id;
+    if (manifest->cluster_id == loading->cluster_id)
+        *--loading->next = *manifest;
     else
-        error = 0;
-    for (uint32_t i = 0; got && i < count; i++) {
-        int failed = got[i].error;
-        if (!error && failed)
-            snprintf(text, DUMP_TEXT_BYTES, "%.100s cannot be had", list[i].path);
-        else if (!error)
-            failed =
-                dump_manifest_take(history->key, list[i].path, &got[i].bytes, &to[taken], text);
-        if (!error && failed) {
-            history->damaged++;
-            history->error = failed;
-            memcpy(history->damage, text, sizeof history->damage);
-        }
-        taken += !error && !failed;
-        dump_bytes_free(&got[i].bytes);
+        dump_manifest_free(manifest);
+    return 0;
+}
+
+static void reverse(struct dump_listed *list, uint32_t count) {
+    for (uint32_t i = 0; i < count / 2; i++) {
+        const struct dump_listed swapped = list[i];
+        list[i] = list[count - 1 - i];
+        list[count - 1 - i] = swapped;
     }
-    *ret_count = taken;
-    free(got);
-    free(names);
-    free(most);
+}
+
+/* Loads the newest manifest, and those from the first at or after `until` back to an intact base for `seq`.
+ * `list` starts with the newest. */
+static int load(struct loading *loading, const struct dump_listed *list, uint32_t count,
+                uint64_t seq, uint64_t until) {
+    struct dump_history *history = loading->history;
+    const struct dump_manifest *end = loading->next;
+    uint32_t at = 0;
+    int error = 0;
+    while (!error && at < count && loading->next == end)
+        error = dump_catalog_read(history->store, history->key, &list[at++], 1, add_manifest,
+                                  loading, loading->text);
+
+    /* Dumps of format 1 may be an ancestor's, with any epochs. */
+    while (at + 1 < count && list[at].seq > until && list[at + 1].seq >= until &&
+           list[at + 1].seq <= list[at].seq && list[at + 1].cluster_id == list[at].cluster_id)
+        at++;
+
+    while (
+        !error && at < count &&
+        !(loading->next < end && !loading->next->is_log_only && loading->next->head.seq <= seq)) {
+        const uint32_t first = at++;
+        while (at < count && !(dump_listed_has_state(&list[at - 1]) && list[at - 1].seq <= seq))
+            at++;
+        error = dump_catalog_read(history->store, history->key, &list[first], at - first,
+                                  add_manifest, loading, loading->text);
+    }
     return error;
 }
 
-static void keep_cluster(struct dump_history *history, uint64_t cluster_id) {
-    uint32_t kept = 0;
-    if (!cluster_id && history->manifest_count)
-        cluster_id = history->manifests[history->manifest_count - 1].cluster_id;
-    for (uint32_t i = 0; i < history->manifest_count; i++)
-        if (history->manifests[i].cluster_id == cluster_id)
-            history->manifests[kept++] = history->manifests[i];
-        else
-            dump_manifest_free(&history->manifests[i]);
-    history->manifest_count = kept;
-}
-
-int dump_history_open(struct dump_history *history, struct dump_store *store,
-                      const struct dump_key *key, uint64_t cluster_id, uint64_t seq, char *text) {
+int dump_history_open_until(struct dump_history *history, struct dump_store *store,
+                            const struct dump_key *key, uint64_t cluster_id, uint64_t seq,
+                            uint64_t until, char *text) {
     struct dump_listed *list = NULL;
-    uint32_t count = 0, first = 0;
+    uint32_t count = 0;
     *history = (struct dump_history){.store = store, .key = key};
-    int error = dump_list(store, &list, &count, text);
-    for (uint32_t i = 0; !error && i < count; i++)
-        first = list[i].seq <= seq ? i : first;
+    int error = dump_catalog_of(store, &cluster_id, &list, &count, text);
     if (!error && !(history->manifests = calloc(count + 1, sizeof *history->manifests)))
         error = MRN_ERR_NO_MEMORY;
-    if (!error)
-        error = load(history, list + first, count - first, history->manifests,
-                     &history->manifest_count, text);
-    if (!error)
-        keep_cluster(history, cluster_id);
-    /* The last one before may be damaged, or another cluster's: one further back, then. */
-    while (!error && first > 0 && !dump_history_base(history, seq)) {
-        struct dump_manifest before;
-        uint32_t got = 0;
-        error = load(history, list + --first, 1, &before, &got, text);
-        if (error || !got)
-            continue;
-        uint64_t id = history->manifest_count ? history->manifests[0].cluster_id : cluster_id;
-        if (id && before.cluster_id != id) {
-            dump_manifest_free(&before);
-            continue;
-        }
-        memmove(history->manifests + 1, history->manifests,
-                history->manifest_count++ * sizeof before);
-        history->manifests[0] = before;
+    if (!error) {
+        struct loading loading = {history, cluster_id, history->manifests + count, text};
+        reverse(list, count);
+        error = load(&loading, list, count, seq, until);
+        history->manifest_count = (uint32_t)(history->manifests + count - loading.next);
+        memmove(history->manifests, loading.next, history->manifest_count * sizeof *loading.next);
     }
     free(list);
     if (!error && !history->manifest_count && history->damaged) {
@@ -109,6 +106,11 @@ int dump_history_open(struct dump_history *history, struct dump_store *store,
         error = history->error;
     }
     return error;
+}
+
+int dump_history_open(struct dump_history *history, struct dump_store *store,
+                      const struct dump_key *key, uint64_t cluster_id, uint64_t seq, char *text) {
+    return dump_history_open_until(history, store, key, cluster_id, seq, UINT64_MAX, text);
 }
 
 void dump_history_close(struct dump_history *history) {
@@ -121,15 +123,28 @@ void dump_history_close(struct dump_history *history) {
 const struct dump_manifest *dump_history_base(const struct dump_history *history, uint64_t seq) {
     const struct dump_manifest *base = NULL;
     for (uint32_t i = 0; i < history->manifest_count; i++)
-        if (history->manifests[i].head.seq <= seq)
+        if (history->manifests[i].head.seq <= seq && !history->manifests[i].is_log_only)
             base = &history->manifests[i];
     return base;
+}
+
+/* The index of the first manifest at or after `seq`. */
+static uint32_t first_from(const struct dump_history *history, uint64_t seq) {
+    uint32_t low = 0, high = history->manifest_count;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (history->manifests[middle].head.seq < seq)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 /* The stretch that holds epoch `seq`, and its manifest. */
 static const struct dump_stretch *find(const struct dump_history *history, uint64_t seq,
                                        const struct dump_manifest **ret_manifest) {
-    for (uint32_t i = 0; i < history->manifest_count; i++) {
+    for (uint32_t i = first_from(history, seq); i < history->manifest_count; i++) {
         const struct dump_manifest *m = &history->manifests[i];
         for (uint32_t n = 0; n < m->stretch_count; n++)
             if (m->stretches[n].first_seq <= seq && seq <= m->stretches[n].last_seq) {
@@ -150,18 +165,21 @@ uint64_t dump_history_end(const struct dump_history *history, uint64_t seq) {
 
 /* ---- reading ---- */
 
-static const struct dump_manifest *dump_at(const struct dump_history *history, uint64_t seq) {
-    for (uint32_t i = 0; history && i < history->manifest_count; i++)
-        if (history->manifests[i].head.seq == seq)
-            return &history->manifests[i];
-    return NULL;
+const struct dump_manifest *dump_history_at(const struct dump_history *history, uint64_t seq) {
+    const struct dump_manifest *found = NULL;
+    for (uint32_t i = first_from(history, seq);
+         i < history->manifest_count && history->manifests[i].head.seq == seq; i++)
+        if (!found || found->is_log_only)
+            found = &history->manifests[i];
+    return found;
 }
 
 static int pass(struct walk *walk, const struct wire_record *record) {
     int error = wire_record_check(record, walk->seq + 1, &walk->hash, walk->digest_key, walk->text);
     if (error)
         return error;
-    const struct dump_manifest *dump = dump_at(walk->history, record->seq);
+    const struct dump_manifest *dump =
+        walk->history ? dump_history_at(walk->history, record->seq) : NULL;
     if (dump && memcmp(&dump->head.epoch_hash, &record->hash, sizeof record->hash) != 0) {
         snprintf(walk->text, DUMP_TEXT_BYTES,
                  "epoch %" PRIu64 ": the dump of it is of another history than the log ranges",
@@ -169,7 +187,8 @@ static int pass(struct walk *walk, const struct wire_record *record) {
         return MRN_ERR_MISMATCH;
     }
     if (walk->each)
-        error = walk->each(walk->context, record, dump ? &dump->tail.state_hash : NULL);
+        error = walk->each(walk->context, record,
+                           dump && !dump->is_log_only ? &dump->tail.state_hash : NULL);
     if (error)
         return error;
     walk->seq = record->seq;
@@ -204,10 +223,10 @@ static int read_records(struct walk *walk, const struct dump_stretch *stretch,
 }
 
 static int read_stretch(struct walk *walk, struct dump_store *store, const struct dump_key *key,
-                        const struct dump_stretch *stretch) {
+                        const struct dump_manifest *manifest, const struct dump_stretch *stretch) {
     struct dump_bytes object = {0}, payload = {0}, records = {0};
     char path[DUMP_NAME_MAX];
-    dump_object_path(DUMP_STRETCH, &stretch->name, path);
+    dump_path_in(manifest, DUMP_STRETCH, &stretch->name, path);
     int error = dump_store_get(store, path, stretch->stretch_bytes, &object);
     if (error)
         snprintf(walk->text, DUMP_TEXT_BYTES, "%s", store->text);
@@ -228,7 +247,7 @@ int dump_history_read(const struct dump_history *history, uint64_t seq,
                       const struct wire_hash *hash, uint64_t to, dump_history_each *each,
                       void *context, uint64_t *ret_seq, char *text) {
     struct walk walk = {.seq = seq,
-                        .hash = *hash,
+                        .hash = hash ? *hash : (struct wire_hash){{0}},
                         .to = to,
                         .each = each,
                         .context = context,
@@ -244,8 +263,12 @@ int dump_history_read(const struct dump_history *history, uint64_t seq,
             error = MRN_ERR_NOT_FOUND;
             break;
         }
+        if (!hash) {
+            walk.seq = stretch->first_seq - 1;
+            walk.hash = *(hash = &stretch->previous_hash);
+        }
         walk.digest_key = &manifest->digest_key;
-        error = read_stretch(&walk, history->store, history->key, stretch);
+        error = read_stretch(&walk, history->store, history->key, manifest, stretch);
     }
     *ret_seq = walk.seq;
     return error;
@@ -265,7 +288,7 @@ int dump_history_verify(struct dump_store *store, const struct dump_key *key,
             return MRN_ERR_MISMATCH;
         }
         walk.to = stretch->last_seq;
-        error = read_stretch(&walk, store, key, stretch);
+        error = read_stretch(&walk, store, key, manifest, stretch);
     }
     return error;
 }

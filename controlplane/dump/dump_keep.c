@@ -13,57 +13,8 @@ struct found { /* objects, in the order of the listing */
         uint64_t size_bytes, modified_ms;
     } * objects;
     size_t count, room;
-    struct dump_listed *listed;
-    uint32_t listed_count, listed_room;
     bool no_memory;
 };
-
-static void on_manifest(void *context, const struct object_store_entry *entry) {
-    struct found *found = context;
-    struct dump_listed listed = {.modified_ms = entry->modified_ms};
-    struct wire_hash name;
-    if (!dump_manifest_path_read(entry->name, &listed.seq, &name))
-        return;
-    snprintf(listed.path, sizeof listed.path, "%.127s", entry->name);
-    if (found->listed_count == found->listed_room) {
-        uint32_t room = found->listed_room ? 2 * found->listed_room : 64;
-        struct dump_listed *grown = realloc(found->listed, room * sizeof *grown);
-        if (!grown) {
-            found->no_memory = true;
-            return;
-        }
-        found->listed = grown;
-        found->listed_room = room;
-    }
-    found->listed[found->listed_count++] = listed;
-}
-
-static int compare_listed(const void *left, const void *right) {
-    const struct dump_listed *a = left, *b = right;
-    if (a->seq != b->seq)
-        return a->seq < b->seq ? -1 : 1;
-    return strcmp(a->path, b->path);
-}
-
-int dump_list(struct dump_store *store, struct dump_listed **ret_list, uint32_t *ret_count,
-              char *text) {
-    struct found found = {0};
-    char prefix[DUMP_NAME_MAX];
-    snprintf(prefix, sizeof prefix, "%s/", dump_kind_folder(DUMP_MANIFEST));
-    int error = dump_store_list(store, prefix, on_manifest, &found);
-    if (!error && found.no_memory)
-        error = MRN_ERR_NO_MEMORY;
-    if (error) {
-        snprintf(text, DUMP_TEXT_BYTES, "%s", store->text);
-        free(found.listed);
-        return error;
-    }
-    if (found.listed_count)
-        qsort(found.listed, found.listed_count, sizeof *found.listed, compare_listed);
-    *ret_list = found.listed;
-    *ret_count = found.listed_count;
-    return 0;
-}
 
 int dump_newest(struct dump_store *store, const struct dump_key *key, char *ret_pointer,
                 size_t room, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq, bool *ret_lost,
@@ -77,7 +28,7 @@ int dump_newest(struct dump_store *store, const struct dump_key *key, char *ret_
     if (error != MRN_ERR_NOT_FOUND && error != MRN_ERR_CORRUPT && error != MRN_ERR_TOO_LARGE)
         return error;
     bool unreadable = error != MRN_ERR_NOT_FOUND;
-    int listed = dump_list(store, &list, &count, text);
+    int listed = dump_catalog_list(store, "manifests/", &list, &count, text);
     if (listed)
         return listed;
     error = count ? error : MRN_ERR_NOT_FOUND;
@@ -242,7 +193,7 @@ int dump_prune(struct dump_store *store, const struct dump_key *key, uint64_t cl
     bool words = true;
     int error = dump_latest(store, latest, &seq, text);
     if (!error || error == MRN_ERR_NOT_FOUND)
-        error = dump_list(store, &list, &count, text);
+        error = dump_catalog_list(store, "manifests/", &list, &count, text);
     /* Of two dumps of one epoch the one that is pointed to is the newer. */
     for (uint32_t i = 0; !error && i + 1 < count; i++)
         if (strcmp(list[i].path, latest) == 0 && list[i + 1].seq == list[i].seq) {

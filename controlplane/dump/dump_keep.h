@@ -1,21 +1,11 @@
-/* dump_keep: which dumps a store holds, and the removal of old ones.
+/* dump_keep: the newest dump of format 1, and the removal of old ones. Levels below 10 write that format.
  *
  * Threads: one that may wait.
  * Errors: those of the store and of manifests, with words in text. */
 #ifndef MAROON_DUMP_KEEP_H
 #define MAROON_DUMP_KEEP_H
 
-#include "controlplane/dump/dump_state.h"
-
-struct dump_listed {
-    char path[DUMP_NAME_MAX]; /* of the manifest */
-    uint64_t seq;
-    uint64_t modified_ms;
-};
-
-/* All manifests, oldest epoch first; malloc'ed. */
-int dump_list(struct dump_store *store, struct dump_listed **ret_list, uint32_t *ret_count,
-              char *text);
+#include "controlplane/dump/dump_catalog.h"
 
 /* As dump_pointer_get. Where the pointer is gone or cannot be read, the newest manifest that can be
  * is pointed to: it was written when all that it names was stored. *ret_lost: the pointer is there

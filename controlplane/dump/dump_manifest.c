@@ -13,6 +13,7 @@
 #include "dump.pb-c.h"
 #include "maroon/error.h"
 
+#define HEX "%016" PRIx64
 #define FANOUT 64
 #define CHUNKS_MAX 1000000
 #define STRETCHES_MAX 1000000
@@ -216,11 +217,14 @@ static void put_history(const struct dump_manifest *manifest, struct lists *list
 static int encode_inner(const struct dump_manifest *manifest, struct lists *lists,
                         struct dump_bytes *ret_bytes) {
     Dump__V1__Manifest message = DUMP__V1__MANIFEST__INIT;
-    message.format_version = DUMP_FORMAT_VERSION;
+    message.format_version = manifest->number ? DUMP_ARCHIVE_FORMAT : DUMP_FORMAT_VERSION;
+    message.number = manifest->number;
+    message.previous_path = (char *)(uintptr_t)manifest->previous_path;
     message.cluster = (char *)(uintptr_t)manifest->cluster;
     message.cluster_id = manifest->cluster_id;
     message.snapshot_head = binary(&manifest->head, sizeof manifest->head);
-    message.snapshot_tail = binary(&manifest->tail, sizeof manifest->tail);
+    if (!manifest->is_log_only)
+        message.snapshot_tail = binary(&manifest->tail, sizeof manifest->tail);
     if (!hash_none(&manifest->previous))
         message.previous = binary(&manifest->previous, sizeof manifest->previous);
     message.previous_seq = manifest->previous_seq;
@@ -338,17 +342,22 @@ static int take_applications(const Dump__V1__Manifest *message, struct dump_mani
 
 static int take_inner(const Dump__V1__Manifest *message, struct dump_manifest *manifest,
                       char *text) {
-    if (message->format_version != DUMP_FORMAT_VERSION)
+    if (message->format_version != (message->number ? DUMP_ARCHIVE_FORMAT : DUMP_FORMAT_VERSION))
         return wrong(text, MRN_ERR_UNSUPPORTED,
                      "a manifest of another format version: use the program that wrote it, or a "
                      "newer one");
+    manifest->number = message->number;
+    manifest->is_log_only = message->number && !message->snapshot_tail.len && !message->n_chunks;
     if (message->snapshot_head.len != sizeof manifest->head ||
-        message->snapshot_tail.len != sizeof manifest->tail ||
+        (!manifest->is_log_only && message->snapshot_tail.len != sizeof manifest->tail) ||
+        strlen(message->previous_path) >= sizeof manifest->previous_path ||
         strlen(message->cluster) >= sizeof manifest->cluster ||
         (message->previous.len && message->previous.len != sizeof manifest->previous))
         return wrong(text, MRN_ERR_CORRUPT, "a manifest with a field of a wrong length");
     memcpy(&manifest->head, message->snapshot_head.data, sizeof manifest->head);
-    memcpy(&manifest->tail, message->snapshot_tail.data, sizeof manifest->tail);
+    if (!manifest->is_log_only)
+        memcpy(&manifest->tail, message->snapshot_tail.data, sizeof manifest->tail);
+    memcpy(manifest->previous_path, message->previous_path, strlen(message->previous_path) + 1);
     memcpy(manifest->cluster, message->cluster, strlen(message->cluster) + 1);
     if (message->previous.len)
         memcpy(&manifest->previous, message->previous.data, sizeof manifest->previous);
@@ -358,7 +367,7 @@ static int take_inner(const Dump__V1__Manifest *message, struct dump_manifest *m
     manifest->incarnation = message->incarnation;
     manifest->wall_us = message->wall_us;
     int error = dump_snapshot_head_check(&manifest->head, text);
-    if (!error)
+    if (!error && !manifest->is_log_only)
         error = dump_snapshot_tail_check(&manifest->head, &manifest->tail, text);
     if (!error)
         error = take_chunks(message, manifest, text);
@@ -413,14 +422,59 @@ void dump_manifest_path(uint64_t seq, const struct wire_hash *name, char ret_pat
              text);
 }
 
-bool dump_manifest_path_read(const char *path, uint64_t *ret_seq, struct wire_hash *ret_name) {
-    const char *folder = dump_kind_folder(DUMP_MANIFEST);
-    size_t skip = strlen(folder);
-    if (strncmp(path, folder, skip) != 0 || path[skip] != '/' || strlen(path) != skip + 82 ||
-        path[skip + 17] != '-' || strspn(path + skip + 1, "0123456789abcdef") != 16)
+void dump_path_in(const struct dump_manifest *manifest, enum dump_kind kind,
+                  const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]) {
+    const uint64_t cluster_id = manifest->cluster_id, seq = manifest->head.seq;
+    char text[65];
+    dump_name_text(name, text);
+    if (!manifest->number && kind == DUMP_MANIFEST)
+        dump_manifest_path(seq, name, ret_path);
+    else if (!manifest->number)
+        dump_object_path(kind, name, ret_path);
+    else if (kind == DUMP_MANIFEST)
+        snprintf(ret_path, DUMP_NAME_MAX, "dumps/" HEX "/" HEX "-" HEX "-" HEX "-" HEX "-%s",
+                 cluster_id, seq, manifest->number, manifest->head.logical_time_us,
+                 manifest->is_log_only ? 0 : manifest->wall_us, text);
+    else if (kind == DUMP_STRETCH)
+        snprintf(ret_path, DUMP_NAME_MAX, "log/" HEX "/" HEX "-%s", cluster_id, seq, text);
+    else
+        snprintf(ret_path, DUMP_NAME_MAX, "bases/" HEX "/" HEX "-" HEX "/%s/%s", cluster_id, seq,
+                 manifest->wall_us, dump_kind_folder(kind), text);
+}
+
+bool dump_path_field(const char **at, char end, uint64_t *ret_value) {
+    if (strspn(*at, "0123456789abcdef") != 16 || (*at)[16] != end)
         return false;
-    *ret_seq = strtoull(path + skip + 1, NULL, 16);
-    return dump_name_of_text(path + skip + 18, ret_name);
+    *ret_value = strtoull(*at, NULL, 16);
+    *at += 17;
+    return true;
+}
+
+bool dump_listed_read(const char *path, struct dump_listed *ret_listed) {
+    struct dump_listed listed = {0};
+    const char *at = path + strcspn(path, "/") + 1;
+    const bool is_valid = strncmp(path, "manifests/", 10) == 0
+                              ? dump_path_field(&at, '-', &listed.seq) && listed.seq != UINT64_MAX
+                              : strncmp(path, "dumps/", 6) == 0 &&
+                                    dump_path_field(&at, '/', &listed.cluster_id) &&
+                                    dump_path_field(&at, '-', &listed.seq) &&
+                                    dump_path_field(&at, '-', &listed.number) && listed.number &&
+                                    dump_path_field(&at, '-', &listed.time_us) &&
+                                    dump_path_field(&at, '-', &listed.base_id);
+    if (!is_valid || !dump_name_of_text(at, &listed.name))
+        return false;
+    snprintf(listed.path, sizeof listed.path, "%.191s", path);
+    *ret_listed = listed;
+    return true;
+}
+
+bool dump_manifest_path_read(const char *path, uint64_t *ret_seq, struct wire_hash *ret_name) {
+    struct dump_listed listed;
+    if (!dump_listed_read(path, &listed))
+        return false;
+    *ret_seq = listed.seq;
+    *ret_name = listed.name;
+    return true;
 }
 
 /* ---- the pointer ---- */
@@ -444,8 +498,13 @@ int dump_pointer_read(const char *text, size_t count, char ret_path[DUMP_NAME_MA
     json_t *object = json_loadb(text, count, JSON_REJECT_DUPLICATES, NULL);
     const char *path = json_string_value(json_object_get(object, "manifest"));
     int error = 0;
-    if (json_integer_value(json_object_get(object, "format")) > DUMP_FORMAT_VERSION)
+    const json_int_t format = json_integer_value(json_object_get(object, "format"));
+    if (format > DUMP_ARCHIVE_FORMAT)
         error = wrong(ret_text, MRN_ERR_UNSUPPORTED, "the pointer is of a newer format version");
+    else if (format == DUMP_ARCHIVE_FORMAT && !path)
+        error = wrong(ret_text, MRN_ERR_UNSUPPORTED,
+                      "the store holds dumps of level 10, and this cluster is at an older level: "
+                      "run `maroonctl upgrade`, or give it another store-url");
     else if (!path || !dump_manifest_path_read(path, ret_seq, &name))
         error = wrong(ret_text, MRN_ERR_CORRUPT, "the pointer `latest` cannot be read");
     else

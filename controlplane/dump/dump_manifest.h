@@ -6,6 +6,8 @@
  *             journal that lead to it. An object of the store, manifests/<seq, 16 hex digits>-<name>
  *   pointer   the object "latest": JSON that names the newest complete manifest. Written last
  *
+ * That is format 1. In format 2 (dump_archive.h), only a *base* has a state, and the objects have other paths.
+ *
  * Pure; any thread.
  * Ownership: chunks belong to the manifest, dump_manifest_free.
  * Errors: CORRUPT, UNSUPPORTED, MISMATCH, DENIED (signature) with words in text (DUMP_TEXT_BYTES);
@@ -19,7 +21,8 @@
 #include "runtime/snapshot/snapshot_format.h"
 
 #define DUMP_CLUSTER_MAX 64
-#define DUMP_NAME_MAX 128
+#define DUMP_NAME_MAX 192
+#define DUMP_ARCHIVE_FORMAT 2
 
 struct dump_chunk {
     struct wire_hash name, index;
@@ -56,7 +59,23 @@ struct dump_manifest {
     uint32_t node;
     uint64_t incarnation, wall_us;
     uint8_t public_key[crypto_sign_PUBLICKEYBYTES];
+    uint64_t number;  /* counts the store's dumps of format 2; 0: format 1 */
+    bool is_log_only; /* it has no chunks or tail, and its head is its base's at a later epoch */
+    char previous_path[DUMP_NAME_MAX]; /* format 2; "": none */
 };
+
+/* All that a manifest's path says about it. A path of format 1 has only `seq` and `name`. */
+struct dump_listed {
+    char path[DUMP_NAME_MAX];
+    uint64_t seq, modified_ms;
+    uint64_t cluster_id, number, time_us; /* time_us: the logical time of epoch `seq` */
+    uint64_t base_id;                     /* in the paths of its chunks; 0: it has none */
+    struct wire_hash name;
+};
+
+static inline bool dump_listed_has_state(const struct dump_listed *listed) {
+    return listed->number == 0 || listed->base_id != 0;
+}
 
 struct dump_signer {
     uint8_t public_key[crypto_sign_PUBLICKEYBYTES], secret_key[crypto_sign_SECRETKEYBYTES];
@@ -86,6 +105,12 @@ void dump_object_path(enum dump_kind kind, const struct wire_hash *name,
 void dump_manifest_path(uint64_t seq, const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]);
 /* False when `path` is not a manifest's. */
 bool dump_manifest_path_read(const char *path, uint64_t *ret_seq, struct wire_hash *ret_name);
+bool dump_listed_read(const char *path, struct dump_listed *ret_listed);
+/* Reads 16 hexadecimal digits that `end` follows, and moves past both. */
+bool dump_path_field(const char **at, char end, uint64_t *ret_value);
+/* The path of the manifest itself, or of one of its objects, in the manifest's format. */
+void dump_path_in(const struct dump_manifest *manifest, enum dump_kind kind,
+                  const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]);
 
 /* The pointer's text, malloc'ed; NULL without memory. And back: the manifest's path and seq. */
 char *dump_pointer_text(const struct dump_manifest *manifest, const char *path);

@@ -167,7 +167,7 @@ int dump_object_view(enum dump_kind kind, const struct dump_key *key, const stru
                      error == MRN_ERR_DENIED    ? "sealed with another key, or damaged"
                      : error == MRN_ERR_CORRUPT ? "cut short or damaged"
                                                 : "no memory");
-    if (name) {
+    if (name && !key->is_relayed) {
         struct wire_hash found = dump_object_name(key, view.at, view.count);
         if (memcmp(&found, name, sizeof found) != 0)
             return wrong(text, MRN_ERR_CORRUPT, "its bytes are not those that its name stands for");

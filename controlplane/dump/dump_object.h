@@ -30,6 +30,8 @@ int dump_payload_pack(struct dump_bytes *payload, const void *head, size_t head_
 
 struct dump_key {
     bool set;
+    bool
+        is_relayed; /* a node has checked the names, which depend on its key, and decrypted the objects */
     uint8_t bytes[32];
 };
 

@@ -260,7 +260,7 @@ static void slot_get(struct slot *slot) {
     char path[DUMP_NAME_MAX];
     slot->error = 0;
     slot->get_since_us = clock_read_us(CLOCK_MONOTONIC);
-    dump_object_path(DUMP_CHUNK, &r->state.manifest.chunks[slot->chunk].name, path);
+    dump_path_in(&r->state.manifest, DUMP_CHUNK, &r->state.manifest.chunks[slot->chunk].name, path);
     int error = (slot->again ? object_store_get : object_store_get_unchecked)(
         r->store->store, path, CHUNK_OBJECT_MAX_BYTES, on_chunk, slot);
     if (error) {

@@ -7,7 +7,8 @@
 
 #include "common/log.h"
 #include "common/words.h"
-#include "controlplane/dump/dump_history.h"
+#include "controlplane/dump/dump_expire.h"
+#include "controlplane/dump/dump_verify.h"
 #include "maroon/error.h"
 
 #define TICK_MS 500
@@ -22,26 +23,43 @@
 
 static int verify(struct dump_store *store, const struct dump_key *key, const char *path,
                   char *text) {
+    struct dump_verify verify = {.store = store, .key = key};
     struct dump_manifest manifest = {0};
-    int error = dump_read(store, key, path, "", NULL, NULL, &manifest, text);
+    int error = dump_manifest_get(store, key, path, &manifest, text);
     if (!error)
-        error = dump_history_verify(store, key, &manifest, text);
+        error = dump_verify(&verify, &manifest, text);
     dump_manifest_free(&manifest);
     return error;
 }
 
-static int prune_store(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
-                       struct dump_prune_job *job) {
+/* Dumps read back only a few older objects each, so they may not have noticed the damage. */
+static void drop_base(struct dump_store *store, const char *cluster, uint64_t cluster_id) {
+    struct dump_writer writer = {.store = store, .cluster_id = cluster_id};
+    struct dump_pointer pointer;
+    char ignored[DUMP_TEXT_BYTES];
+    snprintf(writer.cluster, sizeof writer.cluster, "%s", cluster);
+    if (dump_pointer_load(&writer, &pointer, ignored) == 0)
+        (void)dump_pointer_drop_base(&writer, pointer.base, ignored);
+}
+
+static int prune_store(struct dump_store *store, const struct dump_key *key, const char *cluster,
+                       uint64_t cluster_id, struct dump_prune_job *job) {
     struct dump_listed *list = NULL;
     uint32_t count = 0;
     int error = dump_list(store, &list, &count, job->text);
+    for (uint32_t i = 0; !error && i < count; i++) /* a new base may have the same epoch */
+        if (list[i].cluster_id == cluster_id)
+            memcpy(job->newest, list[i].path, sizeof job->newest);
     free(list);
     if (error || count <= job->keep)
         return error;
+
     error = verify(store, key, job->newest, job->text);
+    if (error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_DENIED)
+        drop_base(store, cluster, cluster_id);
     return error ? error
-                 : dump_prune(store, key, cluster_id, job->keep, GRACE_S, job->newest, &job->pruned,
-                              job->text);
+                 : dump_expire(store, key, cluster_id, job->keep, GRACE_S, job->newest,
+                               &job->pruned, job->text);
 }
 
 static int prune(const struct control_config *config, uint64_t cluster_id,
@@ -56,7 +74,7 @@ static int prune(const struct control_config *config, uint64_t cluster_id,
     if (error) {
         snprintf(job->text, sizeof job->text, "%s", store.text);
     } else {
-        error = prune_store(&store, &key, cluster_id, job);
+        error = prune_store(&store, &key, config->cluster, cluster_id, job);
         dump_store_close(&store);
     }
     sodium_memzero(&key, sizeof key);
@@ -127,10 +145,10 @@ static void on_tick(void *context) {
     }
     uint32_t keep =
         (uint32_t)atomic_load(&status->settings[wire_setting_index(WIRE_SETTING_DUMP_KEEP)].value);
-    if (!keep || dumps.latest_seq <= keep) { /* there are no more dumps than epochs */
+    if (!keep || dumps.latest_seq + dumps.latest_number <= keep) { /* there are no more dumps */
         retention->error = 0;
         retention->job.keep = 0;
-    } else if (is_due(retention, &dumps, keep, now_ns)) {
+    } else if (!dumps.diverged && is_due(retention, &dumps, keep, now_ns)) {
         start_job(retention, keep);
     }
 }

@@ -1,8 +1,8 @@
 /* dump_retention: applies the setting dump-keep, and notices when dumps are overdue.
  *
  * The node that wrote the newest dump verifies it and prunes the older ones, once a day and when
- * dump-keep changes. It deletes nothing unless that dump is intact and every dump in the store is
- * this cluster's. After a failure it tries again every ten minutes.
+ * dump-keep changes. It deletes nothing unless that dump is intact (dump_expire.h
+ * has the rules). After a failure it tries again every ten minutes.
  *
  * Threads: the loop's. Each prune has its own thread and connection, so dumps continue meanwhile.
  * Ownership: everything that the setup points to outlives dump_retention_stop. */

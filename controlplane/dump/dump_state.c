@@ -79,7 +79,10 @@ int dump_manifest_take(const struct dump_key *key, const char *path,
         dump_object_open(DUMP_MANIFEST, key, &name, object->at, object->count, &payload, text);
     if (!error)
         error = dump_manifest_decode(&payload, &manifest, text);
-    if (!error && manifest.head.seq != seq) {
+    char own_path[DUMP_NAME_MAX];
+    if (!error)
+        dump_path_in(&manifest, DUMP_MANIFEST, &name, own_path);
+    if (!error && strcmp(own_path, path) != 0) {
         snprintf(text, DUMP_TEXT_BYTES, "a manifest under another epoch's name");
         dump_manifest_free(&manifest);
         error = MRN_ERR_CORRUPT;
@@ -160,7 +163,7 @@ static int fetch_indexes(struct dump_store *store, const struct dump_manifest *m
     uint64_t *most = calloc(manifest->chunk_count + 1, sizeof *most);
     int error = paths && names && most ? 0 : MRN_ERR_NO_MEMORY;
     for (uint32_t i = 0; !error && i < manifest->chunk_count; i++) {
-        dump_object_path(DUMP_INDEX, &manifest->chunks[i].index, paths[i]);
+        dump_path_in(manifest, DUMP_INDEX, &manifest->chunks[i].index, paths[i]);
         names[i] = paths[i];
         most[i] = manifest->chunks[i].index_bytes;
     }
@@ -200,6 +203,11 @@ int dump_state_load(struct dump_store *store, const struct dump_key *key, const 
     int error = dump_manifest_get(store, key, path, &manifest, text);
     if (error)
         return error;
+    if (manifest.is_log_only) {
+        dump_manifest_free(&manifest);
+        snprintf(text, DUMP_TEXT_BYTES, "%.191s has only epochs, and no state", path);
+        return MRN_ERR_INVALID;
+    }
     struct dump_got *fetched = calloc(manifest.chunk_count + 1, sizeof *fetched);
     error = fetched ? dump_state_new(manifest.head.region_bytes / DUMP_PAGE_BYTES, &state)
                     : MRN_ERR_NO_MEMORY;

@@ -24,6 +24,7 @@ struct dump_put {
 };
 
 struct call {
+    uint64_t modified_ms;
     bool done;
     int error;
     struct dump_store *store;
@@ -132,7 +133,7 @@ static void on_back(void *context, struct object_store_answer *answer) {
     }
     if (lie) {
         store->lies++;
-        snprintf(store->lie, sizeof store->lie, "%.100s %s", put->name, lie);
+        snprintf(store->lie, sizeof store->lie, "%.191s %s", put->name, lie);
         if (put->puts < PUTS_MAX && !store->error) {
             put->found = false;
             put_again(put);
@@ -226,6 +227,7 @@ static void on_done(void *context, struct object_store_answer *answer) {
     struct call *call = context;
     call->done = true;
     call->error = answer->error;
+    call->modified_ms = answer->modified_ms;
     if (answer->error)
         snprintf(call->store->text, sizeof call->store->text, "%s", answer->text);
     if (call->bytes && !answer->error) {
@@ -289,6 +291,13 @@ int dump_store_list(struct dump_store *store, const char *prefix,
     struct list_call list = {.call.store = store, .each = each, .context = context};
     return finish(store, &list.call,
                   object_store_list(store->store, prefix, on_entry, on_done, &list));
+}
+
+int dump_store_head(struct dump_store *store, const char *name, uint64_t *ret_modified_ms) {
+    struct call call = {.store = store};
+    int error = finish(store, &call, object_store_head(store->store, name, on_done, &call));
+    *ret_modified_ms = call.modified_ms;
+    return error;
 }
 
 int dump_store_remove(struct dump_store *store, const char *name) {

@@ -78,6 +78,8 @@ int dump_store_get_many(struct dump_store *store, const char *const *names,
 int dump_store_list(struct dump_store *store, const char *prefix,
                     void (*each)(void *context, const struct object_store_entry *entry),
                     void *context);
+/* *ret_modified_ms is 0 if the store does not say. */
+int dump_store_head(struct dump_store *store, const char *name, uint64_t *ret_modified_ms);
 int dump_store_remove(struct dump_store *store, const char *name);
 int dump_store_clean(struct dump_store *store, uint64_t older_s);
 

@@ -1,6 +1,9 @@
 #include "controlplane/dump/dump_turns.h"
 
+#include <sys/param.h>
+
 #include "maroon/error.h"
+#include "proto/levels.h"
 
 #define TICK_MS 500
 #define SECOND_NS UINT64_C(1000000000)
@@ -10,6 +13,8 @@
 #define TURN_RETRY_NS SECOND_NS
 #define TURN_STALL_NS (60 * SECOND_NS)
 #define TURN_ASKED_NS (60 * SECOND_NS)
+#define BEHIND_NS (2 * SECOND_NS)       /* the status page may be older than a dump */
+#define EXECUTE_STAGE 3                 /* in stage_busy_ns */
 #define TURN_POINTER_NS (5 * SECOND_NS) /* for etcd to name what was dumped */
 
 static void on_snapshot(void *context, int error, struct snapshot_chain *chain, uint64_t seq) {
@@ -17,14 +22,15 @@ static void on_snapshot(void *context, int error, struct snapshot_chain *chain, 
     turns->waiting = false;
     if (!turns->dumper)
         return;
-    if (error == MRN_ERR_NOT_FOUND) { /* nothing has happened since the newest dump */
+    if (error == MRN_ERR_NOT_FOUND &&
+        !turns->archives) { /* nothing has happened since the newest dump */
         turns->asked &= turns->must_look;
         return;
     }
     if (error) {
         turns->snapshot_error = error;
         turns->snapshot_failures++;
-    } else if (dumper_take(turns->dumper, chain) && seq >= turns->asked_seq)
+    } else if (dumper_take(turns->dumper, chain) && !turns->archives && seq >= turns->asked_seq)
         turns->asked &= turns->must_look;
 }
 
@@ -48,14 +54,27 @@ static uint32_t rank(uint8_t members, uint32_t node) {
     return wire_nodes_count(members & (uint8_t)(wire_node_bit(node) - 1));
 }
 
+/* Since when a dump has been wanted; 0: none is. An idle cluster writes empty dumps, so that retention and bases
+ * follow the calendar. Those must not delay other dumps: their writer may be cut off. */
+static uint64_t wanted_since_ns(const struct dump_turns *turns, const struct dumper_status *status,
+                                const struct mailbox_facts *facts) {
+    if (turns
+            ->fresh_ns) /* After a rest all have waited long: it is the first transaction since that counts. */
+        return MAX(status->latest_change_ns, turns->fresh_ns);
+    const bool is_idle = turns->archives && facts->exec_seq == status->latest_seq &&
+                         facts->leader != MAILBOX_NODE_NONE;
+    return is_idle ? MAX(status->latest_write_ns, 1) : 0;
+}
+
 static bool is_due(const struct dump_turns *turns, const struct dumper_status *status,
-                   uint64_t now_ns) {
+                   const struct mailbox_facts *facts, uint64_t now_ns) {
+    const uint64_t since_ns = wanted_since_ns(turns, status, facts);
     uint64_t interval_ns = turns->interval_s * SECOND_NS;
     if (turns->others_ns && now_ns - turns->others_ns < TURN_RETRY_NS)
         return false;
     if (turns->asked)
         return now_ns - turns->tried_ns > ASKED_RETRY_NS;
-    if (!turns->fresh_ns || !interval_ns || !status->latest_known ||
+    if (!since_ns || !interval_ns || !status->latest_known ||
         now_ns - turns->tried_ns < interval_ns)
         return false;
     if (status->other_ns && now_ns - status->other_ns < look_ns(turns) + MARK_OLD_NS)
@@ -67,14 +86,58 @@ static bool is_due(const struct dump_turns *turns, const struct dumper_status *s
         arbiter_listed(turns->arbiter).members | wire_node_bit(turns->node) | wire_node_bit(leader);
     uint32_t patience = dump_turns_patience(rank(members, turns->node), rank(members, leader),
                                             wire_nodes_count(members));
-    /* After a rest all have waited long: it is the first transaction since that counts. */
-    uint64_t since_ns =
-        status->latest_change_ns > turns->fresh_ns ? status->latest_change_ns : turns->fresh_ns;
-    return now_ns - since_ns >= patience * interval_ns;
+    /* A dump of the log is quick, so the next node can step in sooner. */
+    return now_ns - since_ns >=
+           (turns->archives ? (patience + 1) * interval_ns / 2 : patience * interval_ns);
+}
+
+static void append(struct dump_turns *turns) {
+    struct dumper_status status;
+    struct mailbox_facts facts;
+    dumper_status(turns->dumper, &status);
+    mailbox_facts_read(turns->status, &facts);
+    const struct dump_position position = {facts.exec_seq, facts.exec_hash, facts.result_hash};
+    const bool serves = turns->asked && facts.exec_seq >= turns->asked_seq;
+    if ((turns->asked && !serves) ||
+        !dumper_append(turns->dumper, &position,
+                       atomic_load(&turns->status->stage_busy_ns[EXECUTE_STAGE])))
+        return;
+
+    turns->tried_ns = loop_now_ns(turns->loop);
+    turns->appended_seq = facts.exec_seq;
+    turns->is_serving = serves;
+    turns->served_outcomes = status.dumps + status.failures;
+}
+
+/* Returns true while a dump or a base is in progress. */
+static bool continue_archive(struct dump_turns *turns, const struct dumper_status *status,
+                             uint64_t now_ns) {
+    if (turns->waiting || status->dumping) {
+        const uint64_t waited_ns = now_ns - turns->tried_ns;
+        if (turns->asked ? !turns->is_serving
+                         : turns->interval_s && waited_ns >= turns->interval_s * SECOND_NS)
+            append(turns);
+        return true;
+    }
+
+    if (dumper_claim_base(turns->dumper) && turns->may_write_base) {
+        turns->waiting = true;
+        snapshot_want(turns->snapshot, turns->appended_seq - 1, 0, on_snapshot, turns);
+        return true;
+    }
+    if (turns->is_serving && status->dumps + status->failures > turns->served_outcomes)
+        turns->asked = false;
+    turns->is_serving = false;
+    return false;
 }
 
 static void begin(struct dump_turns *turns) {
     struct dumper_status status;
+    turns->may_write_base = true;
+    if (turns->archives) {
+        append(turns);
+        return;
+    }
     dumper_status(turns->dumper, &status);
     turns->tried_ns = loop_now_ns(turns->loop);
     turns->waiting = true;
@@ -118,9 +181,12 @@ static void on_turn(void *context, enum arbiter_turn turn) {
     case ARBITER_TURN_OTHERS:
         turns->others++;
         turns->others_ns = now_ns;
-        if (!turns->asked || now_ns - turns->asked_ns < TURN_ASKED_NS)
-            return;
-        break;
+        if (turns->asked && now_ns - turns->asked_ns >= TURN_ASKED_NS)
+            break;
+        turns->may_write_base = false;
+        if (turns->asked && turns->archives) /* the other node may be busy with a base */
+            append(turns);
+        return;
     case ARBITER_TURN_UNKNOWN: break;
     }
     turns->unfenced++;
@@ -143,12 +209,29 @@ static void keep_turn(struct dump_turns *turns, const struct dumper_status *stat
     }
 }
 
+/* A quarantined node takes no snapshot, and so writes no dump. */
+static void read_facts(struct dump_turns *turns, const struct dumper_status *status,
+                       struct mailbox_facts *ret_facts, uint64_t now_ns) {
+    *ret_facts = (struct mailbox_facts){0};
+    if (turns->status)
+        mailbox_facts_read(turns->status, ret_facts);
+    turns->archives = level_has(ret_facts->level, FEATURE_ARCHIVED_LOG) &&
+                      ret_facts->exec_seq > 0 && ret_facts->role != MAILBOX_ROLE_QUARANTINED;
+
+    if (ret_facts->role != MAILBOX_ROLE_LEADER || ret_facts->last_seq >= status->latest_seq ||
+        !turns->reached_ns)
+        turns->reached_ns = now_ns;
+    dumper_set_behind(turns->dumper, now_ns - turns->reached_ns >= BEHIND_NS);
+}
+
 static void on_tick(void *context) {
+    struct mailbox_facts facts;
     struct dump_turns *turns = context;
     struct dumper_status status;
     uint64_t now_ns = loop_now_ns(turns->loop);
     loop_timer_set(turns->loop, &turns->timer, TICK_MS, on_tick, turns);
     dumper_status(turns->dumper, &status);
+    read_facts(turns, &status, &facts, now_ns);
     if (turns->executed(turns->context) <= status.latest_seq)
         turns->fresh_ns = 0;
     else if (!turns->fresh_ns)
@@ -161,16 +244,18 @@ static void on_tick(void *context) {
     uint64_t named_seq = arbiter_dump(turns->arbiter)->seq;
     if (named_seq != turns->told_seq && turns->dumped)
         turns->dumped(turns->context, turns->told_seq = named_seq);
-    if (turns->waiting)
+    if (turns->archives)
+        status.dumping = continue_archive(turns, &status, now_ns);
+    else if (turns->waiting)
         dumper_announce(turns->dumper);
     if (turns->ours)
         keep_turn(turns, &status, now_ns);
     if (turns->taking || turns->waiting || status.dumping || status.looking ||
         status.fetch.under_way || is_pausing(&status, now_ns))
         return;
-    if (turns->must_look) {
+    if (turns->must_look && !turns->archives) {
         turns->must_look = !dumper_peek(turns->dumper);
-    } else if (is_due(turns, &status, now_ns)) {
+    } else if (is_due(turns, &status, &facts, now_ns)) {
         if (turns->ours)
             give_back(turns);
         turns->taking = true;
@@ -196,4 +281,9 @@ void dump_turns_ask(struct dump_turns *turns) {
     turns->asked = turns->must_look = true;
     turns->asked_seq = turns->executed(turns->context);
     turns->tried_ns = 0;
+    turns->is_serving = false;
+}
+
+uint64_t dump_turns_retain_after(const struct dump_turns *turns) {
+    return turns->archives ? turns->told_seq : UINT64_MAX;
 }

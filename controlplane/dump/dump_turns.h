@@ -6,6 +6,9 @@
  *    |                   '--another's, or a newer dump is named--> looks again          |
  *    '--------------------------------- gives it back ----------------------------------'
  *
+ * From level 10, a dump is the log, and only a base needs a snapshot (dump_archive.h). The node that writes a
+ * base keeps the turn, and dumps the log meanwhile.
+ *
  * The turn (arbiter_turn_take) keeps two nodes from dumping one epoch at once. Two do all the same
  * while etcd does not answer, when a holder stood still for longer than 6 s, when its dump makes
  * no progress for a minute, and when an operator asked for a dump and another's has gone on for a
@@ -27,7 +30,8 @@ struct dump_turns {
     void (*dumped)(void *context, uint64_t seq); /* the newest dump, when it changes; may be NULL */
     uint64_t (*executed)(void *context); /* newest epoch here: no snapshot is taken for nothing */
     void *context;
-    uint32_t node, interval_s; /* interval_s 0: only when asked */
+    struct mailbox_status *status; /* of the dataplane; NULL: every dump is a snapshot */
+    uint32_t node, interval_s;     /* interval_s 0: only when asked */
     struct loop_timer timer;
     uint64_t looked_ns, tried_ns, told_seq;
     /* since when there is something that the newest dump lacks; 0: there is not */
@@ -42,7 +46,14 @@ struct dump_turns {
     uint64_t progress, progress_ns; /* of the dump in our turn; when that last changed */
     uint64_t idle_ns;               /* since when there is nothing to do in it */
     uint64_t deferred_seq;          /* a newer dump, named by etcd, that was looked for */
-    uint64_t others, unfenced;      /* turns not had; begun though not ours */
+    /* From level 10. */
+    bool archives;
+    bool may_write_base;      /* as far as other nodes are concerned */
+    bool is_serving;          /* the operator's request, which the next outcome answers */
+    uint64_t served_outcomes; /* dumps and failures before that */
+    uint64_t appended_seq;
+    uint64_t reached_ns;       /* when this node last followed, or had the newest dump's epoch */
+    uint64_t others, unfenced; /* turns not had; begun though not ours */
 };
 
 /* All fields above `timer` are set. */
@@ -52,6 +63,9 @@ void dump_turns_stop(struct dump_turns *turns);
 /* Requests a dump of all that is executed, whoever's turn it is. `asked` stays set until that dump
  * has started, or the store was found to hold one already. */
 void dump_turns_ask(struct dump_turns *turns);
+
+/* A node without a journal must keep the epochs above this one for dumps. UINT64_MAX: none. */
+uint64_t dump_turns_retain_after(const struct dump_turns *turns);
 
 /* How long a node waits after the newest dump before it makes one, in intervals. Pure. */
 uint32_t dump_turns_patience(uint32_t node, uint32_t leader, uint32_t node_count);

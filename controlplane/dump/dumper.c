@@ -18,6 +18,9 @@
 #include "controlplane/dump/dump_write.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
+
+#define REPLAY_NS_MAX (UINT64_C(300) * 1000000000) /* a restore executes this much of the log */
 
 struct dumper {
     struct dump_store store;
@@ -27,6 +30,9 @@ struct dumper {
     char tmp_dir[480];
     uint64_t configuration_id;
     struct dump_journal journal;
+    char base[DUMP_NAME_MAX]; /* the newest one that an append has seen */
+    uint64_t base_busy_ns;    /* at that time */
+    uint64_t reported_lies;
     pthread_t thread;
     _Atomic bool stop;
 
@@ -34,7 +40,12 @@ struct dumper {
     pthread_cond_t wake;
     bool peek, announce;
     uint64_t announced_ns, beats;
-    struct snapshot_chain *chain; /* to dump; NULL: none */
+    struct snapshot_chain *chain; /* to dump, or being dumped; NULL: none */
+    bool append;                  /* is pending or running */
+    struct dump_position position;
+    uint64_t busy_ns;
+    bool is_behind;
+    uint64_t diverged_seq; /* of a dump that contradicts this node's log; 0: none */
     bool error_of_look;
     char mark[DUMP_MARK_MAX]; /* of a dump under way, when it was last looked for */
     bool fetch;
@@ -81,6 +92,21 @@ static void see_latest(struct dumper *dumper, uint64_t seq, const char *pointer)
         note_outcome(dumper, false, 0, "");
     status->latest_known = true;
     status->latest_seq = seq;
+    if (dumper->diverged_seq != seq)
+        dumper->diverged_seq = 0;
+}
+
+/* With the lock held. */
+static void see_pointer(struct dumper *dumper, const struct dump_pointer *pointer) {
+    struct dumper_status *status = &dumper->status;
+    char text[DUMP_POINTER_BYTES] = "";
+    if (*pointer->manifest)
+        (void)dump_pointer_format(pointer, dumper->writer.cluster, text);
+    if (pointer->number != status->latest_number)
+        status->latest_write_ns = clock_read_ns(CLOCK_MONOTONIC);
+    status->latest_number = pointer->number;
+    status->latest_wall_ms = pointer->wall_us / 1000;
+    see_latest(dumper, pointer->seq, text);
 }
 
 /* With the lock held. A mark that has not changed since is that of a node that died. */
@@ -92,26 +118,46 @@ static void see_mark(struct dumper *dumper, const char *mark, uint32_t node) {
     memcpy(dumper->mark, mark, sizeof dumper->mark);
 }
 
-static void look(struct dumper *dumper) {
+/* Returns false if the store has no dump of format 1 from this cluster. */
+static bool look_at_format_1(struct dumper *dumper) {
     char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES] = "", pointer[DUMPER_POINTER_MAX];
-    uint64_t seq = 0;
     char mark[DUMP_MARK_MAX] = "";
+    uint64_t seq = 0, wall_ms = dumper->status.latest_wall_ms; /* only this thread writes these */
     uint32_t node = 0;
     bool lost;
     int error =
         dump_newest(&dumper->store, &dumper->key, pointer, sizeof pointer, path, &seq, &lost, text);
-    /* Only this thread writes latest_seq. Another cluster's later epoch would suppress our dumps. */
+    /* Another cluster's later epoch would suppress our dumps. */
     if (!error && seq != dumper->status.latest_seq)
         error = dump_base_check_cluster(&dumper->store, &dumper->key, path,
-                                        dumper->configuration_id, text);
+                                        dumper->configuration_id, &wall_ms, text);
     if (!error || error == MRN_ERR_NOT_FOUND)
         dump_mark_get(&dumper->store, mark, &node);
+
+    pthread_mutex_lock(&dumper->lock);
+    see_mark(dumper, mark, node);
+    if (!error) {
+        see_latest(dumper, seq, pointer);
+        dumper->status.latest_wall_ms = wall_ms;
+    }
+    pthread_mutex_unlock(&dumper->lock);
+    return !error;
+}
+
+static void look(struct dumper *dumper) {
+    char text[DUMP_TEXT_BYTES] = "";
+    struct dump_pointer pointer;
+    int error = dump_pointer_load(&dumper->writer, &pointer, text);
+    const bool has_format_1 = error == MRN_ERR_NOT_FOUND && look_at_format_1(dumper);
+    if (!has_format_1 &&
+        (error == MRN_ERR_NOT_FOUND || error == MRN_ERR_CORRUPT || error == MRN_ERR_TOO_LARGE))
+        error = dump_pointer_find(&dumper->writer, &pointer, text);
+
     pthread_mutex_lock(&dumper->lock);
     dumper->status.looking = false;
-    see_mark(dumper, mark, node);
-    if (!error || error == MRN_ERR_NOT_FOUND)
-        see_latest(dumper, error ? 0 : seq, error ? "" : pointer);
-    note_outcome(dumper, true, error == MRN_ERR_NOT_FOUND ? 0 : error, text);
+    if (!error)
+        see_pointer(dumper, &pointer);
+    note_outcome(dumper, true, has_format_1 ? 0 : error, text);
     dumper->status.counters = *object_store_counters(dumper->store.store);
     pthread_mutex_unlock(&dumper->lock);
 }
@@ -127,55 +173,130 @@ static void announce(struct dumper *dumper) {
     pthread_mutex_unlock(&dumper->lock);
 }
 
-static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
-    struct dump_report report = {0};
-    char text[DUMP_TEXT_BYTES] = "";
-    struct timespec wall;
-    uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC), lies = dumper->store.lies;
-    int error = dump_write(&dumper->writer, chain, &report, text);
-    snapshot_chain_release(chain);
-    uint64_t took_ms = (clock_read_ns(CLOCK_MONOTONIC) - since_ns) / 1000000;
-    char *pointer = error ? NULL : dump_pointer_text(&dumper->writer.state.manifest, report.path);
-    wall = clock_read(CLOCK_REALTIME);
-    pthread_mutex_lock(&dumper->lock);
+/* With the lock held. */
+static void note_report(struct dumper *dumper, const struct dump_report *report, uint64_t took_ms) {
     struct dumper_status *status = &dumper->status;
-    status->dumping = false;
+    status->dumps++;
+    status->last_seq = report->seq;
+    status->last_duration_ms = took_ms;
+    status->last_wall_ms = clock_read_us(CLOCK_REALTIME) / 1000;
+    status->last_sent_bytes = report->sent_bytes;
+    status->last_skipped_bytes = report->skipped_bytes;
+    status->last_checked_bytes = report->checked_bytes;
+    status->last_pages = report->pages;
+    status->last_changed_pages = report->changed_pages;
+    status->last_epochs = report->epochs;
+    status->last_gap = report->gap[0] != '\0';
+    mrn_log_info("dumped",
+                 "seq=%" PRIu64 " pages=%" PRIu64 " changed=%" PRIu64 " sent_bytes=%" PRIu64
+                 " skipped_bytes=%" PRIu64 " checked_bytes=%" PRIu64 " epochs=%" PRIu64
+                 " ms=%" PRIu64 " manifest=%s%s%s",
+                 report->seq, report->pages, report->changed_pages, report->sent_bytes,
+                 report->skipped_bytes, report->checked_bytes, report->epochs, took_ms,
+                 report->path, report->gap[0] ? " gap=" : "",
+                 report->gap[0] ? mrn_log_quote(report->gap) : "");
+}
+
+/* With the lock held. An append that ends with AGAIN is only the first half of a dump. */
+static void note_dump(struct dumper *dumper, const struct dump_outcome *outcome, int error,
+                      uint64_t since_ns, const char *text) {
+    struct dumper_status *status = &dumper->status;
+    const uint64_t new_lies = dumper->store.lies - dumper->reported_lies;
     status->counters = *object_store_counters(dumper->store.store);
-    status->last_lie = dumper->store.lies > lies;
-    status->lies = dumper->store.lies;
+    status->wants_base = outcome->base_reason != NULL;
+    if (*outcome->pointer.manifest)
+        see_pointer(dumper, &outcome->pointer);
+    if (outcome->has_diverged)
+        dumper->diverged_seq = outcome->pointer.seq;
+    if (outcome->base_reason && !dumper->chain)
+        mrn_log_info("dump_base_due", "reason=%s", outcome->base_reason);
+    if (error == MRN_ERR_AGAIN)
+        return;
+
+    status->last_lie = new_lies > 0;
+    status->lies = dumper->reported_lies = dumper->store.lies;
     memcpy(status->lie, dumper->store.lie, sizeof status->lie);
-    bool newer = error == MRN_ERR_EXISTS; /* another node was faster: as good */
-    if (!error) {
-        status->dumps++;
-        status->last_seq = report.seq;
-        status->last_duration_ms = took_ms;
-        status->last_wall_ms = (uint64_t)wall.tv_sec * 1000 + (uint64_t)wall.tv_nsec / 1000000;
-        status->last_sent_bytes = report.sent_bytes;
-        status->last_skipped_bytes = report.skipped_bytes;
-        status->last_checked_bytes = report.checked_bytes;
-        status->last_pages = report.pages;
-        status->last_changed_pages = report.changed_pages;
-        status->last_epochs = report.epochs;
-        status->last_gap = report.gap[0] != '\0';
-        see_latest(dumper, report.seq, pointer ? pointer : "");
+    if (new_lies)
+        mrn_log_warning("dump_store_lies", "count=%" PRIu64 " mended=%s what=%s", new_lies,
+                        error ? "no" : "yes", mrn_log_quote(dumper->store.lie));
+    if (!error)
+        note_report(dumper, &outcome->report,
+                    (clock_read_ns(CLOCK_MONOTONIC) - since_ns) / 1000000);
+
+    const bool is_overtaken = error == MRN_ERR_EXISTS; /* another node was faster: as good */
+    status->overtaken += is_overtaken;
+    if (error || !outcome->base_reason) /* a base that keeps failing keeps its alarm */
+        note_outcome(dumper, false, is_overtaken ? 0 : error, text);
+}
+
+static bool wants_append(void *context) {
+    struct dumper *dumper = context;
+    pthread_mutex_lock(&dumper->lock);
+    const bool is_wanted = dumper->append;
+    pthread_mutex_unlock(&dumper->lock);
+    return is_wanted;
+}
+
+static int refuse_if_diverged(struct dumper *dumper, char *text) {
+    struct dumper_status status;
+    dumper_status(dumper, &status);
+    snprintf(text, DUMP_TEXT_BYTES,
+             "the dump of epoch %" PRIu64
+             " is of another history than this cluster's log, as after "
+             "a volume was rolled back; run maroonctl accept-loss",
+             status.latest_seq);
+    return status.diverged ? MRN_ERR_MISMATCH : 0;
+}
+
+/* `position` and `busy_ns` don't change while `append` is set. */
+static void append(void *context) {
+    struct dumper *dumper = context;
+    struct dump_outcome outcome = {0};
+    char text[DUMP_TEXT_BYTES];
+    const uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC);
+    int error = refuse_if_diverged(dumper, text);
+    if (!error)
+        error = dump_archive_append(&dumper->writer, &dumper->position, &outcome, text);
+
+    if (!error && strcmp(outcome.pointer.base, dumper->base) != 0) {
+        memcpy(dumper->base, outcome.pointer.base, sizeof dumper->base);
+        dumper->base_busy_ns = dumper->busy_ns;
     }
-    status->overtaken += newer;
-    note_outcome(dumper, false, newer ? 0 : error, text);
+    if (!error && dumper->busy_ns - dumper->base_busy_ns >= REPLAY_NS_MAX)
+        outcome.base_reason = "replay_time";
+
+    pthread_mutex_lock(&dumper->lock);
+    note_dump(dumper, &outcome, error, since_ns, text);
+    dumper->append = false;
+    pthread_mutex_unlock(&dumper->lock);
+}
+
+static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
+    const struct dump_interlude interlude = {wants_append, append, dumper};
+    const bool is_base =
+        level_has(snapshot_chain_tip(chain)->head.format_version, FEATURE_ARCHIVED_LOG);
+    const uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC);
+    struct dump_outcome outcome = {0};
+    char text[DUMP_TEXT_BYTES];
+    int error = refuse_if_diverged(dumper, text);
+    if (!error)
+        error = is_base ? dump_archive_base(&dumper->writer, chain, &interlude, &outcome, text)
+                        : dump_write(&dumper->writer, chain, &outcome.report, text);
+    snapshot_chain_release(chain);
+
+    const struct dump_manifest *manifest = &dumper->writer.state.manifest;
+    char *pointer = error || is_base ? NULL : dump_pointer_text(manifest, outcome.report.path);
+    pthread_mutex_lock(&dumper->lock);
+    dumper->chain = NULL;
+    if (pointer) {
+        see_latest(dumper, outcome.report.seq, pointer);
+        dumper->status.latest_wall_ms = manifest->wall_us / 1000;
+    }
+    note_dump(dumper, &outcome, error, since_ns, text);
     pthread_mutex_unlock(&dumper->lock);
     free(pointer);
-    if (dumper->store.lies > lies)
-        mrn_log_warning("dump_store_lies", "count=%" PRIu64 " mended=%s what=%s",
-                        dumper->store.lies - lies, error ? "no" : "yes",
-                        mrn_log_quote(dumper->store.lie));
-    if (!error)
-        mrn_log_info("dumped",
-                     "seq=%" PRIu64 " pages=%" PRIu64 " changed=%" PRIu64 " sent_bytes=%" PRIu64
-                     " skipped_bytes=%" PRIu64 " checked_bytes=%" PRIu64 " epochs=%" PRIu64
-                     " ms=%" PRIu64 " manifest=%s%s%s",
-                     report.seq, report.pages, report.changed_pages, report.sent_bytes,
-                     report.skipped_bytes, report.checked_bytes, report.epochs, took_ms,
-                     report.path, report.gap[0] ? " gap=" : "",
-                     report.gap[0] ? mrn_log_quote(report.gap) : "");
+    if (is_base)
+        dump_state_free(&dumper->writer.state);
 }
 
 static void fetched_some(void *context, uint64_t seq, const struct dump_progress *progress) {
@@ -187,15 +308,17 @@ static void fetched_some(void *context, uint64_t seq, const struct dump_progress
 }
 
 static void fetch(struct dumper *dumper, uint64_t newer_than, const char *pointer) {
+    struct dumper_fetch outcome = {0};
     struct dump_fetch job = {.store = &dumper->store,
                              .key = &dumper->key,
                              .configuration_id = dumper->configuration_id,
+                             .cluster_id = dumper->writer.cluster_id,
+                             .ret_is_log = &outcome.is_log,
                              .directory = dumper->tmp_dir,
                              .newer_than = newer_than,
                              .pointer = pointer,
                              .tell = fetched_some,
                              .context = dumper};
-    struct dumper_fetch outcome = {0};
     uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC);
     outcome.error = dump_fetch(&job, outcome.file, &outcome.seq, outcome.text);
     outcome.duration_ms = (clock_read_ns(CLOCK_MONOTONIC) - since_ns) / 1000000;
@@ -211,24 +334,23 @@ static void *run(void *context) {
     while (!atomic_load(&dumper->stop)) {
         pthread_mutex_lock(&dumper->lock);
         while (!atomic_load(&dumper->stop) && !dumper->peek && !dumper->announce &&
-               !dumper->fetch && !dumper->chain)
+               !dumper->fetch && !dumper->append && !dumper->chain)
             pthread_cond_wait(&dumper->wake, &dumper->lock);
         struct snapshot_chain *chain = dumper->chain;
         bool peek = dumper->peek, wants = dumper->fetch, announces = dumper->announce;
         uint64_t above = dumper->fetch_above;
-        dumper->chain = NULL;
         dumper->peek = dumper->fetch = dumper->announce = false;
         pthread_mutex_unlock(&dumper->lock);
-        if (atomic_load(&dumper->stop)) {
-            snapshot_chain_release(chain);
+        if (atomic_load(&dumper->stop))
             break;
-        }
         if (announces)
             announce(dumper);
         if (peek)
             look(dumper);
         if (wants)
             fetch(dumper, above, dumper->fetch_pointer); /* not touched while it is under way */
+        if (wants_append(dumper))
+            append(dumper);
         if (chain)
             dump(dumper, chain);
     }
@@ -274,6 +396,8 @@ int dumper_start(const struct dumper_setup *setup, struct dumper **ret_dumper, c
     writer->incarnation = setup->incarnation;
     writer->digest_key = setup->digest_key;
     writer->genesis_hash = setup->genesis_hash;
+    writer->origin = setup->origin_hash;
+    writer->catch_up_dir = dumper->tmp_dir;
     writer->begin_seq = setup->restored_seq;
     for (uint32_t i = 0; i < setup->application_count && i < DUMP_APPLICATIONS_MAX; i++) {
         struct dump_application *to = &writer->applications[writer->application_count++];
@@ -306,6 +430,7 @@ void dumper_stop(struct dumper *dumper) {
     snapshot_chain_release(dumper->chain);
     dump_store_close(&dumper->store);
     dump_state_free(&dumper->writer.state);
+    dump_manifest_free(&dumper->writer.base);
     pthread_cond_destroy(&dumper->wake);
     pthread_mutex_destroy(&dumper->lock);
     sodium_memzero(&dumper->signer, sizeof dumper->signer);
@@ -315,7 +440,7 @@ void dumper_stop(struct dumper *dumper) {
 /* With the lock held. */
 static bool idle(const struct dumper *dumper) {
     const struct dumper_status *status = &dumper->status;
-    return !status->dumping && !status->looking && !status->fetch.under_way;
+    return !dumper->chain && !dumper->append && !status->looking && !status->fetch.under_way;
 }
 
 bool dumper_peek(struct dumper *dumper) {
@@ -332,7 +457,7 @@ bool dumper_peek(struct dumper *dumper) {
 void dumper_announce(struct dumper *dumper) {
     uint64_t now = clock_read_ns(CLOCK_MONOTONIC);
     pthread_mutex_lock(&dumper->lock);
-    if (now - dumper->announced_ns >= UINT64_C(1000000000) && !dumper->status.dumping) {
+    if (now - dumper->announced_ns >= UINT64_C(1000000000) && !dumper->chain) {
         dumper->announced_ns = now;
         dumper->announce = true;
         pthread_cond_signal(&dumper->wake);
@@ -340,12 +465,38 @@ void dumper_announce(struct dumper *dumper) {
     pthread_mutex_unlock(&dumper->lock);
 }
 
+bool dumper_append(struct dumper *dumper, const struct dump_position *position, uint64_t busy_ns) {
+    pthread_mutex_lock(&dumper->lock);
+    bool taken = !dumper->append;
+    if (taken) {
+        dumper->append = true;
+        dumper->position = *position;
+        dumper->busy_ns = busy_ns;
+        pthread_cond_signal(&dumper->wake);
+    }
+    pthread_mutex_unlock(&dumper->lock);
+    return taken;
+}
+
+bool dumper_claim_base(struct dumper *dumper) {
+    pthread_mutex_lock(&dumper->lock);
+    const bool is_due = dumper->status.wants_base;
+    dumper->status.wants_base = false;
+    pthread_mutex_unlock(&dumper->lock);
+    return is_due;
+}
+
+void dumper_set_behind(struct dumper *dumper, bool is_behind) {
+    pthread_mutex_lock(&dumper->lock);
+    dumper->is_behind = is_behind;
+    pthread_mutex_unlock(&dumper->lock);
+}
+
 bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain) {
     pthread_mutex_lock(&dumper->lock);
-    bool taken = idle(dumper);
+    bool taken = !dumper->chain;
     if (taken) {
         dumper->chain = snapshot_chain_retain(chain);
-        dumper->status.dumping = true;
         pthread_cond_signal(&dumper->wake);
     }
     pthread_mutex_unlock(&dumper->lock);
@@ -355,6 +506,8 @@ bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain) {
 void dumper_status(struct dumper *dumper, struct dumper_status *ret_status) {
     pthread_mutex_lock(&dumper->lock);
     *ret_status = dumper->status;
+    ret_status->dumping = dumper->chain || dumper->append;
+    ret_status->diverged = dumper->is_behind || dumper->diverged_seq;
     ret_status->progress = dumper->writer.progress;
     pthread_mutex_unlock(&dumper->lock);
 }

@@ -1,11 +1,12 @@
 /* dumper: the thread that dumps, and what the control plane has to do with it.
  *
  *   idle --peek--> looking --> idle              (how new is the newest dump in the store?)
- *   idle --take(snapshot)--> dumping --> idle
+ *   idle --append(position)--> dumping --> idle   (the log; also between the objects of a base)
+ *   idle --take(snapshot)--> dumping --> idle     (a base, or a dump of format 1)
  *   idle --fetch--> fetching --> idle             (the newest dump becomes a snapshot file here)
  *
  * Who dumps: every node looks at the pointer. One that has been standing still for the interval is
- * overdue; a node waits one more interval for each place behind the leader on the way round, so
+ * overdue; a node waits longer for each place behind the leader on the way round, so
  * that the leader comes last and dumps only when no other node does. Whose views differ are kept
  * apart by a key in etcd (dump_turns.h), and, also without etcd, a dump that takes longer than that
  * shows that it goes on (dump_mark_put). Two at once do no harm.
@@ -19,6 +20,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "controlplane/dump/dump_archive.h"
 #include "controlplane/dump/dump_read.h"
 #include "controlplane/store/object_store.h"
 
@@ -26,7 +28,7 @@ struct dumper;
 struct mrn_application;
 struct snapshot_chain;
 
-#define DUMPER_POINTER_MAX 1024
+#define DUMPER_POINTER_MAX DUMP_POINTER_BYTES
 
 struct dumper_setup {
     const struct object_store_config *store;
@@ -37,7 +39,7 @@ struct dumper_setup {
     uint32_t node;
     bool durable; /* the node has a journal in data_dir/journal */
     struct wire_digest_key digest_key;
-    struct wire_hash genesis_hash;
+    struct wire_hash genesis_hash, origin_hash;
     uint64_t restored_seq; /* the cluster's first epoch is the one after */
     const struct mrn_application *const *applications;
     uint32_t application_count;
@@ -50,6 +52,7 @@ struct dumper_fetch {
     uint64_t seq; /* of the dump */
     struct dump_progress progress;
     uint64_t duration_ms;
+    bool is_log;    /* the file has log records instead */
     char file[512]; /* the snapshot, when error is 0; whose it was becomes the caller's */
     char text[DUMP_TEXT_BYTES];
 };
@@ -59,7 +62,11 @@ struct dumper_status {
     uint64_t progress;                     /* changes while a dump advances */
     bool latest_known;                     /* the store has been looked into */
     uint64_t latest_seq, latest_change_ns; /* of the newest dump; when it became that (monotonic) */
-    char pointer[DUMPER_POINTER_MAX];      /* the store's pointer to it; "" when there is none */
+    uint64_t latest_number, latest_write_ns; /* the same for format 2, which has empty dumps too */
+    uint64_t latest_wall_ms;                 /* when it was written, by its writer's clock */
+    bool diverged;                           /* it is not of this node's history, so dumps fail */
+    bool wants_base;                         /* see dumper_claim_base */
+    char pointer[DUMPER_POINTER_MAX];        /* the store's pointer to it; "" when there is none */
     uint64_t other_ns; /* when another node's dump was last seen to go on (monotonic); 0: none is */
     uint64_t dumps, failures; /* of this process */
     uint64_t overtaken;       /* dumps given up since another node's is as new */
@@ -88,7 +95,14 @@ void dumper_stop(struct dumper *dumper);
 bool dumper_peek(struct dumper *dumper);
 /* A dump is about to be taken: others are told so, once a second at most (dump_mark_put). */
 void dumper_announce(struct dumper *dumper);
-/* Dumps the snapshot, and retains it meanwhile. False when it is not idle. */
+/* Dumps the log up to this epoch. `busy_ns` counts the time that this process has spent executing. False while
+ * another such dump is pending. */
+bool dumper_append(struct dumper *dumper, const struct dump_position *position, uint64_t busy_ns);
+/* Whether the last append has found that a new base is due. It returns true only once. */
+bool dumper_claim_base(struct dumper *dumper);
+/* Whether this node leads, and yet lacks the epoch of the newest dump. */
+void dumper_set_behind(struct dumper *dumper, bool is_behind);
+/* Dumps the snapshot, and retains it meanwhile. False while it has another one. */
 bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain);
 /* Fetches the newest dump above `newer_than` into data_dir/tmp, taking up what an earlier try or
  * process left of it there. `pointer` (text, may be ""): tried first; then the store's own. False

@@ -4,4 +4,4 @@ dump_pb = custom_target('dump_proto', input: 'dump.proto', output: ['dump.pb-c.c
 dump_proto_lib = static_library('dump_proto', dump_pb, c_args: '-w', dependencies: protobuf_c_dep)
 dump_proto_dep = declare_dependency(link_with: dump_proto_lib, sources: dump_pb[1], include_directories: include_directories('.', is_system: true),
   dependencies: protobuf_c_dep)
-dump_sources = files('dump_base.c', 'dump_bytes.c', 'dump_check.c', 'dump_cluster_file.c', 'dump_fetch.c', 'dump_history.c', 'dump_journal.c', 'dump_keep.c', 'dump_manifest.c', 'dump_object.c', 'dump_pages.c', 'dump_read.c', 'dump_show.c', 'dump_state.c', 'dump_store.c', 'dump_stretch.c', 'dump_write.c', 'dumper.c')
+dump_sources = files('dump_archive.c', 'dump_base.c', 'dump_catalog.c', 'dump_expire.c', 'dump_pointer.c', 'dump_time.c', 'dump_upload.c', 'dump_verify.c', 'dump_bytes.c', 'dump_check.c', 'dump_cluster_file.c', 'dump_fetch.c', 'dump_history.c', 'dump_journal.c', 'dump_keep.c', 'dump_manifest.c', 'dump_object.c', 'dump_pages.c', 'dump_read.c', 'dump_show.c', 'dump_state.c', 'dump_store.c', 'dump_stretch.c', 'dump_write.c', 'dumper.c')

@@ -34,8 +34,14 @@ static bool begins_empty(const struct dump_history *history) {
 int restore_state_open(struct restore_state *state, struct dump_store *store,
                        const struct dump_key *key, uint64_t cluster_id, uint64_t seq,
                        uint64_t *ret_end, char *text) {
+    return restore_state_open_until(state, store, key, cluster_id, seq, UINT64_MAX, ret_end, text);
+}
+
+int restore_state_open_until(struct restore_state *state, struct dump_store *store,
+                             const struct dump_key *key, uint64_t cluster_id, uint64_t seq,
+                             uint64_t until, uint64_t *ret_end, char *text) {
     memset(state, 0, sizeof *state);
-    int error = dump_history_open(&state->history, store, key, cluster_id, seq, text);
+    int error = dump_history_open_until(&state->history, store, key, cluster_id, seq, until, text);
     if (error)
         return error;
     const struct dump_history *history = &state->history;
@@ -138,6 +144,17 @@ static int compare_state(struct restore_state *state, const struct wire_hash *ex
     return MRN_ERR_MISMATCH;
 }
 
+static int compare_results(struct restore_state *state, const struct dump_manifest *dump) {
+    struct runtime_facts facts;
+    runtime_facts(state->runtime, &facts);
+    if (same(&facts.result_hash, &dump->head.result_hash))
+        return 0;
+    snprintf(state->text, DUMP_TEXT_BYTES,
+             "epoch %" PRIu64 ": executing the epochs gives other results than the cluster had",
+             state->seq);
+    return MRN_ERR_MISMATCH;
+}
+
 int restore_state_execute(struct restore_state *state, const struct wire_record *record) {
     const struct wire_epoch_head *head = (const void *)record->epoch;
     if (head->configuration_id != state->any->head.configuration_id) {
@@ -162,8 +179,12 @@ int restore_state_execute(struct restore_state *state, const struct wire_record 
 
 static int execute(void *context, const struct wire_record *record,
                    const struct wire_hash *state_hash) {
-    int error = restore_state_execute(context, record);
-    return error || !state_hash ? error : compare_state(context, state_hash);
+    struct restore_state *state = context;
+    int error = restore_state_execute(state, record);
+    const struct dump_manifest *dump = dump_history_at(&state->history, record->seq);
+    if (error || !dump)
+        return error;
+    return state_hash ? compare_state(state, state_hash) : compare_results(state, dump);
 }
 
 static int start(struct restore_state *state, const char *file, const struct restore_hooks *hooks,
@@ -190,6 +211,29 @@ int restore_state_run(struct restore_state *state, uint64_t to, const char *file
                               &reached, text);
     if (!error)
         state->state_hash = runtime_state_hash(state->runtime);
+    return error;
+}
+
+static int put_bytes(void *user, const void *bytes, size_t length_bytes) {
+    return fwrite(bytes, 1, length_bytes, user) == length_bytes ? 0 : MRN_ERR_IO;
+}
+
+int restore_state_save(struct runtime *runtime, const char *path, char *text) {
+    struct runtime_snapshot_info info;
+    const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    int error = file ? runtime_snapshot_write(runtime, put_bytes, file, &info) : MRN_ERR_IO;
+    if (!error && (fflush(file) || fsync(fd)))
+        error = MRN_ERR_IO;
+    if (error)
+        snprintf(text, DUMP_TEXT_BYTES, "cannot write %.200s: %s", path,
+                 error == MRN_ERR_IO ? strerror(errno) : mrn_error_text(error));
+    error = error == MRN_ERR_IO && errno == ENOSPC ? MRN_ERR_NO_SPACE : error;
+
+    if (file)
+        (void)fclose(file); /* it is synced */
+    else if (fd >= 0)
+        close(fd);
     return error;
 }
 

@@ -3,7 +3,7 @@
  *   opened --fetch the dump before--> loaded --execute each epoch--> at seq --close
  *
  * Nothing is believed: every page and every body is checked (dump_read, dump_history), and where
- * another dump lies on the way its state hash must come out.
+ * another dump lies on the way its state hash or result hash must come out.
  *
  * Threads: one that may wait.
  * Errors, with words in `text` (DUMP_TEXT_BYTES): NOT_FOUND (the store does not lead there),
@@ -51,10 +51,18 @@ int restore_state_open(struct restore_state *state, struct dump_store *store,
                        const struct dump_key *key, uint64_t cluster_id, uint64_t seq,
                        uint64_t *ret_end, char *text);
 
+/* The same, but *ret_end may be as low as `until`, which saves reading the later manifests. */
+int restore_state_open_until(struct restore_state *state, struct dump_store *store,
+                             const struct dump_key *key, uint64_t cluster_id, uint64_t seq,
+                             uint64_t until, uint64_t *ret_end, char *text);
+
 /* Brings the state to epoch `to`, at most *ret_end. The dump's file goes to `file`, is taken up
  * when an earlier try left it there, and stays. */
 int restore_state_run(struct restore_state *state, uint64_t to, const char *file,
                       const struct restore_hooks *hooks, char *text);
+
+/* Writes a full snapshot to `path`, and syncs the file. */
+int restore_state_save(struct runtime *runtime, const char *path, char *text);
 
 /* ---- without a store ---- */
 

@@ -51,22 +51,27 @@ static bool read_time(const char *text, uint64_t *ret_s) {
     return false;
 }
 
+bool history_read_time(const char *text, uint64_t *ret_time_us) {
+    uint64_t time_s = 0;
+    if (!read_time(text, &time_s))
+        return history_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
+                            "or a UTC time such as \"2026-01-31 14:05\"",
+                            text);
+    if (time_s > (uint64_t)time(NULL) + CLOCK_SKEW_S)
+        return history_fail("\"%.100s\" is in the future; times are in UTC", text);
+    *ret_time_us = time_s * 1000000;
+    return true;
+}
+
 bool history_read_start(const struct ctl_options *options, const char *since,
                         struct history_request *request) {
-    uint64_t since_s = 0;
     if (since && options->epoch != UINT64_MAX)
         return history_fail("give either a time or --epoch");
     if (options->epoch == 0)
         return history_fail("--epoch 0: the first epoch is 1");
-    if (since && !read_time(since, &since_s))
-        return history_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
-                            "or a UTC time such as \"2026-01-31 14:05\"",
-                            since);
-    if (since_s > (uint64_t)time(NULL) + CLOCK_SKEW_S)
-        return history_fail("\"%.100s\" is in the future; times are in UTC", since);
-    request->time_us = since_s * 1000000;
+    request->time_us = 0;
     request->epoch = options->epoch != UINT64_MAX ? options->epoch : 0;
-    return true;
+    return !since || history_read_time(since, &request->time_us);
 }
 
 bool history_precedes(const struct history_request *request, uint64_t epoch, uint64_t time_us) {

@@ -3,8 +3,9 @@
  *   history_open --> history_runtime ... --> history_each: history_execute, history_verify --> close
  *
  * History is a state (the base) and all epochs after it, up to the moment of history_open. With an object
- * store, the base is the last dump before the start, and a node of the same cluster adds the epochs after
- * the last dump. Otherwise both come from the node that reaches back farthest. Nothing is ever sent to the
+ * store, the base is the last stored state before the start, and a node of the same cluster adds the epochs after
+ * the last dump. Otherwise both come from the node that reaches back farthest, which relays its dumps if it must.
+ * Nothing is ever sent to the
  * cluster but GET requests, and the runtimes have no gateway.
  *
  * Threads: one. Ownership: close the runtimes (runtime_close) before the history.
@@ -26,6 +27,9 @@ struct history_request {
     bool may_start_later;   /* if the start is no longer kept, take what is */
     uint32_t runtime_count; /* that will be open at once; they must fit in memory */
 };
+
+/* Reads a past time, as below, or reports why it is none. */
+bool history_read_time(const char *text, uint64_t *ret_time_us);
 
 /* Sets the start from `since` ("90s", "1h", "2026-01-31 14:05", UTC; may be NULL) or from --epoch. */
 bool history_read_start(const struct ctl_options *options, const char *since,
@@ -56,8 +60,8 @@ struct runtime *history_copy(struct history *history, struct runtime *runtime);
 struct history_epoch {
     struct runtime_epoch epoch;
     bool is_wanted; /* false: it only leads from the base to the start */
-    /* What the cluster had after it; NULL: not recorded. Dumps have both, and a node's last epoch has
-     * the result hash, which covers all earlier results. */
+    /* What the cluster had after it; NULL: not recorded. A base has both. Other dumps and a node's last
+     * epoch have the result hash, which covers all earlier results. */
     const struct wire_hash *result_hash, *state_hash;
 };
 

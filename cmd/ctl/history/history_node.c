@@ -36,6 +36,8 @@ static bool read_status(const char *address, struct history_node *ret_node) {
                                     strlen(hash), NULL, NULL, NULL);
         snprintf(ret_node->store_url, sizeof ret_node->store_url, "%s",
                  ctl_said(json_object_get(said, "dumps"), "store"));
+        ret_node->relays_dumps =
+            json_is_integer(json_object_get(json_object_get(said, "dumps"), "latestAgeS"));
         executing = i == 0 ? ctl_number(said, "executingSeq") : executing;
         json_decref(said);
         if (!good)
@@ -203,6 +205,11 @@ bool history_node_open(struct history *history, const struct ctl_options *option
             "%s: %s", options->nodes[0],
             ctl_http_no_node("no node answers; check --admin, or give --store-url"));
     const char *address = offer.node.address;
+    const bool starts_earlier =
+        offer.head.seq > 0 && (request->epoch || request->time_us) &&
+        !history_precedes(request, offer.head.seq, offer.head.logical_time_us);
+    if (offer.node.relays_dumps && (starts_earlier || !offer.node.is_durable))
+        return history_store_open_relayed(history, options, &offer.node);
     if (!offer.node.is_durable)
         return history_fail("%s keeps no history, because it runs with `durability = memory`; "
                             "replaying it needs `durability = disk`",
@@ -213,8 +220,9 @@ bool history_node_open(struct history *history, const struct ctl_options *option
     snprintf(span->source, sizeof span->source, "node %.100s", address);
     snprintf(span->older, sizeof span->older,
              "a node keeps at most `snapshot-bytes` of its journal; %s%s",
-             *offer.node.store_url ? "for older calls, add --store-url "
-                                   : "set `store-url` on the nodes to keep a week in dumps",
+             offer.node.relays_dumps ? "for older calls, give --since, or add --store-url "
+             : *offer.node.store_url ? "for older calls, add --store-url "
+                                     : "set `store-url` on the nodes to keep a week in dumps",
              text_clean_string(offer.node.store_url));
     if (offer.status == 200 && span->base_epoch == 0)
         offer.status = peek_current(&offer);
@@ -222,8 +230,7 @@ bool history_node_open(struct history *history, const struct ctl_options *option
         return refuse_status(address, offer.status);
     if (span->base_epoch > span->last_epoch)
         return history_fail("%s has just replaced its snapshot; try again", span->source);
-    if (span->base_epoch > 0 && (request->epoch || request->time_us) && !request->may_start_later &&
-        !history_precedes(request, span->base_epoch, span->base_time_us))
+    if (starts_earlier && !request->may_start_later)
         return history_refuse_start(span->source, span->base_epoch, span->base_time_us,
                                     span->older);
     history->node = offer.node;

@@ -14,6 +14,7 @@ struct history_node {
     struct wire_hash result_hash; /* after last_epoch */
     bool is_durable;
     char store_url[256]; /* of its dumps, or "" */
+    bool relays_dumps;   /* it has some, and can send them */
     /* Its epochs, as downloaded pages of records in unlinked files. */
     struct history_page {
         uint8_t *bytes;
@@ -72,9 +73,18 @@ bool history_node_download(struct history *history);
 int history_node_each(struct history *history);
 void history_node_close(struct history_node *node);
 
+/* ---- history_relay.c ---- */
+
+/* Opens history->store. `address` must outlive it. */
+void history_relay_open(struct history *history, const struct ctl_options *options,
+                        const char *address);
+
 /* ---- history_store.c ---- */
 
 bool history_store_open(struct history *history, const struct ctl_options *options);
+/* The same, with the dumps that a node of this cluster relays. */
+bool history_store_open_relayed(struct history *history, const struct ctl_options *options,
+                                const struct history_node *node);
 bool history_store_download(struct history *history);
 int history_store_each(struct history *history);
 

@@ -162,12 +162,13 @@ static bool find_base(struct search *search, uint64_t *ret_epoch) {
 
 /* ---- opening ---- */
 
-/* The first dump after `epoch` from which the store's epochs have no gap. */
+/* The first dump with a state, from `epoch` on, after which the store's epochs have no gap. */
 static const struct dump_manifest *first_usable(const struct dump_history *dumps, uint64_t epoch) {
-    const struct dump_manifest *first = &dumps->manifests[dumps->manifest_count - 1];
-    while (first > dumps->manifests && first[-1].head.seq >= epoch &&
-           dump_history_end(dumps, first[-1].head.seq) >= first->head.seq)
-        first--;
+    const struct dump_manifest *first = dump_history_base(dumps, UINT64_MAX), *before;
+    while (first && (before = dump_history_base(dumps, first->head.seq - 1)) &&
+           before->head.seq >= epoch &&
+           dump_history_end(dumps, before->head.seq) >= first->head.seq)
+        first = before;
     return first;
 }
 
@@ -180,12 +181,15 @@ static bool choose_base(struct history *history, uint64_t end) {
         return true;
     const struct dump_manifest *first = first_usable(&state->history, end);
     char advice[320];
-    if (history->request.may_start_later && newest->stretch_count > 0) {
+    if (!first)
+        return history_fail("the store holds no dump with a state");
+    const bool has_epochs = newest->number || newest->stretch_count > 0;
+    if (history->request.may_start_later && has_epochs) {
         state->base = first;
         history->store_end = dump_history_end(&state->history, first->head.seq);
         return true;
     }
-    if (first == newest && newest->stretch_count == 0)
+    if (first == newest && !has_epochs)
         return history_fail(
             "the newest dump has no transactions, only the state: dumps record them "
             "with `durability = disk`, and not with `durability = memory`");
@@ -199,24 +203,24 @@ static bool choose_base(struct history *history, uint64_t end) {
     return history_refuse_start("the dumps", first->head.seq, first->head.logical_time_us, advice);
 }
 
-bool history_store_open(struct history *history, const struct ctl_options *options) {
+/* An idle cluster's dumps have no epochs to search. */
+static bool list_dumps(struct search *search) {
+    struct dump_command *store = &search->history->store;
+    uint32_t count = 0;
+    if (dump_catalog_of(&store->store, &search->cluster_id, &search->list, &count, store->text))
+        return fail_store(search->history);
+    for (uint32_t i = 0; i < count; i++)
+        if (!search->list[i].number || search->count == 0 ||
+            search->list[i].seq != search->list[search->count - 1].seq)
+            search->list[search->count++] = search->list[i];
+    return true;
+}
+
+static bool open_dumps(struct history *history, const struct ctl_options *options,
+                       struct search search) {
     struct dump_command *store = &history->store;
     struct restore_state *state = &history->dumps;
-    struct search search = {.history = history,
-                            .cluster_id =
-                                options->cluster_id == UINT64_MAX ? 0 : options->cluster_id};
     uint64_t base = 0, end = 0;
-    if (ctl_dump_open(store, options) != 0)
-        return false;
-    history->has_store = true;
-    if (dump_list(&store->store, &search.list, &search.count, store->text))
-        return fail_store(history);
-    if (search.count == 0 && config_source_of(options->config, "store-url") != CONFIG_SOURCE_FLAG) {
-        free(search.list);
-        dump_store_close(&store->store);
-        history->has_store = false;
-        return history_node_open(history, options); /* a new cluster has no dump yet */
-    }
     const bool found = find_base(&search, &base);
     free(search.list);
     if (!found)
@@ -250,6 +254,31 @@ bool history_store_open(struct history *history, const struct ctl_options *optio
     return true;
 }
 
+bool history_store_open(struct history *history, const struct ctl_options *options) {
+    struct search search = {.history = history,
+                            .cluster_id =
+                                options->cluster_id == UINT64_MAX ? 0 : options->cluster_id};
+    if (ctl_dump_open(&history->store, options) != 0)
+        return false;
+    history->has_store = true;
+    if (!list_dumps(&search))
+        return false;
+    if (search.count > 0 || config_source_of(options->config, "store-url") == CONFIG_SOURCE_FLAG)
+        return open_dumps(history, options, search);
+
+    free(search.list);
+    dump_store_close(&history->store.store);
+    history->has_store = false;
+    return history_node_open(history, options); /* a new cluster has no dump yet */
+}
+
+bool history_store_open_relayed(struct history *history, const struct ctl_options *options,
+                                const struct history_node *node) {
+    struct search search = {.history = history, .cluster_id = node->cluster_id};
+    history_relay_open(history, options, node->address);
+    return list_dumps(&search) && open_dumps(history, options, search);
+}
+
 /* ---- reading ---- */
 
 static void show_download(void *context, const struct dump_progress *progress) {
@@ -275,7 +304,7 @@ static int deliver(void *context, const struct wire_record *record,
                    const struct wire_hash *state_hash) {
     struct reading *reading = context;
     const struct dump_manifest *dump =
-        state_hash ? dump_history_base(&reading->history->dumps.history, record->seq) : NULL;
+        dump_history_at(&reading->history->dumps.history, record->seq);
     reading->result = history_deliver(reading->history, record,
                                       dump ? &dump->head.result_hash : NULL, state_hash);
     return reading->result;

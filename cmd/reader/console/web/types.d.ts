@@ -168,6 +168,7 @@ export interface NodeStatus {
   transactionsCommitted: string;
   journal: { bytes: string };
   durableCalls: { living: string; undoing: string; held: string; parked?: string; paused: boolean; queues?: Queue[] };
+  dumps?: { latestSeq: string; latestWallMs?: string; latestAgeS?: number | null; diverged?: boolean } | null;
   usage?: { limits: Limit[]; stateBytes: Record<string, string> };
   ranges: { range: string; received: number; committed: number }[];
   peers: { node: number; admin: string; delayNs?: string }[];

@@ -53,6 +53,20 @@ function failingCounter() {
   };
 }
 
+/** Shows the newest dump that any node knows. @param {Sample} sample */
+function backupTile({ nodes }) {
+  const stores = nodes.flatMap(({ status }) => status?.dumps ?? []);
+  const [newest] = stores
+    .filter((dumps) => typeof dumps.latestAgeS === "number")
+    .toSorted((a, b) => Number(b.latestWallMs) - Number(a.latestWallMs));
+  if (!newest) return tile("Last backup", "–", stores.length ? "no dump yet" : "no store-url");
+  return tile(
+    "Last backup",
+    newest.latestAgeS ? `${duration(newest.latestAgeS * 1e6)} ago` : "just now",
+    newest.diverged ? badge("of another history", "bad") : `up to epoch ${integer(newest.latestSeq)}`,
+  );
+}
+
 /** @param {Sample} sample @param {Point | undefined} point @param {boolean} alarmed @param {string} failing */
 function tiles(sample, point, alarmed, failing) {
   const { nodes, best, settings } = sample;
@@ -88,6 +102,7 @@ function tiles(sample, point, alarmed, failing) {
         `of ${bytes(state.value)}`,
       ],
     ),
+    backupTile(sample),
   );
 }
 

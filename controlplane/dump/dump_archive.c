@@ -1,0 +1,293 @@
+#include "controlplane/dump/dump_archive.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/clock.h"
+#include "controlplane/dump/dump_check.h"
+#include "maroon/error.h"
+
+#define DAY_MS (UINT64_C(86400) * 1000)
+#define LOG_BYTES_MIN (UINT64_C(1) << 30) /* a shorter log never needs a new base */
+
+static int store_failed(const struct dump_writer *writer, int error, char *text) {
+    snprintf(text, DUMP_TEXT_BYTES, "%s", writer->store->text);
+    return error;
+}
+
+/* ---- reading back older objects ---- */
+
+static int as_damage(int error) {
+    return error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE ? MRN_ERR_CORRUPT : error;
+}
+
+/* The dump's `number` chooses the chunk. */
+static int check_base(struct dump_writer *writer, const char *path, uint64_t number,
+                      uint64_t *ret_modified_ms, char *text) {
+    struct dump_manifest *base = &writer->base;
+    int error = dump_store_head(writer->store, path, ret_modified_ms);
+    if (error)
+        return as_damage(store_failed(writer, error, text));
+    if (strcmp(base->path, path) != 0) {
+        dump_manifest_free(base);
+        error = as_damage(dump_manifest_get(writer->store, writer->key, path, base, text));
+    }
+    if (error || base->chunk_count == 0)
+        return error;
+
+    const struct dump_chunk *chunk = &base->chunks[number % base->chunk_count];
+    error = dump_check_object(writer->store, writer->key, base, DUMP_CHUNK, &chunk->name,
+                              chunk->chunk_bytes, text);
+    return error ? error
+                 : dump_check_object(writer->store, writer->key, base, DUMP_INDEX, &chunk->index,
+                                     chunk->index_bytes, text);
+}
+
+/* Checks one dump of the log, and moves pointer->check to the one before it. */
+static int check_log(struct dump_writer *writer, struct dump_pointer *pointer, char *text) {
+    const bool follows_base =
+        strncmp(pointer->check, "dumps/", 6) == 0 && strcmp(pointer->check, pointer->base) > 0;
+    const char *path = follows_base ? pointer->check : pointer->manifest;
+    struct dump_manifest manifest;
+    int error = as_damage(dump_manifest_get(writer->store, writer->key, path, &manifest, text));
+    if (error)
+        return error;
+
+    if (manifest.is_log_only && manifest.stretch_count > 0) {
+        const struct dump_stretch *range =
+            &manifest.stretches[pointer->number % manifest.stretch_count];
+        error = dump_check_object(writer->store, writer->key, &manifest, DUMP_STRETCH, &range->name,
+                                  range->stretch_bytes, text);
+    }
+    memcpy(pointer->check, manifest.previous_path, sizeof pointer->check);
+    dump_manifest_free(&manifest);
+    return error;
+}
+
+/* Returns AGAIN if the generation is damaged. */
+static int check_generation(struct dump_writer *writer, struct dump_outcome *outcome,
+                            uint64_t *ret_base_ms, char *text) {
+    struct dump_pointer *pointer = &outcome->pointer;
+    int error = check_base(writer, pointer->base, pointer->number, ret_base_ms, text);
+    if (!error)
+        error = check_log(writer, pointer, text);
+    if (error != MRN_ERR_CORRUPT)
+        return error;
+
+    writer->store->lies++;
+    snprintf(writer->store->lie, sizeof writer->store->lie, "%s", text);
+    error = dump_pointer_drop_base(writer, pointer->base, text);
+    pointer->base[0] = '\0';
+    outcome->base_reason = "damage";
+    return error ? error : MRN_ERR_AGAIN;
+}
+
+/* ---- when to write a base ---- */
+
+/* A lifecycle rule goes by the store's clock, which may differ from ours. */
+static bool is_old_in_store(struct dump_writer *writer, uint64_t base_ms, const char *newest) {
+    uint64_t newest_ms = 0;
+    return base_ms && clock_read_us(CLOCK_REALTIME) / 1000 >= base_ms + DAY_MS &&
+           dump_store_head(writer->store, newest, &newest_ms) == 0 && newest_ms >= base_ms + DAY_MS;
+}
+
+static const char *reason_for_base(struct dump_writer *writer, const struct dump_pointer *pointer,
+                                   uint64_t base_ms) {
+    const struct dump_manifest *base = &writer->base;
+    uint64_t base_bytes = 0;
+    if (strcmp(base->path, pointer->base) != 0) /* another node has just written one */
+        return NULL;
+    for (uint32_t i = 0; i < base->chunk_count; i++)
+        base_bytes += base->chunks[i].chunk_bytes;
+
+    if (pointer->log_bytes > MAX(base_bytes, LOG_BYTES_MIN))
+        return "log_size";
+    const bool is_old = clock_read_us(CLOCK_REALTIME) / 1000 >= base->wall_us / 1000 + DAY_MS ||
+                        is_old_in_store(writer, base_ms, pointer->manifest);
+    return is_old ? "age" : NULL;
+}
+
+/* ---- writing ---- */
+
+/* Links the manifest to the pointer's dump, and stores the epochs between them. */
+static int link_log(struct dump_upload *upload, struct dump_outcome *outcome) {
+    const struct dump_writer *writer = upload->writer;
+    const struct dump_pointer *pointer = &outcome->pointer;
+    struct dump_manifest *manifest = &upload->state->manifest;
+    const bool is_first = !*pointer->manifest;
+    const uint64_t after_seq = is_first ? writer->begin_seq : pointer->seq;
+    const struct wire_hash *after_hash = is_first ? &writer->genesis_hash : &pointer->epoch_hash;
+    manifest->number = pointer->number + 1;
+    manifest->previous_seq = MIN(after_seq, manifest->head.seq);
+    if (after_seq > manifest->head.seq)
+        return 0;
+
+    int error = 0;
+    (void)dump_manifest_path_read(pointer->manifest, &(uint64_t){0}, &manifest->previous);
+    memcpy(manifest->previous_path, pointer->manifest, sizeof pointer->manifest);
+    if (after_seq < manifest->head.seq) {
+        error = dump_upload_log(upload, after_seq, after_hash);
+    } else if (!is_first &&
+               memcmp(after_hash, &manifest->head.epoch_hash, sizeof *after_hash) != 0) {
+        snprintf(upload->text, DUMP_TEXT_BYTES,
+                 "epoch %" PRIu64 " of the newest dump differs from this node's", after_seq);
+        error = MRN_ERR_MISMATCH;
+    }
+    outcome->has_diverged = error == MRN_ERR_MISMATCH;
+    return error;
+}
+
+static int publish(struct dump_upload *upload, struct dump_outcome *outcome) {
+    const struct dump_manifest *manifest = &upload->state->manifest;
+    struct dump_pointer pointer = outcome->pointer;
+    int error = dump_upload_manifest(upload);
+    if (error)
+        return error;
+
+    /* The log may have passed this base, and then have been found damaged. */
+    if (!manifest->is_log_only && (*pointer.base || pointer.seq <= manifest->head.seq)) {
+        memcpy(pointer.base, upload->state->path, sizeof pointer.base);
+        pointer.log_bytes = 0;
+    }
+    for (uint32_t i = 0; manifest->is_log_only && i < manifest->stretch_count; i++)
+        pointer.log_bytes += manifest->stretches[i].stretch_bytes;
+    if (pointer.seq <= manifest->head.seq) {
+        memcpy(pointer.manifest, upload->state->path, sizeof pointer.manifest);
+        pointer.seq = manifest->head.seq;
+        pointer.epoch_hash = manifest->head.epoch_hash;
+        pointer.wall_us = manifest->wall_us;
+    }
+    pointer.number = manifest->number;
+
+    error = dump_pointer_advance(upload->writer, &pointer, upload->text);
+    if (!error)
+        outcome->pointer = pointer;
+    return error;
+}
+
+static int append(struct dump_upload *upload, const struct dump_position *position,
+                  struct dump_outcome *outcome) {
+    struct dump_writer *writer = upload->writer;
+    struct dump_pointer *pointer = &outcome->pointer;
+    struct dump_listed previous;
+    uint64_t base_ms = 0;
+    int error = dump_pointer_find(writer, pointer, upload->text);
+    if (error)
+        return error;
+    if (pointer->seq > position->seq)
+        return MRN_ERR_EXISTS;
+    if (!*pointer->base || !dump_listed_read(pointer->manifest, &previous)) {
+        outcome->base_reason = "none";
+        return MRN_ERR_AGAIN;
+    }
+    if ((error = check_generation(writer, outcome, &base_ms, upload->text)))
+        return error;
+
+    struct snapshot_head head = writer->base.head; /* the log sets the term and the time */
+    head.seq = position->seq;
+    head.epoch_hash = position->epoch_hash;
+    head.result_hash = position->result_hash;
+    head.logical_time_us = previous.time_us;
+    dump_upload_describe(upload, &head, pointer->number + 1);
+    upload->state->manifest.is_log_only = true;
+    if ((error = link_log(upload, outcome)))
+        return error;
+    if (*upload->report.gap) {
+        outcome->base_reason = "gap";
+        return MRN_ERR_AGAIN;
+    }
+
+    if (!(error = publish(upload, outcome)))
+        outcome->base_reason = reason_for_base(writer, pointer, base_ms);
+    return error;
+}
+
+int dump_archive_append(struct dump_writer *writer, const struct dump_position *position,
+                        struct dump_outcome *ret_outcome, char *text) {
+    struct dump_state state = {0};
+    struct dump_upload upload;
+    *ret_outcome = (struct dump_outcome){0};
+    dump_upload_start(&upload, writer, &state, text);
+    const int error = append(&upload, position, ret_outcome);
+    dump_upload_finish(&upload, error, &ret_outcome->report);
+    dump_state_free(&state);
+    return error;
+}
+
+/* ---- bases ---- */
+
+struct base_upload {
+    struct dump_upload upload; /* first, so that its callback can cast it */
+    const struct dump_interlude *interlude;
+};
+
+static int allow_interlude(struct dump_upload *upload) {
+    const struct dump_interlude *interlude = ((struct base_upload *)upload)->interlude;
+    if (!interlude->is_wanted(interlude->context))
+        return 0;
+
+    /* The interlude shares the store, and must not get the errors of this upload. */
+    const int error = dump_store_wait(upload->writer->store);
+    if (error)
+        return store_failed(upload->writer, error, upload->text);
+    interlude->run(interlude->context);
+    return 0;
+}
+
+/* Older programs must not take a dump of format 1 for the newest, nor add one. */
+static void turn_away_old_programs(struct dump_store *store) {
+    static const char POINTER[] = "{\"format\": 2}\n", OBJECT[16] = "mrnobj\2\4";
+    struct dump_bytes bytes = {0};
+    char path[DUMP_NAME_MAX];
+    dump_manifest_path(UINT64_MAX, &(struct wire_hash){{0}}, path);
+    if (dump_bytes_add(&bytes, POINTER, sizeof POINTER - 1))
+        (void)dump_store_put(store, "latest", &bytes, 0);
+    if (dump_bytes_add(&bytes, OBJECT, sizeof OBJECT))
+        (void)dump_store_put(store, path, &bytes, 0);
+}
+
+static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
+                      struct dump_outcome *outcome) {
+    struct dump_writer *writer = upload->writer;
+    const struct snapshot_head *head = &snapshot_chain_tip(chain)->head;
+    int error = dump_snapshot_head_check(head, upload->text);
+    if (!error)
+        error = dump_pointer_find(writer, &outcome->pointer, upload->text);
+    if (!error && (error = dump_state_new(head->region_bytes / DUMP_PAGE_BYTES, upload->state)))
+        snprintf(upload->text, DUMP_TEXT_BYTES, "no memory");
+    if (error)
+        return error;
+
+    dump_upload_describe(upload, head, outcome->pointer.number + 1);
+    upload->advanced = allow_interlude;
+    error = dump_upload_pages(upload, chain, NULL);
+    upload->advanced = NULL;
+    if (!error && (error = dump_store_wait(writer->store)))
+        return store_failed(writer, error, upload->text);
+
+    if (!error)
+        error = dump_pointer_find(writer, &outcome->pointer, upload->text);
+    if (!error)
+        error = link_log(upload, outcome);
+    if (error)
+        return error;
+    turn_away_old_programs(writer->store);
+    return publish(upload, outcome);
+}
+
+int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
+                      const struct dump_interlude *interlude, struct dump_outcome *ret_outcome,
+                      char *text) {
+    struct dump_state state = {0};
+    struct base_upload base = {.interlude = interlude};
+    *ret_outcome = (struct dump_outcome){0};
+    dump_upload_start(&base.upload, writer, &state, text);
+    const int error = write_base(&base.upload, chain, ret_outcome);
+    dump_upload_finish(&base.upload, error, &ret_outcome->report);
+    dump_state_free(&state);
+    if (!error && !*ret_outcome->pointer.base)
+        ret_outcome->base_reason = "damage";
+    return error;
+}
