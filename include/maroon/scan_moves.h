@@ -2,7 +2,8 @@
  *
  * The node skips such rows only within a transaction, so the call keeps their keys in its own memory. This
  * file is for scans.h and the TypeScript engine, not for authors. sdk/rust/moves.rs follows the same rules
- * (docs/internals/abi.md).
+ * (docs/internals/abi.md). A row may also get there by way of a position outside the scan's range, so a ring
+ * has the keys of the last rows that left the range from behind the scan.
  *
  * Threads: that of the call.
  * Ownership: the including file defines mrn_moves_alloc and mrn_moves_free.
@@ -21,6 +22,8 @@
 #    define MRN_MOVES_MAX_BYTES 160000
 #    define MRN_MOVES_RELEASE MRN_RELEASE_SPANS
 #endif
+
+#define MRN_MOVES_RING_MAX_BYTES (MRN_MOVES_MAX_BYTES / 10)
 
 /* Follows the scan's name. */
 #define MRN_MOVES_TOO_MANY                                                                      \
@@ -47,14 +50,23 @@ struct mrn_moves {
     struct mrn_index_layout layout;
     const uint64_t *end; /* the position at which the scan ends, or NULL */
     bool is_end_excluded;
-    bool is_losing; /* the write in progress is the first whose key is lost */
-    uint32_t row_count;
+    bool has_last_key;
+    bool is_recreated; /* for scans.h, as is `scan_id` */
+    uint32_t row_count, ring_capacity;
     struct mrn_moved_row *rows;
-    uint64_t lost_change; /* the change number of that write, or 0 */
+    uint64_t *ring;
+    uint64_t *pending_change; /* the change number that the write in progress sets, or NULL */
+    uint64_t scan_id;
+    uint64_t left_count; /* all keys that were ever put in the ring */
+    /* The change numbers of the first row that left the range and of the first lost row, or 0. */
+    uint64_t left_change, lost_change;
     /* A copy of the scan. Its position follows, then the nearest position of a lost row, and then the key of
      * the row that the scan returned last. */
     struct mrn_scan scan;
 };
+_Static_assert(sizeof(struct mrn_moves) ==
+                   offsetof(struct mrn_moves, scan) + sizeof(struct mrn_scan),
+               "no padding may precede the position");
 
 /* NOLINTBEGIN(clang-diagnostic-undefined-internal) */
 /* Returns zeroed memory that is aligned to 8 bytes, or NULL. */
@@ -142,11 +154,33 @@ static inline bool mrn_moves_has_prefix(struct mrn_moves *moves, const uint64_t 
 
 /* NOLINTEND(clang-analyzer-core.UndefinedBinaryOperatorResult) */
 
-static inline bool mrn_moves_is_ahead(struct mrn_moves *moves, const uint64_t *position) {
-    return mrn_moves_compare(moves, position, mrn_moves_position(moves)) > 0 &&
-           mrn_moves_has_prefix(moves, position) &&
-           (moves->end == NULL ||
-            mrn_moves_compare(moves, position, moves->end) < (moves->is_end_excluded ? 0 : 1));
+enum mrn_moves_place { MRN_MOVES_NOWHERE, MRN_MOVES_BEHIND, MRN_MOVES_AHEAD, MRN_MOVES_OUTSIDE };
+
+/* `position` is NULL for a row that does not exist. */
+static inline enum mrn_moves_place mrn_moves_place(struct mrn_moves *moves,
+                                                   const uint64_t *position) {
+    if (position == NULL)
+        return MRN_MOVES_NOWHERE;
+    if (!mrn_moves_has_prefix(moves, position))
+        return MRN_MOVES_OUTSIDE;
+    if (mrn_moves_compare(moves, position, mrn_moves_position(moves)) <= 0)
+        return MRN_MOVES_BEHIND;
+
+    const bool is_within = moves->end == NULL || mrn_moves_compare(moves, position, moves->end) <
+                                                     (moves->is_end_excluded ? 0 : 1);
+    return is_within ? MRN_MOVES_AHEAD : MRN_MOVES_OUTSIDE;
+}
+
+/* Whether the row was written by the change `first` or a later one. No row was if `first` is 0. */
+static inline bool mrn_moves_is_since(const struct mrn_moves *moves, const void *row,
+                                      uint64_t first) {
+    return first != 0 && mrn_word_at(row, moves->layout.change_offset) >= first;
+}
+
+static inline bool mrn_moves_may_be_lost(struct mrn_moves *moves, const void *row,
+                                         const uint64_t *position) {
+    return mrn_moves_is_since(moves, row, moves->lost_change) &&
+           mrn_moves_compare(moves, position, mrn_moves_nearest_lost(moves)) >= 0;
 }
 
 /* Has the node compute a row's position in the index. `room` is for a scan. */
@@ -197,6 +231,55 @@ MRN_OUT_OF_LINE void mrn_moves_remove(struct mrn_moves *moves, struct mrn_moved_
     moves->row_count--;
 }
 
+/* ---- the ring of keys ---- */
+
+static inline size_t mrn_moves_ring_bytes(const struct mrn_moves *moves, uint32_t key_count) {
+    return (size_t)key_count * mrn_moves_key_words(&moves->layout) * sizeof(uint64_t);
+}
+
+static inline uint64_t *mrn_moves_ring_key(const struct mrn_moves *moves, uint64_t number) {
+    return moves->ring + number % moves->ring_capacity * mrn_moves_key_words(&moves->layout);
+}
+
+/* Gives `moves` a new ring with the keys of `from`, which may be itself, unless there is no memory. */
+MRN_OUT_OF_LINE void mrn_moves_ring_copy(struct mrn_moves *moves, const struct mrn_moves *from,
+                                         uint32_t capacity) {
+    uint64_t *ring = (uint64_t *)mrn_moves_alloc(mrn_moves_ring_bytes(moves, capacity));
+    if (ring == NULL)
+        return;
+
+    if (from->ring != NULL)
+        __builtin_memcpy(ring, from->ring, mrn_moves_ring_bytes(from, from->ring_capacity));
+    if (moves->ring != NULL)
+        mrn_moves_free(moves->ring, mrn_moves_ring_bytes(moves, moves->ring_capacity));
+    moves->ring = ring;
+    moves->ring_capacity = capacity;
+}
+
+/* The ring grows up to its limit, and then overwrites its oldest key. */
+static inline void mrn_moves_ring_add(struct mrn_moves *moves, const void *row) {
+    if (moves->left_count == moves->ring_capacity) {
+        const uint32_t limit =
+            (uint32_t)(MRN_MOVES_RING_MAX_BYTES / mrn_moves_ring_bytes(moves, 1));
+        const uint32_t wanted = 4 * moves->ring_capacity + 1;
+        if (moves->ring_capacity < limit)
+            mrn_moves_ring_copy(moves, moves, wanted < limit ? wanted : limit);
+    }
+
+    if (moves->ring != NULL)
+        __builtin_memcpy(mrn_moves_ring_key(moves, moves->left_count), row,
+                         moves->layout.key_bytes);
+    if (moves->left_count++ == 0)
+        moves->pending_change = &moves->left_change;
+}
+
+static inline bool mrn_moves_ring_has(const struct mrn_moves *moves, const void *row) {
+    for (uint32_t age = 1; age <= moves->ring_capacity && age <= moves->left_count; age++)
+        if (mrn_moves_has_key(moves, row, mrn_moves_ring_key(moves, moves->left_count - age)))
+            return true;
+    return false;
+}
+
 /* ---- scans ---- */
 
 /* Adds a record to the front of the call's list. Returns NULL if there is no memory. */
@@ -219,6 +302,8 @@ MRN_OUT_OF_LINE void mrn_moves_close(struct mrn_moves **list, struct mrn_moves *
 
     while (moves->rows != NULL)
         mrn_moves_remove(moves, &moves->rows);
+    if (moves->ring != NULL)
+        mrn_moves_free(moves->ring, mrn_moves_ring_bytes(moves, moves->ring_capacity));
     mrn_moves_free(moves, mrn_moves_bytes(&moves->layout));
 }
 
@@ -226,8 +311,10 @@ MRN_OUT_OF_LINE void mrn_moves_close(struct mrn_moves **list, struct mrn_moves *
 static inline void mrn_moves_advance(struct mrn_moves *moves, const void *scan, const void *row) {
     __builtin_memcpy((char *)moves + offsetof(struct mrn_moves, scan), scan,
                      mrn_moves_scan_bytes(&moves->layout));
-    if (row != NULL)
+    if (row != NULL) {
         __builtin_memcpy(mrn_moves_last_key(moves), row, moves->layout.key_bytes);
+        moves->has_last_key = true;
+    }
 }
 
 /* Whether the scan must pass each row to mrn_moves_judge. `moves` may be NULL. */
@@ -247,11 +334,8 @@ static inline enum mrn_moves_verdict mrn_moves_judge(struct mrn_moves *moves, co
         return MRN_MOVES_SKIP;
     }
 
-    const bool may_be_lost =
-        moves->lost_change != 0 &&
-        mrn_word_at(row, moves->layout.change_offset) >= moves->lost_change &&
-        mrn_moves_compare(moves, mrn_scan_position(scan), mrn_moves_nearest_lost(moves)) >= 0;
-    return may_be_lost ? MRN_MOVES_STOP : MRN_MOVES_RETURN;
+    return mrn_moves_may_be_lost(moves, row, mrn_scan_position(scan)) ? MRN_MOVES_STOP
+                                                                      : MRN_MOVES_RETURN;
 }
 
 /* ---- writes ---- */
@@ -268,8 +352,39 @@ static inline uint32_t mrn_row_write(uint32_t table, void *row, enum mrn_write k
     return 0;
 }
 
-/* The row with this key is about to get the position `to`, which is NULL unless it is ahead of the scan. */
-MRN_OUT_OF_LINE void mrn_moves_note(struct mrn_moves *moves, const void *key, const uint64_t *to) {
+/* The stored row, which is not in the set, is about to move from `from` to `to`, which is ahead of the scan. */
+MRN_OUT_OF_LINE void mrn_moves_note_ahead(struct mrn_moves *moves, const void *stored,
+                                          const uint64_t *from, const uint64_t *to) {
+    const enum mrn_moves_place place = mrn_moves_place(moves, from);
+    const bool may_have_left =
+        place == MRN_MOVES_OUTSIDE && mrn_moves_is_since(moves, stored, moves->left_change);
+
+    /* The current row counts wherever it is: it may have been deleted, or moved by another call. */
+    const bool was_passed =
+        place == MRN_MOVES_BEHIND ||
+        (moves->has_last_key && mrn_moves_has_key(moves, stored, mrn_moves_last_key(moves))) ||
+        (may_have_left && mrn_moves_ring_has(moves, stored));
+
+    bool is_lost;
+    if (was_passed)
+        is_lost = !mrn_moves_add(moves, mrn_moves_find(moves, stored), stored);
+    else if (place == MRN_MOVES_OUTSIDE)
+        is_lost = (may_have_left && moves->left_count > moves->ring_capacity) ||
+                  mrn_moves_is_since(moves, stored, moves->lost_change);
+    else
+        is_lost = from != NULL && mrn_moves_may_be_lost(moves, stored, from);
+    if (!is_lost)
+        return;
+
+    if (moves->lost_change == 0)
+        moves->pending_change = &moves->lost_change;
+    if (moves->lost_change == 0 || mrn_moves_compare(moves, to, mrn_moves_nearest_lost(moves)) < 0)
+        __builtin_memcpy(mrn_moves_nearest_lost(moves), to, moves->layout.words * sizeof *to);
+}
+
+/* The row with this key is about to get the position `to`, which is at `place`. */
+MRN_OUT_OF_LINE void mrn_moves_note(struct mrn_moves *moves, const void *key, const uint64_t *to,
+                                    enum mrn_moves_place place) {
     void (*const release)(const void *) = MRN_MOVES_RELEASE;
     void *stored = __builtin_alloca(moves->layout.row_bytes);
     const void *mark = release != NULL && moves->layout.has_spans ? mrn_call_alloc(0) : NULL;
@@ -277,26 +392,20 @@ MRN_OUT_OF_LINE void mrn_moves_note(struct mrn_moves *moves, const void *key, co
     if (mark != NULL)
         release(mark);
 
-    struct mrn_moved_row **link = mrn_moves_find(moves, stored);
-    if (to == NULL && *link != NULL)
+    struct mrn_moved_row **link =
+        moves->rows != NULL ? mrn_moves_find(moves, stored) : &moves->rows;
+    const bool was_moved = *link != NULL;
+    if (was_moved && place != MRN_MOVES_AHEAD)
         mrn_moves_remove(moves, link);
-    if (to == NULL || *link != NULL)
+    if (place != MRN_MOVES_OUTSIDE && (place != MRN_MOVES_AHEAD || was_moved))
         return;
 
-    /* The current row counts wherever it is: the call may have deleted it, or moved it out of the range. */
-    bool was_passed = mrn_moves_has_key(moves, stored, mrn_moves_last_key(moves));
-    if (!was_passed && exists) {
-        void *room = __builtin_alloca(mrn_moves_scan_bytes(&moves->layout));
-        const uint64_t *from = mrn_moves_locate(moves, stored, room);
-        was_passed = mrn_moves_has_prefix(moves, from) &&
-                     mrn_moves_compare(moves, from, mrn_moves_position(moves)) <= 0;
-    }
-    if (!was_passed || mrn_moves_add(moves, link, stored))
-        return;
-
-    moves->is_losing = moves->lost_change == 0;
-    if (moves->is_losing || mrn_moves_compare(moves, to, mrn_moves_nearest_lost(moves)) < 0)
-        __builtin_memcpy(mrn_moves_nearest_lost(moves), to, moves->layout.words * sizeof *to);
+    void *room = __builtin_alloca(mrn_moves_scan_bytes(&moves->layout));
+    const uint64_t *from = exists ? mrn_moves_locate(moves, stored, room) : NULL;
+    if (place == MRN_MOVES_AHEAD)
+        mrn_moves_note_ahead(moves, stored, from, to);
+    else if (was_moved || mrn_moves_place(moves, from) == MRN_MOVES_BEHIND)
+        mrn_moves_ring_add(moves, stored);
 }
 
 MRN_OUT_OF_LINE uint32_t mrn_moves_write_noted(struct mrn_moves *list, uint32_t table, void *row,
@@ -310,17 +419,18 @@ MRN_OUT_OF_LINE uint32_t mrn_moves_write_noted(struct mrn_moves *list, uint32_t 
             (void)mrn_moves_locate(moves, row, room);
         located_index = moves->scan.index;
 
-        if (kind != MRN_WRITE_DELETE && mrn_moves_is_ahead(moves, mrn_scan_position(room)))
-            mrn_moves_note(moves, row, mrn_scan_position(room));
-        else if (moves->rows != NULL)
-            mrn_moves_note(moves, row, NULL);
+        const uint64_t *to = kind != MRN_WRITE_DELETE ? mrn_scan_position(room) : NULL;
+        const enum mrn_moves_place place = mrn_moves_place(moves, to);
+        if (place == MRN_MOVES_AHEAD || (place == MRN_MOVES_OUTSIDE && kind == MRN_WRITE_SAVE) ||
+            moves->rows != NULL)
+            mrn_moves_note(moves, row, to, place);
     }
 
     const uint32_t result = mrn_row_write(table, row, kind);
     for (struct mrn_moves *moves = list; moves != NULL; moves = moves->next)
-        if (moves->is_losing) {
-            moves->lost_change = mrn_word_at(row, moves->layout.change_offset);
-            moves->is_losing = false;
+        if (moves->pending_change != NULL) {
+            *moves->pending_change = mrn_word_at(row, moves->layout.change_offset);
+            moves->pending_change = NULL;
         }
     return result;
 }

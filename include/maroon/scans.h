@@ -1,7 +1,8 @@
 /* scans: connects the generated C functions of a table to scan_moves.h. Authors need not look here.
  *
  * A scan is a plain struct that may be copied or abandoned at any time. So its record belongs to its address,
- * and lasts until another scan advances there, or until MRN_SCANS_MAX other records are more recent.
+ * and lasts until another scan advances there, or until MRN_SCANS_MAX other records are more recent. If a
+ * scan continues without its record, every row that the call may have moved counts as lost.
  *
  * Threads: that of the call.
  * Ownership: a module keeps the records in an arena, where mrn_release cannot free them. Natively, durable
@@ -14,22 +15,36 @@
 #include <maroon/scan_moves.h>
 
 #define MRN_SCANS_MAX 64
+#define MRN_SCANS_TABLE_SLOTS 64
+
+/* Follows the scan's name. */
+#define MRN_SCANS_UNTRACKED                                                                     \
+    ": cannot tell whether this scan has already returned a row that was changed; use at most " \
+    "64 scans at a time and do not continue an old copy of one, or scan by the key"
 
 struct mrn_index {
     struct mrn_index_layout layout;
-    const char *too_many; /* the error message; NULL if rows cannot move in this index */
+    /* The error messages; NULL if rows cannot move in this index. */
+    const char *too_many, *untracked;
 };
 
 struct mrn_scans {
     struct mrn_moves *list; /* the most recently advanced first */
     bool is_durable;
+    uint64_t last_id; /* a scan gets the next ID with its first row, and its copies share it */
+    /* The call's saves and inserts since its first scan. Tables that share a slot count as one. */
+    struct mrn_scans_writes {
+        uint64_t first_change;
+        uint64_t last_id; /* at the latest write */
+    } writes[MRN_SCANS_TABLE_SLOTS];
 };
 
 /* ---- the call's memory: the variables are weak, so that all source files share them ---- */
 
 #ifdef __wasm__
 
-#    define MRN_SCANS_BLOCK_MAX_WORDS 256
+#    define MRN_SCANS_BLOCK_MAX_WORDS 2048
+#    define MRN_SCANS_RECORD_MAX_WORDS 256
 
 __attribute__((weak)) struct mrn_scans mrn_scans_of_call;
 __attribute__((weak)) struct mrn_scans_arena {
@@ -56,7 +71,10 @@ static inline void *mrn_moves_alloc(size_t length_bytes) {
         return __builtin_memset(block, 0, sizeof block);
     }
 
-    if (arena->used_words + words > sizeof arena->words / 8)
+    /* Only rings are larger than a record. They leave half of the arena to the other blocks. */
+    const size_t limit_words =
+        sizeof arena->words / 8 / (words > MRN_SCANS_RECORD_MAX_WORDS ? 2 : 1);
+    if (arena->used_words + words > limit_words)
         return NULL;
     arena->used_words += words;
     return &arena->words[arena->used_words - words];
@@ -109,18 +127,12 @@ static inline void mrn_scans_enable(void) {
 
 /* ---- records ---- */
 
-static inline bool mrn_scans_is_at(struct mrn_moves *moves, const struct mrn_scan *scan) {
-    return moves->scan.table == scan->table && moves->scan.index == scan->index &&
-           moves->scan.fixed_bytes == scan->fixed_bytes &&
-           ((moves->scan.flags ^ scan->flags) & MRN_SCAN_DOWN) == 0 &&
-           mrn_moves_compare(moves, mrn_moves_position(moves), mrn_scan_position(scan)) == 0;
-}
-
 /* Returns the scan's own record, or else that of the scan of which it is a copy, or NULL. */
-static inline struct mrn_moves *mrn_scans_find(const struct mrn_scan *scan) {
+static inline struct mrn_moves *mrn_scans_find(const struct mrn_scan *scan, uint64_t id) {
     struct mrn_moves *original = NULL;
     for (struct mrn_moves *moves = mrn_scans()->list; moves != NULL; moves = moves->next) {
-        if (!mrn_scans_is_at(moves, scan))
+        if (moves->scan_id != id ||
+            mrn_moves_compare(moves, mrn_moves_position(moves), mrn_scan_position(scan)) != 0)
             continue;
         if (moves->owner == scan)
             return moves;
@@ -138,7 +150,7 @@ MRN_OUT_OF_LINE bool mrn_scans_copy_rows(struct mrn_moves *moves, struct mrn_mov
 }
 
 /* Returns the scan's own record, which is now the first of the list. `found` is from mrn_scans_find. */
-MRN_OUT_OF_LINE struct mrn_moves *mrn_scans_claim(const struct mrn_scan *scan,
+MRN_OUT_OF_LINE struct mrn_moves *mrn_scans_claim(const struct mrn_scan *scan, uint64_t id,
                                                   const struct mrn_index *index,
                                                   struct mrn_moves *found) {
     struct mrn_moves **list = &mrn_scans()->list, **link = list;
@@ -160,11 +172,62 @@ MRN_OUT_OF_LINE struct mrn_moves *mrn_scans_claim(const struct mrn_scan *scan,
     struct mrn_moves *moves = mrn_moves_open(list, scan, &index->layout);
     if (moves == NULL || (found != NULL && !mrn_scans_copy_rows(moves, &moves->rows, found->rows)))
         mrn_call_stop(MRN_CODE_INTERNAL, index->too_many);
-    if (found != NULL) {
-        moves->lost_change = found->lost_change;
-        __builtin_memcpy(moves + 1, found + 1, mrn_moves_bytes(&index->layout) - sizeof *moves);
-    }
+    moves->scan_id = id;
+    if (found == NULL)
+        return moves;
+
+    if (found->ring != NULL)
+        mrn_moves_ring_copy(moves, found, found->ring_capacity);
+    moves->has_last_key = found->has_last_key;
+    moves->is_recreated = found->is_recreated;
+    moves->left_count = found->left_count;
+    moves->left_change = found->left_change;
+    moves->lost_change = found->lost_change;
+    moves->scan = found->scan;
+    __builtin_memcpy(moves + 1, found + 1, mrn_moves_bytes(&index->layout) - sizeof *moves);
     return moves;
+}
+
+/* mrn_scans_find for a scan that continues. Returns NULL only if the call has moved no row ahead of it. */
+static inline struct mrn_moves *mrn_scans_resume(const struct mrn_scan *scan, uint64_t id,
+                                                 const struct mrn_index *index) {
+    if (id == 0)
+        return NULL;
+    const struct mrn_scans_writes *writes =
+        &mrn_scans()->writes[scan->table % MRN_SCANS_TABLE_SLOTS];
+    struct mrn_moves *moves = mrn_scans_find(scan, id);
+    if (moves != NULL || writes->last_id < id)
+        return moves;
+
+    moves = mrn_scans_claim(scan, id, index, NULL);
+    mrn_moves_advance(moves, scan, NULL);
+    moves->is_recreated = true;
+    moves->lost_change = writes->first_change;
+    __builtin_memcpy(mrn_moves_nearest_lost(moves), mrn_scan_position(scan),
+                     index->layout.words * sizeof(uint64_t));
+    return moves;
+}
+
+/* ---- writes ---- */
+
+MRN_OUT_OF_LINE void mrn_scans_write_noted(uint32_t table, void *row, enum mrn_write kind,
+                                           uint32_t change_offset) {
+    struct mrn_scans *scans = mrn_scans();
+    (void)mrn_moves_write_noted(scans->list, table, row, kind);
+
+    struct mrn_scans_writes *writes = &scans->writes[table % MRN_SCANS_TABLE_SLOTS];
+    if (writes->first_change == 0)
+        writes->first_change = mrn_word_at(row, change_offset);
+    writes->last_id = scans->last_id;
+}
+
+/* mrn_row_write for a save or an insert. */
+static inline void mrn_scans_write(uint32_t table, void *row, enum mrn_write kind,
+                                   uint32_t change_offset) {
+    if (mrn_scans()->list == NULL)
+        (void)mrn_row_write(table, row, kind);
+    else
+        mrn_scans_write_noted(table, row, kind, change_offset);
 }
 
 /* ---- scans ---- */
@@ -177,7 +240,8 @@ static inline bool mrn_scans_read(struct mrn_scan *scan, const struct mrn_index 
     while (mrn_scan_next(scan, ret_row) != 0) {
         const enum mrn_moves_verdict verdict = mrn_moves_judge(moves, scan, ret_row);
         if (verdict == MRN_MOVES_STOP)
-            mrn_call_stop(MRN_CODE_INTERNAL, index->too_many);
+            mrn_call_stop(MRN_CODE_INTERNAL,
+                          moves->is_recreated ? index->untracked : index->too_many);
         if (mark != NULL && (verdict == MRN_MOVES_SKIP || !keeps_spans))
             release(mark);
         if (verdict == MRN_MOVES_RETURN)
@@ -187,17 +251,17 @@ static inline bool mrn_scans_read(struct mrn_scan *scan, const struct mrn_index 
 }
 
 /* The record outlasts the end of the scan, because a loop over mrn_list changes its last rows after that. */
-MRN_OUT_OF_LINE bool mrn_scans_next_tracked(struct mrn_scan *scan, bool *has_returned,
+MRN_OUT_OF_LINE bool mrn_scans_next_tracked(struct mrn_scan *scan, uint64_t *id,
                                             const struct mrn_index *index, void *ret_row) {
-    struct mrn_moves *moves = *has_returned ? mrn_scans_find(scan) : NULL;
+    struct mrn_moves *moves = mrn_scans_resume(scan, *id, index);
     if (moves != NULL && (moves->owner != scan || moves != mrn_scans()->list))
-        moves = mrn_scans_claim(scan, index, moves);
+        moves = mrn_scans_claim(scan, *id, index, moves);
 
     const bool found = mrn_moves_any(moves) ? mrn_scans_read(scan, index, moves, ret_row, true)
                                             : mrn_scan_next(scan, ret_row) != 0;
     if (moves == NULL && found) {
-        moves = mrn_scans_claim(scan, index, NULL);
-        *has_returned = true;
+        *id = *id != 0 ? *id : ++mrn_scans()->last_id;
+        moves = mrn_scans_claim(scan, *id, index, NULL);
     }
     if (moves != NULL)
         mrn_moves_advance(moves, scan, found ? ret_row : NULL);
@@ -205,7 +269,7 @@ MRN_OUT_OF_LINE bool mrn_scans_next_tracked(struct mrn_scan *scan, bool *has_ret
 }
 
 /* The usual cases have a function of their own, because ABI 1 also charges for branches that are not taken. */
-MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_returned,
+MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, uint64_t *id,
                                             const struct mrn_index *indexes, void *ret_row) {
     const struct mrn_index *index = &indexes[scan->index];
     if (index->too_many == NULL)
@@ -213,11 +277,9 @@ MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_ret
 
     struct mrn_moves *moves = mrn_scans()->list;
     const bool continues_undisturbed =
-        *has_returned && moves != NULL && moves->owner == scan &&
-        mrn_word_at(&moves->scan, 0) == mrn_word_at(scan, 0) /* the table and the index */ &&
-        !mrn_moves_any(moves);
+        moves != NULL && moves->owner == scan && moves->scan_id == *id && !mrn_moves_any(moves);
     if (!continues_undisturbed)
-        return mrn_scans_next_tracked(scan, has_returned, index, ret_row);
+        return mrn_scans_next_tracked(scan, id, index, ret_row);
 
     if (mrn_scan_next(scan, ret_row) == 0)
         return false;
@@ -225,21 +287,21 @@ MRN_OUT_OF_LINE bool mrn_scans_next_durable(struct mrn_scan *scan, bool *has_ret
     return true;
 }
 
-/* mrn_scan_next. `indexes` are those of the scan's table. */
-static inline bool mrn_scans_next(struct mrn_scan *scan, bool *has_returned,
+/* mrn_scan_next. `id` is 0 in a new scan. `indexes` are those of the scan's table. */
+static inline bool mrn_scans_next(struct mrn_scan *scan, uint64_t *id,
                                   const struct mrn_index *indexes, void *ret_row) {
-    return mrn_scans()->is_durable ? mrn_scans_next_durable(scan, has_returned, indexes, ret_row)
+    return mrn_scans()->is_durable ? mrn_scans_next_durable(scan, id, indexes, ret_row)
                                    : mrn_scan_next(scan, ret_row) != 0;
 }
 
-/* mrn_skip_rows. A scan that `is_temporary` gets no record of its own. */
-static inline uint64_t mrn_scans_skip(struct mrn_scan *scan, bool has_returned,
+/* mrn_skip_rows. A scan that `is_temporary` uses the record of its original. */
+static inline uint64_t mrn_scans_skip(struct mrn_scan *scan, uint64_t id,
                                       const struct mrn_index *indexes, uint64_t count, void *row,
                                       bool is_temporary) {
     const struct mrn_index *index = &indexes[scan->index];
-    struct mrn_moves *moves = has_returned ? mrn_scans_find(scan) : NULL;
+    struct mrn_moves *moves = mrn_scans_resume(scan, id, index);
     if (moves != NULL && !is_temporary)
-        moves = mrn_scans_claim(scan, index, moves);
+        moves = mrn_scans_claim(scan, id, index, moves);
 
     uint64_t passed = 0;
     if (mrn_moves_any(moves)) {

@@ -101,8 +101,8 @@ static void write_body(const struct rows *r, const char *import, const char *kin
     FILE *out = r->text->out;
     fprintf(out, "struct %s *row) {\n", r->name);
     if (is_tracked(r))
-        fprintf(out, "    mrn_moves_write(mrn_scans()->list, %u, row, %s);\n}\n\n", r->number,
-                kind);
+        fprintf(out, "    mrn_scans_write(%u, row, %s, %u);\n}\n\n", r->number, kind,
+                r->table->message->change_offset);
     else
         fprintf(out, "    %s(%u, row);\n}\n\n", import, r->number);
 }
@@ -196,7 +196,7 @@ static void scan_functions(const struct rows *r, uint32_t number, const char *na
         fputs(given > 0 ? ") {\n" : "void) {\n", out);
         scan_begin(r, number, given, fixed, scan->flags);
         if (is_tracked(r))
-            fputs("    mrn_scan.has_returned = false;\n", out);
+            fputs("    mrn_scan.id = 0;\n", out);
         fputs("    return mrn_scan;\n}\n\n", out);
     }
 }
@@ -267,9 +267,10 @@ static void write_indexes(const struct rows *r) {
         fprintf(out, "    {{%u, %u, %u, %u, %u, %s}, ", index->part_count, index->words, row->bytes,
                 r->table->key_bytes, row->change_offset, row->spans ? "true" : "false");
         if (index->lasting)
-            fputs("NULL},\n", out);
+            fputs("NULL, NULL},\n", out);
         else
-            fprintf(out, "\"%s_%s\" MRN_MOVES_TOO_MANY},\n", r->name, index->name);
+            fprintf(out, "\"%s_%s\" MRN_MOVES_TOO_MANY, \"%s_%s\" MRN_SCANS_UNTRACKED},\n", r->name,
+                    index->name, r->name, index->name);
     }
     fputs("};\n\n", out);
 }
@@ -282,7 +283,7 @@ static void scans(const struct rows *r) {
             words = r->table->indexes[i].words;
     fprintf(out,
             "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n%s};\n\n",
-            r->name, words, is_tracked(r) ? "    bool has_returned;\n" : "");
+            r->name, words, is_tracked(r) ? "    uint64_t id;\n" : "");
     if (is_tracked(r))
         write_indexes(r);
     begin(r,
@@ -292,7 +293,7 @@ static void scans(const struct rows *r) {
     fprintf(out, "struct %s_scan *scan, struct %s *ret_row) {\n", r->name, r->name);
     if (is_tracked(r))
         fprintf(out,
-                "    return mrn_scans_next(&scan->scan, &scan->has_returned, mrn_indexes_%s, "
+                "    return mrn_scans_next(&scan->scan, &scan->id, mrn_indexes_%s, "
                 "ret_row);\n}\n\n",
                 r->name);
     else
@@ -367,7 +368,7 @@ static void skip_body(const struct rows *r, bool counts) {
             counts ? "scan" : "*scan, uint64_t count", r->name);
     if (is_tracked(r))
         fprintf(out,
-                "    return mrn_scans_skip(&%sscan, %shas_returned, mrn_indexes_%s, %s, &row, "
+                "    return mrn_scans_skip(&%sscan, %sid, mrn_indexes_%s, %s, &row, "
                 "%s);\n}\n\n",
                 scan, scan, r->name, count, counts ? "true" : "false");
     else

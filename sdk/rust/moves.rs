@@ -5,7 +5,7 @@
 //! matters only if the scan later meets a row that may be it.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::mem::MaybeUninit;
 use std::rc::Rc;
 
@@ -15,6 +15,8 @@ use super::{flat, sys, Code};
 
 /// For each scan. A row counts as its key and one more word.
 const MAX_WORDS: usize = 20_000;
+/// For the keys of the rows that left a scan's range.
+const LEFT_MAX_WORDS: usize = MAX_WORDS / 10;
 /// The words of a `struct mrn_scan`, and of a position in the widest index.
 const HEAD_WORDS: usize = 2;
 const POSITION_MAX_WORDS: usize = 64;
@@ -46,6 +48,25 @@ struct Lost {
     highest: Box<[u64]>,
 }
 
+/// The rows that the call has moved from behind the scan to outside its range.
+#[derive(Clone, Default)]
+struct Left {
+    /// The words of the latest keys, oldest first.
+    keys: VecDeque<u64>,
+    has_dropped: bool,
+    /// The change number of the first row, once it has been written.
+    change: Option<u64>,
+}
+
+/// Where a row is, relative to a scan.
+#[derive(Clone, Copy, PartialEq)]
+enum Place {
+    None,
+    Behind,
+    Ahead,
+    Outside,
+}
+
 #[derive(Clone)]
 struct Record {
     /// The table, the index and the number of fixed bytes.
@@ -55,6 +76,7 @@ struct Record {
     last_key: Box<[u64]>,
     /// Clones of a scan share the set until one of them changes it.
     keys: Rc<BTreeSet<Box<[u64]>>>,
+    left: Option<Rc<Left>>,
     lost: Option<Lost>,
 }
 
@@ -73,6 +95,21 @@ unsafe fn key_of<R: Row>(row: *const u8) -> Box<[u64]> {
     let mut key = vec![0_u64; (R::KEY_BYTES + 7) >> 3].into_boxed_slice();
     row.copy_to_nonoverlapping(key.as_mut_ptr().cast(), R::KEY_BYTES);
     key
+}
+
+impl Left {
+    fn add(&mut self, key: &[u64]) {
+        if self.keys.len() + key.len() > LEFT_MAX_WORDS {
+            self.keys.drain(..key.len());
+            self.has_dropped = true;
+        }
+        self.keys.extend(key);
+    }
+
+    fn has(&self, key: &[u64]) -> bool {
+        let is_at = |start| key.iter().zip(start..).all(|(word, at)| *word == self.keys[at]);
+        (0..self.keys.len()).step_by(key.len()).rev().any(is_at)
+    }
 }
 
 impl Record {
@@ -102,32 +139,73 @@ impl Record {
                 .all(|at| byte(position, at) == byte(&self.ends[0].position, at))
     }
 
-    /// The row is about to get the position `to`, which is `None` unless it is ahead of the scan.
+    fn place(&self, position: &[u64]) -> Place {
+        if !self.is_beyond(false, position) && !self.is_beyond(true, position) {
+            Place::Ahead
+        } else if self.has_passed(position) {
+            Place::Behind
+        } else {
+            Place::Outside
+        }
+    }
+
+    /// Whether the scan would stop at a row with this change number and position.
+    fn may_be_lost(&self, down: bool, change: u64, position: &[u64]) -> bool {
+        matches!(&self.lost, Some(lost) if Some(change) >= lost.change
+            && if down { *position <= *lost.highest } else { *position >= *lost.lowest })
+    }
+
+    /// The row is about to get the position `to`, which is at `place`.
     #[inline(never)]
-    unsafe fn note<R: Row>(&mut self, row: *const u8, to: Option<&[u64]>) {
+    unsafe fn note<R: Row>(&mut self, row: *const u8, to: &[u64], place: Place) {
         let mut room = MaybeUninit::<R::Flat>::uninit();
         let stored = room.as_mut_ptr().cast();
         let exists = sys::mrn_row_get(R::TABLE, row, stored) != 0;
         let key = key_of::<R>(stored);
-
-        // The current row counts wherever it is: the call may have deleted it, or moved it out of
-        // the range.
-        match to {
-            None => _ = self.forget(&key),
-            Some(to) if key == self.last_key => self.remember(key, to),
-            Some(to) if exists && self.locate(stored, |this, from| this.has_passed(from)) => {
-                self.remember(key, to);
-            }
-            Some(_) => {}
-        }
-    }
-
-    fn remember(&mut self, key: Box<[u64]>, to: &[u64]) {
-        if self.keys.len() < MAX_WORDS / (key.len() + 1) || self.keys.contains(&key) {
-            Rc::make_mut(&mut self.keys).insert(key);
+        let was_moved = place != Place::Ahead && self.forget(&key);
+        if !matches!(place, Place::Ahead | Place::Outside) {
             return;
         }
 
+        let change = flat::number(stored.add(R::CHANGE_OFFSET));
+        let mut from = (Place::None, false);
+        if exists {
+            from = self.locate(stored, |this, at| {
+                let is_lost = |down| this.may_be_lost(down, change, at);
+                (this.place(at), is_lost(false) && is_lost(true))
+            });
+        }
+
+        if place == Place::Ahead {
+            self.note_ahead(key, change, from, to);
+        } else if was_moved || from.0 == Place::Behind {
+            Rc::make_mut(self.left.get_or_insert_with(Rc::default)).add(&key);
+        }
+    }
+
+    /// A row is about to move to `to`, which is ahead of the scan. `from` has its place, and
+    /// whether a lost row may be there.
+    fn note_ahead(&mut self, key: Box<[u64]>, change: u64, from: (Place, bool), to: &[u64]) {
+        let is_outside = from.0 == Place::Outside;
+        let left = self.left.as_ref().filter(|left| is_outside && Some(change) >= left.change);
+
+        // The current row counts wherever it is: it may have been deleted, or moved by another
+        // call.
+        let was_passed = from.0 == Place::Behind
+            || key == self.last_key
+            || matches!(left, Some(left) if left.has(&key));
+        let may_be_lost = from.1
+            || matches!(left, Some(left) if left.has_dropped)
+            || matches!(&self.lost, Some(lost) if is_outside && Some(change) >= lost.change);
+
+        if was_passed && self.keys.len() < MAX_WORDS / (key.len() + 1) {
+            Rc::make_mut(&mut self.keys).insert(key);
+        } else if (was_passed || may_be_lost) && !self.keys.contains(&key) {
+            self.lose(to);
+        }
+    }
+
+    fn lose(&mut self, to: &[u64]) {
         let first = || Lost { change: None, lowest: to.into(), highest: to.into() };
         let lost = self.lost.get_or_insert_with(first);
         if *to < *lost.lowest {
@@ -158,9 +236,9 @@ fn each_record<R: Row>(mut visit: impl FnMut(&mut Record)) {
 pub unsafe fn before_write<R: Row>(row: *const u8) {
     each_record::<R>(|record| {
         record.locate(row, |record, to| {
-            let is_ahead = !record.is_beyond(false, to) && !record.is_beyond(true, to);
-            if is_ahead || !record.keys.is_empty() {
-                record.note::<R>(row, is_ahead.then_some(to));
+            let place = record.place(to);
+            if place != Place::Behind || !record.keys.is_empty() {
+                record.note::<R>(row, to, place);
             }
         });
     });
@@ -172,6 +250,9 @@ pub fn after_write<R: Row>(change: u64) {
         if let Some(lost) = &mut record.lost {
             lost.change.get_or_insert(change);
         }
+        if let Some(left) = record.left.as_mut().filter(|left| left.change.is_none()) {
+            Rc::make_mut(left).change = Some(change);
+        }
     });
 }
 
@@ -179,7 +260,7 @@ pub fn after_write<R: Row>(change: u64) {
 pub unsafe fn before_delete<R: Row>(key: *const u8) {
     each_record::<R>(|record| {
         if !record.keys.is_empty() {
-            record.note::<R>(key, None);
+            record.note::<R>(key, &[], Place::None);
             flat::release::<R>();
         }
     });
@@ -203,7 +284,8 @@ impl Moves {
             has_advanced: false,
         });
         let last_key = key_of::<R>(row);
-        Moves::register(Record { head, index, ends, last_key, keys: Rc::default(), lost: None })
+        let keys = Rc::default();
+        Moves::register(Record { head, index, ends, last_key, keys, left: None, lost: None })
     }
 
     fn register(record: Record) -> Moves {
@@ -245,19 +327,15 @@ impl Moves {
             return true;
         }
 
-        if let Some(lost) = &record.lost {
-            let has_reached =
-                if down { *position <= *lost.highest } else { *position >= *lost.lowest };
-            if has_reached && Some(flat::number(row.add(R::CHANGE_OFFSET))) >= lost.change {
-                stop(
-                    Code::Internal,
-                    format_args!(
-                        "{}: the call has moved too many rows ahead of this scan to skip them \
-                         all; scan by the key, or by fields that the call does not change",
-                        record.index.name
-                    ),
-                );
-            }
+        if record.may_be_lost(down, flat::number(row.add(R::CHANGE_OFFSET)), position) {
+            stop(
+                Code::Internal,
+                format_args!(
+                    "{}: the call has moved too many rows ahead of this scan to skip them all; \
+                     scan by the key, or by fields that the call does not change",
+                    record.index.name
+                ),
+            );
         }
         false
     }

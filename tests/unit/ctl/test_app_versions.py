@@ -62,8 +62,8 @@ class C(Case):
         self.prepare("c", "depot.c", "item.stock -= 1;", "item.stock -= 100 / request->stock;")
         shown = self.app("test", "depot", "good_*", directory=self.home)
         self.assertRegex(shown, r"\n([1-9]) of \1 tests passed")
-        self.assertEqual(re.findall(r"note: at the end of (\w+), call", shown),
-                         ["good_but_left_paused", "good_scans_pause_after_too_many_moves"])
+        self.assertEqual(set(re.findall(r"note: at the end of (\w+), call", shown)),
+                         {"good_but_left_paused", "good_scans_pause_after_too_many_moves"})
         shown = self.app("test", ".", "bad_*", status=1)
         self.assertRegex(shown, r"depot_test.c:\d+: depot_ship: call \d+ of depot.v1.Depot/Ship is paused: .*divides by zero, in \w")
         for part in ('mrn_deploy: there is no version "versions/missing"', "the version versions/broken does not build",

@@ -31,41 +31,71 @@ enum mrn_code depot_recover(struct mrn_task *task, const struct depot_item *requ
     return MRN_CODE_OK;
 }
 
-static void raise_price(struct mrn_task *task, const struct depot_sweep *sweep,
-                        struct depot_price *price) {
-    if (sweep->detour) {
-        price->list++;
-        depot_price_save(price);
-        mrn_sleep(task, 0);
-        price->list--;
+static struct depot_price new_price(uint32_t list, uint32_t number) {
+    struct depot_price price = {
+        .list = list, .cents = 100 * (int32_t)number, .label = MRN_STRING("net")};
+    for (uint32_t n = list + number, at = 0; n > 0; n /= 10)
+        price.code[at++] = (char)('0' + n % 10);
+    return price;
+}
+
+static void raise_prices(struct mrn_task *task, const struct depot_sweep *sweep, uint32_t list,
+                         struct depot_price *batch, uint32_t count) {
+    for (uint32_t i = 0; sweep->detour && i < count; i++) {
+        batch[i].list = list + 1;
+        depot_price_save(&batch[i]);
     }
-    price->cents += sweep->raise;
-    depot_price_save(price);
+    if (sweep->detour)
+        mrn_sleep(task, 0);
+
+    for (uint32_t i = 0; i < count; i++) {
+        batch[i].list = list + sweep->chain;
+        batch[i].cents += sweep->raise;
+        depot_price_save(&batch[i]);
+    }
+}
+
+/* Reads two rows from each of `count` scans, in turns. */
+static void interleave(struct depot_price_scan *scans, uint32_t count, uint32_t list) {
+    struct depot_price price;
+    for (uint32_t i = 0; i < count; i++)
+        scans[i] = depot_price_by_cents(list);
+    for (uint32_t i = 0; i < 2 * count; i++)
+        (void)depot_price_next(&scans[i % count], &price);
 }
 
 enum mrn_code depot_reprice(struct mrn_task *task, const struct depot_sweep *request,
                             struct depot_sweep *response) {
     const uint32_t list = 2 * (uint32_t)depot_price_count();
     for (uint32_t i = 0; i < request->rows; i++) {
-        struct depot_price price = {
-            .list = list, .cents = 100 * (int32_t)i, .label = MRN_STRING("net")};
-        for (uint32_t n = list + i, at = 0; n > 0; n /= 10)
-            price.code[at++] = (char)('0' + n % 10);
+        struct depot_price price = new_price(list, i);
+        price.list += request->chain && i > 0;
         depot_price_insert(&price);
     }
 
+    struct depot_price_scan *others = mrn_alloc(request->scans * sizeof *others);
     struct depot_price *batch = mrn_alloc(request->batch * sizeof *batch);
     struct depot_price_scan scan =
         request->raise < 0 ? depot_price_by_cents_down(list) : depot_price_by_cents(list);
     while (response->rows <= request->rows) {
+        interleave(others, request->scans, list);
         uint32_t count = 0;
         while (count < request->batch && depot_price_next(&scan, &batch[count]))
             count++;
         if (count == 0)
             break;
-        for (uint32_t i = 0; i < count; i++)
-            raise_price(task, request, &batch[i]);
+
+        const struct depot_price_scan saved = scan;
+        interleave(&scan, request->swap, list);
+        raise_prices(task, request, list, batch, count);
+        scan = saved;
         response->rows += count;
+
+        struct depot_price next = new_price(list, response->rows);
+        if (request->chain && depot_price_get(next.code, &next)) {
+            next.list = list;
+            depot_price_save(&next);
+        }
         if (request->batch < request->rows)
             mrn_sleep(task, 0);
 

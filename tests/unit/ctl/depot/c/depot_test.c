@@ -66,13 +66,19 @@ MRN_TEST(good_bugs_fail_without_semantics_2) {
     mrn_check_code(mrn_await(depot_ship, mrn_begin(depot_ship, &TEA), &left), MRN_CODE_INTERNAL);
 }
 
-/* A scan remembers 2,000 of these keys. */
+/* A scan remembers 2,000 of these keys, and 222 of rows that left its range. */
 MRN_TEST(good_scans_return_moved_rows_once) {
     static const struct depot_sweep SWEEPS[] = {
         {.rows = 20, .batch = 1, .raise = 250},
         {.rows = 20, .batch = 1, .raise = -250},
         {.rows = 20, .batch = 3, .raise = 5000},
         {.rows = 20, .batch = 1, .raise = 250, .detour = true},
+        {.rows = 20, .batch = 10, .raise = 5000, .detour = true},
+        {.rows = 20, .batch = 10, .raise = -5000, .detour = true},
+        {.rows = 600, .batch = 200, .raise = 100000, .detour = true},
+        {.rows = 300, .batch = 1, .chain = true},
+        {.rows = 20, .batch = 1, .raise = 0, .scans = 100},
+        {.rows = 20, .batch = 1, .raise = 250, .scans = 50},
         {.rows = 2100, .batch = 500, .raise = 0},
         {.rows = 2100, .batch = 2, .raise = 350},
         {.rows = 2100, .batch = 2100, .raise = 1000000}};
@@ -85,10 +91,22 @@ MRN_TEST(good_scans_return_moved_rows_once) {
 }
 
 MRN_TEST(good_scans_pause_after_too_many_moves) {
-    const struct depot_sweep sweep = {.rows = 2100, .batch = 100, .raise = 1000000};
-    const uint64_t task = mrn_begin(depot_reprice, &sweep);
-    mrn_time_skip(MRN_SECOND);
-    mrn_check(strstr(mrn_paused(task), "depot_price_by_cents: the call has moved too many rows"));
+    static const char TOO_MANY[] = "depot_price_by_cents: the call has moved too many rows";
+    static const char UNTRACKED[] = "depot_price_by_cents: cannot tell whether this scan has";
+    static const struct {
+        struct depot_sweep sweep;
+        const char *message;
+    } CASES[] = {{{.rows = 2100, .batch = 100, .raise = 1000000}, TOO_MANY},
+                 {{.rows = 300, .batch = 250, .raise = 100000, .detour = true}, TOO_MANY},
+                 {{.rows = 100, .batch = 1, .raise = 250, .scans = 64}, UNTRACKED},
+                 {{.rows = 20, .batch = 1, .raise = 250, .scans = 64}, UNTRACKED},
+                 {{.rows = 100, .batch = 1, .raise = 250, .swap = true}, UNTRACKED}};
+    for (size_t i = 0; i < MRN_COUNT(CASES); i++) {
+        const uint64_t task = mrn_begin(depot_reprice, &CASES[i].sweep);
+        mrn_time_skip(MRN_SECOND);
+        const char *reason = mrn_paused(task);
+        mrn_check(reason != NULL && strstr(reason, CASES[i].message));
+    }
 }
 
 MRN_TEST(bad_await) {

@@ -35,24 +35,31 @@ impl Depot for App {
         let list = 2 * Price::count() as u32;
         for i in 0..sweep.rows {
             let (code, cents) = ((list + i).to_string(), 100 * i as i32);
+            let list = list + u32::from(sweep.chain && i > 0);
             Price { code, list, cents, label: "net".into(), ..Default::default() }.insert();
         }
 
         let (mut scan, mut rows) = (Price::by_cents(list), 0);
         while rows <= sweep.rows {
             let next = |_| if sweep.raise < 0 { scan.next_back() } else { scan.next() };
-            let batch: Vec<Price> = (0..sweep.batch).map_while(next).collect();
+            let mut batch: Vec<Price> = (0..sweep.batch).map_while(next).collect();
             if batch.is_empty() {
                 break;
             }
-            for mut price in batch {
-                if sweep.detour {
+            if sweep.detour {
+                for price in &mut batch {
                     price.list += 1;
                     price.save();
-                    task.sleep(Duration::ZERO);
                 }
+                task.sleep(Duration::ZERO);
+            }
+            for price in batch {
+                let list = list + u32::from(sweep.chain);
                 Price { list, cents: price.cents + sweep.raise, ..price }.save();
                 rows += 1;
+            }
+            if sweep.chain && rows < sweep.rows {
+                Price { list, ..Price::get(&(list + rows).to_string()).unwrap() }.save();
             }
             if sweep.batch < sweep.rows {
                 task.sleep(Duration::ZERO);

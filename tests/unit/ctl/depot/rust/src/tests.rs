@@ -46,7 +46,7 @@ fn a_panic_fails_the_call_without_semantics_2() {
     assert_eq!(failure.code(), maroon::Code::Internal);
 }
 
-/// A scan remembers 2,000 of these keys.
+/// A scan remembers 2,000 of these keys, and 222 of rows that left its range.
 #[test]
 fn scans_return_moved_rows_once_or_pause() {
     let mut app = Sandbox::new();
@@ -55,16 +55,26 @@ fn scans_return_moved_rows_once_or_pause() {
         (20, 1, -250, false),
         (20, 3, 5000, false),
         (20, 1, 250, true),
+        (20, 10, 5000, true),
+        (20, 10, -5000, true),
+        (600, 200, 100000, true),
         (2100, 500, 0, false),
         (2100, 2, 350, false),
         (2100, 2100, 1000000, false),
     ] {
-        let call = app.begin(depot::REPRICE, &Sweep { rows, batch, raise, detour });
+        let sweep = Sweep { rows, batch, raise, detour, ..Default::default() };
+        let call = app.begin(depot::REPRICE, &sweep);
         assert_eq!(app.finish(call).unwrap().rows, rows);
     }
 
-    let sweep = Sweep { rows: 2100, batch: 100, raise: 1000000, detour: false };
-    let call = app.begin(depot::REPRICE, &sweep);
-    app.skip(Duration::from_secs(1));
-    assert!(app.paused(&call).unwrap().contains("Price::by_cents: the call has moved too many"));
+    let chain = Sweep { rows: 300, batch: 1, chain: true, ..Default::default() };
+    assert_eq!(app.call(depot::REPRICE, &chain).unwrap().rows, 300);
+
+    for (rows, batch, detour) in [(2100, 100, false), (300, 250, true)] {
+        let sweep = Sweep { rows, batch, raise: 1000000, detour, ..Default::default() };
+        let call = app.begin(depot::REPRICE, &sweep);
+        app.skip(Duration::from_secs(1));
+        let reason = app.paused(&call).unwrap();
+        assert!(reason.contains("Price::by_cents: the call has moved too many"));
+    }
 }

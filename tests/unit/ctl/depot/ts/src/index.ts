@@ -22,7 +22,8 @@ export async function recover(request: Item): Promise<Item> {
 
 export async function reprice(sweep: Sweep): Promise<Sweep> {
   const list = 2 * prices.count();
-  for (let i = 0; i < sweep.rows; i++) prices.insert({ code: `${list + i}`, list, cents: 100 * i, label: "net" });
+  for (let i = 0; i < sweep.rows; i++)
+    prices.insert({ code: `${list + i}`, list: sweep.chain && i > 0 ? list + 1 : list, cents: 100 * i, label: "net" });
   await sleep(0);
 
   const scan = prices.byCents({ list }, { reverse: sweep.raise < 0, before: { cents: 2_000_000 } });
@@ -31,14 +32,15 @@ export async function reprice(sweep: Sweep): Promise<Sweep> {
     const batch: Price[] = [];
     for (const price of scan) if (batch.push(price) === sweep.batch) break;
     if (batch.length === 0) break;
-    for (let price of batch) {
-      if (sweep.detour) {
-        price = prices.save({ ...price, list: list + 1 });
-        await sleep(0);
-      }
-      prices.save({ ...price, list, cents: price.cents + sweep.raise });
+    if (sweep.detour) {
+      // Every other row leaves the range by its end.
+      batch.forEach(({ code }, i) => prices.save({ ...prices.getOrDefault(code), ...(i % 2 ? { cents: 3_000_000 } : { list: list + 1 }) }));
+      await sleep(0);
     }
+    for (const { code, cents } of batch)
+      prices.save({ ...prices.getOrDefault(code), list: sweep.chain ? list + 1 : list, cents: cents + sweep.raise });
     rows += batch.length;
+    if (sweep.chain && rows < sweep.rows) prices.save({ ...prices.getOrDefault(`${list + rows}`), list });
     if (sweep.batch < sweep.rows) await sleep(0);
 
     const left = sweep.rows - rows;

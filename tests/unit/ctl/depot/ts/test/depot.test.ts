@@ -85,7 +85,7 @@ test("a call that is queued behind a paused one names the bug", async (t) => {
   assert.deepEqual([(await first.result()).stock, (await second.result()).stock].sort(), [3n, 4n]);
 });
 
-// A scan remembers 2,000 of these keys.
+// A scan remembers 2,000 of these keys, and 222 of rows that left its range.
 test("a scan returns each row that the call moves once, or pauses the call", async (t) => {
   const { depot } = await start(t);
   for (const sweep of [
@@ -93,11 +93,19 @@ test("a scan returns each row that the call moves once, or pauses the call", asy
     { rows: 20, batch: 1, raise: -250 },
     { rows: 20, batch: 3, raise: 5000 },
     { rows: 20, batch: 1, raise: 250, detour: true },
+    { rows: 20, batch: 10, raise: 5000, detour: true },
+    { rows: 20, batch: 10, raise: -5000, detour: true },
+    { rows: 600, batch: 200, raise: 100000, detour: true },
+    { rows: 300, batch: 1, chain: true },
     { rows: 2100, batch: 500, raise: 0 },
     { rows: 2100, batch: 2, raise: 350 },
     { rows: 2100, batch: 2100, raise: 1000000 },
     { rows: 2100, batch: 100, raise: 2000000 }, // beyond the scan's end
   ])
     assert.equal((await depot.reprice(sweep)).rows, sweep.rows);
-  await assert.rejects(depot.reprice({ rows: 2100, batch: 100, raise: 1000000 }), /is paused: .*prices.byCents: the call has moved/);
+  for (const sweep of [
+    { rows: 2100, batch: 100, raise: 1000000 },
+    { rows: 300, batch: 250, raise: 100000, detour: true },
+  ])
+    await assert.rejects(depot.reprice(sweep), /is paused: .*prices.byCents: the call has moved/);
 });
