@@ -242,13 +242,18 @@ void replica_recovery_want_snapshot(struct replica *r, uint8_t peer) {
 void replica_recovery_learn(struct replica *r, const uint8_t *bytes, uint32_t length) {
     const struct wire_epoch_head *head = (const void *)bytes;
     uint64_t seq = head->seq;
+    /* Such a winner may be waiting for this very epoch, which only a dump has. */
+    const bool may_resign = r->role == REPLICA_ROLE_PREPARING && !r->adoption.running &&
+                            (replica_damaged(r) || r->published.is_missing);
     if (replica_quarantined(r) || r->role == REPLICA_ROLE_LEADER ||
-        r->role == REPLICA_ROLE_PREPARING || head->configuration_id != r->config.configuration_id ||
-        seq != r->commit_seq + 1)
+        (r->role == REPLICA_ROLE_PREPARING && !may_resign) ||
+        head->configuration_id != r->config.configuration_id || seq != r->commit_seq + 1)
         return;
     if (memcmp(head->previous_hash, replica_log_hash(r, seq - 1)->bytes,
                sizeof head->previous_hash))
         return; /* of another history: the shell sees that it was not taken */
+    if (may_resign)
+        replica_lead_adoption_failed(r);
     if (r->promised_term < head->term && !r->amnesiac)
         replica_lead_raise_promise(r, head->term, REPLICA_NODE_NONE, 0);
     bool here = seq <= r->last_seq && epoch_at(r, seq)->length_bytes == length &&

@@ -94,13 +94,13 @@ def check_dumps(node, store):
     node.ctl("dump", "now")
     before = sizes(node.data / "snapshots", store)
     node.deposit()
-    node.ctl("dump", "now")
+    dumped = int(node.ctl("dump", "now").stdout.split()[-1])
+    node.snapshot().expect(200)
     cost = sum(size for path, size in sizes(node.data / "snapshots", store).items() if path not in before)
     full, *deltas = node.files()
-    print(f"a dump of one deposit wrote {cost} bytes; the full file has {full.stat().st_size}", flush=True)
+    print(f"a dump and a snapshot of one deposit wrote {cost} bytes; the full file has {full.stat().st_size}", flush=True)
     assert cost < 1000000 and full.stat().st_size > FILL_BYTES / 2 and deltas, node.files()
 
-    dumped = int(deltas[-1].name[-16:], 16)
     response = http.request(node.admin, "/v1/snapshot", timeout=120)
     maroonctl.run("dump", "fetch", node.workdir / "fetched", "--store-url", f"dir:{store}")
     if int(response.headers["maroon-epoch"]) == dumped:  # otherwise the node has taken another since
@@ -182,24 +182,25 @@ def truncate_journal(data, fill, alive):
 
 
 def check_truncated_journal(node, store):
-    """A node without peers needs a dump."""
+    """A node without peers needs the store's base, and the log after it."""
     def fill_and_dump():
         fill(node.address, 300000)
         node.ctl("dump", "now")
-    truncate_journal(node.data, fill_and_dump, [node.node])
+        return sorted(node.data.glob("journal/segment-*"))
+    fill_and_dump()
+    after_base = fill_and_dump()[-1]
+    wait_until(lambda: fill_and_dump()[0] > after_base, 240, "the journal starts after the base", alive=[node.node])
     node.deposit()
     assert node.node.stop() == 0
     flip(node.files()[0])
-    (store / "latest").rename(store / "latest.hidden")
-    (store / "manifests").rename(store / "manifests.hidden")
+    (store / "dumps").rename(store / "dumps.hidden")
     node.waits_for_repair()
     assert list(node.data.glob("snapshots/*.damaged"))
     shutil.rmtree(node.data / "snapshots")
     node.waits_for_repair()
-    (store / "latest.hidden").rename(store / "latest")
-    (store / "manifests.hidden").rename(store / "manifests")
+    (store / "dumps.hidden").rename(store / "dumps")
     node.start()
-    assert "dump_fetched" in node.last_run(), node.last_run()
+    assert "dump_fetched" in node.last_run() and "dump_log_fetched" in node.last_run(), node.last_run()
     node.start()
     assert "snapshot_damaged" not in node.last_run(), node.last_run()
 
@@ -220,7 +221,7 @@ def check_dump_replaces_delta(node):
     with open(node.files()[1], "r+b") as delta:
         delta.write(bytes(HEAD_BYTES))
     node.start()
-    assert "dump_fetched" in node.last_run() and re.search("snapshot_needed newer_than=[1-9]", node.last_run()), node.last_run()
+    assert "dump_log_fetched" in node.last_run() and re.search("snapshot_needed newer_than=[1-9]", node.last_run()), node.last_run()
 
 
 def repair_from_peer(cluster):
