@@ -233,8 +233,10 @@ static int add_record(void *context, uint64_t seq, const struct wire_hash *hash,
         return no_memory(upload);
     logging->range.last_seq = seq;
     logging->range.last_hash = logging->last_hash = *hash;
-    upload->state->manifest.head.term = head.term;
-    upload->state->manifest.head.logical_time_us = head.logical_time_us;
+    if (upload->state->manifest.is_log_only) { /* a snapshot's tail authenticates its head */
+        upload->state->manifest.head.term = head.term;
+        upload->state->manifest.head.logical_time_us = head.logical_time_us;
+    }
     upload->report.epochs++;
     upload->writer->progress++;
     return logging->records.count >= DUMP_STRETCH_BYTES ? store_range(logging) : 0;

@@ -288,7 +288,7 @@ static void test_a_newer_format_is_refused_in_words(void **state) {
     }
     snprintf(
         command, sizeof command,
-        "cd %s/objects && sed -i 's/\"format\": 1/\"format\": 2/' latest && cp latest ../latest",
+        "cd %s/objects && sed -i 's/\"format\": 1/\"format\": 3/' latest && cp latest ../latest",
         here.dir);
     assert_int_equal(system(command), 0);
     assert_int_equal(dump_latest(&store, path, &seq, text), MRN_ERR_UNSUPPORTED);
