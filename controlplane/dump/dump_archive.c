@@ -19,20 +19,53 @@ static int store_failed(const struct dump_writer *writer, int error, char *text)
 
 /* ---- reading back older objects ---- */
 
+/* A flipped bit in an object's header makes it look like another kind or version. */
 static int as_damage(int error) {
-    return error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE ? MRN_ERR_CORRUPT : error;
+    const bool is_damage = error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE ||
+                           error == MRN_ERR_MISMATCH || error == MRN_ERR_UNSUPPORTED;
+    return is_damage ? MRN_ERR_CORRUPT : error;
 }
 
-/* The dump's `number` chooses the chunk. */
-static int check_base(struct dump_writer *writer, const char *path, uint64_t number,
+static bool can_read(struct dump_writer *writer, const char *path) {
+    struct dump_manifest manifest = {0};
+    char ignored[DUMP_TEXT_BYTES];
+    const bool is_readable =
+        *path && dump_manifest_get(writer->store, writer->key, path, &manifest, ignored) == 0;
+    dump_manifest_free(&manifest);
+    return is_readable;
+}
+
+/* A manifest that cannot be decrypted is damaged only if another one shows that the writer has the right key. */
+static int get_manifest(struct dump_writer *writer, const struct dump_pointer *pointer,
+                        const char *path, struct dump_manifest *ret_manifest, char *text) {
+    struct dump_bytes object = {0};
+    int error = dump_store_get(writer->store, path, DUMP_MANIFEST_MAX_BYTES, &object);
+    if (error) {
+        dump_bytes_free(&object);
+        return as_damage(store_failed(writer, error, text));
+    }
+
+    error = dump_manifest_take(writer->key, path, &object, ret_manifest, text);
+    dump_bytes_free(&object);
+    if (error == MRN_ERR_DENIED &&
+        (can_read(writer, pointer->base) || can_read(writer, pointer->manifest) ||
+         can_read(writer, pointer->check)))
+        return MRN_ERR_CORRUPT;
+    return as_damage(error);
+}
+
+/* The pointer's number chooses the chunk. The manifest is read again with the first one. */
+static int check_base(struct dump_writer *writer, const struct dump_pointer *pointer,
                       uint64_t *ret_modified_ms, char *text) {
     struct dump_manifest *base = &writer->base;
+    const char *path = pointer->base;
+    const uint64_t number = pointer->number;
     int error = dump_store_head(writer->store, path, ret_modified_ms);
     if (error)
         return as_damage(store_failed(writer, error, text));
-    if (strcmp(base->path, path) != 0) {
+    if (strcmp(base->path, path) != 0 || number % MAX(base->chunk_count, 1) == 0) {
         dump_manifest_free(base);
-        error = as_damage(dump_manifest_get(writer->store, writer->key, path, base, text));
+        error = get_manifest(writer, pointer, path, base, text);
     }
     if (error || base->chunk_count == 0)
         return error;
@@ -51,7 +84,7 @@ static int check_log(struct dump_writer *writer, struct dump_pointer *pointer, c
         strncmp(pointer->check, "dumps/", 6) == 0 && strcmp(pointer->check, pointer->base) > 0;
     const char *path = follows_base ? pointer->check : pointer->manifest;
     struct dump_manifest manifest;
-    int error = as_damage(dump_manifest_get(writer->store, writer->key, path, &manifest, text));
+    int error = get_manifest(writer, pointer, path, &manifest, text);
     if (error)
         return error;
 
@@ -70,9 +103,9 @@ static int check_log(struct dump_writer *writer, struct dump_pointer *pointer, c
 static int check_generation(struct dump_writer *writer, struct dump_outcome *outcome,
                             uint64_t *ret_base_ms, char *text) {
     struct dump_pointer *pointer = &outcome->pointer;
-    int error = check_base(writer, pointer->base, pointer->number, ret_base_ms, text);
+    int error = as_damage(check_base(writer, pointer, ret_base_ms, text));
     if (!error)
-        error = check_log(writer, pointer, text);
+        error = as_damage(check_log(writer, pointer, text));
     if (error != MRN_ERR_CORRUPT)
         return error;
 

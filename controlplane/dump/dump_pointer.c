@@ -165,10 +165,19 @@ static int put(struct dump_writer *writer, const struct dump_pointer *pointer, c
     return error;
 }
 
+/* Only a new base replaces one that another thread or node has dropped since `own` was read. */
+static bool keeps_base(const struct dump_pointer *stored, const struct dump_pointer *own) {
+    struct dump_listed base;
+    if (*stored->base || !*stored->manifest)
+        return strcmp(own->base, stored->base) < 0;
+    return !dump_listed_read(own->base, &base) || base.number != own->number;
+}
+
 /* One cluster's paths sort by epoch and number. Returns whether `stored` has changed. */
 static bool merge(struct dump_pointer *stored, const struct dump_pointer *own) {
     const bool is_later = strcmp(own->manifest, stored->manifest) > 0;
-    const bool has_later_base = strcmp(own->base, stored->base) > 0;
+    const bool takes_base = !keeps_base(stored, own);
+    const bool has_later_base = takes_base && strcmp(own->base, stored->base) > 0;
     if (is_later) {
         memcpy(stored->manifest, own->manifest, sizeof own->manifest);
         memcpy(stored->check, own->check, sizeof own->check);
@@ -179,7 +188,7 @@ static bool merge(struct dump_pointer *stored, const struct dump_pointer *own) {
         return false;
     }
 
-    if (strcmp(own->base, stored->base) >= 0) {
+    if (takes_base) {
         memcpy(stored->base, own->base, sizeof own->base);
         stored->log_bytes = own->log_bytes;
     }
