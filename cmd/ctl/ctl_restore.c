@@ -152,6 +152,26 @@ static bool is_lost(int error) {
            error == MRN_ERR_DENIED; /* a sealed object that is damaged */
 }
 
+/* Continues with an earlier base of the same epoch. Returns false if there is none. */
+static bool take_twin(struct restoring *r, uint64_t to) {
+    struct dump_command *c = r->c;
+    const struct dump_manifest *base = r->state.base;
+    struct restore_state other;
+    uint64_t end;
+    char ignored[DUMP_TEXT_BYTES];
+    if (!base || !dump_history_twin(&r->state.history, base->head.seq, base->number))
+        return false;
+    if (restore_state_open_until(&other, &c->store, &c->key, base->cluster_id, base->head.seq, to,
+                                 &end, ignored) ||
+        !(other.base = dump_history_twin(&other.history, base->head.seq, base->number))) {
+        restore_state_close(&other);
+        return false;
+    }
+    restore_state_close(&r->state);
+    r->state = other;
+    return true;
+}
+
 /* The dump before epoch `base`, from which the store leads to *to; to as far as it does when the
  * newest epoch is wanted. False, with everything as it was, when there is none. */
 static bool step_back(struct restoring *r, uint64_t base, uint64_t *to) {
@@ -207,7 +227,7 @@ static int reach(struct restoring *r, uint64_t *to, char file[600]) {
                 return error;
             continue;
         }
-        if (!step_back(r, base, to)) {
+        if (!take_twin(r, *to) && !step_back(r, base, to)) {
             memcpy(c->text, why, sizeof why);
             return error;
         }
@@ -287,6 +307,11 @@ static int make(struct restoring *r) {
     int error = reach(r, &to, file);
     if (error)
         return error;
+    if (r->to_seq == RESTORE_NEWEST && to < r->state.any->head.seq)
+        fprintf(stderr,
+                "maroonctl: warning: the store has dumps up to epoch %" PRIu64
+                ", but epoch %" PRIu64 " is missing or damaged, so they cannot be restored\n",
+                r->state.any->head.seq, to + 1);
     /* Without a requested epoch, what lies above `to` was in the store, and is lost. */
     r->end = r->to_seq == RESTORE_NEWEST ? to : r->state.any->head.seq;
     print_losses(r);
@@ -404,7 +429,6 @@ int ctl_restore(struct dump_command *c) {
     return error < 0 ? ctl_dump_failed(c, "restore", error) : error;
 }
 
-/* `id` is 0 for an admin command. */
 /* An admin command has no `id`. */
 static void list_dropped(const struct restoring *r, uint64_t seq, const uint64_t *id,
                          const char *name) {

@@ -116,6 +116,11 @@ static int fetch_log(const struct dump_fetch *fetch, const struct dump_history *
     return error;
 }
 
+static bool is_damage(int error) {
+    return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_DENIED ||
+           error == MRN_ERR_TOO_LARGE;
+}
+
 /* Takes the newest base that is intact and newer than the node's state, or else the log. */
 static int fetch_archive(const struct dump_fetch *fetch, char ret_file[512], uint64_t *ret_seq,
                          char *text) {
@@ -127,14 +132,15 @@ static int fetch_archive(const struct dump_fetch *fetch, char ret_file[512], uin
         const bool is_newer = base && base->head.seq > fetch->newer_than;
         if (is_newer) {
             seq = base->head.seq - 1;
-            error = fetch_state(fetch, base->path, ret_file, ret_seq, text);
+            do
+                error = fetch_state(fetch, base->path, ret_file, ret_seq, text);
+            while (is_damage(error) && (base = dump_history_twin(&history, seq + 1, base->number)));
         } else if (!error) {
             error = fetch_log(fetch, &history, ret_file, ret_seq, text);
             *fetch->ret_is_log = true;
         }
         dump_history_close(&history);
-        if (!is_newer ||
-            (error != MRN_ERR_CORRUPT && error != MRN_ERR_NOT_FOUND && error != MRN_ERR_DENIED))
+        if (!is_newer || !is_damage(error))
             return error;
     }
 }

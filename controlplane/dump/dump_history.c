@@ -68,9 +68,13 @@ static int load(struct loading *loading, const struct dump_listed *list, uint32_
                                   loading, loading->text);
 
     /* Dumps of format 1 may be an ancestor's, with any epochs. */
+    const uint32_t unread = at;
     while (at + 1 < count && list[at].seq > until && list[at + 1].seq >= until &&
            list[at + 1].seq <= list[at].seq && list[at + 1].cluster_id == list[at].cluster_id)
         at++;
+    /* If the log had passed a base, a later dump has the epochs that lead to it. */
+    while (at > unread && list[at].base_id)
+        at--;
 
     while (
         !error && at < count &&
@@ -81,6 +85,12 @@ static int load(struct loading *loading, const struct dump_listed *list, uint32_
         error = dump_catalog_read(history->store, history->key, &list[first], at - first,
                                   add_manifest, loading, loading->text);
     }
+
+    /* An idle cluster has several bases of one epoch, which can replace each other. */
+    for (; !error && at > 0 && at < count && list[at].seq == list[at - 1].seq; at++)
+        if (list[at].base_id)
+            error = dump_catalog_read(history->store, history->key, &list[at], 1, add_manifest,
+                                      loading, loading->text);
     return error;
 }
 
@@ -126,6 +136,17 @@ const struct dump_manifest *dump_history_base(const struct dump_history *history
         if (history->manifests[i].head.seq <= seq && !history->manifests[i].is_log_only)
             base = &history->manifests[i];
     return base;
+}
+
+const struct dump_manifest *dump_history_twin(const struct dump_history *history, uint64_t seq,
+                                              uint64_t number) {
+    const struct dump_manifest *twin = NULL;
+    for (uint32_t i = 0; i < history->manifest_count; i++) {
+        const struct dump_manifest *manifest = &history->manifests[i];
+        if (manifest->head.seq == seq && !manifest->is_log_only && manifest->number < number)
+            twin = manifest;
+    }
+    return twin;
 }
 
 /* The index of the first manifest at or after `seq`. */

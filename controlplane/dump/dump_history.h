@@ -43,6 +43,9 @@ void dump_history_close(struct dump_history *history);
 const struct dump_manifest *dump_history_at(const struct dump_history *history, uint64_t seq);
 /* The dump with a state at or before `seq` that reading begins at; NULL: none. */
 const struct dump_manifest *dump_history_base(const struct dump_history *history, uint64_t seq);
+/* The last base of exactly this epoch that was written before the dump with this number; NULL: none. */
+const struct dump_manifest *dump_history_twin(const struct dump_history *history, uint64_t seq,
+                                              uint64_t number);
 /* The newest epoch that can be reached from `seq` without a gap. */
 uint64_t dump_history_end(const struct dump_history *history, uint64_t seq);
 
