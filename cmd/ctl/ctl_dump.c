@@ -387,7 +387,7 @@ static int prune(struct dump_command *c) {
     uint64_t seq;
     int error = named_by_etcd(c, named, &seq);
     if (!error)
-        error = dump_expire(&c->store, &c->key, ctl_dump_cluster_id(c), (uint32_t)c->options->keep,
+        error = dump_expire(&c->store, &c->key, named_cluster(c), (uint32_t)c->options->keep,
                             c->options->grace_s, named, &pruned, c->text);
     if (error)
         return ctl_dump_failed(c, "dump prune", error);

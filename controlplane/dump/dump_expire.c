@@ -176,9 +176,23 @@ int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t c
     const uint64_t id = cluster_id || count == 0 ? cluster_id : dumps[count - 1].cluster_id;
     while (first < count && dumps[first].cluster_id != id)
         first++;
-    if (id == 0 || first == count) {
+    if (count == 0 || !dumps[count - 1].number) {
         free(dumps);
         return dump_prune(store, key, cluster_id, keep, grace_s, named, ret_pruned, text);
+    }
+
+    if (first == count) {
+        snprintf(text, DUMP_TEXT_BYTES,
+                 "the store holds no dump of format 2 from the cluster with the id %" PRIx64
+                 "; see `maroonctl dump list`",
+                 id);
+        error = MRN_ERR_NOT_FOUND;
+    } else if (!cluster_id) {
+        error = dump_catalog_check_order(dumps, count, text);
+    }
+    if (error) {
+        free(dumps);
+        return error;
     }
 
     error =

@@ -5,15 +5,15 @@
  * A base without a manifest is deleted once it has had no new object for `grace_s`.
  *
  * Threads: one that may wait.
- * Errors, with a message in `text` (DUMP_TEXT_BYTES): those of the store, and NO_MEMORY. A later call completes
- * an interrupted one. */
+ * Errors, with a message in `text` (DUMP_TEXT_BYTES): NOT_FOUND (the cluster has no dump), those of the store, and
+ * NO_MEMORY. A later call completes an interrupted one. */
 #ifndef MAROON_DUMP_EXPIRE_H
 #define MAROON_DUMP_EXPIRE_H
 
 #include "controlplane/dump/dump_keep.h"
 
-/* The arguments are those of dump_prune, which it calls if the cluster has only dumps of format 1.
- * `cluster_id` 0 is the newest cluster. */
+/* The arguments are those of dump_prune, which it calls if the store has only dumps of format 1.
+ * `cluster_id` 0 is the newest cluster, and then it fails as dump_catalog_check_order does. */
 int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
                 uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
                 char *text);
