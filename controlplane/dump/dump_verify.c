@@ -49,7 +49,14 @@ static bool continues(const struct dump_verify *verify, const struct dump_manife
 
 int dump_verify(struct dump_verify *verify, const struct dump_manifest *manifest, char *text) {
     int error = 0;
-    if (manifest->is_log_only && !continues(verify, manifest)) {
+    if (!manifest->is_log_only || !continues(verify, manifest))
+        verify->damaged_seq = 0;
+
+    if (verify->damaged_seq) {
+        snprintf(text, DUMP_TEXT_BYTES, "it needs the damaged dump of epoch %" PRIu64,
+                 verify->damaged_seq);
+        error = MRN_ERR_CORRUPT;
+    } else if (manifest->is_log_only && !continues(verify, manifest)) {
         error = verify_generation(verify, manifest, text);
     } else {
         if (!manifest->is_log_only)
@@ -60,7 +67,11 @@ int dump_verify(struct dump_verify *verify, const struct dump_manifest *manifest
             error = dump_history_verify(verify->store, verify->key, manifest, text);
     }
 
-    verify->cluster_id = error ? 0 : manifest->cluster_id;
+    /* Otherwise each later dump of the generation would download its base again. */
+    if (manifest->is_log_only && !verify->damaged_seq &&
+        (error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_DENIED))
+        verify->damaged_seq = manifest->head.seq;
+    verify->cluster_id = error && !verify->damaged_seq ? 0 : manifest->cluster_id;
     verify->seq = manifest->head.seq;
     verify->epoch_hash = manifest->head.epoch_hash;
     return error;

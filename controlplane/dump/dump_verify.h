@@ -13,10 +13,12 @@ struct dump_verify {
     void (*tell)(void *context, const struct dump_progress *progress); /* as for dump_read */
     void *context;
 
-    /* What the last successful call has checked. The next one does not check it again. */
+    /* What the last call has checked. The next one does not check it again. */
     uint64_t cluster_id, base_seq, base_pages, first_seq, seq; /* first_seq > seq: no epoch */
     struct wire_hash state_hash;                               /* of the base */
     struct wire_hash epoch_hash;                               /* of `seq` */
+    uint64_t
+        damaged_seq; /* of the first dump in this generation that cannot be restored; 0: none */
 };
 
 int dump_verify(struct dump_verify *verify, const struct dump_manifest *manifest, char *text);
