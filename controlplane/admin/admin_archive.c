@@ -76,9 +76,9 @@ static int get_object(struct job *job, struct dump_bytes *ret_body) {
             : DUMP_MANIFEST;
     if (error)
         snprintf(job->text, sizeof job->text, "%s", archive->store.text);
-    else
-        error = dump_object_open(kind, &archive->key, &name, object.at, object.count, &payload,
-                                 job->text);
+    else if ((error = dump_object_open(kind, &archive->key, &name, object.at, object.count,
+                                       &payload, job->text)) == MRN_ERR_DENIED)
+        error = MRN_ERR_CORRUPT; /* it cannot be decrypted */
     if (!error)
         error = dump_object_make(kind, &(struct dump_key){0}, payload.at, payload.count, ret_body,
                                  &name);
