@@ -114,8 +114,8 @@ static bool continue_archive(struct dump_turns *turns, const struct dumper_statu
                              uint64_t now_ns) {
     if (turns->waiting || status->dumping) {
         const uint64_t waited_ns = now_ns - turns->tried_ns;
-        if (turns->asked ? !turns->is_serving
-                         : turns->interval_s && waited_ns >= turns->interval_s * SECOND_NS)
+        if ((turns->asked && !turns->is_serving) ||
+            (turns->interval_s && waited_ns >= turns->interval_s * SECOND_NS))
             append(turns);
         return true;
     }
