@@ -71,6 +71,7 @@ void journal_log_epoch(struct journal_log *log, uint64_t seq, const struct wire_
     } __attribute__((packed)) record = {.committed = log->committed};
     record.head = (struct wire_epoch_head){
         .seq = seq, .term = term, .configuration_id = 5, .logical_time_us = seq * 100};
+    record.head.logical_time_us -= log->rewound_us;
     record.head.interval_count = 2;
     memcpy(record.head.previous_hash, previous, sizeof *previous);
     struct wire_digest sum = {0, 0};

@@ -19,6 +19,7 @@ struct journal_log {
     uint64_t next[2];      /* ids of two ranges */
     struct wire_hash hashes[4096];
     struct journal_identity identity;
+    uint64_t rewound_us; /* is subtracted from the time of new epochs */
 };
 
 /* A new one in a directory of its own, after epoch `begin_seq`. */

@@ -38,6 +38,11 @@ foreach name : ['s3_sign', 'store_dir', 'store_s3', 'store_faults', 'store_crede
     env: ['MAROON_SOURCE=' + meson.project_source_root(), 'MAROON_BUILD=' + meson.project_build_root()],
     suite: name in ['store_faults', 'dump', 'dump_turns'] ? slow_unit : 'unit', timeout: 120)
 endforeach
+test('controlplane-dump_archive',
+  executable('test_controlplane_dump_archive', 'test_dump_archive.c', link_with: [store_fixture, controlplane_fixture],
+    link_args: ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=object_store_list'],
+    dependencies: [controlplane_dep, config_dep, cmocka_dep, threads_dep]),
+  suite: 'unit', timeout: 300)
 test('store-install', find_program('python3'), args: files('../../store/test_install.py'), suite: 'unit', timeout: 120)
 test('controlplane-restore',
   executable('test_controlplane_restore', 'test_restore.c', link_with: [store_fixture, controlplane_fixture],
