@@ -1,7 +1,8 @@
 """`maroonctl replay ID` from a node: what it shows of each kind of call, and the same with changed code.
 With --dumps: from an S3 server, and each refusal. With --dev: under `app dev`, with an action, and changed code in TypeScript.
-With --rust: changed code in Rust."""
+With --rust: changed code in Rust. With --relayed: from encrypted dumps, through a secured node."""
 import base64
+import json
 import os
 import re
 import shutil
@@ -9,7 +10,7 @@ import subprocess
 import sys
 import time
 
-from lib import apps, http, maroonctl, mock, payout, rust, scenario, secrets, store, typescript
+from lib import apps, dumps, http, maroonctl, mock, payout, rust, scenario, secrets, store, typescript
 from lib import cluster as c
 from lib.local import free_port
 from lib.process import Process, wait_until
@@ -18,6 +19,7 @@ from lib.solo import Solo
 
 STALL = "stall.v1.Stall"
 ASYNC = {"prefer": "respond-async"}
+SHORT_JOURNAL = ("--snapshot-bytes", "64K", "--segment-bytes", "64K")
 QUICK = {"MAROON_COMPILERS": "tcc"}
 
 
@@ -208,6 +210,10 @@ def start_s3(cluster):
                                  "--store-credentials-file", credentials]
 
 
+def s3_files(root):
+    return {name.removesuffix("._S3rver_object"): path for name, path in dumps.files_in(root).items()}
+
+
 def with_little_memory(cluster, *words):
     """Runs maroonctl with its own /proc/meminfo, or returns None where that is not permitted."""
     (meminfo := cluster.workdir / "meminfo").write_text("MemAvailable: 102400 kB\n")
@@ -219,7 +225,7 @@ def with_little_memory(cluster, *words):
 
 def from_dumps(cluster):
     root, flags = start_s3(cluster)
-    site = Site(cluster, *flags, "--dump-interval-s", "0", "--snapshot-bytes", "64K", "--segment-bytes", "64K")
+    site = Site(cluster, *flags, "--dump-interval-s", "0", *SHORT_JOURNAL)
     reader = Reader(cluster, site.solo, environment=QUICK)
     calls, waiting = [], site.ship("rum")
     for number in range(5):
@@ -228,6 +234,8 @@ def from_dumps(cluster):
         if number == 1:  # only one dump has ids of this gateway
             other = site.solo.add_gateway("other")
             rare = http.call_until(http.was_sent, other, STALL, "Stock", {"sku": "rare"}).expect(200).headers["maroon-tx-id"]
+        if number in (1, 3):
+            dumps.age_bases(s3_files(root))
         site.solo.ctl("dump", "now")
         time.sleep(1.1)  # --since has a resolution of one second
     newest = site.call("Stock", sku="rum", stock=1)
@@ -254,11 +262,11 @@ def from_dumps(cluster):
             assert done.returncode == 1 and f"not enough memory: {1 + ('--with' in words)} cop" in done.stderr, done
             assert "100 MiB are available" in done.stderr, done
 
-    manifests = sorted((root / "manifests").glob("*._S3rver_object"))
-    assert len(manifests) == 5, manifests
+    manifests = dumps.listed(s3_files(root))
+    assert [index for index, dump in enumerate(manifests) if dump.base] == [0, 2, 5], manifests
     start = ["--since", "1h"]
-    for removed, advice in ((manifests[0], "dump-keep"), (manifests[2], "a gap after epoch")):
-        for path in removed.parent.glob(removed.name.split(".")[0] + ".*"):
+    for removed, advice in ((manifests[:2], "dump-keep"), (manifests[3:4], "a gap after epoch")):
+        for path in [path for dump in removed for path in root.glob(dump.path + ".*")]:
             path.unlink()
         text = alone(calls[4], *start, status=1)
         usable = re.search(r'oldest usable start in the dumps is --since "(.*)" \(UTC\) or --epoch (\d+)', text)
@@ -266,11 +274,13 @@ def from_dumps(cluster):
         expect(alone(calls[4], "--since", usable[1]), "end ok")
         start = ["--epoch", usable[2]]
         expect(alone(calls[4], *start), "end ok")
-    truncated_journal(site, calls[0])
+    truncated_journal(cluster)
     memory_durability(cluster)
 
 
-def truncated_journal(site, old):
+def truncated_journal(cluster):
+    site = Site(cluster, *SHORT_JOURNAL, folder="truncated")
+    old = site.call("Checkout", sku="tea", count=1)
     waiting = site.ship("gin")
 
     def is_truncated():
@@ -280,19 +290,62 @@ def truncated_journal(site, old):
             "step 1" not in site.replay(waiting, status=None)
     wait_until(is_truncated, 120, "the node truncates its journal")
     assert "`snapshot-bytes`" in site.replay(old, "--since", "1h", status=1)
-    assert "add --store-url s3://dumps/main" in site.replay(old, status=1)
+    assert "set `store-url` on the nodes" in site.replay(old, status=1)
     site.call("Stock", sku="gin", stock=1)
     site.wait_ended(waiting)
     expect(site.replay(waiting), "earlier * had 1 steps", "step 2", "read stall.Item sku gin", "end ok")
 
 
 def memory_durability(cluster):
-    (dumps := cluster.workdir / "states").mkdir()
-    site = Site(cluster, "--store-url", f"dir:{dumps}", "--durability", "memory", folder="memory")
-    call = site.call("Stock", sku="tea", stock=1)
+    """Such a node has a history only in its dumps."""
+    (directory := cluster.workdir / "states").mkdir()
+    site = Site(cluster, "--store-url", f"dir:{directory}", "--durability", "memory", "--dump-interval-s", 0, folder="memory")
+    assert "`durability = memory`" in site.replay(site.call("Stock", sku="tea", stock=1), status=1)
     site.solo.ctl("dump", "now")
-    for flags in ((), ("--store-url", f"dir:{dumps}")):
-        assert "`durability = memory`" in site.replay(call, *flags, status=1)
+    call = site.call("Stock", sku="tea", stock=2)
+    site.solo.ctl("dump", "now")
+    for flags in ((), ("--store-url", f"dir:{directory}")):
+        expect(site.replay(call, *flags), "write stall.Item sku tea: stock 1 -> 2", "end ok")
+
+
+def relayed(cluster):
+    """maroonctl is given neither the store nor its key."""
+    (directory := cluster.workdir / "store").mkdir()
+    (key := cluster.workdir / "dump-key").write_text(os.urandom(32).hex())
+    site = Site(cluster, "--store-url", f"dir:{directory}", "--dump-key-file", key, "--dump-interval-s", 0, *SHORT_JOURNAL)
+    site.solo.ctl("dump", "now")
+    old = site.call("Stock", sku="tea", stock=77)
+
+    def is_truncated():
+        for _ in range(50):
+            site.call("Stock", sku="rum", stock=1)
+        site.solo.ctl("dump", "now")
+        return f"give --since, or add --store-url dir:{directory}" in site.replay(old, status=None)
+    wait_until(is_truncated, 240, "the node truncates its journal")
+    newest = site.call("Stock", sku="tea", stock=78)
+    expect(site.replay(old, "--since", "1h"), "write stall.Item sku tea: stock 10 -> 77", "end ok")
+    expect(site.replay(newest, "--since", "1h"), "write stall.Item sku tea: stock 77 -> 78", "end ok")
+    module = cluster.workdir / "first/stall/stall.wasm"
+    report = json.loads(site.solo.ctl("app", "replay", module, "--since", "1h", "--json").stdout)
+    assert report["calls"] > 50 and report["differing"] == 0, report
+
+    viewer = cluster.identities.issue("viewer", "read,operate,deploy")
+    for words in (("replay", old), ("app", "replay", module)):
+        refused = site.solo.ctl(*words, "--since", "1h", "--identity-file", viewer, check=False)
+        assert refused.returncode != 0 and re.search("role `?data", refused.stderr), refused
+
+    def ask(query, identity="admin"):
+        return http.request(site.solo.admin, f"/v1/archive?{query}", tls=cluster.identities.client(identity))
+    files = dumps.files_in(directory)
+    name = dumps.listed(files)[-1].path
+    assert files[name].read_bytes()[8] == 1 and ask(f"name={name}").expect(200).body[8] == 0, "the node decrypts it"
+    assert ask("prefix=dumps/").expect(200).body.decode().split()[1::2] == [dump.path for dump in dumps.listed(files)]
+    for query in (f"name={name}", "prefix=dumps/"):
+        ask(query, "viewer").expect(403)
+    for query, status in (("", 400), ("name=latest", 400), (f"name=../store/{name}", 400), (f"name=log/{'0' * 64}", 404)):
+        ask(query).expect(status)
+    dumps.flip(files[name])
+    ask(f"name={name}").expect(422)
 
 
 # ---- other languages ----
@@ -337,5 +390,5 @@ if __name__ == "__main__":
         rust.need_toolchain()
     elif "--dumps" in sys.argv and not store.Store().s3:
         scenario.skip("needs s3rver")
-    CHOSEN = {"--dev": under_dev, "--rust": in_rust, "--dumps": from_dumps}.get(sys.argv[-1], from_node)
-    scenario.application(CHOSEN, programs=(READER,), root=False, secure=CHOSEN is from_node)
+    CHOSEN = {"--dev": under_dev, "--rust": in_rust, "--dumps": from_dumps, "--relayed": relayed}.get(sys.argv[-1], from_node)
+    scenario.application(CHOSEN, programs=(READER,), root=False, secure=CHOSEN in (from_node, relayed))

@@ -92,6 +92,13 @@ class Store:
         return {str(path.relative_to(top))[:-len(suffix) or None]: path for path in top.rglob("*")
                 if path.is_file() and path.name.endswith(suffix)} if top.exists() else {}
 
+    def ctl_beside_dumps(self, *words, **options):
+        """Like ctl, while nodes write dumps. s3rver lists a manifest before it is complete, so this tries three times."""
+        for _ in range(2):
+            if (done := self.ctl(*words, check=False, **options)).returncode == 0:
+                return done
+        return self.ctl(*words, **options)
+
     def ctl(self, *words, direct=False, check=True, keys=None, timeout=120):
         """Runs maroonctl on the store. Returns the finished process."""
         return maroonctl.run(*words, *c.flags({**self.keys(direct), **(keys or {})}), status=0 if check else None, timeout=timeout)

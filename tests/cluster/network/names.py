@@ -81,9 +81,9 @@ def check_store_moved(cluster, names, store):
     def dumped():
         """A node's next dump is complete."""
         assert cluster.bank("Deposit", {"account": "1", "amount": "1"}).status == 200
-        before = len([name for name in store.files() if name.startswith("manifests/")])
+        before = len([name for name in store.files() if name.startswith("dumps/")])
         maroonctl.run("--admin", cluster.admin(0), "dump", "now")
-        wait_until(lambda: len([name for name in store.files() if name.startswith("manifests/")]) > before, 60, "a dump is there")
+        wait_until(lambda: len([name for name in store.files() if name.startswith("dumps/")]) > before, 60, "a dump is there")
     dumped()
     store.server.kill()
     move(cluster, "s3", old, new)

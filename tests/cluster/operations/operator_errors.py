@@ -58,6 +58,7 @@ def check_dump_now(cluster, gateway, admin, store):
     dump_now(epoch)
     snapshots = cluster.others[0].workdir / ".maroon/snapshots"
     snapshots.chmod(0o500)
+    shutil.rmtree(store / "pointers")  # so the next dump is a base
     deposit()
     assert "cannot take a snapshot" in ctl("dump", "now", "--admin", admin, status=1)
     logged = r'file_failed path=\S*snapshots/snapshot\.new doing=make why="Permission denied"'

@@ -35,7 +35,7 @@ def admin_access(cluster):
     token.write_text(TOKEN + "\n")
     cluster.start(nodes=3, gateways=1, node_keys={**c.CALM, "admin-token-file": token, "admin-token-for": "data", "log-epochs": 64})
     cluster.load(count=2000, connections=4)
-    for path in ("/v1/snapshot", "/v1/stretch?after=0"):
+    for path in ("/v1/snapshot", "/v1/stretch?after=0", "/v1/archive?prefix=dumps/"):
         assert http.request(cluster.admin(0), path).status == 401, path
     assert http.request(cluster.admin(0), "/v1/snapshot", headers={"authorization": f"Bearer {TOKEN}"}).status == 200
     check_maroonctl(cluster, token)

@@ -15,7 +15,7 @@ import subprocess
 import time
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import dumps, http, scenario
 from lib.payloads import as_proto
 from lib.process import wait_until
 from lib.store import Store
@@ -42,9 +42,17 @@ def pointed(cluster, epoch, seconds=300):
     wait_until(newest, seconds, f"a dump of epoch {epoch} or later is pointed to")
 
 
+def write_base(cluster, store):
+    """Returns a new base with all that is committed."""
+    leader = cluster.leader()
+    epoch = cluster.status(leader)["commitSeq"]
+    follower = cluster.admin((leader + 1) % 3)
+    return dumps.write_base(store.files, lambda: cluster.ctl("dump", "now", "--admin", follower, admin=False), epoch)
+
+
 def plain_download(store):
-    """Seconds that curl takes for all chunks, eight at a time, and their bytes."""
-    names = [name for name in store.files() if name.startswith("chunks/")]
+    """Seconds that curl takes for the chunks of the newest base, eight at a time, and their bytes."""
+    names = [name for name in dumps.objects_of(store.path(dumps.bases(store.files())[-1].path)) if "/chunks/" in name]
     size = sum(store.files()[name].stat().st_size for name in names)
     url = f"http://{store.address}:4568/dumps/cluster/"
     lines = "".join(f'url = "{url}{name}"\noutput = "/dev/null"\n' for name in names)
@@ -106,7 +114,7 @@ def wiped_under_load(cluster, store, arguments):
     takes_part(cluster, victim)
     took = time.monotonic() - began
     boot = cluster.status(victim)["bootstrap"]
-    if boot["fetches"]["store"]:
+    if boot["fetches"]["store"] and "dump_log_fetched" not in node.log_path.read_text():  # the status has only the last fetch
         check_costs(cluster, victim, arguments.mib, began)
     load.popen.send_signal(2)
     load.wait()
@@ -165,7 +173,7 @@ def bootstrapped_by_hand(cluster, store):
     wait_until(lambda: list((data / "snapshots").glob("fetch-*")) or first.poll() is not None, 60, "it fetches", interval=0.002)
     first.kill()
     first.wait()
-    done = store.ctl("bootstrap", data, direct=True)
+    done = store.ctl_beside_dumps("bootstrap", data, direct=True)
     assert "start the node" in done.stdout or "is already downloaded" in done.stdout, done
     assert "progress pages=" in done.stderr or "is already downloaded" in done.stdout, done
     node.start()
@@ -212,20 +220,9 @@ def pruned(cluster, store):
         node.stop()
     said = store.ctl("dump", "prune", "--keep", 1, "--grace-s", 0, direct=True, keys={"etcd-endpoints": cluster.etcd.endpoints,
                                                                                        "cluster": "test"}).stdout.strip()
-    no_orphans(store)
+    dumps.check_one_generation(store.files())
     assert "sound" in store.ctl("dump", "verify", direct=True).stdout
-    print(f"{said}; of {before} objects {len(store.files())} are left, each named by the one manifest", flush=True)
-
-
-def no_orphans(store):
-    """One dump is left, and nothing that its manifest does not name."""
-    files = store.files()
-    manifests = [name for name in files if name.startswith("manifests/")]
-    assert len(manifests) == 1, manifests
-    manifest = files[manifests[0]].read_bytes()
-    orphans = [name for name in files if name not in ("latest", *manifests) and bytes.fromhex(name.rsplit("/", 1)[1]) not in manifest]
-    assert not orphans, orphans
-    assert manifests[0] in files["latest"].read_text()
+    print(f"{said}; of {before} objects {len(store.files())} are left, all of one generation", flush=True)
 
 
 def main(arguments):
@@ -240,7 +237,8 @@ def main(arguments):
             "snapshot-bytes": max(16, arguments.mib // 4) << 20, "state-bytes": 16 << 20,
             "idempotency-bytes": arguments.mib + 2 << 20})
         fill(cluster, arguments.mib)
-        pointed(cluster, cluster.wait_equal(60)[0])
+        cluster.wait_equal(60)
+        write_base(cluster, store)
         wiped_under_load(cluster, store, arguments)
         away_for_a_while(cluster, arguments)
         bootstrapped_by_hand(cluster, store)

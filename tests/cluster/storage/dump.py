@@ -1,7 +1,6 @@
 """A node with a store dumps its state, sealed; maroonctl, and a reader that knows docs/internals/dump-format.md only, read the store without the
 node, and find damage in it. Without its disk it goes on as a new cluster, although the restore was killed again and again."""
 import base64
-import importlib.util
 import json
 import os
 import random
@@ -10,12 +9,9 @@ import shutil
 import subprocess
 
 from lib import cluster as c
+from lib import dumps as objects
 from lib import http, local, maroonctl, scenario
 from lib.process import Process, wait_until
-
-spec = importlib.util.spec_from_file_location("read_dump", c.ROOT / "tests/store/read_dump.py")
-read_dump = importlib.util.module_from_spec(spec)
-spec.loader.exec_module(read_dump)
 
 
 def restore_killed(words, directory):
@@ -56,13 +52,16 @@ def on_terminal(words):
 
 def reads_alike(store, seal, ctl):
     """The independent reader and maroonctl."""
-    found = read_dump.read(store, seal)
+    found = objects.read_dump.read(store, seal)
     said = ctl("dump", "verify")
-    assert f"epoch {found['seq']}:" in said and f"state hash {found['stateHash']}, signed by {found['signer']}" in said, said
+    assert f"epoch {found['seq']}:" in said and f"result hash {found['resultHash']}, signed by {found['signer']}" in said, said
+    assert f"state hash {found['stateHash']}, signed by" in ctl("dump", "verify", "--all"), "of the base"
     assert found["epochs"] == found["seq"] - found["previousSeq"] and found["applications"] == {"bank": 1, "echo": 1}, found
-    state = json.loads(ctl("dump", "cat", "--json"))["state"]
-    assert state["stateHash"] == found["stateHash"] and state["tables"]["bank/totals"] == {"0": "1000"}, state
-    return found
+    cat = ("dump", "cat", "--json", "--store-url", f"dir:{store}", "--dump-key-file", seal)
+    state = json.loads(maroonctl.run(*cat).stdout)["state"]
+    assert state["tables"]["bank/totals"] == {"0": "1000"}, state
+    assert json.loads(maroonctl.run(*cat, "--epoch", found["baseSeq"]).stdout)["state"]["stateHash"] == found["stateHash"]
+    return {**found, "stateHash": state["stateHash"]}
 
 
 def begin_anew(cluster, address, store, sealed, found, ctl):
@@ -115,6 +114,8 @@ def dump(cluster):
     for account in range(1, 201):
         answer = http.call(address, c.BANK, "Deposit", {"account": str(account), "amount": "5"})
         assert answer.status == 200, answer
+        if account in (50, 100):
+            base = objects.write_base(lambda: objects.files_in(store), lambda: ctl("dump", "now"), int(answer.headers["maroon-epoch"]))
     for length in (300, 1100, 5000):  # the reader checks their digests, which are made another way
         answer = http.call(address, "echo.v1.Echo", "Echo", {"payload": base64.b64encode(os.urandom(length)).decode()})
         assert answer.status == 200, answer
@@ -125,7 +126,7 @@ def dump(cluster):
     assert f"epoch {dumps()['latestSeq']}" in ctl("dump", "verify"), "the newest dump is whole"
     listed = ctl("dump", "list")
     count = len(listed.splitlines()) - 1
-    assert f"{count} of {count} dumps are sound" in ctl("dump", "verify", "--all")
+    assert int(re.search(r"\b(\d+) of \1 dumps are sound", ctl("dump", "verify", "--all"))[1]) >= count
     ctl("dump", "fetch", str(cluster.workdir / "snapshot"))
     shown = on_terminal([c.absolute(c.CTL), "dump", "fetch", str(cluster.workdir / "snapshot-2"), "--store-url", f"dir:{store}", *sealed])
     assert re.search(r"Reading the dump \[#{20}\] 100%  ([0-9.]+)/\1 [kM]B", shown) and "progress pages=" not in shown, shown
@@ -137,18 +138,18 @@ def dump(cluster):
     found = reads_alike(store, seal, ctl)
     killed = begin_anew(cluster, address, store, sealed, found, ctl)
 
-    chunk = max((path for path in (store / "chunks").rglob("*") if path.is_file()), key=lambda path: path.stat().st_mtime)
+    chunk = objects.chunks_of(objects.files_in(store), base)[0]
     data = bytearray(chunk.read_bytes())
     data[len(data) // 2] ^= 1
     chunk.write_bytes(data)
     said = ctl("dump", "verify", status=1)
-    assert "damaged: manifests/" in ctl("dump", "verify", "--all", status=1)
+    assert "damaged: dumps/" in ctl("dump", "verify", "--all", status=1)
     again = ctl("restore", str(home / "again"), "--cluster", "again")
     assert "falling back to the previous dump" in again and f"state hash {found['stateHash']}" in again, again
-    manifest = store / json.loads((store / "latest").read_text())["manifest"]
+    manifest = store / objects.pointer(objects.files_in(store))["manifest"]
     manifest.write_bytes(manifest.read_bytes()[:-1])
     assert manifest.name in ctl("dump", "list", status=1), "a manifest that cannot be read is named"
-    for path in (store / "manifests").rglob("*"):  # on a slow machine there are more than two
+    for path in (store / "dumps").rglob("*"):
         if path.is_file():
             path.write_bytes(path.read_bytes()[:-1])
     ctl("restore", str(home / "third"), "--cluster", "again", status=1)  # nothing is left that could be believed

@@ -7,7 +7,6 @@ be restored, no half dump is taken for whole, and a prune leaves nothing that no
 import argparse
 import base64
 import http.client
-import importlib.util
 import json
 import pathlib
 import random
@@ -15,16 +14,12 @@ import shutil
 import threading
 import time
 
-from storage.bootstrap import fill, no_orphans, pointed
+from storage.bootstrap import fill, pointed, write_base
 from lib import cluster as c
-from lib import scenario
+from lib import dumps, scenario
 from lib.etcd import CLIENT_PORT
 from lib.process import wait_until
 from lib.store import BUCKET, Store
-
-spec = importlib.util.spec_from_file_location("read_dump", c.ROOT / "tests/store/read_dump.py")
-read_dump = importlib.util.module_from_spec(spec)
-spec.loader.exec_module(read_dump)
 
 SMALL_MIB = 128  # up to here every pointer is verified as soon as it is seen
 
@@ -46,6 +41,7 @@ class Pointers(threading.Thread):
     def __init__(self, cluster, store):
         super().__init__(daemon=True)
         self.cluster, self.store, self.seen, self.wrong, self.ends = cluster, store, {}, [], False
+        self.name = f"pointers/{dumps.listed(store.files())[0].cluster:016x}"
         self.lock = threading.Lock()
         self.watcher = threading.Thread(target=self.watch, daemon=True)
 
@@ -66,20 +62,12 @@ class Pointers(threading.Thread):
         path = self.store.path(manifest)
         if not path.exists():
             return ["the manifest is not there"]
-        inner = read_dump.fields(read_dump.one(read_dump.fields(path.read_bytes()[16:]), 1))
-        wanted = []
-        for chunk in map(read_dump.fields, inner.get(6, [])):
-            wanted += [("chunks", read_dump.one(chunk, 1), read_dump.one(chunk, 5)),
-                       ("indexes", read_dump.one(chunk, 2), read_dump.one(chunk, 6))]
-        for stretch in map(read_dump.fields, inner.get(12, [])):
-            wanted.append(("stretches", read_dump.one(stretch, 1), read_dump.one(stretch, 6)))
         problems = []
-        for folder, name, size in wanted:
-            path = self.store.path(f"{folder}/{name.hex()[:2]}/{name.hex()}")
-            if not path.exists():
-                problems.append(f"{folder}/{name.hex()} is not there")
-            elif not is_whole(path, size):
-                problems.append(f"{folder}/{name.hex()} is not whole")
+        for name, size in dumps.objects_of(path).items():
+            if not self.store.path(name).exists():
+                problems.append(f"{name} is not there")
+            elif not is_whole(self.store.path(name), size):
+                problems.append(f"{name} is not whole")
         return problems
 
     def watch(self):
@@ -101,7 +89,7 @@ class Pointers(threading.Thread):
         self.watcher.start()
         while not self.ends:
             try:
-                self.take(self.store.path("latest").read_text(), "the store")
+                self.take(self.store.path(self.name).read_text(), "the store")
             except OSError:
                 pass
             time.sleep(0.02)
@@ -119,11 +107,24 @@ def dumping(cluster):
     return None
 
 
+def begin_base(store):
+    """Returns once the store has a chunk of a new base."""
+    def folders():
+        return {name.split("/")[2] for name in store.files() if name.startswith("bases/")}
+
+    def has_begun():
+        dumps.age_bases(store.files())
+        return folders() - before
+    before = folders()
+    wait_until(has_begun, 300, "a base has begun")
+
+
 def verify(store, manifests):
-    for manifest in manifests:
-        epoch = int(manifest.split("/")[1].split("-")[0], 16)
-        done = store.ctl("dump", "verify", "--epoch", epoch, direct=True)
-        assert f"epoch {epoch}" in done.stdout and "sound" in done.stdout, done
+    """Other manifests may be incomplete, because the test's server writes them in place."""
+    done = store.ctl("dump", "verify", "--all", direct=True, check=False, timeout=1200)
+    assert "dumps are sound" in done.stdout, done
+    for dump in dumps.listed(manifests):
+        assert f"epoch {dump.seq}: " in done.stdout and f"damaged: {dump.path}" not in done.stdout, done
 
 
 def durations_ms(cluster):
@@ -162,6 +163,8 @@ def killed(cluster, store, arguments):
         pointed(cluster, newest_commit(cluster))
         typical += sorted(durations_ms(cluster))[:1]
         fill(cluster, changed_mib(arguments), first=101000 + 2000 * kill)
+        if kill % 2:
+            begin_base(store)
         victim = wait_until(lambda: dumping(cluster), 60, "a node dumps", interval=0.005)[0]
         time.sleep(rng.uniform(0, 1.2 * (sorted(typical)[len(typical) // 2] if typical else 1000) / 1000))
         interrupted += cluster.status(victim)["dumps"]["dumping"]
@@ -193,7 +196,7 @@ def killed(cluster, store, arguments):
 
 def pruned(store):
     print(store.ctl("dump", "prune", "--keep", 1, "--grace-s", 0, direct=True).stdout.strip())
-    no_orphans(store)
+    dumps.check_one_generation(store.files())
     uploads = store.root / BUCKET / "._S3rver_uploads"
     assert not uploads.exists() or not list(uploads.iterdir()), "an upload that nobody ends"
     assert "sound" in store.ctl("dump", "verify", direct=True).stdout
@@ -246,12 +249,11 @@ def main(arguments):
             filled(cluster, arguments)
         assert cluster.bank("Deposit", {"account": 1, "amount": 1}).status == 200
         pointed(cluster, cluster.wait_equal(60)[0])
-        sizes = max((cluster.status(i)["dumps"] for i in range(3)), key=lambda dumps: int(dumps["lastSeq"]))
-        print(f"in a dump after {time.monotonic() - began:.1f} s: {sizes['lastPages']} pages; the last dump took "
-              f"{sizes['lastDurationMs']} ms", flush=True)
+        leader_rests(cluster, leader)
+        write_base(cluster, store)
+        print(f"in a base after {time.monotonic() - began:.1f} s", flush=True)
         if arguments.state and not known:
             keep_state(store, arguments)
-        leader_rests(cluster, leader)
         killed(cluster, store, arguments)
         pruned(store)
     scenario.main(dump_kills, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))

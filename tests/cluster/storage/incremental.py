@@ -1,5 +1,5 @@
-"""Incremental dumps on a cluster, measured by the proxy in front of the S3 server: about 1 % of the pages changed sends about 1 % of the
-bytes of the state, whoever dumps, and also after the dumping node was restarted. Nothing changed sends next to nothing.
+"""The cost of dumps, measured by the proxy in front of the S3 server. After the base, a dump sends its epochs and no page, whoever
+dumps, and also after the dumping node was restarted. One deposit sends next to nothing.
 
     incremental.py [--mib N]    size of the state"""
 import argparse
@@ -26,20 +26,18 @@ def dump_now(cluster, index, epoch):
 
 
 def put_bytes(store):
-    """Bytes that the server was given: of the state, and of the epochs that lead to it."""
+    """Bytes that the server was given: of the state, and of everything else."""
     put = store.stats()["put_bytes"]
-    return put.get("chunks", 0) + put.get("indexes", 0), put.get("stretches", 0)
+    return put.get("bases", 0), sum(put.values()) - put.get("bases", 0)
 
 
 def measured(cluster, store, index, mib, first):
-    """Changes that much, dumps, and returns how many parts of the pages and of the state's bytes that was."""
+    """Changes that much, dumps, and returns put_bytes for that dump."""
     before = put_bytes(store)
     status = dump_now(cluster, index, fill(cluster, mib, first=first))
     state, epochs = (after - was for after, was in zip(put_bytes(store), before))
-    pages, changed = int(status["lastPages"]), int(status["lastChangedPages"])
-    print(f"n{index}: {changed} of {pages} pages, {100 * changed / pages:.2f} %: {state} bytes of state "
-          f"({100 * state / (pages * 4096):.2f} % of {pages * 4096}), {epochs} of epochs, {status['lastDurationMs']} ms", flush=True)
-    return changed / pages, state / (pages * 4096), epochs
+    print(f"n{index}: {state} bytes of state, {epochs} of epochs, {status['lastDurationMs']} ms", flush=True)
+    return state, epochs
 
 
 def main(arguments):
@@ -54,25 +52,20 @@ def main(arguments):
             **store.keys(), "durability": "disk", "dump-interval-s": 0, "state-bytes": 16 << 20, "segment-bytes": 16 << 20,
             "retain-bytes": 4 * arguments.mib << 20, "idempotency-bytes": arguments.mib + arguments.mib // 8 << 20})
         whole = measured(cluster, store, 0, arguments.mib, 0)
-        assert whole[1] > 0.9, "random bytes do not pack"
+        assert whole[0] > 0.9 * (arguments.mib << 20), "random bytes do not pack"
         percent = arguments.mib / 200  # an answer is remembered under its key, and kept for resends
-        measured(cluster, store, 0, percent, 900000)  # the state has been full of new pages so far
         for number, index in enumerate([0, 1, 2, 0]):
             if number == 3:  # knows nothing of earlier dumps any more
                 cluster.nodes[0].stop()
                 cluster.nodes[0].start()
                 cluster.wait_node_ready(0)
-            pages, state, epochs = measured(cluster, store, index, percent, 1000000 * (number + 1))
-            assert 0.005 < pages < 0.03, pages
-            assert state < 1.25 * pages + 0.001, "more than what changed was sent"
-            assert epochs < 1.25 * percent * (1 << 20), "the epochs are the bytes of the requests"
-        for _ in range(2):  # with the first one goes what was kept of the answers before
-            before = put_bytes(store)
-            answer = cluster.bank("Deposit", {"account": 1, "amount": 1})
-            status = dump_now(cluster, 1, int(answer.headers["maroon-epoch"]))
-            least = sum(put_bytes(store)) - sum(before)
-            print(f"one deposit: {status['lastChangedPages']} pages, {least} bytes", flush=True)
-        assert 0 < least < 100000, "next to nothing has changed"
+            state, epochs = measured(cluster, store, index, percent, 1000000 * (number + 1))
+            assert state == 0, "pages were sent"
+            assert 0 < epochs < 1.25 * percent * (1 << 20), "the epochs are the bytes of the requests"
+        before = put_bytes(store)
+        dump_now(cluster, 1, int(cluster.bank("Deposit", {"account": 1, "amount": 1}).headers["maroon-epoch"]))
+        least = sum(put_bytes(store)) - sum(before)
+        assert 0 < least < 10000, f"one deposit took {least} bytes"
         assert "sound" in store.ctl("dump", "verify", direct=True).stdout
     scenario.main(incremental, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))
 

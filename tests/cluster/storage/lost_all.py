@@ -9,10 +9,10 @@ import pathlib
 import shutil
 import time
 
-from storage.bootstrap import fill, plain_download
+from storage.bootstrap import fill, plain_download, write_base
 from storage.dump_kills import is_state, node_keys, restored
 from lib import cluster as c
-from lib import scenario
+from lib import dumps, scenario
 from lib.process import wait_until
 from lib.store import Store
 from storage.restore import balances, deposit, dump_now, get
@@ -41,10 +41,10 @@ def start_again(cluster, keys):
     return ready, time.monotonic() - began
 
 
-def chunk_of_newest_only(store, before):
-    """A chunk that the newest dump brought: the file of it."""
-    after = {name: path for name, path in store.files().items() if name.startswith("chunks/")}
-    return after[sorted(set(after) - before)[0]]
+def newest_base(store):
+    """Its epoch and state hash."""
+    base = [dump for dump in json.loads(store.ctl("dump", "list", "--json", direct=True).stdout) if dump["base"]][-1]
+    return int(base["seq"]), base["stateHash"]
 
 
 def memory_is_refused(cluster, keys):
@@ -69,14 +69,13 @@ def main(arguments):
         if not known:
             fill(cluster, arguments.mib)
         deposit(cluster, 100)
-        first = dump_now(cluster, 120)
-        first_hash = json.loads(store.path("latest").read_text())["stateHash"]
+        dump_now(cluster, 120)
+        first, first_hash = newest_base(store)
         first_balances, first_total = balances(cluster), cluster.total()
-        chunks = {name for name in store.files() if name.startswith("chunks/")}
         deposit(cluster, 1000)
         cluster.load(count=3000, connections=16)
-        second = dump_now(cluster, 120)
-        second_hash = json.loads(store.path("latest").read_text())["stateHash"]
+        base = write_base(cluster, store)
+        second, second_hash = newest_base(store)
         second_balances, second_total = balances(cluster), cluster.total()
         deposit(cluster, 7)
         last, _ = cluster.wait_equal()
@@ -89,8 +88,8 @@ def main(arguments):
         wait_until(lambda: not get(cluster, "leader"), 60, "the dead leader's lease has ended")
 
         # As far as it goes, when the newest dump and the epochs that lead to it are damaged.
-        newest = max((path for name, path in store.files().items() if name.startswith("stretches/")), key=lambda p: p.stat().st_mtime)
-        harmed = [chunk_of_newest_only(store, chunks), newest]
+        newest = max((path for name, path in store.files().items() if name.startswith("log/")), key=lambda p: p.stat().st_mtime)
+        harmed = [dumps.chunks_of(store.files(), base)[0], newest]
         whole = [path.read_bytes() for path in harmed]
         for path, data in zip(harmed, whole):
             path.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))

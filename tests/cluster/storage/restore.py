@@ -1,18 +1,13 @@
 """All nodes and their disks are gone; the S3 store is left. First a point in time: a new cluster with the state of an exact epoch
 between two dumps. Then the newest state under the old cluster's name, and what was after it is said to be lost, by number."""
 import base64
-import importlib.util
 import json
 import shutil
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import dumps, http, scenario
 from lib.process import wait_until
 from lib.store import BUCKET, Store
-
-spec = importlib.util.spec_from_file_location("read_dump", c.ROOT / "tests/store/read_dump.py")
-read_dump = importlib.util.module_from_spec(spec)
-spec.loader.exec_module(read_dump)
 
 KEYS = {"durability": "disk", "dump-interval-s": 0, "segment-bytes": 4 << 20}
 ACCOUNTS = 20
@@ -39,8 +34,6 @@ def copy(cluster):
     directory = cluster.workdir / "copy"
     for name, path in cluster.store.files().items():
         name = name.removeprefix("cluster/")
-        if not name.startswith(("chunks", "indexes", "stretches", "manifests", "latest")):
-            continue
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, directory / name)
     return directory
@@ -129,7 +122,8 @@ def restore(cluster):
     wait_until(lambda: int(json.loads(get(cluster, "latest"))["seq"]) >= last, 60, "the last epoch is published")
     said = ctl(cluster, "dump", "verify", "--cluster", "test")
     assert "one chain" in said and "the signing key matches node 0 of cluster test" in said, said
-    found = read_dump.read(copy(cluster))
+    found = dumps.read_dump.read(copy(cluster))
+    old_id = f"{dumps.listed(dumps.files_in(cluster.workdir / 'copy'))[0].cluster:x}"
     assert found["seq"] == second and found["epochs"] == second - first and found["bodies"] >= 3000 + 2 * ACCOUNTS, found
     gap = "gap" in ctl(cluster, "dump", "list")
     assert not gap, "the journal held every epoch"
@@ -153,14 +147,11 @@ def restore(cluster):
     assert made["leftOut"] == {"first": str(point + 1), "last": str(second)}, made
     assert int(made["lost"]["first"]) == second + 1 and int(made["lost"]["last"]) >= last, made
     # The old prefix has a later epoch than the new cluster, which must not take that dump for its own.
-    start_again(cluster, {**KEYS, "cluster": "pit", **place(STORE, "cluster")})
-    said = cluster.try_ctl("dump", "now")
-    assert said.returncode == 1 and "dumps of another cluster (test" in said.stderr, said
-    assert any("dumps fail (MISMATCH)" in alarm for alarm in cluster.status(0)["alarms"])
-    for node in cluster.nodes:
-        node.kill()
-    keys = {**KEYS, "cluster": "pit", **place(STORE, "pit")}
+    keys = {**KEYS, "cluster": "pit", **place(STORE, "cluster")}
     start_again(cluster, keys)
+    cluster.ctl("dump", "now")
+    said = cluster.store.ctl("dump", "verify", keys=place(STORE, "cluster")).stdout
+    assert f"sound: cluster pit, id {made['clusterId']}, state hash" in said, said
     assert balances(cluster) == at_point
     deposit(cluster, 1)
     seq, _ = cluster.wait_equal()
@@ -171,16 +162,16 @@ def restore(cluster):
     start_again(cluster, keys, indexes=[2])
     cluster.wait_equal()
     dump_now(cluster)
-    assert "one chain" in ctl(cluster, "dump", "verify", "--cluster", "pit", name="pit")
-    assert "registered another key" in ctl(cluster, "dump", "verify", "--cluster", "pit", status=1), "a dump of another cluster"
+    assert "one chain" in ctl(cluster, "dump", "verify", "--cluster", "pit")
+    assert "registered another key" in ctl(cluster, "dump", "verify", "--cluster", "pit", "--cluster-id", old_id, status=1)
     end_all(cluster)
 
     # The newest state, under the name that all configurations have.
     wait_until(lambda: not get(cluster, "leader"), 60, "the dead leader's lease has ended")
     assert "--replace" in ctl(cluster, "restore", *dirs, "--cluster", "test", status=1)
-    said = ctl(cluster, "restore", "--cluster", "test", "--replace", *dirs)
+    said = ctl(cluster, "restore", "--cluster", "test", "--replace", "--cluster-id", old_id, *dirs)
     assert f"epoch {second}," in said and f"lost: epochs {second + 1} to " in said, said
-    start_again(cluster, {**KEYS, **place(STORE, "new")})
+    start_again(cluster, {**KEYS, **place(STORE, "cluster")})
     assert balances(cluster) == at_second and cluster.total() == total, "every transaction up to the dump is there"
     # Clients that never heard, or ask again: what is in the dump is done once, what was lost is done now.
     assert order(cluster, "order 1", 9) == first_order and cluster.total() == total, "keys are in the dump, with their results"
@@ -190,6 +181,9 @@ def restore(cluster):
     deposit(cluster, 1)
     cluster.wait_equal()
     assert balances(cluster) == {a: str(int(b) + 1 + int(a)) for a, b in at_second.items()}
+    dump_now(cluster)
+    assert len({dump["clusterId"] for dump in ctl(cluster, "dump", "list", json_out=True)}) == 3
+    assert "dumps are sound" in cluster.store.ctl("dump", "verify", "--all", keys=place(STORE, "cluster")).stdout
     print(f"dumps at {first} and {second}; restored to {point} exactly, and to {second}; {second + 1} to {last} said to be lost")
 
 

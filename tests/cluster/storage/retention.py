@@ -1,10 +1,10 @@
-"""A node keeps `dump-keep` dumps. It deletes nothing while the newest one is damaged, or the store holds another cluster's."""
+"""A node keeps `dump-keep` dumps, and the base that they need. It deletes nothing while the newest one is damaged, and leaves the dumps
+of a cluster that writes at the same time."""
 import os
 import shutil
-import time
 
 from lib import cluster as c
-from lib import http, local, maroonctl, scenario
+from lib import dumps, http, local, maroonctl, scenario
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -12,7 +12,7 @@ from lib.solo import Solo
 class Site:
     def __init__(self, cluster, name, *flags):
         self.store = cluster.workdir / f"{name}.store"
-        self.store.mkdir()
+        self.store.mkdir(exist_ok=True)
         self.solo = Solo(cluster, local.free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", 0, "--memory-budget", "128M",
                          *flags, folder=name)
 
@@ -24,10 +24,10 @@ class Site:
         self.solo.ctl("dump", "now")
 
     def expect_refusal(self, keep, cause):
-        before = self.files("manifests")
+        before = self.files("dumps")
         self.solo.ctl("set", "dump-keep", keep)
         wait_until(lambda: any(f"old dumps cannot be pruned ({cause})" in alarm for alarm in self.solo.alarms()), 120, "the alarm")
-        assert self.files("manifests") == before
+        assert self.files("dumps") == before
         self.solo.ctl("set", "dump-keep", 0)
         wait_until(lambda: not self.solo.alarms(), 120, "the alarm ends")
 
@@ -35,27 +35,33 @@ class Site:
 def run(cluster):
     other = Site(cluster, "other")
     other.dump()
+    shutil.copytree(other.store, cluster.workdir / "stranger.store")
+    stranger = Site(cluster, "stranger").solo
+    assert "dumps of another cluster" in stranger.ctl("dump", "now", check=False).stderr
+    assert any("dumps fail (MISMATCH)" in alarm for alarm in stranger.alarms())
+
     site = Site(cluster, "main", "--dump-keep", 0)
-    for _ in range(5):
+    for number in range(5):
+        if number == 2:
+            dumps.age_bases(dumps.files_in(site.store))
         site.dump()
-    foreign = site.store / "manifests" / other.files("manifests")[0].name
-    shutil.copy(other.files("manifests")[0], foreign)
-    site.expect_refusal(2, "MISMATCH")
-    foreign.unlink()
+    files = dumps.files_in(site.store)
+    kept = [files[dump.path] for dump in dumps.listed(files)[3:]]
+    assert [bool(dump.base) for dump in dumps.listed(files)] == [True, False, False, True, False, False]
 
-    newest = max(site.files("chunks"), key=lambda path: path.stat().st_mtime_ns)
-    intact = newest.read_bytes()
-    newest.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
+    chunk = dumps.chunks_of(files, dumps.bases(files)[-1])[0]
+    dumps.flip(chunk)
     site.expect_refusal(2, "CORRUPT")
-    newest.write_bytes(intact)
+    dumps.flip(chunk)
+    assert dumps.pointer(files)["base"] == "", "the next dump is a base"
 
-    stretches = site.files("stretches")
-    for path in stretches:
-        os.utime(path, (time.time() - 2 * 86400,) * 2)
+    shutil.copytree(other.store, site.store, dirs_exist_ok=True, copy_function=shutil.copy)
+    foreign = [site.store / name for name in dumps.files_in(other.store)]
     site.solo.ctl("set", "dump-keep", 2)
     wait_until(lambda: http.metric_sum(http.metrics(site.solo.admin), "maroon_dumps_pruned_total") == 3, 120, "old dumps are pruned")
-    assert len(site.files("manifests")) == 2 and len(site.files("stretches")) == 2 < len(stretches)
-    assert "2 of 2 dumps are sound" in maroonctl.output("dump", "verify", "--all", "--store-url", f"dir:{site.store}")
+    assert all(path.exists() for path in kept + foreign)
+    dumps.check_one_generation({name: path for name, path in dumps.files_in(site.store).items() if path not in foreign})
+    assert "4 of 4 dumps are sound" in maroonctl.output("dump", "verify", "--all", "--store-url", f"dir:{site.store}")
 
 
 if __name__ == "__main__":

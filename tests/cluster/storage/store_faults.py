@@ -8,9 +8,9 @@ import argparse
 import shutil
 import time
 
-from storage.bootstrap import fill, no_orphans, pointed, takes_part
+from storage.bootstrap import fill, pointed, takes_part, write_base
 from lib import cluster as c
-from lib import scenario
+from lib import dumps, http, scenario
 from lib.process import wait_until
 from lib.store import Store
 
@@ -98,7 +98,7 @@ def counted(cluster, store, arguments):
         wait_until(lambda: failing(cluster) if kind == "away" else store.stats()["faults"].get(kind, 0) > before, 60,
                    f"a dump meets {kind}", alive=cluster.nodes)
         resumed(cluster, store, kind, failing(cluster))
-        assert not any(cluster.status(i)["dumps"]["lastGap"] for i in range(3)), "an epoch is in no dump"
+        assert "gap" not in store.ctl("dump", "list", direct=True, check=False).stdout, "an epoch is in no dump"
 
 
 def troubled(cluster, store, arguments):
@@ -109,7 +109,7 @@ def troubled(cluster, store, arguments):
     assert done.returncode == 1 and "checksum" in done.stderr, done
     print(f"wrong bytes are found: {done.stderr.strip().splitlines()[-1][:150]}", flush=True)
     store.clear()
-    assert "sound" in store.ctl("dump", "verify").stdout
+    assert "sound" in store.ctl_beside_dumps("dump", "verify").stdout
 
 
 def snapshots_of(cluster, index):
@@ -120,7 +120,7 @@ def lied_to(cluster, store):
     """A store that takes objects and keeps others: no pointer, no cut, an alarm. Once it is honest again the dump is put anew."""
     for kind in ("lie_up", "drop_up"):
         pointed(cluster, newest_commit(cluster))  # so that no dump is under way
-        store.fault(kind, method="PUT", match="chunks")
+        store.fault(kind, method="PUT", match="/log/")
         pointer = max(int(cluster.status(i)["dumps"]["pointerSeq"]) for i in range(3))
         fill(cluster, SNAPSHOT_MIB + 2, first=700000 if kind == "lie_up" else 710000)  # room for journals to be cut
         wait_until(lambda: any("dumps fail (CORRUPT)" in text for i in range(3) for text in cluster.status(i)["alarms"]), 60,
@@ -134,24 +134,48 @@ def lied_to(cluster, store):
         assert pointer == max(int(cluster.status(i)["dumps"]["pointerSeq"]) for i in range(3)), "pointed to what was not read back"
         store.clear()
         pointed(cluster, newest_commit(cluster))
-        assert "sound" in store.ctl("dump", "verify").stdout
+        assert "sound" in store.ctl_beside_dumps("dump", "verify").stdout
         print(f"{kind}: nothing pointed to, nothing cut; {said[:170]}", flush=True)
     store.fault("drop_up", method="PUT", match="chunks", count=1)
-    fill(cluster, 1, first=720000)
-    mended = wait_until(lambda: [text for i in range(3) for text in cluster.status(i)["alarms"] if "lost or corrupted" in text], 60,
-                        "one lie is told", alive=cluster.nodes)[0]
+    write_base(cluster, store)
+    # The next dump ends the alarm, so backups.py checks that on a node that dumps only on request.
+    mended = wait_until(lambda: [line for node in cluster.nodes for line in node.log_path.read_text().splitlines()
+                                 if "dump_store_lies" in line and "mended=yes" in line and "/chunks/" in line], 60,
+                        "one lie is told", alive=cluster.nodes)[-1]
     assert sum(int(cluster.metric(i, "maroon_dump_lies_total")) for i in range(3)) >= 3
-    assert "sound" in store.ctl("dump", "verify").stdout
+    assert "sound" in store.ctl_beside_dumps("dump", "verify").stdout
     store.clear()
     print(f"one lie: {mended[:170]}", flush=True)
 
 
+def slow_base(cluster, store):
+    """The log continues while a base is uploaded, and then continues that base."""
+    def passed():
+        cluster.bank("Deposit", {"account": 1, "amount": 1}).expect(200)
+        files = store.files()
+        listed = dumps.listed(files)
+        base = dumps.bases(files)[-1]
+        if base != old[-1] and any(dump.seq > base.seq and dump.number < base.number for dump in listed):
+            return base
+        if base != old[-1] or len(old) == 1:
+            old.append(base)
+            dumps.age_bases(files)
+            http.request(cluster.admin(0), "/v1/dump", method="POST").expect(202)  # a request must not hold the log back
+    old = dumps.bases(store.files())[-1:]
+    store.fault("delay", method="PUT", match="chunks", ms=500)
+    base = wait_until(passed, 240, "the log has passed a base", interval=0.2, alive=cluster.nodes)
+    store.clear()
+    assert f"pages of the base of epoch {base.seq} " in store.ctl_beside_dumps("dump", "verify", direct=True).stdout
+    print(f"the log passed the base of epoch {base.seq}", flush=True)
+
+
 def damaged(cluster, store):
-    """Every chunk of the newest dump rotted, and a node lost its disk: it takes a peer's snapshot. The next dump sends all pages anew."""
+    """Every chunk and log range rotted, and a node lost its disk: it takes a peer's snapshot. The next dump is a base."""
     pointed(cluster, cluster.wait_equal(60)[0])
+    store.fault("status", code=503, s3code="SlowDown", method="PUT")  # or the other nodes would repair the store first
     victim = (cluster.leader() + 1) % 3
     for name, path in store.files().items():
-        if name.startswith("chunks/"):
+        if "/chunks/" in name or name.startswith("log/"):
             data = path.read_bytes()
             path.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
     cluster.nodes[victim].kill()
@@ -162,9 +186,10 @@ def damaged(cluster, store):
     boot = cluster.status(victim)["bootstrap"]
     assert int(boot["fromPeers"]) >= 1 and int(boot["fromStore"]) == 0, boot
     assert store.ctl("dump", "verify", direct=True, check=False, keys={"store-tries": 1}).returncode == 1
+    store.clear()
     answer = cluster.bank("Deposit", {"account": 1, "amount": 1})
     pointed(cluster, int(answer.headers["maroon-epoch"]))
-    assert "sound" in store.ctl("dump", "verify", direct=True).stdout
+    assert "sound" in store.ctl_beside_dumps("dump", "verify", direct=True).stdout
     print("all chunks damaged: a node without a disk came back by a peer's snapshot, and the next dump is whole", flush=True)
 
 
@@ -202,7 +227,7 @@ def bounded(cluster, store):
     most = max(int(cluster.metric(i, "maroon_log_reserved_bytes")) for i in range(3)) >> 20
     hidden.rename(store.root / "dumps")
     wait_until(lambda: any(said in text for i in range(3) for text in cluster.status(i)["alarms"]) or
-               any(cluster.status(i)["dumps"]["lastGap"] for i in range(3)), 60, "it is said", alive=cluster.nodes)
+               "gap" in store.ctl("dump", "list", direct=True, check=False).stdout, 60, "it is said", alive=cluster.nodes)
     limit = RETAIN_MIB + SNAPSHOT_MIB + 6 * SEGMENT_MIB  # ahead and spare files count
     assert most <= limit, f"{most} MiB of journal"
     pointed(cluster, newest_commit(cluster))
@@ -225,7 +250,7 @@ def pruned(cluster, store):
     for node in cluster.nodes:
         node.kill()
     print(store.ctl("dump", "prune", "--keep", 1, "--grace-s", 0, direct=True).stdout.strip())
-    no_orphans(store)
+    dumps.check_one_generation(store.files())
     assert "sound" in store.ctl("dump", "verify", direct=True).stdout
     print("nothing is orphaned", flush=True)
 
@@ -248,6 +273,7 @@ def main(arguments):
             troubled(cluster, store, arguments)
         if store.s3 and not arguments.only:
             lied_to(cluster, store)
+            slow_base(cluster, store)
             damaged(cluster, store)
         if not arguments.only:
             refused(cluster, store)
