@@ -90,6 +90,7 @@ for pair in $(python3 "$here/cluster" workloads --matrix); do
     soak "$pair" workloads --workloads "${pair%_*}" --faults "${pair#*_}" --rounds 4 --seed "$seed"
 done
 soak bootstrap_directory bootstrap --directory --seed "$seed"
+soak seaweedfs seaweedfs
 soak store_faults store_faults --seconds 20 --away 20
 soak store_away store_faults --only --faults away --seconds 20 --away 600 --control 60 --interval 5 --mib 64
 soak dump_kills dump_kills --mib 64 --kills 10 --seed "$seed"
