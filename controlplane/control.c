@@ -14,276 +14,27 @@
 #include <unistd.h>
 
 #include "common/log.h"
-#include "common/parts.h"
-#include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_access.h"
-#include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_standby.h"
-#include "controlplane/arbiter/arbiter.h"
 #include "controlplane/arbiter/arbiter_import.h"
-#include "controlplane/arbiter/initial_settings.h"
-#include "controlplane/arbiter/nodes_differ.h"
-#include "controlplane/arbiter/publisher.h"
-#include "controlplane/catchup/salvage.h"
 #include "controlplane/catchup/snapshot.h"
 #include "controlplane/catchup/stretches.h"
 #include "controlplane/control_config.h"
 #include "controlplane/control_directory.h"
 #include "controlplane/control_log.h"
+#include "controlplane/control_relay.h"
 #include "controlplane/deploy/upload.h"
 #include "controlplane/dump/dump_manifest.h"
-#include "controlplane/dump/dump_retention.h"
 #include "controlplane/dump/dump_turns.h"
-#include "controlplane/failure_log.h"
-#include "controlplane/membership.h"
-#include "controlplane/outbox.h"
 #include "controlplane/revocation/revoker.h"
 #include "maroon/error.h"
 #include "wasm/wasm.h"
 
 #define PUBLISH_TICK_MS 63
 #define PASS_MS 1000     /* the longest sleep of the thread */
-#define UPS_PER_PASS 256 /* messages of the dataplane taken before others have their turn */
 #define SILENT_US 300000 /* a peer's vectors come six times as often */
 #define PROBE_MS 10      /* who asks us while we start is answered within */
 #define RESIGN_PATIENCE_NS UINT64_C(2000000000)
-
-struct control {
-    struct control_config config;
-    struct control_identity identity;
-    struct loop *loop;
-    struct http_client *http;
-    struct arbiter *arbiter;
-    struct arbiter_sink sink;
-    struct snapshot *snapshot;
-    struct stretches *stretches;
-    struct dump_turns dumps; /* dumps.dumper NULL: no store is configured */
-    struct dump_retention retention;
-    struct initial_settings initial;
-    struct upload *upload;
-    struct revoker *revoker;
-    struct admin *admin;
-    struct publisher publisher;
-    struct salvage salvage;
-    struct failure_log failure_log;
-    struct membership membership;
-    struct nodes_differ nodes_differ;
-    struct mailbox *mailbox;
-    int lock_fd, stop_fd;
-    struct parts prepared, started; /* see their tables */
-    bool ready, failed_told;
-    int ready_error;
-    struct outbox outbox;
-
-    pthread_t thread;
-    _Atomic bool announce, stop;
-};
-
-/* ---- down to the dataplane ---- */
-
-static void send_down(void *context, const struct mailbox_down *message) {
-    struct control *control = context;
-    if (!control->mailbox)
-        return; /* before control_start; the first facts are told there */
-    outbox_send(&control->outbox, control->loop, control->mailbox, message);
-}
-
-/* ---- what the arbiter says ---- */
-
-static void on_ready(void *context, int error) {
-    struct control *control = context;
-    control->ready = true;
-    control->ready_error = error;
-}
-
-static void on_leader(void *context, const struct arbiter_leader *leader) {
-    struct mailbox_down message = {
-        .kind = MAILBOX_DOWN_LEADER_KEY,
-        .ours = leader->ours,
-        .node = leader->node,
-        .revision = leader->revision,
-        .term = leader->term,
-        .token = leader->token,
-    };
-    send_down(context, &message);
-}
-
-static void on_campaign(void *context, enum mailbox_campaign result,
-                        const struct arbiter_leader *leader) {
-    struct mailbox_down message = {
-        .kind = MAILBOX_DOWN_CAMPAIGN_RESULT,
-        .campaign = result,
-        .ours = result != MAILBOX_CAMPAIGN_LOST,
-        .node = leader->node,
-        .revision = leader->revision,
-        .term = leader->term,
-        .token = leader->token,
-    };
-    send_down(context, &message);
-}
-
-static void on_members(void *context) {
-    struct control *control = context;
-    membership_registered(&control->membership);
-    nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
-}
-
-static void on_durability(void *context, bool durable) {
-    struct control *control = context;
-    control->config.durable = durable;
-    control_directory_check_journal(&control->config);
-}
-
-static void on_range_granted(void *context, const struct arbiter_grant *grant) {
-    struct mailbox_down message = {
-        .kind = MAILBOX_DOWN_RANGE_GRANT,
-        .nonce = grant->nonce,
-        .owner = grant->owner,
-        .range = grant->range,
-        .start = grant->start,
-        .outcome = grant->outcome,
-        .held_by = grant->held_by,
-    };
-    send_down(context, &message);
-}
-
-static void on_range_checked(void *context, uint64_t range, uint64_t owner, bool owned,
-                             uint32_t start) {
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_RANGE_CHECKED,
-                                   .range = range,
-                                   .owner = owner,
-                                   .checked = owned,
-                                   .start = start};
-    send_down(context, &message);
-}
-
-static void on_range_expired(void *context, uint64_t range, uint64_t owner, bool for_good) {
-    struct mailbox_down message = {
-        .kind = MAILBOX_DOWN_RANGE_EXPIRED, .range = range, .owner = owner, .for_good = for_good};
-    send_down(context, &message);
-}
-
-static void on_latency(void *context, uint64_t smoothed_us) {
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_ETCD_LATENCY,
-                                   .etcd_latency_us = smoothed_us};
-    send_down(context, &message);
-}
-
-/* A state of a later level than etcd says: etcd was restored from before the step. */
-static void on_fence(void *context, uint32_t level) {
-    struct control *control = context;
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_LEVEL, .revision = level};
-    struct mailbox_facts facts;
-    if (!control->mailbox)
-        return;
-    mailbox_facts_read(mailbox_status(control->mailbox), &facts);
-    if (facts.level > level)
-        arbiter_fence(control->arbiter, facts.level, true);
-    else if (facts.level < level && facts.level)
-        send_down(control, &message);
-}
-
-static void fail(struct control *control, int error, const char *reason) {
-    mrn_log_error("failed", "error=%s reason=%s", mrn_error_name(error), mrn_log_quote(reason));
-    if (!control->failed_told && control->config.failed)
-        control->config.failed(control->config.failed_context, error, reason);
-    control->failed_told = true;
-}
-
-static void tell_published(struct control *control, const struct epochs_entry *entry) {
-    const struct mailbox_down message = {.kind = MAILBOX_DOWN_PUBLISHED,
-                                         .revision = entry->seq,
-                                         .term = entry->term,
-                                         .hash = entry->hash};
-    send_down(control, &message);
-}
-
-static void on_published(void *context, const struct epochs_entry *entry) {
-    struct control *control = context;
-    tell_published(control, entry);
-    if (control->admin)
-        admin_published(control->admin);
-}
-
-static void on_publish_done(void *context, int error) {
-    struct control *control = context;
-    publisher_done(&control->publisher, error);
-}
-
-static void on_index_lost(void *context, const struct arbiter_member *other) {
-    char reason[256];
-    snprintf(reason, sizeof reason,
-             "another store took this node's index: incarnation %" PRIu64 " at %s",
-             other->incarnation, other->address);
-    fail(context, MRN_ERR_EXISTS, reason);
-}
-
-/* ---- what the dataplane asks ---- */
-
-static void on_damage(struct control *control, const struct mailbox_up *message) {
-    if (message->error) {
-        mrn_log_warning("journal_damaged", "dir=%s/journal do=\"check the disk of data-dir\"",
-                        mrn_log_quote(control->config.data_dir));
-        return;
-    }
-    mrn_log_info("storage_repaired", "last_seq=%" PRIu64, message->seq);
-    salvage_drop_file(&control->salvage);
-}
-
-static void handle_up(struct control *control, const struct mailbox_up *message) {
-    struct arbiter *arbiter = control->arbiter;
-    switch (message->kind) {
-    case MAILBOX_UP_CAMPAIGN: arbiter_campaign(arbiter, message->revision); return;
-    case MAILBOX_UP_RESIGN: arbiter_resign(arbiter, message->revision); return;
-    case MAILBOX_UP_RANGE_REQUEST:
-        arbiter_range_request(arbiter, message->owner, message->nonce, message->range,
-                              message->seq);
-        return;
-    case MAILBOX_UP_RANGE_RENEW:
-        arbiter_range_renew(arbiter, message->owner, message->range);
-        return;
-    case MAILBOX_UP_RANGE_CLOSE:
-        arbiter_range_close(arbiter, message->owner, message->range);
-        return;
-    case MAILBOX_UP_RANGE_CHECK:
-        arbiter_range_check(arbiter, message->owner, message->range);
-        return;
-    case MAILBOX_UP_RANGE_SEALED:
-        arbiter_range_sealed(arbiter, message->owner, message->range, message->end,
-                             message->for_good);
-        return;
-    case MAILBOX_UP_SNAPSHOT_READY: snapshot_taken(control->snapshot, message); return;
-    case MAILBOX_UP_NEED_SNAPSHOT: snapshot_needed(control->snapshot, message); return;
-    case MAILBOX_UP_SALVAGE: salvage_begin(&control->salvage, message); return;
-    case MAILBOX_UP_DAMAGE: on_damage(control, message); return;
-    case MAILBOX_UP_LEARNED: snapshot_learned(control->snapshot, message); return;
-    case MAILBOX_UP_RESTORED: snapshot_restored(control->snapshot, message); return;
-    case MAILBOX_UP_DIFFERS: control_log_difference(message); return;
-    case MAILBOX_UP_RANGES_FULL: control_log_ranges_full(message); return;
-    case MAILBOX_UP_PATH: control_log_path(message); return;
-    case MAILBOX_UP_TRAIL_LOST: stretches_lost(message->error); return;
-    case MAILBOX_UP_TAKEOVER: control_log_takeover(&message->takeover); return;
-    case MAILBOX_UP_HANDOVER: control_log_handover((enum handover_reason)message->end); return;
-    case MAILBOX_UP_EPOCH: publisher_epoch(&control->publisher); return;
-    case MAILBOX_UP_REFUSED: control_log_refused(&control->config, message); return;
-    case MAILBOX_UP_MEMBERS_VERDICT: admin_members_verdict(control->admin, message); return;
-    case MAILBOX_UP_MEMBERS: membership_committed(&control->membership); return;
-    case MAILBOX_UP_FAILED: fail(control, message->error, message->text); return;
-    }
-    assert(!"a kind of message that does not exist");
-}
-
-static void on_wake(void *context, int fd, uint32_t events) {
-    struct control *control = context;
-    (void)fd;
-    (void)events;
-    struct mailbox_up message;
-    for (int i = 0; i < UPS_PER_PASS && mailbox_receive_up(control->mailbox, &message); i++) {
-        message.text[sizeof message.text - 1] = '\0';
-        handle_up(control, &message);
-    }
-    /* What is left keeps the eventfd readable: it is cleared only when the ring is empty. */
-}
 
 /* ---- preparing ---- */
 
@@ -329,22 +80,7 @@ static int wait_ready(struct control *control) {
 
 static int start_arbiter(void *context) {
     struct control *control = context;
-    control->sink = (struct arbiter_sink){
-        .ready = on_ready,
-        .leader = on_leader,
-        .campaign = on_campaign,
-        .members = on_members,
-        .range_granted = on_range_granted,
-        .range_checked = on_range_checked,
-        .range_expired = on_range_expired,
-        .latency = on_latency,
-        .fence = on_fence,
-        .published = on_published,
-        .publish_done = on_publish_done,
-        .index_lost = on_index_lost,
-        .durability = on_durability,
-        .context = control,
-    };
+    control->sink = control_relay_sink(control);
     struct arbiter_setup setup = {
         .config = &control->config,
         .process_token = control->identity.process_token,
@@ -378,7 +114,7 @@ static void stop_arbiter(void *context) {
 
 static void on_dumped(void *context, uint64_t seq) {
     struct mailbox_down message = {.kind = MAILBOX_DOWN_DUMPED, .revision = seq};
-    send_down(context, &message);
+    control_relay_down(context, &message);
 }
 
 static uint64_t executed(void *context) {
@@ -515,7 +251,7 @@ static int start_snapshot(void *context) {
         .http = control->http,
         .config = &control->config,
         .arbiter = control->arbiter,
-        .send_down = send_down,
+        .send_down = control_relay_down,
         .speaks = speaks,
         .status = status_page,
         .context = control,
@@ -554,7 +290,7 @@ static int start_stretches(void *context) {
                                         .http = control->http,
                                         .arbiter = control->arbiter,
                                         .stretches = control->stretches,
-                                        .send_down = send_down,
+                                        .send_down = control_relay_down,
                                         .context = control};
     return control->stretches ? 0 : MRN_ERR_NO_MEMORY;
 }
@@ -673,17 +409,6 @@ static void resign_and_wait(struct control *control) {
     }
 }
 
-/* A dataplane that fails says why and ends, and then we are stopped: perhaps before its turn came.
- * All else that it still asked for is asked again, or no longer of use. */
-static void take_last_words(struct control *control) {
-    struct mailbox_up message;
-    while (mailbox_receive_up(control->mailbox, &message)) {
-        message.text[sizeof message.text - 1] = '\0';
-        if (message.kind == MAILBOX_UP_FAILED)
-            handle_up(control, &message);
-    }
-}
-
 static void *run(void *context) {
     struct control *control = context;
     struct control_log_full full = {0};
@@ -693,12 +418,12 @@ static void *run(void *context) {
         control_log_full(mailbox_status(control->mailbox), &full);
         if (atomic_exchange(&control->announce, false)) {
             struct mailbox_down message = {.kind = MAILBOX_DOWN_STOP};
-            send_down(control, &message);
+            control_relay_down(control, &message);
         }
     }
     loop_fd_clear(control->loop, mailbox_wake_fd(control->mailbox)); /* no more campaigns */
     resign_and_wait(control);
-    take_last_words(control);
+    control_relay_finish(control);
     return NULL;
 }
 
@@ -711,16 +436,14 @@ static int use_mailbox(void *context) {
                                               .config = &control->config,
                                               .arbiter = control->arbiter,
                                               .mailbox = control->mailbox,
-                                              .send_down = send_down,
+                                              .send_down = control_relay_down,
                                               .context = control};
     membership_start(&control->membership);
     nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
-    send_down(control, &level); /* first: a new cluster takes no transaction at a lower one */
+    control_relay_down(control,
+                       &level); /* first: a new cluster takes no transaction at a lower one */
     initial_settings_start(&control->initial, control->arbiter, control->mailbox);
-    const struct epochs_entry *published = epochs_newest(arbiter_epochs(control->arbiter));
-    if (published)
-        tell_published(control, published);
-    on_leader(control, arbiter_leader(control->arbiter));
+    control_relay_start(control);
     return 0;
 }
 
@@ -753,7 +476,7 @@ static int start_publisher(void *context) {
         .loop = control->loop,
         .arbiter = control->arbiter,
         .mailbox = control->mailbox,
-        .send_down = send_down,
+        .send_down = control_relay_down,
         .context = control,
         .tick_ms = control->config.publish_tick_us ? (control->config.publish_tick_us + 999) / 1000
                                                    : PUBLISH_TICK_MS,
@@ -808,7 +531,7 @@ static int start_admin(void *context) {
         .upload = control->upload,
         .revoker = control->revoker,
         .membership = &control->membership,
-        .send_down = send_down,
+        .send_down = control_relay_down,
         .context = control,
     };
     return control->admin ? admin_start(control->admin, &setup) : 0;
@@ -826,7 +549,7 @@ static int start_thread(void *context) {
     if (control->stop_fd < 0)
         return MRN_ERR_IO;
     int wake_fd = mailbox_wake_fd(control->mailbox);
-    int error = loop_fd_set(control->loop, wake_fd, EPOLLIN, on_wake, control);
+    int error = loop_fd_set(control->loop, wake_fd, EPOLLIN, control_relay_wake, control);
     if (!error)
         error = loop_fd_set(control->loop, control->stop_fd, EPOLLIN, on_stop, control);
     if (!error && pthread_create(&control->thread, NULL, run, control) != 0)
