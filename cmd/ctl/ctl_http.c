@@ -150,8 +150,11 @@ static long transfer(const char *address, const char *path, char **ret_body) {
         code = curl_easy_perform(handle.easy);
     const long status = code ? 0 : http_handle_status(&handle);
     const char *why = http_handle_error(&handle, code);
-    enum ctl_obstacle handshake = ctl_tls_explain(code, why, message);
     struct server *server = server_at(address);
+    /* A node that has spoken TLS before is only restarting. */
+    enum ctl_obstacle handshake = server->was_node && code == CURLE_SSL_CONNECT_ERROR
+                                      ? CTL_OBSTACLE_NONE
+                                      : ctl_tls_explain(code, why, message);
     server->obstacle = code ? handshake : obstacle_of(status);
     server->timeout_count = code == CURLE_OPERATION_TIMEDOUT ? server->timeout_count + 1 : 0;
     server->tried_ms = clock_now_ms();
