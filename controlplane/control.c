@@ -301,6 +301,25 @@ static void stop_stretches(void *context) {
     salvage_end(&control->salvage);
 }
 
+static int find_newest_dump(void *context) {
+    struct control *control = context;
+    control->rollback = (struct rollback){.config = &control->config,
+                                          .cluster_id = control->identity.cluster_id,
+                                          .loop = control->loop,
+                                          .arbiter = control->arbiter,
+                                          .snapshot = control->snapshot,
+                                          .dumper = control->dumps.dumper,
+                                          .send_down = control_relay_down,
+                                          .context = control};
+    const uint64_t until_ns = loop_now_ns(control->loop) + ROLLBACK_STARTUP_NS;
+    int error = 0;
+    rollback_open(&control->rollback);
+    while (!error && !rollback_is_informed(&control->rollback) &&
+           loop_now_ns(control->loop) < until_ns)
+        error = wait_a_moment(control);
+    return error;
+}
+
 static int open_revoker(void *context) {
     struct control *control = context;
     return revoker_open(&control->config, control->loop, &control->revoker);
@@ -341,6 +360,7 @@ static const struct part prepared[] = {
     {"snapshots", start_snapshot, stop_snapshot},
     {"stretches", start_stretches, stop_stretches},
     {"dumper", start_dumper, stop_dumper},
+    {"newest dump", find_newest_dump, NULL},
 };
 
 int control_prepare(const struct control_config *config, struct control **ret_control,
@@ -448,6 +468,7 @@ static int use_mailbox(void *context) {
 }
 
 static void let_go_of_mailbox(void *context) {
+    rollback_stop(&((struct control *)context)->rollback);
     initial_settings_stop(&((struct control *)context)->initial);
     membership_stop(&((struct control *)context)->membership);
     ((struct control *)context)->mailbox = NULL; /* its owner may destroy it from now on */
@@ -531,6 +552,7 @@ static int start_admin(void *context) {
         .upload = control->upload,
         .revoker = control->revoker,
         .membership = &control->membership,
+        .rollback = &control->rollback,
         .send_down = control_relay_down,
         .context = control,
     };

@@ -54,6 +54,7 @@ struct control_probe {
     void *context;
 };
 
+struct loss;
 struct mrn_application;
 
 /* The same on every node: control_limits.def. */
@@ -136,6 +137,7 @@ struct control_config {
     /* The node was removed from the cluster and should exit. The same rules apply; may be NULL. */
     void (*removed)(void *context);
     void *failed_context; /* of both */
+    struct loss *loss;    /* loss.h; the caller's. NULL: the node cannot accept a loss */
     /* control_prepare gives up when this turns true (set by a signal handler). May be NULL. */
     const volatile bool *interrupted;
 };

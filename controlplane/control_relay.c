@@ -133,6 +133,7 @@ static void tell_published(struct control *control, const struct epochs_entry *e
 static void on_published(void *context, const struct epochs_entry *entry) {
     struct control *control = context;
     tell_published(control, entry);
+    rollback_published(&control->rollback, entry);
     if (control->admin)
         admin_published(control->admin);
 }
@@ -150,6 +151,15 @@ static void on_index_lost(void *context, const struct arbiter_member *other) {
     fail(context, MRN_ERR_EXISTS, reason);
 }
 
+/* The next start switches to the new cluster, or refuses the data directory. */
+static void on_replaced(void *context) {
+    const struct control *control = context;
+    mrn_log_warning("cluster_replaced", "cluster=%s cluster_id=%" PRIx64, control->config.cluster,
+                    control->identity.cluster_id);
+    if (control->config.loss)
+        control->config.loss->wake(LOSS_RESTART);
+}
+
 struct arbiter_sink control_relay_sink(struct control *control) {
     return (struct arbiter_sink){
         .ready = on_ready,
@@ -164,6 +174,7 @@ struct arbiter_sink control_relay_sink(struct control *control) {
         .published = on_published,
         .publish_done = on_publish_done,
         .index_lost = on_index_lost,
+        .replaced = on_replaced,
         .durability = on_durability,
         .context = control,
     };
@@ -173,6 +184,7 @@ void control_relay_start(struct control *control) {
     const struct epochs_entry *published = epochs_newest(arbiter_epochs(control->arbiter));
     if (published)
         tell_published(control, published);
+    rollback_start(&control->rollback, control->mailbox);
     on_leader(control, arbiter_leader(control->arbiter));
 }
 
@@ -211,7 +223,7 @@ static void handle_up(struct control *control, const struct mailbox_up *message)
                              message->for_good);
         return;
     case MAILBOX_UP_SNAPSHOT_READY: snapshot_taken(control->snapshot, message); return;
-    case MAILBOX_UP_NEED_SNAPSHOT: snapshot_needed(control->snapshot, message); return;
+    case MAILBOX_UP_NEED_SNAPSHOT: rollback_snapshot_needed(&control->rollback, message); return;
     case MAILBOX_UP_SALVAGE: salvage_begin(&control->salvage, message); return;
     case MAILBOX_UP_DAMAGE: on_damage(control, message); return;
     case MAILBOX_UP_LEARNED: snapshot_learned(control->snapshot, message); return;

@@ -18,6 +18,7 @@
 #include "controlplane/failure_log.h"
 #include "controlplane/membership.h"
 #include "controlplane/outbox.h"
+#include "controlplane/rollback.h"
 
 struct control {
     struct control_config config;
@@ -35,6 +36,7 @@ struct control {
     struct revoker *revoker;
     struct admin *admin;
     struct publisher publisher;
+    struct rollback rollback;
     struct salvage salvage;
     struct failure_log failure_log;
     struct membership membership;

@@ -39,6 +39,7 @@ struct ctl_options {
     const char *with, *since;         /* NULL: not given */
     const char *from_node, *from_dir; /* restore; NULL: not given */
     const char *to_time;              /* restore; NULL: not given */
+    const char *continue_from;        /* accept-loss; NULL: not given */
     const char *partitions;           /* files (ctl_partitions.h); NULL: not given */
     const char *prefer_zone;          /* NULL: not given */
     uint64_t count;                   /* of lines or rounds; 0: the command's own */

@@ -556,13 +556,20 @@ const struct ctl_command ctl_commands[] = {
      ON_MEMBERS(ALL),
      .run = ctl_term_base},
     {.name = "accept-loss",
-     .summary = "Resume a cluster that waits for lost data",
+     .summary = "Restore a cluster in place after it has lost data",
      .description = "A cluster whose disks are damaged or rolled back stops while it may lack an "
-                    "acknowledged write. This command shows what is missing, and lets the nodes "
-                    "that respond continue without it. Those writes are then lost forever, even "
-                    "if a stopped node has them. Start all nodes first.",
-     .examples = {"accept-loss"},
-     .flags = {{.name = "--yes"}},
+                    "acknowledged write. This command shows what is missing, and restores the "
+                    "nodes that respond from the best log or the newest dump. Later writes are "
+                    "lost, even if a stopped node has them, so start all nodes first. The cluster "
+                    "keeps its name, members and certificates. As after any restore, it has a new "
+                    "id, and its durable calls are paused.",
+     .examples = {"accept-loss", "accept-loss --continue-from dump"},
+     .flags = {{"--continue-from",
+                "Choose the best `log` or the newest `dump`. This is required if "
+                "they contradict each other."},
+               {"--wait-s", "Wait this long for a node that does not respond, and for the nodes to "
+                            "serve again. The default is 120."},
+               {.name = "--yes"}},
      ON_MEMBERS(ALL),
      .run = ctl_accept_loss},
     {.name = "clock show",

@@ -21,6 +21,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--check", check, SWITCH)},
     {OWN("--cluster-id", cluster_id, HEX), .value = "HEX",
      .text = "Select a cluster if the object store holds dumps of several."},
+    {OWN("--continue-from", continue_from, TEXT), .value = "HISTORY", .choices = "log dump"},
     {OWN("--count", count, DECIMAL), .value = "N"},
     {OWN("--days", days, DECIMAL), .value = "N"},
     {OWN("--epoch", epoch, DECIMAL), .value = "N",

@@ -1,16 +1,97 @@
-/* accept-loss: ends the wait for data that no disk has any more (protocol.md §16). */
+/* accept-loss: a restore in place (protocol.md §16). It chooses a history, and leads the nodes through the
+ * steps of controlplane/loss.h. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/clock.h"
+#include "controlplane/arbiter/arbiter.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
+#include "ctl/ctl_commands.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_member.h"
 
-/* Prints what each node lacks. Returns whether the cluster waits for it. */
-static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
-    bool is_damaged = false, is_serving = false;
+#define WAIT_S 120
+#define COMPARE_WAIT_MS 20000
+#define POLL_US 50000
+#define QUERY_BYTES 256
+
+struct node {
+    const char *address;
+    const json_t *status; /* from before the attempt */
+    uint64_t index;
+    uint64_t last_term, last_seq;    /* the term is 0 until the node has stopped */
+    uint64_t process, configuration; /* as of its last step */
+};
+
+struct attempt {
+    const struct ctl_options *options;
+    uint64_t id;
+    struct node nodes[WIRE_NODES_MAX]; /* those that respond */
+    uint32_t count;
+    uint64_t dump_seq; /* of the newest dump; 0: none */
+    struct node *best, *source;
+    bool uses_dump;
+};
+
+static bool has_text(const json_t *object, const char *name, const char *text) {
+    return strcmp(ctl_text(object, name), text) == 0;
+}
+
+static const json_t *dump_of(const struct node *node) {
+    return json_object_get(node->status, "newestDump");
+}
+
+/* ---- the state of the cluster ---- */
+
+static void add_node(struct attempt *attempt, const char *address, const json_t *status) {
+    const struct node node = {.address = address,
+                              .status = status,
+                              .index = ctl_number(status, "node"),
+                              .last_seq = ctl_number(status, "acknowledgedSeq")};
+    for (uint32_t i = 0; i < attempt->count; i++)
+        if (attempt->nodes[i].index == node.index)
+            return;
+    if (attempt->count < WIRE_NODES_MAX)
+        attempt->nodes[attempt->count++] = node;
+    if (ctl_number(dump_of(&node), "seq") > attempt->dump_seq)
+        attempt->dump_seq = ctl_number(dump_of(&node), "seq");
+}
+
+static bool any_dump_is(const struct attempt *attempt, const char *state) {
+    bool is_found = false;
+    for (uint32_t i = 0; i < attempt->count; i++)
+        is_found |= has_text(dump_of(&attempt->nodes[i]), "state", state);
+    return is_found;
+}
+
+/* Gives the nodes time to compare their logs with a dump that none of them reaches. */
+static void survey(struct attempt *attempt, json_t *statuses[CTL_NODES_MAX]) {
+    const struct ctl_options *options = attempt->options;
+    const uint64_t until_ms = clock_now_ms() + COMPARE_WAIT_MS;
+    for (;; (void)sleep(1)) {
+        (void)ctl_statuses(options, statuses);
+        attempt->count = 0;
+        for (int i = 0; i < options->node_count; i++)
+            if (statuses[i])
+                add_node(attempt, options->nodes[i], statuses[i]);
+        if (!any_dump_is(attempt, "checking") || any_dump_is(attempt, "reached") ||
+            clock_now_ms() >= until_ms)
+            return;
+        ctl_statuses_free(statuses);
+    }
+}
+
+static bool refuse(const char *why) {
+    fprintf(stderr, "maroonctl: nothing was changed: %s\n", why);
+    return false;
+}
+
+/* Prints what each node lacks. Returns whether the command applies, and can succeed. */
+static bool show_damage(const struct attempt *attempt, json_t *statuses[CTL_NODES_MAX]) {
+    const struct ctl_options *options = attempt->options;
+    bool is_damaged = false, is_serving = false, has_old_node = false;
     for (int i = 0; i < options->node_count; i++) {
         const char *damage = json_string_value(json_object_get(statuses[i], "damage"));
         if (!statuses[i])
@@ -18,52 +99,275 @@ static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_
         else if (damage)
             printf("node %s: %s\n", ctl_text(statuses[i], "node"), damage);
         is_damaged |= damage != NULL;
-        is_serving |= statuses[i] && !damage && !strcmp(ctl_text(statuses[i], "role"), "leader");
+        is_serving |= !damage && has_text(statuses[i], "role", "leader");
+        has_old_node |= statuses[i] && !json_object_get(statuses[i], "loss");
     }
     ctl_member_print_missing(statuses);
-    if (is_damaged && !is_serving)
-        return true;
-    fprintf(stderr, "maroonctl: nothing was changed: %s\n",
-            is_damaged ? "the cluster has a leader, from which damaged nodes repair themselves"
-                       : "no node that responds waits for lost data");
+
+    if (!any_dump_is(attempt, "diverged") && (!is_damaged || is_serving))
+        return refuse(is_damaged
+                          ? "the cluster has a leader, from which damaged nodes repair themselves"
+                          : "no node that responds waits for lost data");
+    if (has_old_node)
+        return refuse("a node runs an older release, which would reuse the keys and ids of lost "
+                      "calls. Restart it with this release");
+    return attempt->count >= ctl_number(attempt->nodes[0].status, "quorum") ||
+           refuse(
+               "fewer nodes respond than a quorum. Start the others, or use `maroonctl restore`");
+}
+
+/* ---- the choice of a history ---- */
+
+/* A quarantined node has the right log, but the wrong state. */
+static struct node *find_best_log(struct attempt *attempt) {
+    struct node *best = NULL;
+    for (struct node *node = attempt->nodes; node < attempt->nodes + attempt->count; node++)
+        if (!has_text(node->status, "role", "quarantined") &&
+            (!best || node->last_term > best->last_term ||
+             (node->last_term == best->last_term && node->last_seq > best->last_seq)))
+            best = node;
+    return best;
+}
+
+/* Finds a node that has seen the dump in the store. With `continues`, the dump must also be known to
+ * continue a log that is as good as the best. */
+static struct node *find_dump(struct attempt *attempt, bool continues) {
+    for (struct node *node = attempt->nodes; node < attempt->nodes + attempt->count; node++)
+        if (attempt->dump_seq &&
+            ctl_number(json_object_get(node->status, "dumps"), "latestSeq") == attempt->dump_seq &&
+            (!continues || (has_text(dump_of(node), "state", "ahead") &&
+                            node->last_seq == attempt->best->last_seq)))
+            return node;
+    return NULL;
+}
+
+/* Returns NULL, or why there is no source. */
+static const char *choose(struct attempt *attempt) {
+    const char *choice = attempt->options->continue_from;
+    attempt->best = find_best_log(attempt);
+    if (!attempt->best)
+        return "every node is quarantined. Use `maroonctl restore`";
+    attempt->uses_dump =
+        choice ? strcmp(choice, "dump") == 0 : attempt->dump_seq > attempt->best->last_seq;
+    attempt->source = attempt->uses_dump ? find_dump(attempt, !choice) : attempt->best;
+
+    if (!choice && any_dump_is(attempt, "diverged"))
+        return "the log and the dump are different histories. Choose one with `--continue-from "
+               "log` or `--continue-from dump`";
+    if (attempt->source)
+        return NULL;
+    return choice ? "no node can read the newest dump"
+                  : "the nodes cannot tell whether the dump continues the log. Repair their access "
+                    "to the object store, or choose with `--continue-from log` or `--continue-from "
+                    "dump`";
+}
+
+static bool show_choice(struct attempt *attempt) {
+    const char *refusal = choose(attempt);
+    const struct node *best = attempt->best;
+    if (best)
+        printf("log:  node %" PRIu64 " reaches epoch %" PRIu64 "; its committed epoch %s has the "
+               "hash %.16s\n",
+               best->index, best->last_seq, ctl_text(best->status, "commitSeq"),
+               ctl_text(best->status, "commitHash"));
+    for (uint32_t i = 0; i < attempt->count && attempt->dump_seq; i++)
+        if (ctl_number(dump_of(&attempt->nodes[i]), "seq") == attempt->dump_seq) {
+            printf("dump: the newest is of epoch %" PRIu64 ", with the hash %.16s\n",
+                   attempt->dump_seq, ctl_text(dump_of(&attempt->nodes[i]), "epochHash"));
+            break;
+        }
+    if (refusal || !best)
+        return refuse(refusal);
+    printf("The cluster would continue after epoch %" PRIu64
+           " of the %s, with a new cluster id and "
+           "paused durable calls. A node that does not respond cannot rejoin with its data.\n",
+           attempt->uses_dump ? attempt->dump_seq : best->last_seq,
+           attempt->uses_dump ? "dump" : "log");
+    return true;
+}
+
+/* ---- the steps ---- */
+
+struct step {
+    const struct attempt *attempt;
+    struct node *node;
+    const char *name;
+};
+
+static bool is_restored(const struct node *node, const json_t *status) {
+    return status && ctl_number(status, "clusterId") != ctl_number(node->status, "clusterId");
+}
+
+static enum ctl_admin_state judge_step(const struct step *step, const json_t *status) {
+    const json_t *loss = json_object_get(status, "loss");
+    struct node *node = step->node;
+    if (is_restored(node, status) && strcmp(step->name, "install") == 0)
+        return CTL_ADMIN_DONE;
+    if (ctl_number(loss, "attempt") != step->attempt->id || !has_text(loss, "step", step->name))
+        return CTL_ADMIN_SEND;
+    if (!json_is_true(json_object_get(loss, "done")))
+        return CTL_ADMIN_WAIT;
+    if (json_is_string(json_object_get(loss, "error"))) {
+        fprintf(stderr, "maroonctl: node %" PRIu64 ": %s\n", node->index,
+                json_string_value(json_object_get(loss, "error")));
+        return CTL_ADMIN_FAILED;
+    }
+    node->last_term = ctl_number(loss, "lastTerm");
+    node->last_seq = ctl_number(loss, "lastSeq");
+    node->configuration = ctl_number(loss, "configurationId");
+    node->process = ctl_number(status, "processToken");
+    return CTL_ADMIN_DONE;
+}
+
+/* A step may take any time, as long as its node responds. */
+static enum ctl_admin_state check_step(void *context, struct ctl_admin_attempt *request) {
+    const struct step *step = context;
+    json_t *status = ctl_http_json(step->node->address, "/v1/status");
+    const enum ctl_admin_state state = status ? judge_step(step, status) : CTL_ADMIN_WAIT;
+    request->progress += status && state == CTL_ADMIN_WAIT;
+    json_decref(status);
+    return state;
+}
+
+static void make_path(const struct attempt *attempt, const char *step, const char *query,
+                      char ret_path[2 * QUERY_BYTES]) {
+    snprintf(ret_path, (size_t)2 * QUERY_BYTES, "/v1/loss?attempt=%" PRIu64 "&step=%s%s",
+             attempt->id, step, query);
+}
+
+/* Sends a step without waiting for it. */
+static void send_step(const struct attempt *attempt, const struct node *except, const char *step,
+                      const char *query) {
+    char path[2 * QUERY_BYTES];
+    make_path(attempt, step, query, path);
+    for (uint32_t i = 0; i < attempt->count; i++)
+        if (&attempt->nodes[i] != except)
+            (void)ctl_admin_post(attempt->nodes[i].address, path, NULL, 0);
+}
+
+static bool run_step(const struct attempt *attempt, struct node *node, const char *name,
+                     const char *query) {
+    char path[2 * QUERY_BYTES];
+    struct step step = {attempt, node, name};
+    make_path(attempt, name, query, path);
+    return ctl_admin_run(attempt->options,
+                         &(struct ctl_admin_command){.path = path,
+                                                     .node = node->address,
+                                                     .check = check_step,
+                                                     .context = &step,
+                                                     .wait_s = ctl_wait_s(attempt->options, WAIT_S),
+                                                     .advice = "a node does not respond"});
+}
+
+static bool run_everywhere(struct attempt *attempt, const struct node *except, const char *step,
+                           const char *query) {
+    send_step(attempt, except, step, query);
+    for (uint32_t i = 0; i < attempt->count; i++)
+        if (&attempt->nodes[i] != except && !run_step(attempt, &attempt->nodes[i], step, query))
+            return false;
+    return true;
+}
+
+/* The logs are final only after the nodes have stopped, so the choice is made again then. */
+static bool prepare(struct attempt *attempt) {
+    const bool announced_dump = attempt->uses_dump;
+    char query[QUERY_BYTES];
+    printf("stopping the nodes\n");
+    if (!run_everywhere(attempt, NULL, "stop", ""))
+        return false;
+    if (choose(attempt) || attempt->uses_dump != announced_dump) {
+        fprintf(stderr, "maroonctl: the logs have changed meanwhile; if this repeats, choose a "
+                        "history with --continue-from\n");
+        return false;
+    }
+
+    struct node *source = attempt->source;
+    int length =
+        snprintf(query, sizeof query,
+                 "&dump=%" PRIu64 "&processes=", attempt->uses_dump ? attempt->dump_seq : 0);
+    for (uint32_t i = 0; i < attempt->count; i++)
+        length += snprintf(query + length, sizeof query - (size_t)length, "%s%" PRIu64,
+                           i ? "," : "", attempt->nodes[i].process);
+    printf("restoring epoch %" PRIu64 " on node %" PRIu64 "\n",
+           attempt->uses_dump ? attempt->dump_seq : source->last_seq, source->index);
+    if (!run_step(attempt, source, "restore", query))
+        return false;
+
+    snprintf(query, sizeof query, "&from=%" PRIu64 "&configuration=%" PRIu64, source->index,
+             source->configuration);
+    return run_everywhere(attempt, source, "fetch", query);
+}
+
+static bool await_service(const struct attempt *attempt) {
+    const uint64_t until_ms = clock_now_ms() + 1000 * ctl_wait_s(attempt->options, WAIT_S);
+    uint64_t cluster_id = 0;
+    for (uint32_t i = 0; i < attempt->count;) {
+        json_t *status = ctl_http_json(attempt->nodes[i].address, "/v1/status");
+        const bool serves = is_restored(&attempt->nodes[i], status) &&
+                            json_is_true(json_object_get(status, "ready")) &&
+                            ctl_number(status, "publishedSeq");
+        cluster_id = ctl_number(status, "clusterId");
+        json_decref(status);
+        if (serves) {
+            i++;
+        } else if (clock_now_ms() < until_ms) {
+            (void)usleep(POLL_US);
+        } else {
+            fprintf(stderr,
+                    "maroonctl: the cluster is restored, but node %" PRIu64
+                    " does not serve yet; see its log, and start it if it has stopped\n",
+                    attempt->nodes[i].index);
+            return false;
+        }
+    }
+    printf("the cluster serves again, with the id %" PRIx64 "; its durable calls are paused: see "
+           "docs/how-to/runbooks.md#accept-a-loss\n",
+           cluster_id);
+    return true;
+}
+
+/* A restart completes an attempt that was installed, and undoes any other. */
+static bool restore(struct attempt *attempt) {
+    const bool is_prepared = prepare(attempt);
+    const bool is_installed = is_prepared && run_step(attempt, attempt->source, "install", "");
+    send_step(attempt, NULL, "restart", "");
+    if (is_installed)
+        return await_service(attempt);
+    if (!is_prepared)
+        return refuse("the nodes restart with their old data. Remove the cause, and repeat the "
+                      "command");
+    fprintf(stderr, "maroonctl: the nodes restart, with the restored state if it was installed. If "
+                    "`maroonctl status` still shows the loss, repeat the command\n");
     return false;
 }
 
-/* Prints where the cluster would continue. A newer dump would outlive the history that it belongs to. */
-static bool show_rest(json_t *statuses[CTL_NODES_MAX]) {
-    uint64_t last_seq = 0, dump_seq = 0;
-    for (int i = 0; i < CTL_NODES_MAX; i++) {
-        const uint64_t seq = ctl_number(statuses[i], "lastSeq");
-        const uint64_t dumped = ctl_number(json_object_get(statuses[i], "dumps"), "pointerSeq");
-        last_seq = seq > last_seq ? seq : last_seq;
-        dump_seq = dumped > dump_seq ? dumped : dump_seq;
+/* Returns whether an earlier attempt was in the way. */
+static bool end_earlier_attempt(const struct attempt *attempt) {
+    bool is_stopped = false;
+    for (uint32_t i = 0; i < attempt->count; i++)
+        is_stopped |= json_is_object(json_object_get(attempt->nodes[i].status, "loss"));
+    if (!is_stopped)
+        return false;
+    printf("An earlier accept-loss has stopped the nodes, and has not finished.\n");
+    if (ctl_agreed(attempt->options, "Restart them?")) {
+        send_step(attempt, NULL, "restart", "");
+        fprintf(stderr, "maroonctl: the nodes restart; if `maroonctl status` then still shows the "
+                        "loss, repeat the command\n");
     }
-    if (dump_seq > last_seq)
-        fprintf(stderr,
-                "maroonctl: nothing was changed: the dump of epoch %" PRIu64
-                " is newer than every log. The nodes load it once they can read the object store. "
-                "If it is lost, restore the best data directory into a new cluster\n",
-                dump_seq);
-    else
-        printf("The cluster would continue after epoch %" PRIu64
-               " at best. A node or non-voter that "
-               "is stopped may have more, and cannot rejoin with it afterwards.\n",
-               last_seq);
-    return dump_seq <= last_seq;
+    return true;
 }
 
 int ctl_accept_loss(const struct ctl_options *options) {
+    const char *choice = options->continue_from;
+    struct attempt attempt = {.options = options, .id = arbiter_random()};
     json_t *statuses[CTL_NODES_MAX];
-    (void)ctl_statuses(options, statuses);
-    const bool is_agreed = show_damage(options, statuses) && show_rest(statuses) &&
-                           ctl_agreed(options, "Give up all later epochs?");
-    bool is_done = is_agreed;
-    for (int i = 0; is_agreed && i < options->node_count; i++)
-        is_done &= !statuses[i] ||
-                   ctl_admin_run(options, &(struct ctl_admin_command){.path = "/v1/accept-loss",
-                                                                      .node = options->nodes[i]});
+    if (choice && strcmp(choice, "log") != 0 && strcmp(choice, "dump") != 0)
+        return ctl_command_misused(options->command, "--continue-from takes log or dump");
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    survey(&attempt, statuses);
+    const bool is_done = !end_earlier_attempt(&attempt) && show_damage(&attempt, statuses) &&
+                         show_choice(&attempt) &&
+                         ctl_agreed(options, "Give up all other epochs?") && restore(&attempt);
     ctl_statuses_free(statuses);
-    if (is_done)
-        printf("the nodes continue with the newest log that they have\n");
     return !is_done;
 }

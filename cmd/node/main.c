@@ -17,6 +17,7 @@
 #include "hugepages/preflight/preflight.h"
 #include "node/admin_look.h"
 #include "node/node.h"
+#include "node/restart.h"
 #include "runtime/crash.h"
 #include "security/security.h"
 #include <rte_log.h>
@@ -59,6 +60,7 @@ int main(int argc, char **argv) {
     static struct config g;
     char text[NET_TEXT_BYTES > CONFIG_ERROR_BYTES ? NET_TEXT_BYTES : CONFIG_ERROR_BYTES];
     thread_stacks_init(main, argc, argv);
+    restart_prepare(argv);
     if (config_load(&g, CONFIG_NODE, argc, argv, environ, text)) {
         fprintf(stderr, "maroon-node: %s\n", text);
         return 2;

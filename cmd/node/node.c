@@ -15,6 +15,7 @@
 #include "applications/applications.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/log_relay.h"
 #include "common/parts.h"
 #include "config/version.h"
 #include "controlplane/arbiter/arbiter_store.h"
@@ -27,9 +28,11 @@
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/telemetry.h"
 #include "hugepages/preflight/preflight.h"
+#include "node/loss_steps.h"
 #include "node/notify.h"
 #include "node/own_address.h"
 #include "node/prober.h"
+#include "node/restart.h"
 #include "node/start_timeout.h"
 #include "security/describe.h"
 #include <maroon/error.h>
@@ -38,10 +41,18 @@
 #define MAILBOX_DEPTH 1024
 #define OWN_NAME_LOOK_MS 100
 #define OWN_NAME_SAY_LOOKS 300
+#define STOPPED_BEAT_MS 250
 #define HANDOVER_US 200000 /* how long the others may take to follow another leader */
 
 /* Why a node ends: a byte in the wake pipe. */
-enum end { END_SIGNAL = 's', END_FAILED = 'f', END_DATAPLANE = 'e', END_REMOVED = 'r' };
+enum end {
+    END_SIGNAL = 's',
+    END_FAILED = 'f',
+    END_DATAPLANE = 'e',
+    END_REMOVED = 'r',
+    END_RESTART = 'n',
+    END_NOT_YET = 'l' /* a step of accept-loss is requested */
+};
 
 static volatile bool interrupted;
 static int wake_pipe[2] = {-1, -1};
@@ -61,6 +72,8 @@ struct node {
     struct stage *stage;
     pthread_t stage_thread;
     struct notify notify;
+    struct loss loss;
+    struct loss_steps loss_steps;
     enum end end;
 };
 
@@ -185,6 +198,10 @@ static void on_removed(void *context) {
     wake(END_REMOVED);
 }
 
+static void on_loss_step(enum loss_step step) {
+    wake(step == LOSS_RESTART ? END_RESTART : END_NOT_YET);
+}
+
 static bool has_moved(void *context, char ret_address[CONTROL_ADDRESS_MAX]) {
     return own_address_moved(&((struct node *)context)->own_address, ret_address);
 }
@@ -239,6 +256,8 @@ static int join_cluster(void *context) {
     c->admin_plain_metrics = node->config->admin_plain == CONFIG_PLAIN_METRICS;
     c->failed = on_failed;
     c->removed = on_removed;
+    c->loss = &node->loss;
+    c->loss->wake = on_loss_step;
     c->moved = has_moved;
     c->setting_fits = setting_fits;
     c->setting_context = node;
@@ -249,7 +268,12 @@ static int join_cluster(void *context) {
                       mrn_log_quote(c->data_dir), mrn_log_quote(strerror(errno)));
         return MRN_ERR_IO;
     }
-    return control_prepare(c, &node->control, &node->identity);
+    int error = restore_in_place_switch(c, node->config->segment_bytes);
+    if (!error)
+        error = control_prepare(c, &node->control, &node->identity);
+    if (!error)
+        restore_in_place_discard(c);
+    return error;
 }
 
 /* Clients and proxies would take this node for a part of the configured partition. */
@@ -358,7 +382,9 @@ static int look_at_memory(void *context) {
 }
 
 static void close_dataplane(void *context) {
-    stage_close(((struct node *)context)->stage);
+    struct node *node = context;
+    if (!node->loss_steps.stage)
+        stage_close(node->stage);
 }
 
 static int start_telemetry(void *context) {
@@ -397,6 +423,8 @@ static int start_stages(void *context) {
 
 static void stop_stages(void *context) {
     struct node *node = context;
+    if (node->loss_steps.stage)
+        return;
     if (node->end == END_SIGNAL) { /* give the leadership away first */
         struct mailbox_facts facts;
         mailbox_facts_read(mailbox_status(node->mailbox), &facts);
@@ -414,7 +442,8 @@ static int start_notify(void *context) {
 
 static void stop_notify(void *context) {
     struct node *node = context;
-    notify_stopping(&node->notify);
+    if (node->end != END_RESTART)
+        notify_stopping(&node->notify);
     notify_close(&node->notify);
 }
 
@@ -436,6 +465,28 @@ static const struct part parts[] = {
     {"dataplane's threads", start_stages, stop_stages},
     {"service manager", start_notify, stop_notify},
 };
+
+/* From the first step of accept-loss on, the node has no dataplane, but it is alive. */
+static enum end take_part_in_loss(struct node *node) {
+    struct pollfd woken = {.fd = wake_pipe[0], .events = POLLIN};
+    char why = END_NOT_YET;
+    node->loss_steps = (struct loss_steps){.restore = {.config = &node->control_config,
+                                                       .loss = &node->loss,
+                                                       .cluster_id = node->identity.cluster_id},
+                                           .mailbox = node->mailbox,
+                                           .stage = node->stage,
+                                           .stage_thread = node->stage_thread};
+    while (why == END_NOT_YET || why == END_DATAPLANE) {
+        if (why == END_NOT_YET)
+            loss_steps_run(&node->loss_steps);
+        const uint64_t now_ns = clock_read_ns(CLOCK_MONOTONIC);
+        atomic_store(&mailbox_status(node->mailbox)->heartbeat_ns, now_ns);
+        (void)notify_beat(&node->notify, now_ns, now_ns, "stopped by accept-loss");
+        if (poll(&woken, 1, STOPPED_BEAT_MS) <= 0 || read(wake_pipe[0], &why, 1) != 1)
+            why = END_DATAPLANE;
+    }
+    return (enum end)why;
+}
 
 /* Meanwhile the service manager is told how it goes. */
 static enum end wait_for_end(struct node *node) {
@@ -475,10 +526,23 @@ int node_run(struct config *config, const struct net_config *net_config,
     }
     if (!error)
         node.end = wait_for_end(&node);
-    parts_stop(&all);
+    if (node.end == END_NOT_YET)
+        node.end = take_part_in_loss(&node);
+    const bool is_busy = loss_steps_are_running(&node.loss_steps);
+    if (!is_busy)
+        parts_stop(&all);
+    if (node.end == END_RESTART && !interrupted)
+        restart_now();
+
+    const bool is_signal = node.end == END_SIGNAL || node.end == END_RESTART;
     mrn_log_info("stopped", "why=%s",
-                 node.end == END_SIGNAL    ? "signal"
+                 is_signal                 ? "signal"
                  : node.end == END_REMOVED ? "removed"
                                            : "fail_stop");
-    return node.end == END_SIGNAL || node.end == END_REMOVED ? 0 : 1;
+    const int status = is_signal || node.end == END_REMOVED ? 0 : 1;
+    if (is_busy) {
+        log_relay_stop();
+        _exit(status);
+    }
+    return status;
 }

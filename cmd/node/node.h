@@ -12,7 +12,8 @@
 #include "dataplane/net/net.h"
 
 /* Returns the exit status: 0 after SIGINT or SIGTERM, even during startup; 1 after a failed
- * start or a fail-stop. `security` is borrowed; NULL: security is off. */
+ * start or a fail-stop. After a restore in place, it restarts the
+ * program instead (restart.h). `security` is borrowed; NULL: security is off. */
 int node_run(struct config *config, const struct net_config *net_config, struct security *security);
 
 #endif

@@ -16,6 +16,7 @@
  *         /v1/tasks                            durable calls: admin_tasks.h
  *   POST  /v1/handover  /v1/upgrade  /v1/dump  /v1/term-base?to=T
  *         /v1/members  /v1/leader-zone         admin_members_change.h
+ *         /v1/loss                             admin_loss.h
  *         /v1/clock/confirm  /v1/clock/rewind  admin_clock.h
  *         /v1/set?name=N&value=V               the leader only: orders a setting
  *
@@ -45,6 +46,7 @@ struct admin_audit;
 struct admin_readers;
 struct dump_retention;
 struct membership;
+struct rollback;
 
 struct admin_setup {
     const struct control_config *config;
@@ -58,6 +60,7 @@ struct admin_setup {
     struct upload *upload;                  /* of applications */
     struct revoker *revoker;                /* NULL: security is off, and no name is revoked */
     const struct membership *membership;    /* NULL: no alarm depends on its timers */
+    const struct rollback *rollback;        /* may be NULL */
     struct admin_audit *audit;     /* admin_start sets it in its copy; NULL: security is off */
     struct admin_readers *readers; /* admin_start sets it in its copy */
     void (*send_down)(void *context, const struct mailbox_down *message);

@@ -3,6 +3,9 @@
 #include <inttypes.h>
 
 #include "common/log.h"
+#include "controlplane/rollback.h"
+
+#define FORGIVING_LEVEL_MAX 9 /* releases that know no higher level accept a loss node by node */
 
 static json_t *lacking_text(const struct mailbox_facts *facts) {
     const uint64_t first_seq = facts->acknowledged_seq + 1, last_seq = facts->damage.bound_seq;
@@ -30,6 +33,23 @@ json_t *admin_damage_json(const struct mailbox_facts *facts) {
     return text ? text : json_null();
 }
 
+json_t *admin_damage_dump_json(const struct admin_setup *setup) {
+    static const char *const verdicts[] = {[ROLLBACK_REACHED] = "reached",
+                                           [ROLLBACK_CHECKING] = "checking",
+                                           [ROLLBACK_AHEAD] = "ahead",
+                                           [ROLLBACK_UNKNOWN] = "unknown",
+                                           [ROLLBACK_DIVERGED] = "diverged"};
+    const struct rollback *rollback = setup->rollback;
+    char hash[2 * sizeof(struct wire_hash) + 1];
+    if (!rollback || !rollback->dump.seq)
+        return json_null();
+    dump_name_text(&rollback->dump.hash, hash);
+    json_t *object =
+        json_pack("{s:s, s:s}", "epochHash", hash, "state", verdicts[rollback->verdict]);
+    admin_number(object, "seq", rollback->dump.seq);
+    return object;
+}
+
 static bool is_unrepaired(const struct mailbox_damage *counts) {
     return atomic_load(&counts->found) > atomic_load(&counts->repaired);
 }
@@ -46,6 +66,11 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
         ALARM_RAISE(alarms, node_under_repair, json_string_value(lacking));
     if (missing)
         ALARM_RAISE(alarms, published_epoch_missing, json_string_value(missing));
+    if (setup->rollback && setup->rollback->verdict == ROLLBACK_DIVERGED)
+        ALARM_RAISE(alarms, history_diverged, (unsigned long long)setup->rollback->dump.seq);
+    if (setup->config->loss && setup->config->loss->attempt)
+        ALARM_RAISE(alarms, commits_stopped, "maroonctl accept-loss has stopped it",
+                    "if that command has ended, repeat it, or restart the node");
     json_decref(lacking);
     json_decref(missing);
 }
@@ -54,6 +79,10 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
 enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request) {
     const struct mailbox_down message = {.kind = MAILBOX_DOWN_ACCEPT_LOSS};
     struct mailbox_facts facts;
+    if (arbiter_genesis(admin->setup.arbiter)->protocol_version > FORGIVING_LEVEL_MAX)
+        return admin_reply_message(request->connection, MHD_HTTP_CONFLICT,
+                                   "at this level, accepting a loss is a restore: run `maroonctl "
+                                   "accept-loss` of the nodes' release");
     mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
     mrn_log_warning("loss_accepted",
                     "held_seq=%" PRIu64 " bound_seq=%" PRIu64 " missing_seq=%" PRIu64,

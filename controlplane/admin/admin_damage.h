@@ -1,4 +1,4 @@
-/* admin_damage: status, alarms and the override for damaged storage (protocol.md §16).
+/* admin_damage: status and alarms for damaged or rolled-back storage (protocol.md §16).
  *
  * Threads: the loop's. */
 #ifndef MAROON_ADMIN_DAMAGE_H
@@ -12,10 +12,12 @@ static inline bool admin_is_under_repair(const struct mailbox_facts *facts) {
 
 /* Returns a text that names what this node waits for, or null. */
 json_t *admin_damage_json(const struct mailbox_facts *facts);
+/* Returns the newest dump and how it relates to the log, or null. */
+json_t *admin_damage_dump_json(const struct admin_setup *setup);
 void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
                          struct alarms *alarms);
 
-/* POST /v1/accept-loss */
+/* POST /v1/accept-loss, as older releases of maroonctl send it. Refused from level 10. */
 enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request);
 
 #endif

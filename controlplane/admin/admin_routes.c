@@ -20,6 +20,7 @@
 #include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
+#include "controlplane/admin/admin_loss.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
@@ -486,6 +487,8 @@ static const struct admin_route routes[] = {
      get_stretch}, /* its name before; what peers ask for */
     {ADMIN_GET, "/v1/salvage", IDENTITY_ROLE_DATA, get_salvage},
     {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, admin_damage_accept},
+    {ADMIN_POST, "/v1/loss", IDENTITY_ROLE_OPERATE, admin_loss_step},
+    {ADMIN_GET, "/v1/loss/state", IDENTITY_ROLE_DATA, admin_loss_state},
     {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
     {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, admin_handover},
     {ADMIN_GET, "/v1/members", IDENTITY_ROLE_READ, admin_members_get},

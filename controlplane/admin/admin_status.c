@@ -17,6 +17,7 @@
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
+#include "controlplane/admin/admin_loss.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_queues.h"
 #include "controlplane/admin/admin_readers.h"
@@ -276,6 +277,8 @@ char *admin_status_json(const struct admin_setup *setup) {
     admin_number(journal, "cutSeq", atomic_load(&page->log_cut_seq));
     set(root, "journal", journal);
     set(root, "damage", admin_damage_json(&facts));
+    set(root, "newestDump", admin_damage_dump_json(setup));
+    set(root, "loss", admin_loss_json(setup));
     set(root, "durableCalls", calls_json(page));
     set(root, "usage", admin_usage_json(setup));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);

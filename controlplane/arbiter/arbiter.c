@@ -284,6 +284,8 @@ bool arbiter_all_know(const struct arbiter *arbiter, uint32_t level,
 
 void arbiter_range_request(struct arbiter *arbiter, uint64_t owner, uint64_t nonce, uint64_t range,
                            uint64_t floor) {
+    if (range == WIRE_RANGE_NONE && floor < arbiter->genesis.restored.first_range)
+        floor = arbiter->genesis.restored.first_range;
     arbiter->operations->range_request(arbiter, owner, nonce, range, floor);
 }
 

@@ -64,6 +64,7 @@ struct arbiter_restored {
     uint64_t term, cluster_id;
     struct wire_hash epoch_hash, state_hash; /* there, at seq */
     struct wire_hash origin;                 /* runtime_config.origin_hash */
+    uint64_t first_range; /* lower key ranges are granted only if pinned; not part of the hash */
 };
 
 struct arbiter_genesis {
@@ -161,6 +162,8 @@ struct arbiter_sink {
     void (*published)(void *context, const struct epochs_entry *entry); /* by any node */
     void (*publish_done)(void *context, int error);                     /* of arbiter_publish */
     void (*index_lost)(void *context, const struct arbiter_member *other);
+    /* A cluster that was restored from this one has taken its name. Repeated; may be NULL. */
+    void (*replaced)(void *context);
     /* Before ready, if config->durability_auto: sets config->durable to the cluster's value. */
     void (*durability)(void *context, bool durable);
     void *context;

@@ -452,7 +452,8 @@ static void request_pinned(struct embedded *embedded, uint64_t owner, uint64_t n
     } else if (!range && floor) { /* it ended in the cluster before: it goes on there */
         record.start = (uint32_t)(floor - 1);
         grant(embedded, number, record, true);
-    } else if (!range && retired_older(embedded->next_range, number) && number != 0) {
+    } else if (!range && retired_older(embedded->next_range, number) && number != 0 &&
+               number >= embedded->base.genesis.restored.first_range) {
         /* Not remembered: granted without a pin and retired. Its end is not known any more. */
         answer(embedded, owner, nonce, number, WIRE_RANGE_EXHAUSTED, 0, 0);
     } else if (!range) {

@@ -206,6 +206,7 @@ static int take_genesis(struct arbiter_etcd *arbiter, const struct etcd_answer *
         return MRN_ERR_CORRUPT;
     }
     arbiter->genesis_known = true;
+    arbiter->genesis_revision = genesis->mod_revision;
     return arbiter_check_genesis(&arbiter->base.setup, &arbiter->base.genesis);
 }
 

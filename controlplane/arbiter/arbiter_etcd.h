@@ -53,7 +53,8 @@ struct arbiter_etcd {
     struct arbiter_store store;
     uint64_t directory_id; /* its device and inode, while nothing is mounted over it */
     bool genesis_known;
-    uint64_t enough_since_ns; /* since when k nodes are registered; 0: not yet */
+    uint64_t genesis_revision; /* at which the key was last seen to name this cluster */
+    uint64_t enough_since_ns;  /* since when k nodes are registered; 0: not yet */
     uint64_t read_revision, own_mod_revision, checked_process;
     uint32_t registered_count, waiting_logged, unlisted_polls;
     int enter_error; /* of the last step that failed, told once, and now and then again */

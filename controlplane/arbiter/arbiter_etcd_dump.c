@@ -90,18 +90,20 @@ static void dump_written(void *context, const struct etcd_answer *answer) {
 
 static void dump_write(struct arbiter_etcd *arbiter) {
     uint8_t index = arbiter->base.setup.config->node_index;
-    char key[ETCD_KEY_MAX + 1], own[ETCD_KEY_MAX + 1];
+    char key[ETCD_KEY_MAX + 1], own[ETCD_KEY_MAX + 1], genesis[ETCD_KEY_MAX + 1];
+    arbiter_etcd_key(arbiter, "genesis", genesis);
     arbiter_etcd_key(arbiter, "dump/latest", key);
     arbiter_etcd_key_number(arbiter, "nodes/", index, own);
     struct etcd_compare compares[] = {
         {ETCD_MOD, key, arbiter->dump_revision},
         {ETCD_MOD, own, arbiter->base.members[index].mod_revision},
+        {ETCD_MOD, genesis, arbiter->genesis_revision}, /* a restore may have replaced it */
     };
     struct etcd_operation put = {
         .kind = ETCD_OP_PUT, .key = key, .value = arbiter->dump_wanted.text};
     struct etcd_operation read = {.kind = ETCD_OP_RANGE, .key = key};
     struct etcd_txn txn = {.compares = compares,
-                           .compare_count = 2,
+                           .compare_count = 3,
                            .success = &put,
                            .success_count = 1,
                            .failure = &read,

@@ -419,13 +419,32 @@ static uint64_t revision_of(const struct etcd_response *response) {
     return response->kv_count ? response->kvs[0].mod_revision : 0;
 }
 
+/* Returns whether a restore has replaced this cluster. */
+static bool genesis_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv,
+                         const struct etcd_kv *config) {
+    const struct arbiter_sink *sink = arbiter->base.setup.sink;
+    const uint64_t cluster_id = arbiter->base.genesis.cluster_id;
+    struct arbiter_genesis genesis;
+    if (!kv || !config || kv->mod_revision == arbiter->genesis_revision ||
+        arbiter_decode_genesis(kv->value, config->value, &genesis))
+        return false;
+    if (genesis.cluster_id == cluster_id)
+        arbiter->genesis_revision = kv->mod_revision;
+    if (genesis.restored.cluster_id != cluster_id || !sink->replaced)
+        return false;
+    sink->replaced(sink->context);
+    return true;
+}
+
 static void polled(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
     loop_timer_set(arbiter->base.setup.loop, &arbiter->poll_timer, POLL_MS, poll_leader, arbiter);
     look_for_copy(arbiter);
     register_new_address(arbiter);
-    if (answer->error || answer->response_count != 5)
+    if (answer->error || answer->response_count != 6 ||
+        genesis_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[5]),
+                     arbiter_etcd_only_kv(&answer->responses[2])))
         return;
     arbiter_etcd_latency(arbiter, answer);
     sink->latency(sink->context, arbiter->base.health.latency_us);
@@ -447,18 +466,16 @@ static void polled(void *context, const struct etcd_answer *answer) {
 
 static void poll_leader(void *context) {
     struct arbiter_etcd *arbiter = context;
-    char keys[5][ETCD_KEY_MAX + 1];
-    arbiter_etcd_key(arbiter, "leader", keys[0]);
-    arbiter_etcd_key(arbiter, "term_base", keys[1]);
-    arbiter_etcd_key(arbiter, "config", keys[2]);
-    arbiter_etcd_key(arbiter, "members", keys[3]);
-    arbiter_etcd_key(arbiter, "leader-zone", keys[4]);
-    struct etcd_operation reads[] = {{.kind = ETCD_OP_RANGE, .key = keys[0]},
-                                     {.kind = ETCD_OP_RANGE, .key = keys[1]},
-                                     {.kind = ETCD_OP_RANGE, .key = keys[2]},
-                                     {.kind = ETCD_OP_RANGE, .key = keys[3]},
-                                     {.kind = ETCD_OP_RANGE, .key = keys[4]}};
-    struct etcd_txn txn = {.success = reads, .success_count = 5};
+    static const char *const names[] = {"leader",  "term_base",   "config",
+                                        "members", "leader-zone", "genesis"};
+    enum { COUNT = sizeof names / sizeof *names };
+    char keys[COUNT][ETCD_KEY_MAX + 1];
+    struct etcd_operation reads[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        arbiter_etcd_key(arbiter, names[i], keys[i]);
+        reads[i] = (struct etcd_operation){.kind = ETCD_OP_RANGE, .key = keys[i]};
+    }
+    struct etcd_txn txn = {.success = reads, .success_count = COUNT};
     arbiter->poll_sent_at = arbiter->newest_revision;
     if (etcd_transaction(arbiter->etcd, &txn, polled, arbiter))
         loop_timer_set(arbiter->base.setup.loop, &arbiter->poll_timer, POLL_MS, poll_leader,

@@ -384,12 +384,13 @@ int arbiter_decode_number(const char *text, const char *name, uint64_t *ret_numb
 /* ---- genesis ---- */
 
 static json_t *json_of_restored(const struct arbiter_restored *restored) {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "seq", arbiter_json_number(restored->seq),
-                     "term", arbiter_json_number(restored->term), "clusterId",
-                     arbiter_json_number(restored->cluster_id), "epochHash",
-                     hex_of(restored->epoch_hash.bytes, sizeof restored->epoch_hash), "stateHash",
-                     hex_of(restored->state_hash.bytes, sizeof restored->state_hash), "origin",
-                     hex_of(restored->origin.bytes, sizeof restored->origin));
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "seq", arbiter_json_number(restored->seq),
+        "firstRange", arbiter_json_number(restored->first_range), "term",
+        arbiter_json_number(restored->term), "clusterId", arbiter_json_number(restored->cluster_id),
+        "epochHash", hex_of(restored->epoch_hash.bytes, sizeof restored->epoch_hash), "stateHash",
+        hex_of(restored->state_hash.bytes, sizeof restored->state_hash), "origin",
+        hex_of(restored->origin.bytes, sizeof restored->origin));
 }
 
 static int restored_of_json(const json_t *root, struct arbiter_restored *restored) {
@@ -398,6 +399,7 @@ static int restored_of_json(const json_t *root, struct arbiter_restored *restore
     if (arbiter_json_u64(root, "seq", UINT64_MAX, &restored->seq) || restored->seq == 0 ||
         arbiter_json_u64(root, "term", UINT64_MAX, &restored->term) ||
         arbiter_json_u64(root, "clusterId", UINT64_MAX, &restored->cluster_id) ||
+        arbiter_json_u64(root, "firstRange", UINT64_MAX, &restored->first_range) ||
         bytes_of_hex(json_object_get(root, "epochHash"), restored->epoch_hash.bytes,
                      sizeof restored->epoch_hash) ||
         bytes_of_hex(json_object_get(root, "stateHash"), restored->state_hash.bytes,

@@ -4,13 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/arbiter_embedded.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
 
@@ -28,6 +29,23 @@ static uint64_t greater(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
+static void plan_continuation(const struct restore_look *look, const struct restore_state *state,
+                              uint64_t newest_term, struct restore_plan *plan) {
+    plan->term_base =
+        greater(greater(look->term_base, look->latest_term), greater(newest_term, state->term));
+    plan->genesis.restored = (struct arbiter_restored){.seq = state->seq,
+                                                       .term = state->term,
+                                                       .cluster_id = state->any->cluster_id,
+                                                       .epoch_hash = state->epoch_hash,
+                                                       .state_hash = state->state_hash,
+                                                       .origin = state->any->head.origin};
+}
+
+static void plan_identity(struct restore_plan *plan) {
+    plan->genesis_hash = arbiter_genesis_hash(&plan->genesis);
+    plan->configuration_id = arbiter_configuration_id(&plan->genesis);
+}
+
 void restore_cluster_plan(const struct control_config *config, const struct restore_look *look,
                           const struct restore_state *state, uint64_t newest_term,
                           struct restore_plan *ret_plan) {
@@ -35,8 +53,7 @@ void restore_cluster_plan(const struct control_config *config, const struct rest
     const struct arbiter_setup setup = {.config = config};
     memset(plan, 0, sizeof *plan);
     arbiter_make_genesis(&setup, &plan->genesis);
-    plan->term_base =
-        greater(greater(look->term_base, look->latest_term), greater(newest_term, state->term));
+    plan_continuation(look, state, newest_term, plan);
     /* As a node would draw it: above all that etcd has seen. */
     for (uint32_t i = 0; i < config->node_count; i++)
         plan->genesis.incarnations[i] = look->etcd ? plan->term_base + look->revision + 1 : 1;
@@ -44,15 +61,29 @@ void restore_cluster_plan(const struct control_config *config, const struct rest
     struct wire_setting_fact partition;
     runtime_setting_fact(state->runtime, WIRE_SETTING_PARTITION, &partition);
     plan->genesis.initial_settings[wire_setting_index(WIRE_SETTING_PARTITION)] = partition.value;
-    plan->genesis.restored = (struct arbiter_restored){.seq = state->seq,
-                                                       .term = state->term,
-                                                       .cluster_id = state->any->cluster_id,
-                                                       .epoch_hash = state->epoch_hash,
-                                                       .state_hash = state->state_hash,
-                                                       .origin = state->any->head.origin};
-    const struct arbiter_genesis *genesis = &plan->genesis;
-    plan->genesis_hash = arbiter_genesis_hash(genesis);
-    plan->configuration_id = arbiter_configuration_id(genesis);
+    plan_identity(plan);
+}
+
+void restore_cluster_plan_in_place(const struct restore_look *look,
+                                   const struct restore_state *state,
+                                   const struct arbiter_member nodes[WIRE_NODES_MAX],
+                                   const struct wire_members *members,
+                                   struct restore_plan *ret_plan) {
+    struct restore_plan *plan = ret_plan;
+    struct arbiter_genesis *genesis = &plan->genesis;
+    *plan =
+        (struct restore_plan){.genesis = look->genesis, .is_in_place = true, .members = *members};
+    genesis->cluster_id = plan->members.cluster_id = arbiter_random();
+    randombytes_buf(&genesis->digest_key, sizeof genesis->digest_key);
+    plan_continuation(look, state, 0, plan);
+
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+        genesis->incarnations[i] = plan->members.incarnations[i] = nodes[i].incarnation;
+        plan->registered[i] = nodes[i].mod_revision;
+    }
+    genesis->protocol_version =
+        (uint32_t)greater(genesis->protocol_version, runtime_level(state->runtime));
+    plan_identity(plan);
 }
 
 /* ---- a data directory ---- */
@@ -97,15 +128,15 @@ static int put(void *user, const void *bytes, size_t length_bytes) {
                                                                 : MRN_ERR_IO;
 }
 
-static int sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+int restore_cluster_sync(const char *dir) {
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int error = fd < 0 || fsync(fd) ? MRN_ERR_IO : 0;
     if (fd >= 0)
         close(fd);
     return error;
 }
 
-static int write_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text) {
+int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text) {
     char folder[PATH_BYTES], half[PATH_BYTES + 32], whole[PATH_BYTES + 32];
     struct runtime_snapshot_info info;
     snprintf(folder, sizeof folder, "%.500s/snapshots", dir);
@@ -124,25 +155,25 @@ static int write_snapshot(const char *dir, uint64_t seq, struct runtime *runtime
         error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno) : mrn_error_text(error);
     if (fclose(file) && !error)
         return wrong(text, MRN_ERR_IO, half, strerror(errno));
-    if (!error && (rename(half, whole) || sync_directory(folder)))
+    if (!error && (rename(half, whole) || restore_cluster_sync(folder)))
         return wrong(text, MRN_ERR_IO, whole, strerror(errno));
     return error ? wrong(text, error, half, why) : 0;
 }
 
 /* An empty journal: with it the node's number is the one that genesis lists. */
-static int write_journal(const struct restore_plan *plan, const char *dir, uint64_t segment_bytes,
-                         char *text) {
+int restore_cluster_journal(const struct arbiter_genesis *genesis, const char *dir,
+                            uint64_t segment_bytes, char *text) {
     char path[PATH_BYTES], words[JOURNAL_TEXT_BYTES];
     struct journal *journal;
     snprintf(path, sizeof path, "%.500s/journal", dir);
     struct journal_config config = {
         .directory = path,
         .identity = {.incarnation = arbiter_random() | 1,
-                     .configuration_id = plan->configuration_id},
+                     .configuration_id = arbiter_configuration_id(genesis)},
         .create = 1,
         .segment_bytes = segment_bytes,
     };
-    memcpy(config.identity.cluster_id, &plan->genesis.cluster_id, sizeof plan->genesis.cluster_id);
+    memcpy(config.identity.cluster_id, &genesis->cluster_id, sizeof genesis->cluster_id);
     int error = journal_open(&config, NULL, NULL, &journal, words);
     if (!error)
         error = journal_close(journal);
@@ -179,9 +210,9 @@ int restore_cluster_directory(const struct restore_plan *plan, uint32_t index, c
     if (!error)
         error = remove_half(dir, text);
     if (!error)
-        error = write_snapshot(dir, plan->genesis.restored.seq, runtime, text);
+        error = restore_cluster_snapshot(dir, plan->genesis.restored.seq, runtime, text);
     if (!error)
-        error = write_journal(plan, dir, segment_bytes, text);
+        error = restore_cluster_journal(&plan->genesis, dir, segment_bytes, text);
     if (error)
         return error;
     if (etcd)
@@ -235,7 +266,7 @@ static void talk(struct etcd_talk *talk, const struct etcd_txn *txn, etcd_done d
         loop_run_once(talk->loop, 50);
 }
 
-#define READS 4
+#define READS 7
 #define TRIES 20
 
 static void on_read(void *context, const struct etcd_answer *answer) {
@@ -262,6 +293,10 @@ static void on_read(void *context, const struct etcd_answer *answer) {
         look->latest_seq = latest.seq;
         look->latest_term = latest.term;
     }
+    if (kvs[4] && kvs[5])
+        (void)arbiter_decode_genesis(kvs[4]->value, kvs[5]->value, &look->genesis);
+    if (kvs[6])
+        (void)arbiter_decode_number(kvs[6]->value, "next", &look->next_range);
 }
 
 static int read_keys(struct etcd_talk *asked, const char *cluster, const char *old,
@@ -271,6 +306,9 @@ static int read_keys(struct etcd_talk *asked, const char *cluster, const char *o
     snprintf(keys[1], sizeof keys[1], "/maroon/%.63s/leader", cluster);
     snprintf(keys[2], sizeof keys[2], "/maroon/%.63s/term_base", cluster);
     snprintf(keys[3], sizeof keys[3], "/maroon/%.63s/latest", old);
+    snprintf(keys[4], sizeof keys[4], "/maroon/%.63s/genesis", old);
+    snprintf(keys[5], sizeof keys[5], "/maroon/%.63s/config", old);
+    snprintf(keys[6], sizeof keys[6], "/maroon/%.63s/ranges/next", old);
     struct etcd_operation reads[READS];
     for (int i = 0; i < READS; i++)
         reads[i] = (struct etcd_operation){.kind = ETCD_OP_RANGE, .key = keys[i]};
@@ -288,12 +326,26 @@ static int read_keys(struct etcd_talk *asked, const char *cluster, const char *o
     return MRN_ERR_UNAVAILABLE;
 }
 
+static int read_embedded(const struct control_config *config, struct restore_look *look,
+                         char *text) {
+    struct embedded_state state;
+    const int error = arbiter_embedded_read(&(struct arbiter_setup){.config = config},
+                                            ARBITER_EMBEDDED_FILE, &state);
+    if (error)
+        return wrong(text, error, ARBITER_EMBEDDED_FILE, mrn_error_text(error));
+    look->genesis = state.genesis;
+    look->term_base = state.revision;
+    look->next_range = state.next_range;
+    free(state.ranges);
+    return 0;
+}
+
 int restore_cluster_look(const struct control_config *config, const char *old,
                          struct restore_look *ret_look, char *text) {
     struct etcd_talk asked;
     *ret_look = (struct restore_look){0};
     if (config->arbiter != CONTROL_ARBITER_ETCD)
-        return 0;
+        return *config->data_dir ? read_embedded(config, ret_look, text) : 0;
     int error = talk_open(&asked, config, text);
     if (error)
         return error;
@@ -338,58 +390,89 @@ static void on_written(void *context, const struct etcd_answer *answer) {
     asked->answer = *answer;
 }
 
-/* Everything of the cluster that was there goes; what is new comes; if nobody leads it. */
-static void write_keys(struct etcd_talk *asked, const struct control_config *config,
-                       const struct restore_look *look, const char *const texts[3]) {
-    static const char *const gone[] = {"nodes/", "ranges/", "range-leases/", "history/",
-                                       "dump/",  "latest",  "members",       "leader-zone"};
-    enum { MADE = 3, GONE = sizeof gone / sizeof *gone };
-    static const char *const made[] = {"genesis", "config", "term_base"};
-    char keys[MADE + GONE][ETCD_KEY_MAX + 1], ends[GONE][ETCD_KEY_MAX + 1],
-        leader[ETCD_KEY_MAX + 1];
-    struct etcd_operation operations[MADE + GONE];
-    for (int i = 0; i < MADE; i++) {
-        snprintf(keys[i], sizeof keys[i], "/maroon/%.63s/%s", config->cluster, made[i]);
-        operations[i] =
-            (struct etcd_operation){.kind = ETCD_OP_PUT, .key = keys[i], .value = texts[i]};
-    }
-    for (int i = 0; i < GONE; i++) {
-        snprintf(keys[MADE + i], sizeof keys[0], "/maroon/%.63s/%s", config->cluster, gone[i]);
-        etcd_prefix_end(keys[MADE + i], ends[i]);
-        operations[MADE + i] = (struct etcd_operation){
-            .kind = ETCD_OP_DELETE, .key = keys[MADE + i], .range_end = ends[i]};
-    }
-    snprintf(leader, sizeof leader, "/maroon/%.63s/leader", config->cluster);
-    const struct etcd_compare compares[] = {
-        {ETCD_MOD, keys[0], look->genesis_revision},
-        {ETCD_MOD, keys[2], look->term_base_revision},
-        {ETCD_CREATE, leader, 0},
-    };
-    const struct etcd_txn txn = {.compares = compares,
-                                 .compare_count = 3,
-                                 .success = operations,
-                                 .success_count = MADE + GONE};
-    talk(asked, &txn, on_written);
+#define CHANGES_MAX 24
+
+struct change {
+    const char *cluster;
+    char keys[2 * CHANGES_MAX][ETCD_KEY_MAX + 1];
+    uint32_t key_count;
+    struct etcd_compare compares[CHANGES_MAX];
+    struct etcd_operation operations[CHANGES_MAX];
+    struct etcd_txn txn;
+};
+
+static const char *add_key(struct change *change, const char *name) {
+    char *key = change->keys[change->key_count++];
+    snprintf(key, ETCD_KEY_MAX + 1, "/maroon/%.63s/%.63s", change->cluster, name);
+    return key;
 }
 
-static int write_and_look(struct etcd_talk *asked, const struct control_config *config,
-                          const struct restore_look *look, const char *const texts[3], char *text) {
+/* Revision 0 stands for an absent key. */
+static void expect(struct change *change, const char *name, uint64_t revision) {
+    change->compares[change->txn.compare_count++] =
+        (struct etcd_compare){ETCD_MOD, add_key(change, name), revision};
+}
+
+/* A NULL value deletes the key, or all keys under a name that ends with a slash. */
+static void set(struct change *change, const char *name, const char *value) {
+    struct etcd_operation *operation = &change->operations[change->txn.success_count++];
+    *operation = (struct etcd_operation){
+        .kind = value ? ETCD_OP_PUT : ETCD_OP_DELETE, .key = add_key(change, name), .value = value};
+    if (name[strlen(name) - 1] != '/')
+        return;
+    char *end = change->keys[change->key_count++];
+    etcd_prefix_end(operation->key, end);
+    operation->range_end = end;
+}
+
+enum { GENESIS, CONFIG, TERM_BASE, MEMBERS, TEXTS };
+
+static void make_change(const struct restore_look *look, const struct restore_plan *plan,
+                        char *const texts[TEXTS], struct change *change) {
+    static const char *const gone[] = {"ranges/", "range-leases/", "history/", "dump/", "latest"};
+    change->txn = (struct etcd_txn){.compares = change->compares, .success = change->operations};
+    expect(change, "genesis", look->genesis_revision);
+    expect(change, "term_base", look->term_base_revision);
+    set(change, "genesis", texts[GENESIS]);
+    set(change, "config", texts[CONFIG]);
+    set(change, "term_base", texts[TERM_BASE]);
+    set(change, "members", plan->members.generation ? texts[MEMBERS] : NULL);
+    for (size_t i = 0; i < sizeof gone / sizeof *gone; i++)
+        set(change, gone[i], NULL);
+    if (!plan->is_in_place) {
+        expect(change, "leader", 0);
+        set(change, "nodes/", NULL);
+        set(change, "leader-zone", NULL);
+        return;
+    }
+
+    set(change, "leader", NULL);
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "nodes/%u", i);
+        if (plan->registered[i])
+            expect(change, name, plan->registered[i]);
+    }
+}
+
+static int write_and_look(struct etcd_talk *asked, const struct restore_plan *plan,
+                          const struct change *change, char *text) {
     struct restore_look now;
-    asked->genesis_text = texts[0];
     for (int i = 0; i < TRIES; i++) {
-        write_keys(asked, config, look, texts);
+        talk(asked, &change->txn, on_written);
         bool refused = !asked->answer.error && !asked->answer.succeeded;
         if (!asked->answer.error && asked->answer.succeeded)
             return 0;
-        int error = read_keys(asked, config->cluster, config->cluster, &now, text);
+        int error = read_keys(asked, change->cluster, change->cluster, &now, text);
         if (error)
             return error;
         if (asked->genesis_is_ours) /* the answer was lost */
             return 0;
         if (refused)
-            return wrong(text, MRN_ERR_EXISTS, config->cluster,
-                         now.led ? "this cluster has a leader: stop its nodes first"
-                                 : "somebody else changed this cluster's keys meanwhile");
+            return wrong(text, MRN_ERR_EXISTS, change->cluster,
+                         plan->is_in_place ? "a node has restarted meanwhile"
+                         : now.led         ? "this cluster has a leader: stop its nodes first"
+                                           : "somebody else changed this cluster's keys meanwhile");
     }
     return wrong(text, MRN_ERR_UNAVAILABLE, "etcd", "does not take the new cluster's keys");
 }
@@ -397,17 +480,26 @@ static int write_and_look(struct etcd_talk *asked, const struct control_config *
 int restore_cluster_found(const struct control_config *config, const struct restore_look *look,
                           const struct restore_plan *plan, char *text) {
     struct etcd_talk asked;
-    if (!look->etcd)
+    struct change change = {.cluster = config->cluster};
+    if (!look->etcd && !plan->is_in_place)
         return 0; /* the directory holds it */
+    if (!look->etcd) {
+        int error = arbiter_embedded_found(config->data_dir, &plan->genesis, plan->term_base);
+        return error ? wrong(text, error, ARBITER_EMBEDDED_FILE, mrn_error_text(error)) : 0;
+    }
     int error = talk_open(&asked, config, text);
     if (error)
         return error;
-    char *texts[] = {arbiter_encode_genesis(&plan->genesis), arbiter_encode_config(&plan->genesis),
-                     arbiter_encode_number("termBase", plan->term_base)};
-    error = texts[0] && texts[1] && texts[2]
-                ? write_and_look(&asked, config, look, (const char *const *)texts, text)
+    char *texts[TEXTS] = {[GENESIS] = arbiter_encode_genesis(&plan->genesis),
+                          [CONFIG] = arbiter_encode_config(&plan->genesis),
+                          [TERM_BASE] = arbiter_encode_number("termBase", plan->term_base),
+                          [MEMBERS] = arbiter_encode_members(&plan->members)};
+    asked.genesis_text = texts[GENESIS];
+    make_change(look, plan, texts, &change);
+    error = texts[GENESIS] && texts[CONFIG] && texts[TERM_BASE] && texts[MEMBERS]
+                ? write_and_look(&asked, plan, &change, text)
                 : wrong(text, MRN_ERR_NO_MEMORY, "restore", "no memory");
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < TEXTS; i++)
         free(texts[i]);
     talk_close(&asked);
     return error;

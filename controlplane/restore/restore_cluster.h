@@ -24,9 +24,12 @@ struct restore_look {
     uint64_t genesis_revision, term_base, term_base_revision, revision;
     bool latest_known; /* the old cluster's newest published epoch */
     uint64_t latest_seq, latest_term;
+    uint64_t next_range;            /* above the old cluster's key ranges; 0: not known */
+    struct arbiter_genesis genesis; /* the old cluster's; cluster_id 0: not known */
 };
 
-/* `config`: name, members and etcd of the new cluster. `old`: name of the dumped one. */
+/* `config`: name, members and etcd of the new cluster. `old`: name of the dumped one. Without etcd, it
+ * reads the embedded arbiter's file if config->data_dir is set. */
 int restore_cluster_look(const struct control_config *config, const char *old,
                          struct restore_look *ret_look, char *text);
 
@@ -39,12 +42,32 @@ struct restore_plan {
     struct wire_hash genesis_hash;
     uint64_t configuration_id;
     uint64_t term_base; /* above every term of dumps, etcd and the state */
+    /* For a restore in place: the membership, and the revisions of the registrations that must not
+     * have changed. A revision is 0 for an absent node. */
+    bool is_in_place;
+    struct wire_members members;
+    uint64_t registered[WIRE_NODES_MAX];
 };
 
 /* Draws the cluster's id and keys. `newest_term`: of all dumps. */
 void restore_cluster_plan(const struct control_config *config, const struct restore_look *look,
                           const struct restore_state *state, uint64_t newest_term,
                           struct restore_plan *ret_plan);
+
+/* The same for a successor of look->genesis, which keeps its configuration. `nodes` are the
+ * registrations of the nodes that will start with the state; the others are zero. */
+void restore_cluster_plan_in_place(const struct restore_look *look,
+                                   const struct restore_state *state,
+                                   const struct arbiter_member nodes[WIRE_NODES_MAX],
+                                   const struct wire_members *members,
+                                   struct restore_plan *ret_plan);
+
+/* Two parts of a data directory: `dir`/snapshots with the state, and an empty `dir`/journal. */
+int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text);
+int restore_cluster_journal(const struct arbiter_genesis *genesis, const char *dir,
+                            uint64_t segment_bytes, char *text);
+/* Makes a directory's entries stable. Returns 0 or MRN_ERR_IO. */
+int restore_cluster_sync(const char *dir);
 
 /* Makes data directory `dir` for node `index`: number, journal, and the runtime's state (founded
  * already) as its snapshot. `dir` is absent, empty, or what a killed restore left. */
@@ -57,8 +80,7 @@ int restore_cluster_directory_check(const char *dir, char *text);
 int restore_cluster_directory_done(const char *dir, char *text);
 
 /* From here on the cluster is there. `look->there`: it replaces that one, which must have no
- * leader.
- */
+ * leader. In place, it deposes the leader instead, and fails if one of the plan's nodes has restarted. */
 int restore_cluster_found(const struct control_config *config, const struct restore_look *look,
                           const struct restore_plan *plan, char *text);
 

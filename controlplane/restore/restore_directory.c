@@ -10,6 +10,7 @@
 #include "applications/applications.h"
 #include "controlplane/arbiter/arbiter_store.h"
 #include "controlplane/arbiter/json_file.h"
+#include "controlplane/catchup/salvage_read.h"
 #include "controlplane/dump/dump_cluster_file.h"
 #include "controlplane/dump/dump_journal.h"
 #include "dataplane/journal/journal.h"
@@ -17,7 +18,8 @@
 #include "runtime/snapshot/chain.h"
 
 #define PATH_BYTES 512
-#define RESULT_HEADROOM_BYTES 4096 /* as in stage_runtime_limits */
+#define SALVAGE_BYTES (UINT64_C(128) << 20) /* for one reading of the journal */
+#define RESULT_HEADROOM_BYTES 4096          /* as in stage_runtime_limits */
 #define TOO_EARLY "it no longer holds the state of that epoch; restore it from dumps"
 
 static int fail(const struct restore_directory *directory, int error, const char *problem,
@@ -215,4 +217,78 @@ int restore_directory_replay(const struct restore_directory *directory, struct r
     if (!error)
         state->state_hash = runtime_state_hash(state->runtime);
     return error;
+}
+
+static int collect(void *salvage, const void *bytes, size_t count) {
+    return dump_bytes_add(salvage, bytes, count) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+/* Stops at the first incomplete record. */
+static int execute_salvage(const struct restore_directory *directory,
+                           const struct dump_bytes *salvage, struct restore_state *state) {
+    struct wire_salvage head;
+    struct wire_record record;
+    char why[WIRE_RECORD_TEXT_BYTES];
+    int error = 0;
+    memcpy(&head, salvage->at, sizeof head);
+    for (size_t at = sizeof head + head.loose_bytes;
+         !error && at < salvage->count && state->seq < directory->to_seq;) {
+        const int64_t length = wire_record_next(salvage->at + at, salvage->count - at, &record);
+        if (length < 0 || wire_record_check(&record, state->seq + 1, &state->epoch_hash,
+                                            &directory->origin.digest_key, why))
+            break;
+        error = restore_state_execute(state, &record);
+        at += (size_t)length;
+    }
+    return error;
+}
+
+/* Returns 0 only if it has executed an epoch. */
+static int salvage_some(const struct restore_directory *directory, struct restore_state *state,
+                        char *text) {
+    char journal[PATH_BYTES];
+    struct dump_bytes salvage = {0};
+    snprintf(journal, sizeof journal, "%.490s/journal", directory->path);
+    const struct salvage_request request = {.directory = journal,
+                                            .after_seq = state->seq,
+                                            .after_hash = state->epoch_hash,
+                                            .digest_key = directory->origin.digest_key,
+                                            .bytes_max = SALVAGE_BYTES,
+                                            .write = collect,
+                                            .context = &salvage};
+    const int read_error = salvage_read(&request);
+    const int error = read_error ? 0 : execute_salvage(directory, &salvage, state);
+    dump_bytes_free(&salvage);
+    if (error || state->seq > request.after_seq)
+        return error;
+    snprintf(text, DUMP_TEXT_BYTES, "cannot read epoch %" PRIu64 " from %.200s: %s", state->seq + 1,
+             journal, mrn_error_text(read_error ? read_error : MRN_ERR_CORRUPT));
+    return MRN_ERR_CORRUPT;
+}
+
+int restore_directory_salvage(struct restore_directory *directory, const char *path, uint64_t seq,
+                              const struct wire_hash *hash, struct restore_state *state,
+                              const char *scratch, char *text) {
+    static const struct restore_hooks hooks;
+    struct dump_cluster_file file;
+    *directory = (struct restore_directory){.path = path, .to_seq = seq, .last_seq = seq};
+    int error = dump_cluster_file_load(path, &file);
+    if (error)
+        return fail(directory, error, "cannot read " DUMP_CLUSTER_FILE, text);
+    error = find_snapshot(directory, text);
+    if (!error)
+        error = read_origin(directory, &file, text);
+    if (!error)
+        error = restore_state_load(state, &directory->origin,
+                                   *directory->snapshot ? directory->snapshot : NULL, scratch,
+                                   &hooks, text);
+    while (!error && state->seq < seq)
+        error = salvage_some(directory, state, text);
+    if (error)
+        return error;
+
+    state->state_hash = runtime_state_hash(state->runtime);
+    return memcmp(&state->epoch_hash, hash, sizeof *hash) != 0
+               ? fail(directory, MRN_ERR_MISMATCH, "its journal differs from the node's log", text)
+               : 0;
 }

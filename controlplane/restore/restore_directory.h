@@ -31,4 +31,11 @@ int restore_directory_open(const char *path, uint64_t to_seq, bool accept_damage
 int restore_directory_replay(const struct restore_directory *directory, struct restore_state *state,
                              const char *scratch, const struct restore_hooks *hooks, char *text);
 
+/* Restores exactly the epoch (`seq`, `hash`) of the node's log, even if the journal has holes that a
+ * repair has filled. It takes no lock, so the node must have stopped writing. `directory` is scratch space
+ * that must outlive the state. Call restore_state_close in any case. */
+int restore_directory_salvage(struct restore_directory *directory, const char *path, uint64_t seq,
+                              const struct wire_hash *hash, struct restore_state *state,
+                              const char *scratch, char *text);
+
 #endif

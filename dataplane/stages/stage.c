@@ -513,6 +513,28 @@ uint64_t stage_pass_ns(const struct stage *s) {
     return oldest;
 }
 
+void stage_log_end(const struct stage *s, uint64_t *ret_term, uint64_t *ret_seq,
+                   struct wire_hash *ret_hash) {
+    struct replica_facts facts;
+    uint32_t epoch_bytes;
+    replica_facts(s->gossip.replica, &facts);
+    *ret_term = facts.exec_term;
+    *ret_seq = facts.exec_seq;
+    *ret_hash = facts.exec_hash;
+    /* The runtime may be ahead of the replica's record of it, and so may its snapshot. */
+    const uint64_t executed_seq = runtime_exec_seq(s->execute.runtime);
+    const uint64_t seq =
+        facts.acknowledged_seq > executed_seq ? facts.acknowledged_seq : executed_seq;
+    if (seq <= facts.exec_seq)
+        return;
+    const struct wire_epoch_head *head =
+        (const void *)replica_epoch(s->gossip.replica, seq, &epoch_bytes, ret_hash);
+    if (head) {
+        *ret_term = head->term;
+        *ret_seq = seq;
+    }
+}
+
 const char *stage_describe(const struct stage *s) {
     return s->gossip.storage ? journal_describe(storage_journal(s->gossip.storage))
                              : "journal=none";

@@ -78,6 +78,10 @@ int stage_run(struct stage *stage);
  * replays nothing. */
 void stage_stop(struct stage *stage, bool save);
 
+/* The last epoch that the node could acknowledge, or has executed. Call it after stage_run. */
+void stage_log_end(const struct stage *stage, uint64_t *ret_term, uint64_t *ret_seq,
+                   struct wire_hash *ret_hash);
+
 void stage_close(struct stage *stage);
 
 #endif

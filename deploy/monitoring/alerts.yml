@@ -110,6 +110,12 @@ groups:
         annotations:
           summary: The running voters lack a committed epoch
           runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonHistoryDiverged
+        expr: maroon_alarm{alarm="history_diverged"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The log contradicts the newest dump
+          runbook: docs/how-to/runbooks.md#the-history-has-diverged
       - alert: MaroonJournalFull
         expr: maroon_alarm{alarm="journal_full"} == 1
         for: 1m

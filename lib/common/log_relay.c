@@ -171,3 +171,10 @@ int log_relay_start(void) {
     atexit(wait_written);
     return 0;
 }
+
+void log_relay_stop(void) {
+    if (!atomic_load(&relay.started))
+        return;
+    wait_written();
+    (void)dup2(relay.out, STDERR_FILENO);
+}

@@ -7,7 +7,7 @@
  * later lines are dropped. Their number is logged when the reader resumes. At exit, or on a
  * crash, the pipe is flushed for up to 1 s.
  *
- * A process has one relay, which never stops. Sanitized builds have none, because a sanitizer
+ * A process has one relay, whose thread never stops. Sanitized builds have none, because a sanitizer
  * exits without flushing it. */
 #ifndef MAROON_LOG_RELAY_H
 #define MAROON_LOG_RELAY_H
@@ -18,6 +18,9 @@
 /* Call once, before any thread is pinned to a CPU. Returns 0, or MRN_ERR_IO with standard error
  * unchanged. */
 int log_relay_start(void);
+
+/* Flushes the pipe, and restores the original standard error. Call it before exec or _exit. */
+void log_relay_stop(void);
 
 /* Counts a line that could not be written to fd 2. */
 void log_relay_lose(void);

@@ -35,6 +35,7 @@ cluster_programs += executable('cluster-partition-client', 'helpers/partition_cl
 cluster_programs += executable('cluster-delay-line', 'helpers/delay_line.c', include_directories: root_inc, implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'helpers/wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-hung-disk', 'helpers/hung_disk.c', name_prefix: '', implicit_include_directories: false)
+cluster_programs += shared_module('cluster-kill-countdown', 'helpers/kill_countdown.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'helpers/many_cpus.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-no-ipv6', 'helpers/no_ipv6.c', name_prefix: '', implicit_include_directories: false)
 
@@ -77,6 +78,10 @@ foreach name, scenario : {
   'diverge': ['consensus/diverge.py', 180, []],
   'failover': ['consensus/failover.py', 180, ['--rounds', '3']],
   'journal_damage': ['storage/journal_damage.py', 400, []],
+  'accept_loss': ['storage/accept_loss.py', 300, []],
+  'accept_loss_single': ['storage/accept_loss_single.py', 300, []],
+  'accept_loss_kills': ['storage/accept_loss_kills.py', 1200, ['3']],
+  'accept_loss_kills_single': ['storage/accept_loss_kills.py', 900, ['1']],
   'crash_loop': ['storage/crash_loop.py', 600, []],
   'random_damage': ['storage/random_damage.py', 400, []],
   'exactly_once': ['consensus/exactly_once.py', 180, []],

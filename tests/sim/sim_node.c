@@ -456,6 +456,10 @@ static void tell_published(struct sim *sim, struct sim_node *node) {
                                   .published = {epoch->term, epoch->seq, epoch->hash}};
     node->control.published_is_news = false;
     sim_node_step(sim, node, &event);
+    if (sim->seed % 2) { /* as the newest dump, whose term is not known (controlplane/rollback.h) */
+        event.published.term = 0;
+        sim_node_step(sim, node, &event);
+    }
 }
 
 void sim_node_pass(struct sim *sim, struct sim_node *node) {

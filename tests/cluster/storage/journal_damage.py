@@ -171,7 +171,7 @@ def rollback_waits_for_the_published_epoch(bank):
 
 
 def abandoned_voter_stops(bank):
-    """It must not acknowledge new epochs under the numbers of its own."""
+    """The restored cluster has another id, so the node refuses to start."""
     total = bank.total
     roll_back(bank, [0, 1], lambda: ([bank.deposit(1) for _ in range(30)], bank.cluster.wait_equal(120)))
     bank.start(0, 1)
@@ -181,7 +181,7 @@ def abandoned_voter_stops(bank):
     bank.deposit(4444)
     bank.start(2)
     assert bank.cluster.nodes[2].popen.wait(120) == 1
-    assert "the cluster continued without" in bank.cluster.nodes[2].tail()
+    assert "store_of_other_cluster" in bank.cluster.nodes[2].tail()
     shutil.rmtree(bank.data(2))
     bank.start(2)
     bank.check()
@@ -199,10 +199,9 @@ def rollback_recovers_from_a_dump(bank):
         bank.cluster.wait_equal(120)
     roll_back(bank, NODES, deposit_around_dump)
     bank.start(*NODES)
-    # Only a node that has won an election loads the dump, and two nodes may win them all.
-    wait_until(lambda: sum(bank.cluster.status(index)["execSeq"] >= dumped[0] for index in NODES) >= 2, 120, "a quorum loads the dump")
     bank.wait_alarm(NODES, "a published epoch is missing")
-    bank.cluster.ctl("accept-loss", "--yes")
+    assert all(bank.cluster.status(index)["execSeq"] < dumped[0] for index in NODES)
+    assert "of the dump" in bank.cluster.ctl("accept-loss", "--yes")
     bank.total -= 7
     bank.check()
 

@@ -1,0 +1,162 @@
+#include "controlplane/admin/admin_loss.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/decimal.h"
+#include "common/log.h"
+#include "controlplane/membership.h"
+#include "controlplane/rollback.h"
+#include "runtime/snapshot/chain.h"
+
+static const char *const STEPS[] = {
+    [LOSS_NONE] = "",       [LOSS_STOP] = "stop",       [LOSS_RESTORE] = "restore",
+    [LOSS_FETCH] = "fetch", [LOSS_INSTALL] = "install", [LOSS_RESTART] = "restart"};
+
+/* Returns 0 for an argument that is absent or malformed. */
+static uint64_t number(struct admin_request *request, const char *name) {
+    const char *text = admin_request_argument(request, name);
+    uint64_t value = 0;
+    return text && decimal_read(text, &value) ? value : 0;
+}
+
+static enum loss_step step_of(struct admin_request *request) {
+    const char *name = admin_request_argument(request, "step");
+    enum loss_step step = name ? LOSS_RESTART : LOSS_NONE;
+    while (step != LOSS_NONE && strcmp(name, STEPS[step]) != 0)
+        step--;
+    return step;
+}
+
+static bool has_completed(const struct loss *loss, enum loss_step step) {
+    return atomic_load(&loss->requested) == step && atomic_load(&loss->completed) == step &&
+           !loss->error;
+}
+
+/* This and the next two return NULL, or the reason for a refusal. */
+static const char *read_processes(const struct admin_setup *setup, const char *list) {
+    const struct arbiter_member *registered = arbiter_members(setup->arbiter);
+    struct arbiter_member *nodes = setup->config->loss->nodes;
+    char tokens[WIRE_NODES_MAX * 24], *rest = tokens;
+    snprintf(tokens, sizeof tokens, "%s", list ? list : "");
+    memset(nodes, 0, WIRE_NODES_MAX * sizeof *nodes);
+    for (const char *text; (text = strsep(&rest, ","));) {
+        uint64_t token;
+        uint32_t i = decimal_read(text, &token) ? 0 : WIRE_NODES_MAX;
+        while (i < WIRE_NODES_MAX &&
+               (!arbiter_is_registered(&registered[i]) || registered[i].process_token != token))
+            i++;
+        if (i == WIRE_NODES_MAX)
+            return "a node has restarted meanwhile, or is not registered";
+        nodes[i] = registered[i];
+    }
+    return nodes[setup->config->node_index].incarnation ? NULL : "`processes` lacks this node";
+}
+
+static const char *read_restore(const struct admin_setup *setup, struct admin_request *request) {
+    struct loss *loss = setup->config->loss;
+    const uint64_t dump_seq = number(request, "dump");
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    loss->members = membership_newest(setup->arbiter, &facts);
+    loss->dump = dump_seq ? setup->rollback->dump : (struct loss_epoch){0};
+    if (loss->dump.seq != dump_seq)
+        return "this node knows another dump as the newest";
+    return read_processes(setup, admin_request_argument(request, "processes"));
+}
+
+static const char *read_fetch(const struct admin_setup *setup, struct admin_request *request) {
+    struct loss *loss = setup->config->loss;
+    const uint64_t from = number(request, "from");
+    if (from >= WIRE_NODES_MAX || !arbiter_members(setup->arbiter)[from].admin[0])
+        return "the source has registered no admin address";
+    memcpy(loss->source, arbiter_members(setup->arbiter)[from].admin, sizeof loss->source);
+    loss->configuration_id = number(request, "configuration");
+    return NULL;
+}
+
+static const char *begin(const struct admin_setup *setup, struct admin_request *request,
+                         enum loss_step step, uint64_t attempt) {
+    struct loss *loss = setup->config->loss;
+    if (!loss || !setup->config->durable)
+        return "this node has no journal; use `maroonctl restore`";
+    if (step == LOSS_RESTART) {
+        if (loss->attempt)
+            loss->wake(step);
+        return NULL;
+    }
+    if (loss->attempt != attempt && (loss->attempt || step != LOSS_STOP))
+        return loss->attempt ? "another accept-loss has stopped this node"
+                             : "this node has restarted meanwhile";
+    if (atomic_load(&loss->requested) == step)
+        return NULL;
+    if (!has_completed(loss, step == LOSS_STOP      ? LOSS_NONE
+                             : step == LOSS_INSTALL ? LOSS_RESTORE
+                                                    : LOSS_STOP))
+        return "the previous step has not succeeded";
+
+    const char *refusal = step == LOSS_RESTORE ? read_restore(setup, request)
+                          : step == LOSS_FETCH ? read_fetch(setup, request)
+                                               : NULL;
+    if (refusal)
+        return refusal;
+    mrn_log_warning("loss_step", "step=%s attempt=%" PRIu64, STEPS[step], attempt);
+    loss->attempt = attempt;
+    atomic_store(&loss->requested, step);
+    loss->wake(step);
+    return NULL;
+}
+
+enum MHD_Result admin_loss_step(struct admin *admin, struct admin_request *request) {
+    const enum loss_step step = step_of(request);
+    const uint64_t attempt = number(request, "attempt");
+    if (step == LOSS_NONE || !attempt)
+        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
+                                   "step or attempt is invalid; use `maroonctl accept-loss`");
+    const char *refusal = begin(&admin->setup, request, step, attempt);
+    return admin_reply_message(request->connection, refusal ? MHD_HTTP_CONFLICT : MHD_HTTP_ACCEPTED,
+                               refusal ? refusal : "requested; see loss in /v1/status");
+}
+
+enum MHD_Result admin_loss_state(struct admin *admin, struct admin_request *request) {
+    const struct control_config *config = admin->setup.config;
+    char folder[MAILBOX_PATH_MAX + 32], path[SNAPSHOT_PATH_BYTES];
+    struct stat file;
+    uint64_t seq;
+    snprintf(folder, sizeof folder, "%s/" LOSS_DIRECTORY "/snapshots", config->data_dir);
+    const int fd = snapshot_path_newest(folder, UINT64_MAX, path, &seq)
+                       ? -1
+                       : open(path, O_RDONLY | O_CLOEXEC);
+    struct MHD_Response *response =
+        fd < 0 || fstat(fd, &file) ? NULL
+                                   : admin_response_from_file(request, fd, (uint64_t)file.st_size);
+    if (response) {
+        MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/octet-stream");
+        return admin_queue(request->connection, MHD_HTTP_OK, response);
+    }
+    if (fd >= 0)
+        close(fd);
+    return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND,
+                               "this node has no restored state");
+}
+
+json_t *admin_loss_json(const struct admin_setup *setup) {
+    const struct loss *loss = setup->config->loss;
+    if (!loss || !loss->attempt)
+        return json_null();
+    const enum loss_step step = atomic_load(&loss->requested);
+    const bool is_done = atomic_load(&loss->completed) == step;
+    json_t *object = json_pack("{s:s, s:b, s:o}", "step", STEPS[step], "done", is_done, "error",
+                               is_done && loss->error ? admin_text(loss->text) : json_null());
+    admin_number(object, "attempt", loss->attempt);
+    if (is_done) {
+        admin_number(object, "lastTerm", loss->log_end.term);
+        admin_number(object, "lastSeq", loss->log_end.seq);
+        admin_number(object, "configurationId", loss->configuration_id);
+    }
+    return object;
+}
