@@ -48,12 +48,6 @@ static bool is_vouched(const struct rollback *rollback, const struct mailbox_fac
 
 /* ---- comparing the log with the store ---- */
 
-static int skip_epoch(void *context, const struct wire_record *record,
-                      const struct wire_hash *state_hash) {
-    (void)context, (void)record, (void)state_hash;
-    return 0;
-}
-
 /* Returns MRN_ERR_MISMATCH if the next stored epoch does not follow the committed one. */
 static int read_next_epoch(struct rollback *rollback) {
     const struct control_config *config = rollback->config;
@@ -68,11 +62,11 @@ static int read_next_epoch(struct rollback *rollback) {
         dump_store_open(&store, &config->store, &rollback->check.stop))
         return MRN_ERR_INVALID;
 
-    const int error =
-        dump_history_open(&history, &store, &key, rollback->cluster_id, committed->seq, text)
-            ? MRN_ERR_UNAVAILABLE
-            : dump_history_read(&history, committed->seq, &committed->hash, committed->seq + 1,
-                                skip_epoch, NULL, &reached, text);
+    const int error = dump_history_open_until(&history, &store, &key, rollback->cluster_id,
+                                              committed->seq, committed->seq + 1, text)
+                          ? MRN_ERR_UNAVAILABLE
+                          : dump_history_read(&history, committed->seq, &committed->hash,
+                                              committed->seq + 1, NULL, NULL, &reached, text);
     if (error)
         mrn_log_warning("log_not_in_dumps", "seq=%" PRIu64 " why=%s", committed->seq,
                         mrn_log_quote(text));
@@ -131,12 +125,8 @@ static enum rollback_dump judge(struct rollback *rollback, const struct mailbox_
             is_ahead && facts->role != MAILBOX_ROLE_STARTING &&
                 (waits || !is_vouched(rollback, facts)));
 
-    const enum rollback_dump verdict = rollback->check.verdict;
-    if (verdict == ROLLBACK_DIVERGED ||
-        (is_ahead && verdict == ROLLBACK_UNKNOWN && facts->role == MAILBOX_ROLE_LEADER))
-        return ROLLBACK_DIVERGED;
-    if (is_ahead)
-        return verdict;
+    if (is_ahead || rollback->check.verdict == ROLLBACK_DIVERGED)
+        return rollback->check.verdict;
     /* The election has found another epoch in the dump's place. */
     return seq && facts->damage.missing_seq == seq && facts->acknowledged_seq >= seq
                ? ROLLBACK_DIVERGED
@@ -161,7 +151,7 @@ static bool update(struct rollback *rollback) {
     tell_replica(rollback);
 
     mailbox_facts_read(mailbox_status(rollback->mailbox), &facts);
-    rollback->verdict = judge(rollback, &facts);
+    rollback->verdict = status.diverged ? ROLLBACK_DIVERGED : judge(rollback, &facts);
 
     const bool may_load = (status.latest_known || rollback->has_had_leader) &&
                           is_vouched(rollback, &facts) && rollback->verdict != ROLLBACK_DIVERGED;
@@ -183,6 +173,13 @@ static void tick(void *context) {
 /* A node without a journal has no volume that could be rolled back. */
 static bool applies(const struct rollback *rollback) {
     return rollback->dumper && rollback->config->durable;
+}
+
+bool rollback_has_diverged(const struct rollback *rollback) {
+    struct dumper_status status = {0};
+    if (rollback->dumper)
+        dumper_status(rollback->dumper, &status);
+    return status.diverged || rollback->verdict == ROLLBACK_DIVERGED;
 }
 
 void rollback_open(struct rollback *rollback) {

@@ -65,6 +65,9 @@ bool rollback_is_informed(const struct rollback *rollback);
 void rollback_start(struct rollback *rollback, struct mailbox *mailbox);
 void rollback_stop(struct rollback *rollback);
 
+/* Also works for a node without a journal, which has no verdict. */
+bool rollback_has_diverged(const struct rollback *rollback);
+
 /* Call after the replica has been told this publication. */
 void rollback_published(struct rollback *rollback, const struct epochs_entry *entry);
 

@@ -66,8 +66,8 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
         ALARM_RAISE(alarms, node_under_repair, json_string_value(lacking));
     if (missing)
         ALARM_RAISE(alarms, published_epoch_missing, json_string_value(missing));
-    if (setup->rollback && setup->rollback->verdict == ROLLBACK_DIVERGED)
-        ALARM_RAISE(alarms, history_diverged, (unsigned long long)setup->rollback->dump.seq);
+    if (setup->rollback && rollback_has_diverged(setup->rollback))
+        ALARM_RAISE(alarms, history_diverged);
     if (setup->config->loss && setup->config->loss->attempt)
         ALARM_RAISE(alarms, commits_stopped, "maroonctl accept-loss has stopped it",
                     "if that command has ended, repeat it, or restart the node");
