@@ -10,8 +10,10 @@
 #include "controlplane/dump/dump_time.h"
 #include "controlplane/from_config.h"
 #include "controlplane/restore/restore_cluster.h"
+#include "controlplane/restore/restore_ranges.h"
 #include "controlplane/restore/restore_revocations.h"
 #include "controlplane/revocation/revocation_store.h"
+#include "controlplane/store/from_config.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_deploy.h"
@@ -273,8 +275,11 @@ static void print_losses(const struct restoring *r) {
 static int create_cluster(struct restoring *r) {
     struct dump_command *c = r->c;
     const struct config *config = c->options->config;
+    struct object_store_config store = {0};
+    (void)store_from_config(config, &store);
     complete_config(r);
     restore_cluster_plan(&r->config, &r->look, &r->state, newest_term(&r->state), &r->plan);
+    restore_ranges_reserve(&r->look, r->state.runtime, &store, &r->plan);
     int error = runtime_found(r->state.runtime, r->plan.configuration_id, &r->plan.genesis_hash);
     if (error)
         return say(r, error, "cannot create a new cluster from this state");
