@@ -80,6 +80,7 @@ foreach name, scenario : {
   'journal_damage': ['storage/journal_damage.py', 400, []],
   'accept_loss': ['storage/accept_loss.py', 300, []],
   'accept_loss_single': ['storage/accept_loss_single.py', 300, []],
+  'accept_loss_diverged': ['storage/accept_loss_single.py', 300, ['--diverged']],
   'accept_loss_kills': ['storage/accept_loss_kills.py', 1200, ['3']],
   'accept_loss_kills_single': ['storage/accept_loss_kills.py', 900, ['1']],
   'crash_loop': ['storage/crash_loop.py', 600, []],

@@ -1,6 +1,9 @@
-"""A single node loses epochs to a flipped bit and to rollbacks. It never continues on its own, and accept-loss is a restore."""
+"""A single node loses epochs to a flipped bit and to rollbacks. It never continues on its own, and accept-loss is a restore.
+
+accept_loss_single.py [--diverged]"""
 import json
 import shutil
+import sys
 
 from lib import apps, damage, http, loss, maroonctl, mock, scenario
 from lib import cluster as c
@@ -126,10 +129,15 @@ def accept_loss_single(cluster):
     site.ctl("app", "deploy", module, "--yes")
     c.wait_listed(site.address, "errand")
     flipped_bit(site, shelf)
-    for step in (rollback_behind_the_dump, diverged_while_serving, diverged_at_startup, restores_of_one_dump_share_no_range):
-        print(f"--- {step.__name__}", flush=True)
-        step(site)
+    rollback_behind_the_dump(site)
+    restores_of_one_dump_share_no_range(site)
+
+
+def accept_loss_diverged(cluster):
+    site = loss.Site(cluster, 1)
+    diverged_while_serving(site)
+    diverged_at_startup(site)
 
 
 if __name__ == "__main__":
-    scenario.application(accept_loss_single, root=False)
+    scenario.application(accept_loss_diverged if "--diverged" in sys.argv else accept_loss_single, root=False)
