@@ -8,7 +8,7 @@
 #include "ctl/ctl.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
-#include "transcode/camel.h"
+#include "transcode/masked.h"
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
 
@@ -24,57 +24,12 @@ static bool hides(const char *name) {
     return !reveals && secrets_is_name(name);
 }
 
-/* Counters and empty values are no secrets. */
-static bool may_be_secret(const json_t *value) {
-    const char *text = json_string_value(value);
-    return text ? *text && strcmp(text, "0") != 0
-                : json_object_size(value) + json_array_size(value) > 0;
-}
-
-/* Returns whether it has changed anything. */
-/* NOLINTNEXTLINE(misc-no-recursion): the transcoder limits the depth */
-static bool hide_members(json_t *json) {
-    bool changed = false;
-    const char *name;
-    json_t *value;
-    for (size_t i = 0; i < json_array_size(json); i++)
-        changed |= hide_members(json_array_get(json, i));
-    json_object_foreach(json, name, value) {
-        if (hides(name) && may_be_secret(value))
-            changed |= !json_object_set_new(json, name, json_string(SECRETS_HIDDEN));
-        else
-            changed |= hide_members(value);
-    }
-    return changed;
-}
-
-static bool hide_fields(json_t *json, const ProtobufCMessageDescriptor *type) {
-    bool changed = false;
-    for (unsigned i = 0; type && !reveals && i < type->n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &type->fields[i];
-        const char *header = descriptors_header(field), *rest = field->name;
-        char camel[SCHEMA_NAME_BYTES] = "";
-        for (size_t at = 0; at < sizeof camel - 1 && (camel[at] = camel_next(&rest));)
-            at++;
-        const char *name = field->reserved2 ? field->reserved2 : camel; /* schema/descriptors.h */
-        const bool is_secret = secrets_is_name(field->name) ||
-                               (header && secrets_is_name_bytes(header, strcspn(header, ":")));
-        if (is_secret && may_be_secret(json_object_get(json, name)))
-            changed |= !json_object_set_new(json, name, json_string(SECRETS_HIDDEN));
-    }
-    return changed;
-}
-
 /* `type` may be NULL. */
 static void write_json(struct buffer *out, const char *text,
                        const ProtobufCMessageDescriptor *type) {
-    json_t *json = json_loads(text, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
-    const bool has_secrets = hide_fields(json, type);
-    char *hidden =
-        hide_members(json) || has_secrets ? ctl_must(json_dumps(json, JSON_COMPACT)) : NULL;
-    buffer_add_text(out, hidden ? hidden : json || reveals ? text : "(--all shows this value)");
-    free(hidden);
-    json_decref(json);
+    char *masked = reveals ? NULL : masked_json(text, type);
+    buffer_add_text(out, reveals ? text : masked ? masked : "(--all shows this value)");
+    free(masked);
 }
 
 void replay_write_row(struct buffer *out, const char *json) {
@@ -238,11 +193,12 @@ void replay_write_scan(struct buffer *out, const struct runtime_read *read) {
 /* ---- rows ---- */
 
 static void write_member(struct buffer *out, const char *name, json_t *value) {
-    (void)hide_members(value);
+    if (!reveals)
+        (void)masked_hide_members(value);
     char *text = value ? ctl_must(json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY)) : NULL;
-    buffer_add_text(out, !text                                 ? "unset"
-                         : hides(name) && may_be_secret(value) ? SECRETS_HIDDEN
-                                                               : text);
+    buffer_add_text(out, !text                                        ? "unset"
+                         : hides(name) && masked_may_be_secret(value) ? SECRETS_HIDDEN
+                                                                      : text);
     free(text);
 }
 
