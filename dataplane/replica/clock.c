@@ -67,6 +67,10 @@ static uint64_t ahead_us(const struct replica *r, uint64_t time_us) {
     return r->walls.known && time_us > high_us ? time_us - high_us : 0;
 }
 
+uint64_t replica_clock_wall_us(const struct replica *r) {
+    return r->walls.known ? now_us(r) + r->walls.low_offset_us : r->wall_us;
+}
+
 /* ---- the leader's clock ---- */
 
 static bool needs_operator(const struct replica *r, uint64_t lag_us) {

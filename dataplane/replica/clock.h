@@ -34,6 +34,8 @@ uint64_t replica_clock_read(struct replica *r);       /* the next epoch's time *
 uint64_t replica_clock_look(const struct replica *r); /* the same, without advancing the clock */
 /* replica_clock_read for an admin command of this kind, which may set the clock. */
 uint64_t replica_clock_command(struct replica *r, uint16_t kind);
+/* A time that a majority of the wall clocks has reached, or else our own. */
+uint64_t replica_clock_wall_us(const struct replica *r);
 /* Whether the next epoch's time will jump, once all epochs before it are executed. */
 bool replica_clock_waits(const struct replica *r);
 

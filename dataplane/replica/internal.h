@@ -342,6 +342,7 @@ struct replica {
     } lead;
     struct { /* the last WIRE_ORDER_SECRET that this node queued */
         uint64_t term, until_ns;
+        bool has_clock;
     } secret;
     struct { /* what a follower tells the leader */
         bool due, again_due;

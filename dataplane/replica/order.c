@@ -447,6 +447,17 @@ static uint32_t cut_of_cluster(struct replica *r, uint8_t kind, uint8_t *epoch) 
     return order_bytes;
 }
 
+/* From level 10 on, the order's nonce carries the wall clock, for the floor of ids (proto/call_ids.h). */
+static void note_secret(struct replica *r, struct order *order) {
+    r->secret.term = r->promised_term;
+    r->secret.until_ns = r->now_ns + SECRET_LASTS_NS;
+    r->secret.has_clock = level_has(r->level, FEATURE_SIGNED_IDS);
+    if (!r->secret.has_clock)
+        return;
+    const uint64_t wall_us = replica_clock_wall_us(r);
+    memcpy(order->bytes + offsetof(struct wire_order_head, nonce), &wall_us, sizeof wall_us);
+}
+
 void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t length_bytes) {
     if (r->role != REPLICA_ROLE_LEADER || r->lead.order_count == ORDERS_WAITING_MAX ||
         length_bytes > WIRE_ORDER_MAX_BYTES || !wire_order_allowed(bytes, length_bytes))
@@ -455,19 +466,18 @@ void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t lengt
     const enum level_feature needed = wire_order_feature(kind);
     if (needed != FEATURE_DEPLOYMENTS && !level_has(r->level, needed))
         return; /* order_due holds the others back until the level has deployments */
-    if (kind == WIRE_ORDER_SECRET) {
-        r->secret.term = r->promised_term;
-        r->secret.until_ns = r->now_ns + SECRET_LASTS_NS;
-    }
     struct order *order =
         &r->lead.orders[(r->lead.order_head + r->lead.order_count++) % ORDERS_WAITING_MAX];
     order->length_bytes = length_bytes;
     memcpy(order->bytes, bytes, length_bytes);
+    if (kind == WIRE_ORDER_SECRET)
+        note_secret(r, order);
 }
 
 bool replica_wants_secret(const struct replica *r) {
     return r->role == REPLICA_ROLE_LEADER &&
-           (r->secret.term != r->promised_term || r->now_ns >= r->secret.until_ns) &&
+           (r->secret.term != r->promised_term || r->now_ns >= r->secret.until_ns ||
+            r->secret.has_clock != level_has(r->level, FEATURE_SIGNED_IDS)) &&
            level_has(r->level, FEATURE_SECURE_RANDOM) && r->lead.order_count < ORDERS_WAITING_MAX;
 }
 

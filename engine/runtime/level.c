@@ -1,6 +1,6 @@
 /* The level of a state, and the step to the next one. */
 #include "runtime/internal.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/restored.h"
 
 uint32_t runtime_level(const struct runtime *runtime) {
     return runtime_level_of(region(runtime));
@@ -28,6 +28,10 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
         runtime_versions_begin(runtime);
     if (level == level_of(FEATURE_LINES))
         tasks_queues_fit(runtime);
+    if (level == level_of(FEATURE_SIGNED_IDS))
+        tasks_ids_raise(runtime, region(runtime)->logical_time_us);
+    if (level == level_of(FEATURE_MARKED_CALLS))
+        tasks_marks_adopt(runtime);
     if (level == level_of(FEATURE_STATE_GROWTH))
         return runtime_growth_begin(runtime);
     if (level == level_of(FEATURE_SYSTEM_TABLES))

@@ -37,7 +37,7 @@ runtime_lib = static_library('runtime',
   'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
   'tasks/actions.c', 'tasks/claims.c', 'tasks/cleanup.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
-  'tasks/ids.c', 'tasks/past_runs.c',
+  'tasks/ids.c', 'tasks/keys.c', 'tasks/past_runs.c', 'tasks/restored_legacy.c',
   'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c', 'tasks/destinations.c',
@@ -53,7 +53,7 @@ runtime_lib = static_library('runtime',
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 repair_sources = files('tasks/blocked.c', 'tasks/checkpoints.c', 'tasks/children.c', 'tasks/external_calls.c', 'tasks/repair.c')
-rules_sources = repair_sources + files('tasks/attachments.c', 'tasks/cleanup.c', 'tasks/orphans.c')
+rules_sources = repair_sources + files('tasks/attachments.c', 'tasks/cleanup.c', 'tasks/keys.c', 'tasks/orphans.c', 'tasks/restored.c')
 offers_sources = files('tasks/offers.c')
 traces_sources = files('tasks/traces.c')
 destinations_sources = files('tasks/destinations.c')

@@ -13,9 +13,8 @@
 
 #include "runtime/runtime.h"
 
-/* Added to a proposed value, these give one that no history has. No gateway can claim an external call
- * with such an id. */
-#define RUNTIME_FRESH_CALL (UINT64_C(1) << 49)
+/* Added to a proposed value, this gives one that no history has. No gateway can claim an external call
+ * with such an id. For the ids of durable calls, use call_id_unreachable. */
 #define RUNTIME_FRESH_NUMBER (UINT64_C(1) << 62)
 
 #define RUNTIME_STEP_FREE UINT64_MAX /* the step does not count against the epoch's limits */

@@ -34,8 +34,10 @@ uint64_t tasks_awaiting_parent(const struct runtime *runtime, uint64_t id);
 
 /* ---- executing an epoch ---- */
 
-/* Advances logical time. A large jump does not count as service time. */
-void tasks_clock(struct runtime *runtime, uint64_t logical_time_us);
+/* Precedes the advance of logical time. A large jump does not count as service time. */
+void tasks_epoch_begin(struct runtime *runtime, const struct runtime_epoch *epoch);
+/* From level 10 on: skips the ids that any history may have assigned until this time (proto/call_ids.h). */
+void tasks_ids_raise(struct runtime *runtime, uint64_t time_us);
 /* Returns the clock by which idempotency keys expire: service time, at levels with durable calls. */
 uint64_t tasks_key_time_us(const struct runtime *runtime);
 /* Run the steps whose timers are due, and the steps of woken calls. They return 1 if the epoch is

@@ -287,7 +287,7 @@ class World:
                 self.seen["reconcile"] += 1
                 root = next(call for call, number in self.roots.items() if number == request.program)
                 self.change(RECONCILE, self.random.choice((root, request.call)))
-                if request.key in self.provider.uses:
+                if decode(self.runtime.read(TASKS, "Asked", {1: request.ask}) or b"")[19]:  # an ordinary hold remains
                     self.change(RETRY, request.call)
             elif not any(other and other.call == request.call and self.provider.ledger[other.program, other.op]
                          for other in (self.fetch(held[1]) for held in items(self.runtime.read(TASKS, "Holds", {})))):

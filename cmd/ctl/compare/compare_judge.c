@@ -15,7 +15,7 @@ struct judging {
 };
 
 static bool is_new_call(uint64_t id) {
-    return call_id_is_assigned(id) && call_id_counter(id) >= RUNTIME_FRESH_CALL;
+    return call_id_is_assigned(id) && id == call_id_unreachable(id);
 }
 
 static bool is_exposed(const struct comparison *comparison, uint64_t id) {

@@ -7,6 +7,7 @@
 
 #include "ctl/compare/compare_private.h"
 #include "ctl/ctl.h"
+#include "proto/call_ids.h"
 
 #define LOOSE_MAX 1000 /* for one call; as many as it can have at once */
 
@@ -97,7 +98,7 @@ static uint64_t unmatched_value(struct comparison *comparison, const struct effe
     switch ((enum runtime_choice_kind)(number->subject >> 32)) {
     case RUNTIME_CHOICE_CALL:
     case RUNTIME_CHOICE_SCHEDULE:
-    case RUNTIME_CHOICE_COMPENSATION: return number->value + RUNTIME_FRESH_CALL;
+    case RUNTIME_CHOICE_COMPENSATION: return call_id_unreachable(number->value);
     case RUNTIME_CHOICE_REGISTRATION:
     case RUNTIME_CHOICE_EXTERNAL:
     case RUNTIME_CHOICE_NONCE: return number->value + RUNTIME_FRESH_NUMBER;

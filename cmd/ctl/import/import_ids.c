@@ -21,6 +21,8 @@ static void add_field(struct wire_import_reserve *ids, const struct schema_field
         ids->ranges = (uint32_t)range + 1;
     if (call_id_is_assigned(id) && task < WIRE_IMPORT_TASK_IDS_MAX && task >= ids->task_ids)
         ids->task_ids = task + 1;
+    if (call_ids_cover_range(range) && ids->task_ids == 0)
+        ids->task_ids = 1; /* any reservation raises the floor, which covers the higher ids */
 }
 
 void import_ids_add(struct wire_import_reserve *ids, const struct schema_table *table,

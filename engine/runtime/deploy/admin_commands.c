@@ -95,6 +95,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
     if (kind == WIRE_ORDER_SECRET) {
         runtime_secret_set(runtime,
                            (const uint8_t *)epoch->order + offsetof(struct wire_order_secret, key));
+        tasks_ids_raise(runtime, outcome->nonce);
         outcome->seq = 0; /* so that it displaces no operator's outcome */
         return 0;
     }

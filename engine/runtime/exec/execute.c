@@ -623,7 +623,7 @@ static int epoch_begin(struct execution *execution) {
     if (error != 0)
         return error;
     runtime_chain(runtime);
-    tasks_clock(runtime, epoch->logical_time_us);
+    tasks_epoch_begin(runtime, epoch);
     region_change(runtime)->logical_time_us = epoch->logical_time_us;
     const uint64_t key_time_us = tasks_key_time_us(runtime);
     runtime_keys_expire(runtime, key_time_us);

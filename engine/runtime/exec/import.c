@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/call_ids.h"
 #include "proto/wire_import.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/partition.h"
 #include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
+#include "runtime/upcalls.h"
 #include "schema/app_config.h"
 #include "wasm/wasm.h"
 
@@ -285,6 +287,8 @@ static enum mrn_code reserve(struct mrn_context *context, const void *bytes, siz
         region_growth_change(runtime)->imported_ranges = request.ranges;
     if (request.task_ids > runtime_catalogue(runtime)->tasks.ids)
         runtime_catalogue_change(runtime)->tasks.ids = request.task_ids;
+    if (request.task_ids > 0) /* beyond every floor from which another cluster can have counted */
+        tasks_ids_raise(runtime, context->logical_time_us + CALL_IDS_FLOOR_TICK_US);
     uint32_t open = 0;
     for (uint32_t i = 0; i < runtime_table_count(&runtime->ranges); i++) {
         uint64_t range;

@@ -389,6 +389,21 @@ void report_task_ended(struct runtime *runtime, const struct maroon_task *task) 
         atomic_store(&stats->schedule.failures, 0);
 }
 
+void report_restored_ended(struct runtime *runtime, const struct maroon_task *task) {
+    struct names names;
+    char text[PREFIX_BYTES];
+    (void)find_names(runtime, task->code, ids_of(task), &names);
+    struct app_log_line line = line_begin(runtime, &names, task->id, false);
+    line.level = MRN_LOG_WARNING;
+    line.text = text;
+    line.text_bytes = (size_t)snprintf(
+        text, sizeof text,
+        "restored call ended with %s before it was reconciled; the old cluster may have made other "
+        "requests for it",
+        mrn_code_text(task->result));
+    append_line(runtime, &line);
+}
+
 void report_compensation(struct runtime *runtime, const struct maroon_task *task, uint32_t service,
                          uint32_t method, enum mrn_code code) {
     struct method_stats *stats = report_stats(runtime, task->code, service, method);

@@ -73,6 +73,9 @@ void report_task_blocked(struct runtime *runtime, const struct maroon_task *task
 /* A stored call has ended, with task->result. */
 void report_task_ended(struct runtime *runtime, const struct maroon_task *task);
 
+/* A call has ended while a restore's mark was on it. */
+void report_restored_ended(struct runtime *runtime, const struct maroon_task *task);
+
 /* One attempt of a compensation that is a method of the application has finished. If it failed, the
  * context holds the error message. */
 void report_compensation(struct runtime *runtime, const struct maroon_task *task, uint32_t service,

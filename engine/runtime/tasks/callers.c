@@ -18,6 +18,7 @@ void tasks_caller_store(struct runtime *runtime, struct maroon_task *task) {
     memcpy(stored, &gateway, sizeof gateway);
     memcpy(stored + CALLER_AT, context->caller, context->caller_bytes);
     pieces_write(task->id, PIECE_CALLER, 0, stored, CALLER_AT + context->caller_bytes);
+    static_assert(MRN_CALLER_MAX_BYTES < 1 << (CALL_CALLER_BYTES >> 8), "the length fits");
     call_set(task, CALL_CALLER_BYTES, context->caller_bytes);
 }
 

@@ -85,8 +85,11 @@ static bool may_move(const struct runtime *runtime, const struct maroon_task *ta
     return !linked && !advanced;
 }
 
-static bool retry(struct runtime *runtime, struct maroon_task *task, bool named) {
-    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id, named);
+static bool retry(struct runtime *runtime, struct maroon_task *task,
+                  const struct maroon_change_request *request) {
+    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id, request);
+    if (request->resolution.key[0] != '\0' && runtime_has(runtime, FEATURE_MARKED_CALLS))
+        return released;
     if (call_state_of(task) != CALL_COMPENSATING)
         return tasks_externals_retry(task) || released;
     call_wake(runtime, task, 0);
@@ -126,7 +129,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     if (call_has_ended(task) &&
         what != MAROON_CHANGE_SKIP) /* external calls that it did not wait for may be open */
         return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
-               retry(runtime, task, request->id != 0);
+               retry(runtime, task, request);
     switch (what) {
     case MAROON_CHANGE_NONE:
     case MAROON_CHANGE_RECONCILE:
@@ -142,7 +145,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
             call_resume(runtime, task);
         call_cancel(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
         return true;
-    case MAROON_CHANGE_RETRY: return retry(runtime, task, request->id != 0);
+    case MAROON_CHANGE_RETRY: return retry(runtime, task, request);
     case MAROON_CHANGE_PAUSE: return pause(runtime, task);
     case MAROON_CHANGE_RESUME: return resume(runtime, task);
     case MAROON_CHANGE_SKIP: return tasks_compensation_skip(runtime, task, request->step);
@@ -203,10 +206,8 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
                            struct maroon_change_response *response) {
     struct runtime *runtime = module_current->context->runtime;
     struct maroon_task task;
-    if (request->change == MAROON_CHANGE_RECONCILE && tasks_reconciles(runtime)) {
-        tasks_reconcile(request, response);
-        return MRN_CODE_OK;
-    }
+    if (request->change == MAROON_CHANGE_RECONCILE && tasks_reconciles(runtime))
+        return tasks_reconcile(request, response);
     if (request->change == MAROON_CHANGE_REPAIR && runtime_has(runtime, FEATURE_REPAIR) &&
         !tasks_is_legacy(runtime))
         return tasks_repair(request, response);

@@ -2,7 +2,6 @@
  *
  * One gateway has a call at a time, for as long as its lease lasts in time of service. Gateways may end,
  * or hear nothing for a while, so the same call can be made by two: with one idempotency key. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,7 +11,6 @@
 #include "runtime/exec/read.h"
 #include "runtime/tasks/actions.h"
 #include "runtime/tasks/blocked.h"
-#include "runtime/tasks/keys.h"
 #include "runtime/tasks/lines.h"
 #include "runtime/tasks/offers.h"
 #include "runtime/tasks/queues.h"
@@ -316,27 +314,6 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
 }
 
 /* ---- Asked ---- */
-
-#define KEY_BYTES sizeof(((struct maroon_ask *)0)->key)
-
-static uint32_t method_offset(const struct runtime *runtime, const struct maroon_outside *ask) {
-    char name[RUNTIME_OUTSIDE_NAME_BYTES];
-    const struct request_label label = external_label(ask);
-    if (!label.is_keyed_by_name)
-        return label.key_counter != 0 ? label.position : 0;
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
-    return wire_name_id(name, strlen(name));
-}
-
-void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
-                        char ret_key[KEY_BYTES]) {
-    struct pin pin = {.key = tasks_key_number(external_label(ask).key_counter, ask->place)};
-    (void)tasks_pin_read(runtime, external_label(ask), &pin);
-    int length = snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64,
-                          ask->cluster + method_offset(runtime, ask), ask->task, pin.key);
-    if (ask->undoes > 1)
-        snprintf(ret_key + length, KEY_BYTES - (size_t)length, "-%" PRIu32, ask->undoes);
-}
 
 enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_ask *response) {
     struct mrn_context *context = module_current->context;

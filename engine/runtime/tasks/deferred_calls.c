@@ -12,7 +12,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/destinations.h"
-#include "runtime/tasks/restored.h"
+#include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
 

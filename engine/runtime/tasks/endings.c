@@ -10,6 +10,7 @@
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 
 struct ending {
@@ -187,6 +188,8 @@ static void report_end(struct execution *execution, struct maroon_task task) {
     execution->progress.transaction_count++;
     runtime->counters.by_code[task.result]++;
     report_task_ended(runtime, &task);
+    if (tasks_holds_writes(runtime, &task))
+        report_restored_ended(runtime, &task);
     if (execution->callback == NULL)
         return;
     uint64_t range_offset = runtime_range_place(runtime, wire_tx_range(id));

@@ -34,15 +34,10 @@ uint64_t tasks_held_count(const struct runtime *runtime) {
 
 /* ---- doubt ---- */
 
-/* The cluster that was dumped may have run on and sent the call, with the same key. */
-static bool is_restored(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return ask->cluster != tasks_cluster(runtime);
-}
-
 /* `taken` counts the current claim, and every earlier one that did not end with OUTCOME_LEFT. */
 bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *ask) {
     return (ask->taken > (ask->gateway != 0) && !MUTANT(doubt_forgotten)) ||
-           (!tasks_is_legacy(runtime) && is_restored(runtime, ask));
+           (!tasks_is_legacy(runtime) && tasks_external_is_restored(runtime, ask));
 }
 
 void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *response) {
@@ -57,11 +52,13 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
     response->has_queue_key =
         runtime_has(runtime, FEATURE_LINES) && tasks_queue_has_key(runtime, ask->task);
     response->attempts = delivery.attempts;
-    response->released = delivery.released != 0;
+    /* The old cluster may have used up a release from before the restore point. */
+    response->released = delivery.released != 0 && !(runtime_has(runtime, FEATURE_MARKED_CALLS) &&
+                                                     tasks_external_is_restored(runtime, ask));
     response->held_us = delivery.held_us;
     if (response->held)
         response->lease_us = 0;
-    if (is_restored(runtime, ask) || (ask->taken > 0 && ask->claimed_us == 0))
+    if (tasks_external_is_restored(runtime, ask) || (ask->taken > 0 && ask->claimed_us == 0))
         response->first_claimed_us = ask->begun_us; /* not recorded: assume the earliest */
     else if (ask->taken > 0)
         response->first_claimed_us = ask->claimed_us;
@@ -80,14 +77,33 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* ---- holding and releasing ---- */
 
-bool tasks_holds_release(uint64_t task, bool named) {
+static bool is_selected(const struct runtime *runtime, const struct maroon_change_request *request,
+                        const struct maroon_outside *ask) {
+    if (request->id == 0)
+        return !tasks_awaits_reconciliation(runtime, ask);
+    if (request->resolution.key[0] == '\0' || !runtime_has(runtime, FEATURE_MARKED_CALLS))
+        return true;
+
+    char key[sizeof request->resolution.key];
+    tasks_external_key(runtime, ask, key);
+    return strcmp(key, request->resolution.key) == 0;
+}
+
+bool tasks_holds_release(uint64_t task, const struct maroon_change_request *request) {
     struct runtime *runtime = runtime_here();
     struct maroon_outside_scan scan = maroon_outside_by_task(task);
     struct maroon_outside ask;
     bool any = false;
     while (maroon_outside_next(&scan, &ask)) {
-        if (!tasks_is_held(runtime, &ask) || (!named && tasks_awaits_reconciliation(&ask)))
+        if (!tasks_is_held(runtime, &ask) || !is_selected(runtime, request, &ask))
             continue;
+
+        /* The release belongs to this era. The request stays in doubt, and as old as it is. */
+        if (runtime_has(runtime, FEATURE_MARKED_CALLS) &&
+            tasks_external_is_restored(runtime, &ask)) {
+            external_set_era(&ask, tasks_era(runtime));
+            ask.claimed_us = ask.begun_us;
+        }
         external_release(&ask, true);
         any = true;
     }

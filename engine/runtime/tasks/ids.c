@@ -13,6 +13,12 @@ uint64_t tasks_id(struct runtime *runtime) {
     return id;
 }
 
+void tasks_ids_raise(struct runtime *runtime, uint64_t time_us) {
+    if (runtime_has(runtime, FEATURE_SIGNED_IDS) &&
+        call_ids_floor(time_us) > tasks_head(runtime)->ids)
+        runtime_catalogue_change(runtime)->tasks.ids = call_ids_floor(time_us);
+}
+
 enum { PART_BELOW, PART_ABOVE, PART_ASSIGNED, PART_ALL };
 
 static const struct {

@@ -1,10 +1,13 @@
 /* The idempotency keys of external calls.
  *
- * A key is "CLUSTER-CALL-NUMBER". A restored call must repeat the keys that the old cluster used,
- * although its events may arrive in another order. So from level 9 on, a call numbers only its
- * external calls and external compensations, in the order in which its code names them. Each method
- * has its own keys, and the retry of a refused compensation appends a counter. A method is
- * identified by its position in the schema, or by its name if the call may change its version.
+ * A key is "PREFIX-CALL-NUMBER". The prefix is a hash of the method, the request's bytes, and the call's *salt*,
+ * which comes from the hash of the epoch that started the call. Equal epoch hashes mean equal histories, so two
+ * histories share a key only for the same request of the same call, even after a rollback that nobody has
+ * noticed. A call that began below level 10 has the id of its cluster in place of that hash.
+ *
+ * A call numbers its external calls and external compensations in the order in which its code names them, so
+ * the order of events does not matter. The retry of a refused compensation appends a counter. The prefix also
+ * has an offset for each method: its position in the schema, or its name if the call may change its version.
  *
  * A call that began below level 9 uses the place of the external call, which also counts its row
  * waits and child calls. So does a call whose counter has run out, with an offset. After a
@@ -47,6 +50,10 @@ static inline struct request_label tasks_take_key(const struct runtime *runtime,
         call_set(task, CALL_KEY_COUNTER, label.key_counter + 1);
     return label;
 }
+
+/* Returns Outside.cluster for a new request, whose bytes are stored. O(their length). */
+uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task *task,
+                        const struct maroon_outside *ask);
 
 /* Returns Outside.undoes for the next attempt of a compensation. */
 static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *undo) {

@@ -14,6 +14,7 @@
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/repair.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -124,6 +125,8 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     line->changed_us = task->changed_us;
     line->version = version_of(runtime, task->code);
     line->steps = task->steps;
+    line->restored = runtime_has(runtime, FEATURE_MARKED_CALLS) &&
+                     call_state_of(task) != CALL_ENDED && tasks_holds_writes(runtime, task);
     tasks_method_name(runtime, task->code, task->service, task->method, line->method);
     if (call_has_ended(task)) {
         line->code = task->result;

@@ -115,8 +115,6 @@ void tasks_orphans_pass(struct runtime *runtime, const struct maroon_task *task)
 
 /* Task.asks is not updated after the end of a call. */
 static bool has_external_calls(const struct maroon_task *task) {
-    if (task->asks == 0)
-        return false;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     return maroon_outside_next(&scan, &ask);
@@ -147,7 +145,8 @@ uint64_t tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
 
     const uint32_t moved = hand_over_batch(runtime, task, guardian);
     bool more = moved == BATCH_LINKS;
-    bool settling = (guardian != 0 || tasks_is_unreconciled(task)) && has_external_calls(task);
+    bool settling = task->asks > 0 && (guardian != 0 || tasks_holds_writes(runtime, task)) &&
+                    has_external_calls(task);
     bool uncollected = guardian != 0 && link.state < CHILD_RELEASED;
     bool relinks = guardian != 0 && !uncollected && !more;
     if (relinks) {

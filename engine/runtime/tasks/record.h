@@ -46,11 +46,12 @@ static inline uint64_t record_put(uint64_t word, uint32_t field, uint64_t value)
     FIELD(CALL_RELAYS_REASON, 32, 1)    /* it has collected a child's stored reason */       \
     FIELD(CALL_MAY_HAVE_ORPHANS, 33, 1) /* orphans.h */                                      \
     FIELD(CALL_IS_UNRECONCILED, 34, 1)  /* restored.h */                                     \
-    FIELD(CALL_HAS_RACED, 35, 1)        /* restored.h */                                     \
+    FIELD(CALL_HAS_RACED, 35, 1)        /* restored_legacy.h */                              \
     FIELD(CALL_IS_COUNTED, 36, 1)       /* in tasks_head.finished_bytes */                   \
     FIELD(CALL_KEY_IS_STORED, 37, 1)    /* its idempotency key has moved to the key store */ \
-    FIELD(CALL_RECONCILED_MARK, 38, 10) /* restored.h */                                     \
-    FIELD(CALL_CALLER_BYTES, 48, 16)    /* callers.h */
+    FIELD(CALL_ERA, 38, 10)             /* restored.h */                                     \
+    FIELD(CALL_CALLER_BYTES, 48, 15)    /* callers.h */                                      \
+    FIELD(CALL_IS_SALTED, 63, 1)        /* Task.cluster holds its salt (keys.h) */
 RECORD_WORD(call_field, CALL_FIELDS);
 
 static inline uint32_t call_get(const struct maroon_task *task, enum call_field field) {
@@ -145,7 +146,12 @@ static inline void external_set(struct maroon_outside *ask, enum external_field 
     ask->room_bytes = (uint32_t)record_put(ask->room_bytes, field, value);
 }
 
-/* The values of Outside.answered. */
+/* Outside.answered */
+#define PROGRESS_FIELDS(FIELD)                                 \
+    FIELD(PROGRESS_PHASE, 0, 22) /* one of the values below */ \
+    FIELD(PROGRESS_ERA, 22, 10)  /* restored.h */
+RECORD_WORD(progress_field, PROGRESS_FIELDS);
+
 enum { RECORD_OPEN, RECORD_ANSWERED, RECORD_REPORTED, RECORD_DISCARDED };
 
 enum external_state {
@@ -160,11 +166,11 @@ enum external_state {
 };
 
 static inline enum external_state external_state_of(const struct maroon_outside *ask) {
-    switch (ask->answered) {
+    switch (record_get(ask->answered, PROGRESS_PHASE)) {
     case RECORD_OPEN: break;
     case RECORD_ANSWERED: return EXTERNAL_ANSWERED;
     case RECORD_REPORTED: return EXTERNAL_REPORTED;
-    default: return EXTERNAL_DISCARDED; /* `answered` is a plain number */
+    default: return EXTERNAL_DISCARDED; /* the phase is a plain number */
     }
     if (ask->free_us == UINT64_MAX)
         return EXTERNAL_HELD;
@@ -173,7 +179,14 @@ static inline enum external_state external_state_of(const struct maroon_outside 
 
 /* Pending, claimed or held. */
 static inline bool external_is_open(const struct maroon_outside *ask) {
-    return ask->answered == RECORD_OPEN;
+    return record_get(ask->answered, PROGRESS_PHASE) == RECORD_OPEN;
+}
+
+static inline uint32_t external_era(const struct maroon_outside *ask) {
+    return record_get(ask->answered, PROGRESS_ERA);
+}
+static inline void external_set_era(struct maroon_outside *ask, uint32_t era) {
+    ask->answered = (uint32_t)record_put(ask->answered, PROGRESS_ERA, era);
 }
 
 /* Outside.code has the mark of the last lease (offers.h) until it gets the outcome's code. */

@@ -2,31 +2,70 @@
 
 #include <inttypes.h>
 
+#include "common/mutant.h"
 #include "runtime/exec/module.h"
-#include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/restored_legacy.h"
 
 #define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
-#define RECONCILED_MARKS 1023
+#define ERAS 1023
 #define BATCH_ROWS 1000
 
-/* A call records after which restore it was reconciled, so the next one voids that. */
-static uint32_t reconciled_mark(const struct runtime *runtime) {
-    return (uint32_t)(tasks_head(runtime)->restores % RECONCILED_MARKS) + 1;
+/* In tasks_head.restores, beside their number: the last restore follows the rule of level 10. */
+#define RESTORES_MARK_ALL (UINT64_C(1) << 63)
+
+/* ---- eras ---- */
+
+static bool marks_all(const struct runtime *runtime) {
+    return tasks_head(runtime)->restores & RESTORES_MARK_ALL;
+}
+
+uint32_t tasks_era(const struct runtime *runtime) {
+    return (uint32_t)tasks_head(runtime)->restores % ERAS + 1;
+}
+
+void tasks_mark_all(struct runtime *runtime) {
+    if (!tasks_reconciles(runtime))
+        return;
+    struct tasks_head *head = &runtime_catalogue_change(runtime)->tasks;
+    head->restores++;
+    head->restores |= runtime_has(runtime, FEATURE_MARKED_CALLS) ? RESTORES_MARK_ALL : 0;
+    head->resumed_us = UINT64_MAX;
+}
+
+void tasks_marks_adopt(struct runtime *runtime) {
+    if (tasks_head(runtime)->resumed_us == UINT64_MAX)
+        runtime_catalogue_change(runtime)->tasks.restores |= RESTORES_MARK_ALL;
+    else if (tasks_legacy_restore_is_pending(runtime))
+        tasks_mark_all(runtime);
+}
+
+/* ---- calls ---- */
+
+/* Reconciling all calls clears resumed_us. Until then, even a schedule that is deployed later is marked, because
+ * it works on rows that have gone back in time. */
+static bool is_marked_schedule(const struct runtime *runtime, const struct maroon_task *task) {
+    if (!marks_all(runtime))
+        return tasks_legacy_run_is_overdue(runtime, task);
+    return tasks_head(runtime)->resumed_us != 0 && call_get(task, CALL_ERA) != tasks_era(runtime);
 }
 
 uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task) {
     uint64_t origin = 0;
     if (call_state_of(task) == CALL_SCHEDULE)
-        return turn_at(task->turn) < tasks_head(runtime)->resumed_us ? ORIGIN_SELF : 0;
+        return is_marked_schedule(runtime, task) ? ORIGIN_SELF : 0;
     if (tasks_is_unreconciled(task))
         pieces_read(runtime, task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
-    else if (task->cluster != tasks_cluster(runtime) && tasks_reconciles(runtime) &&
-             call_get(task, CALL_RECONCILED_MARK) != reconciled_mark(runtime))
+    else if (call_get(task, CALL_ERA) != tasks_era(runtime) &&
+             task->cluster != tasks_cluster(runtime) && tasks_reconciles(runtime))
         origin = task->id;
     return origin;
+}
+
+bool tasks_holds_writes(const struct runtime *runtime, const struct maroon_task *task) {
+    return tasks_is_unreconciled(task) || (marks_all(runtime) && tasks_origin(runtime, task) != 0);
 }
 
 void tasks_origin_store(struct maroon_task *task, uint64_t origin) {
@@ -41,49 +80,48 @@ void tasks_origin_delete(struct maroon_task *task) {
     call_set(task, CALL_IS_UNRECONCILED, false);
 }
 
-/* A timeout is not a competitor, but a concurrent sleep is. After a restore, a wait for one event keeps
- * the mark, because that is how a method collects the winner of a race. */
-void tasks_note_race(const struct runtime *runtime, struct task_step *step) {
-    struct maroon_task *task = &step->task;
-    bool any = tasks_waits_for_any(step->flags);
-    uint32_t events = step->watch_count + task->asks + tasks_open_children(task) +
-                      ((step->flags & MRN_WAIT_SLEEP) != 0);
-    if (any && events > 1 && tasks_reconciles(runtime))
-        call_set(task, CALL_HAS_RACED, true);
-    else if (any || step->origin == 0)
-        call_set(task, CALL_HAS_RACED, false);
+/* ---- requests ---- */
+
+bool tasks_external_is_restored(const struct runtime *runtime, const struct maroon_outside *ask) {
+    return external_era(ask) != 0 ? external_era(ask) != tasks_era(runtime)
+                                  : ask->cluster != tasks_cluster(runtime);
 }
 
-void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step) {
-    if (!call_get(&step->task, CALL_HAS_RACED) || tasks_is_unreconciled(&step->task))
-        return;
-    const struct row_application *before = module_enter(tasks_application(runtime));
-    step->task.cluster = tasks_cluster(runtime);
-    tasks_origin_store(&step->task, step->origin);
-    (void)module_enter(before);
+bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask) {
+    const struct runtime *runtime = module_current->runtime;
+    const bool holds = tasks_holds_writes(runtime, task);
+
+    /* By the rules of level 9, a marked call sends the request. Without an era, that is in doubt. */
+    if (tasks_has_rule(runtime, FEATURE_MARKED_CALLS) &&
+        (holds || tasks_origin(runtime, task) == 0))
+        external_set_era(ask, tasks_era(runtime));
+    return holds && !tasks_external_reads(task, ask) &&
+           !(MUTANT(saga_restore_repeats_write) && !tasks_is_unreconciled(task));
 }
 
 void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask) {
     char stored[REASON_STORED_BYTES];
-    if (tasks_external_reads(task, ask))
-        return;
     reason_print(stored, REASON_UNRECONCILED, "%" PRIu64,
                  tasks_origin(module_current->runtime, task));
     external_hold(ask, stored);
 }
 
-bool tasks_awaits_reconciliation(const struct maroon_outside *ask) {
+/* If the request was held before the last restore, the old cluster's operator may have sent it. */
+bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct maroon_outside *ask) {
     return external_state_of(ask) == EXTERNAL_HELD &&
-           reason_number(ask->message, strlen(ask->message)) == REASON_UNRECONCILED;
+           reason_number(ask->message, strlen(ask->message)) == REASON_UNRECONCILED &&
+           !(marks_all(runtime) && tasks_external_is_restored(runtime, ask));
 }
 
+/* ---- reconciling ---- */
+
 /* The operator has found that the held requests were never sent. Returns the rows that it read. */
-static uint32_t reconcile(struct runtime *runtime, struct maroon_task *task) {
+static uint32_t reconcile_call(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     uint32_t rows = 0;
     for (; maroon_outside_next(&scan, &ask); rows++) {
-        if (!tasks_awaits_reconciliation(&ask))
+        if (!tasks_awaits_reconciliation(runtime, &ask))
             continue;
 
         /* A failed call has kept the request only because a held one counts as sent. */
@@ -93,12 +131,21 @@ static uint32_t reconcile(struct runtime *runtime, struct maroon_task *task) {
             tasks_external_settled(task, &ask);
     }
     tasks_origin_delete(task);
-    call_set(task, CALL_RECONCILED_MARK, reconciled_mark(runtime));
+    call_set(task, CALL_ERA, tasks_era(runtime));
     tasks_store(runtime, task);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
                                                   .call = task->id,
                                                   .number = MAROON_CHANGE_RECONCILE});
     return rows;
+}
+
+static void reconcile_schedule(struct runtime *runtime, const struct maroon_change_request *request,
+                               struct maroon_task *task) {
+    if (request->id != 0 || !tasks_holds_writes(runtime, task) ||
+        !tasks_schedule_fits(runtime, &request->which, task))
+        return;
+    call_set(task, CALL_ERA, tasks_era(runtime));
+    tasks_store(runtime, task);
 }
 
 static bool is_selected(const struct runtime *runtime, const struct maroon_change_request *request,
@@ -110,26 +157,52 @@ static bool is_selected(const struct runtime *runtime, const struct maroon_chang
                             : tasks_read(runtime, id, &task) && tasks_fits(runtime, &which, &task);
 }
 
+/* A call that has ended keeps settling while it has held writes (tasks_wind_down). */
+static bool may_have_work(const struct runtime *runtime, const struct maroon_task *task) {
+    return !call_has_ended(task) || tasks_is_unreconciled(task) ||
+           (marks_all(runtime) && call_state_of(task) == CALL_SETTLING);
+}
+
+struct batch {
+    const struct maroon_change_request *request;
+    struct maroon_change_response *response;
+};
+
 /* The walk reaches a call after its origin, so one pass also finds those that start meanwhile. */
-void tasks_reconcile(const struct maroon_change_request *request,
-                     struct maroon_change_response *response) {
+static void run_batch(void *user) {
+    const struct batch *batch = user;
+    const struct maroon_change_request *request = batch->request;
     struct runtime *runtime = module_current->runtime;
     uint64_t after = request->which.after;
     struct tasks_walk walk = tasks_walk_from(runtime, after != 0 ? after + 1 : request->id);
     struct maroon_task task;
     if (request->id == 0 && tasks_selects_all(request))
         tasks_head_write(runtime)->resumed_us = 0;
+
     for (uint32_t rows = 0; tasks_walk_next(&walk, &task); rows++) {
         if (rows >= BATCH_ROWS) {
-            response->after = task.id - 1;
+            batch->response->after = task.id - 1;
             return;
         }
-        bool runs = call_state_of(&task) != CALL_SCHEDULE && !call_has_ended(&task);
-        uint64_t origin = runs || tasks_is_unreconciled(&task) ? tasks_origin(runtime, &task) : 0;
+        if (call_state_of(&task) == CALL_SCHEDULE) {
+            reconcile_schedule(runtime, request, &task);
+            continue;
+        }
+        const uint64_t origin = may_have_work(runtime, &task) ? tasks_origin(runtime, &task) : 0;
         if (origin != 0 &&
             (is_selected(runtime, request, task.id) || is_selected(runtime, request, origin))) {
-            rows += reconcile(runtime, &task);
-            response->count++;
+            rows += reconcile_call(runtime, &task);
+            batch->response->count++;
         }
     }
+}
+
+/* From level 10 on, the batch runs as the system, because it can exceed what a method may write. */
+enum mrn_code tasks_reconcile(const struct maroon_change_request *request,
+                              struct maroon_change_response *response) {
+    struct batch batch = {request, response};
+    if (runtime_has(module_current->runtime, FEATURE_MARKED_CALLS))
+        return module_system(module_current->context, run_batch, &batch);
+    run_batch(&batch);
+    return MRN_CODE_OK;
 }

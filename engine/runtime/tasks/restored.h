@@ -1,17 +1,16 @@
-/* Keeps a restored cluster from repeating external work (level 9).
+/* restored: keeps a restored cluster from repeating external work.
  *
- * The cluster that was dumped may have run on. A call in the dump, a *restored* call, repeats its
- * external calls under the same keys (keys.h), so services can deduplicate them. But the calls that
- * it starts get new ids, and therefore new keys. Those calls are *unreconciled*, as are the calls that
- * they start, and a scheduled run that was due before the restored cluster was resumed. Their external
- * writes are held until an operator has compared them with the service's records.
+ * The old cluster may have run on after the restore point. So a restore *marks* every call and schedule, and the
+ * calls that they start inherit the mark. Each new write of a marked call is held until an operator settles it, or
+ * reconciles the call, which clears the mark. A request that was open at the restore point keeps its key and is in
+ * doubt, so gateways resend it only if that is safe.
  *
- * A restored call becomes unreconciled itself, with new keys, if it makes an external call after a
- * *race*: a wait that several events could end. They may have come in another order in the old cluster,
- * which would then have used the same key for another request.
+ * A restore visits no rows. It starts a new *era*, and calls, schedules and requests record the era in which they
+ * were created or reconciled. A call that inherits the mark stores its *origin* in a piece of the kind
+ * PIECE_ORIGIN: the restored call or scheduled run from which it descends. Reconciling a call also reconciles the
+ * calls of which it is the origin.
  *
- * An unreconciled call stores its *origin*, the restored call that it descends from, in a piece of the
- * kind PIECE_ORIGIN. Reconciling a call also reconciles all calls of which it is the origin.
+ * restored_legacy.h has the weaker rules for a cluster that was restored and resumed at level 9.
  *
  * Threads, determinism: as the runtime. Functions run within module_system or module_enter, unless
  * stated otherwise. */
@@ -20,32 +19,46 @@
 
 #include "runtime/tasks/tasks.h"
 
+/* ---- anywhere ---- */
+
 static inline bool tasks_reconciles(const struct runtime *runtime) {
     return runtime_has(runtime, FEATURE_INHERITED_DOUBT) && !tasks_is_legacy(runtime);
 }
 
+/* Whether the call has a stored origin. */
 static inline bool tasks_is_unreconciled(const struct maroon_task *task) {
     return call_get(task, CALL_IS_UNRECONCILED);
 }
 
-/* Returns the origin for the calls that `task` starts; 0: they need no reconciliation. Anywhere. */
+/* Starts an era. All calls must be paused. */
+void tasks_mark_all(struct runtime *runtime);
+/* At the step to level 10: applies its rule to a restore whose calls have not been resumed yet. */
+void tasks_marks_adopt(struct runtime *runtime);
+/* Never returns 0, which is the era of rows from below level 10. */
+uint32_t tasks_era(const struct runtime *runtime);
+
+/* Returns the origin for the calls that `task` starts; 0: it is not marked. */
 uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task);
+/* Whether the call's new writes are held. */
+bool tasks_holds_writes(const struct runtime *runtime, const struct maroon_task *task);
+
+/* Whether the old cluster may have sent this request, with the same key. */
+bool tasks_external_is_restored(const struct runtime *runtime, const struct maroon_outside *ask);
+/* Whether reconciling its call releases the request. */
+bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct maroon_outside *ask);
+
+/* ---- within a transaction ---- */
+
 /* Marks a new call, whose row is still to be stored. */
 void tasks_origin_store(struct maroon_task *task, uint64_t origin);
 void tasks_origin_delete(struct maroon_task *task);
 
-/* Within the method: records whether the step's wait, which is not a sleep of zero, is a race. */
-void tasks_note_race(const struct runtime *runtime, struct task_step *step);
-/* Within the method, if the step has an origin: it requests an external call or compensation. */
-void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step);
-
-/* Holds a new external call of an unreconciled call, unless it is a read. */
+/* Records the era of a new request. Returns whether the request must be held once it is stored. */
+bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask);
 void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask);
-/* Anywhere. */
-bool tasks_awaits_reconciliation(const struct maroon_outside *ask);
 
 /* One batch of CHANGE_RECONCILE. */
-void tasks_reconcile(const struct maroon_change_request *request,
-                     struct maroon_change_response *response);
+enum mrn_code tasks_reconcile(const struct maroon_change_request *request,
+                              struct maroon_change_response *response);
 
 #endif

@@ -28,10 +28,18 @@
 
 /* ---- the clock ---- */
 
-void tasks_clock(struct runtime *runtime, uint64_t logical_time_us) {
+void tasks_epoch_begin(struct runtime *runtime, const struct runtime_epoch *epoch) {
+    if (runtime->deployment == NULL)
+        return;
+    struct task_step *step = runtime->deployment->step;
+    memcpy(&step->salt, epoch->hash.bytes, sizeof step->salt);
+    if (epoch->term != region(runtime)->term)
+        tasks_ids_raise(runtime, epoch->logical_time_us);
+
+    const uint64_t logical_time_us = epoch->logical_time_us;
     uint64_t before_us = region(runtime)->logical_time_us;
     uint64_t passed_us = logical_time_us - before_us; /* a rewind wraps around, and is a jump too */
-    if (runtime->deployment == NULL || passed_us <= LEAP_LEAST_US)
+    if (passed_us <= LEAP_LEAST_US)
         return;
     runtime_catalogue_change(runtime)->tasks.leaped_us += passed_us;
     if (logical_time_us < before_us)
@@ -240,10 +248,8 @@ void tasks_found(struct runtime *runtime) {
     if (tasks_head(runtime)->living > 0 || runtime_generations_count(outside) > 0 ||
         first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX)
         runtime_catalogue_change(runtime)->tasks.paused = 1;
-    if (tasks_reconciles(runtime) && tasks_head(runtime)->paused) {
-        runtime_catalogue_change(runtime)->tasks.restores++;
-        runtime_catalogue_change(runtime)->tasks.resumed_us = UINT64_MAX;
-    }
+    if (tasks_head(runtime)->paused)
+        tasks_mark_all(runtime);
 }
 
 uint64_t runtime_due_us(const struct runtime *runtime) {

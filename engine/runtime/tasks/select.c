@@ -48,6 +48,12 @@ bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request 
     return which->method[0] == '\0' || selects_task(runtime, which->method, task);
 }
 
+bool tasks_schedule_fits(const struct runtime *runtime, const struct maroon_list_request *which,
+                         const struct maroon_task *schedule) {
+    return which->stage == MAROON_STAGE_UNKNOWN && which->older_us == 0 &&
+           (which->method[0] == '\0' || selects_task(runtime, which->method, schedule));
+}
+
 bool tasks_selects_all(const struct maroon_change_request *request) {
     const struct maroon_list_request *which = &request->which;
     return !request->has_which || (which->after == 0 && which->method[0] == '\0' &&

@@ -83,6 +83,7 @@ struct task_step {
     uint32_t quiet_below;  /* no external call at a lower place can end a wait for any event */
     const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
     uint64_t origin;       /* for the calls that this turn starts (restored.h); 0 between turns */
+    uint64_t salt;         /* of the calls that this epoch starts (keys.h) */
     uint64_t parks;        /* it has no room: the turn with which its call parks (room.h); or 0 */
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
@@ -407,9 +408,9 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
 
 /* The following functions require that tasks_is_legacy is false. */
 
-/* Releases the holds of a durable call's external calls; those that await reconciliation only if the
- * operator has `named` the call. False: it has none. */
-bool tasks_holds_release(uint64_t task, bool named);
+/* Releases the holds of a durable call's external calls, or the one with the request's key. Those that await
+ * reconciliation need a request that names the call. False: it has none. */
+bool tasks_holds_release(uint64_t task, const struct maroon_change_request *request);
 /* A claim has ended without an answer. `sent`: one of its attempts may have reached the service. */
 void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool sent);
 
@@ -425,7 +426,7 @@ bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon
  * Returns false, and postpones the call, if it is paused or must wait for its queue's rate. */
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
 
-/* Writes the call's Idempotency-Key. */
+/* Writes the call's Idempotency-Key (keys.c). */
 void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
                         char ret_key[65]);
 
@@ -471,6 +472,9 @@ void tasks_describe_owner(const struct runtime *runtime, const struct maroon_out
 
 bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request *which,
                 const struct maroon_task *task);
+/* The same for the row of a schedule, which has neither a stage nor an age. */
+bool tasks_schedule_fits(const struct runtime *runtime, const struct maroon_list_request *which,
+                         const struct maroon_task *schedule);
 /* Whether the request has no filter, and is the first batch. */
 bool tasks_selects_all(const struct maroon_change_request *request);
 /* Sets response->unknown_method and response->ambiguous. O(methods of all versions). */

@@ -3,6 +3,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/queues.h"
@@ -115,6 +116,11 @@ struct maroon_task call_new(const struct runtime *runtime, uint64_t id, uint64_t
                                .request_bytes = request_bytes,
                                .cluster = tasks_cluster(runtime)};
     call_set(&task, CALL_KEY_COUNTER, runtime_has(runtime, FEATURE_INHERITED_DOUBT));
+    if (tasks_has_rule(runtime, FEATURE_MARKED_CALLS)) {
+        task.cluster = runtime->deployment->step->salt;
+        call_set(&task, CALL_IS_SALTED, true);
+        call_set(&task, CALL_ERA, tasks_era(runtime));
+    }
     return task;
 }
 
@@ -334,6 +340,10 @@ void call_delete(struct runtime *runtime, uint64_t id) {
 
 /* ---- external calls ---- */
 
+static void set_phase(struct maroon_outside *ask, uint32_t phase) {
+    ask->answered = (uint32_t)record_put(ask->answered, PROGRESS_PHASE, phase);
+}
+
 /* Precedes the write of the row. */
 static void report_external_state(uint64_t id, enum external_state to) {
     struct maroon_outside before;
@@ -371,14 +381,15 @@ static void delete_delivery(const struct maroon_outside *ask) {
 void external_create(const struct maroon_task *task, struct maroon_outside *ask) {
     const struct runtime *runtime = module_current->runtime;
     ask->task = task->id;
-    ask->cluster = task->cluster;
+    ask->cluster = tasks_key_base(runtime, task, ask);
     ask->free_us = tasks_service_us(runtime);
     ask->begun_us = region(runtime)->logical_time_us;
+    const bool is_held = tasks_external_stamp(task, ask);
     report_external_state(ask->id, EXTERNAL_PENDING);
     maroon_outside_insert(ask);
 
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, ask);
-    if (tasks_is_unreconciled(task))
+    if (is_held)
         tasks_hold_unreconciled(task, ask);
 }
 
@@ -472,7 +483,7 @@ void external_answer(struct maroon_outside *ask, uint32_t code, const void *byte
 
     if (tasks_has_rule(module_current->runtime, FEATURE_KEPT_OUTCOMES))
         external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
-    ask->answered = RECORD_ANSWERED;
+    set_phase(ask, RECORD_ANSWERED);
     ask->code = code;
     ask->answer_bytes = length_bytes;
     ask->free_us = UINT64_MAX;
@@ -483,7 +494,7 @@ void external_answer(struct maroon_outside *ask, uint32_t code, const void *byte
 void external_retry_fault(struct maroon_outside *ask) {
     if (!external_is_open(ask)) {
         pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
-        ask->answered = RECORD_OPEN;
+        set_phase(ask, RECORD_OPEN);
         ask->answer_bytes = ask->code = ask->unknown = 0;
     }
 
@@ -495,14 +506,14 @@ void external_retry_fault(struct maroon_outside *ask) {
 
 void external_set_reported(struct maroon_outside *ask, bool is_reported) {
     assert(!external_is_open(ask));
-    ask->answered = is_reported ? RECORD_REPORTED : RECORD_ANSWERED;
+    set_phase(ask, is_reported ? RECORD_REPORTED : RECORD_ANSWERED);
     external_save(ask);
 }
 
 void external_discard(struct maroon_outside *ask) {
     delete_delivery(ask);
     ask->task = EXTERNAL_DISCARDED_OWNER;
-    ask->answered = RECORD_DISCARDED;
+    set_phase(ask, RECORD_DISCARDED);
     ask->free_us = UINT64_MAX;
     external_save(ask);
 }

@@ -6,7 +6,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/queues.h"
-#include "runtime/tasks/restored.h"
+#include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 

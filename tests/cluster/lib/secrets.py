@@ -2,7 +2,7 @@
 import re
 
 # The control entry of an order of 42 bytes, and the head of WIRE_ORDER_SECRET.
-SECRET = re.compile(rb"\x05.{8}\x2a\0{7}\x0a\0{9}(.{32})", re.DOTALL)
+SECRET = re.compile(rb"\x05.{8}\x2a\0{7}\x0a\0.{8}(.{32})", re.DOTALL)
 
 
 def in_journal(data_dir):

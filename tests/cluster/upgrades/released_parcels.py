@@ -169,7 +169,7 @@ def from_dumps(cluster, rebuilt):
     depot.upgrade()
     depot.check_stored()
     depot.deploy(rebuilt, 151)
-    cluster.ctl("task", "resume", "--all", "--yes")
+    cluster.ctl("task", "resume", "--all", "--reconciled", "--yes")
     depot.finish_calls()
     cluster.wait_equal()
 

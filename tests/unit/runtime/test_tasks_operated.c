@@ -1,8 +1,10 @@
 /* Durable calls as operators and gateways see them, and when the state goes elsewhere. */
 #include <stdio.h>
 
+#include "proto/call_ids.h"
 #include "proto/tasks.pb-c.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/exec/read.h"
+#include "runtime/tasks/restored.h"
 #include "steps_cluster.h"
 
 /* Calls a method of maroon.v1.Tasks, and gives its response as this type. */
@@ -335,8 +337,112 @@ static void test_a_new_cluster_waits_for_its_operator(void **state) {
     cluster_end(&c);
 }
 
+/* ---- restores at level 10 ---- */
+
+static struct cluster begin_with_schedule(uint32_t level) {
+    struct cluster c = cluster_begin();
+    struct version *minutely = steps_version_by_clock(cluster_schema, 3, "* * * * *");
+    cluster_add(&c, minutely);
+    orders_raise_level(c.feed, level);
+    orders_upload(c.feed, minutely);
+    assert_int_equal(orders_activate(c.feed, minutely, c.versions[0]).code, MRN_CODE_OK);
+    steps_clock_us = 0;
+    return c;
+}
+
+static void restore(struct cluster *c, uint8_t number) {
+    assert_int_equal(runtime_found(c->feed->runtime, number, &(struct wire_hash){{number}}), 0);
+    feed_open(c->feed, number, 7);
+    feed_run(c->feed);
+    c->feed->next_id = wire_tx_id(number, 0);
+}
+
+static bool holds_writes(const struct cluster *c, uint64_t id) {
+    const struct maroon_task task = tasks_get(c->feed->runtime, id);
+    return tasks_holds_writes(c->feed->runtime, &task);
+}
+
+static uint64_t next_run(struct cluster *c) {
+    cluster_later(c, 60 * SECOND);
+    assert_int_equal(c->feed->result_count, 1);
+    return c->feed->results[0].id;
+}
+
+static void reconcile_method(struct cluster *c, char *method) {
+    Maroon__V1__ChangeRequest request = MAROON__V1__CHANGE_REQUEST__INIT;
+    Maroon__V1__ListRequest which = MAROON__V1__LIST_REQUEST__INIT;
+    request.change = MAROON__V1__CHANGE__CHANGE_RECONCILE;
+    request.which = &which;
+    which.method = method;
+    protobuf_c_message_free_unpacked(
+        ask(c, "Change", &request.base, &maroon__v1__change_response__descriptor), NULL);
+}
+
+static void test_a_schedule_is_marked_until_it_is_reconciled(void **state) {
+    (void)state;
+    struct cluster c = begin_with_schedule(10);
+    struct runtime_clock_method method;
+    uint64_t now_us;
+    assert_false(holds_writes(&c, next_run(&c)));
+    assert_int_equal(runtime_clock_methods(c.feed->runtime, &method, 1, &now_us), 1);
+
+    for (uint8_t number = 2; number < 4; number++) {
+        restore(&c, number);
+        change_one(&c, MAROON__V1__CHANGE__CHANGE_RESUME, 0);
+        change_one(&c, MAROON__V1__CHANGE__CHANGE_RECONCILE, next_run(&c));
+        reconcile_method(&c, "other.v1");
+        assert_true(holds_writes(&c, next_run(&c)));
+        reconcile_method(&c, number == 2 ? method.name : "");
+        assert_false(holds_writes(&c, next_run(&c)));
+    }
+    cluster_end(&c);
+}
+
+static void test_an_older_dump_is_marked_if_it_resumes_after_the_upgrade(void **state) {
+    (void)state;
+    const struct step sleeps[] = {{STEP_SLEEP, 3600 * SECOND, 0}, {0}};
+    for (uint32_t i = 0; i < 4; i++) {
+        const bool upgrades_first = i % 2;
+        struct cluster c = begin_with_schedule(8 + i / 2);
+        const uint64_t id = cluster_begun(&c, sleeps);
+        restore(&c, 2);
+        if (upgrades_first)
+            orders_raise_level(c.feed, 10);
+        change_one(&c, MAROON__V1__CHANGE__CHANGE_RESUME, 0);
+        orders_raise_level(c.feed, 10);
+
+        assert_int_equal(holds_writes(&c, id), upgrades_first);
+        assert_int_equal(holds_writes(&c, next_run(&c)), upgrades_first);
+        assert_int_equal(change_one(&c, MAROON__V1__CHANGE__CHANGE_RECONCILE, id), 1);
+        assert_false(holds_writes(&c, id));
+        cluster_end(&c);
+    }
+}
+
+/* Logical time stays behind after the restore of an old dump, so the secret's order has the wall clock. */
+static void test_ids_rise_to_the_floor(void **state) {
+    (void)state;
+    const uint64_t day_us = 86400 * SECOND, start_us = CALL_IDS_FLOOR_FIRST_S * SECOND + day_us;
+    const uint64_t ids_per_day = UINT64_C(4) * 86400 << 27;
+    struct cluster c = begin_with_schedule(9);
+    c.feed->time_us = start_us;
+    orders_raise_level(c.feed, 10);
+    assert_in_range(next_run(&c) - CALL_IDS_FIRST, ids_per_day, ids_per_day + 10);
+
+    const uint64_t walls_us[] = {start_us + 9 * day_us, start_us, CALL_IDS_FLOOR_END_S * SECOND};
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct wire_order_secret order = {{WIRE_ORDER_SECRET, walls_us[i]}, {1}};
+        assert_int_equal(orders_try(c.feed, &order, sizeof order), 0);
+        assert_int_equal(next_run(&c), CALL_IDS_FIRST + 10 * ids_per_day + i);
+    }
+    cluster_end(&c);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_schedule_is_marked_until_it_is_reconciled),
+        cmocka_unit_test(test_an_older_dump_is_marked_if_it_resumes_after_the_upgrade),
+        cmocka_unit_test(test_ids_rise_to_the_floor),
         cmocka_unit_test(test_an_endless_row_of_steps_can_be_stopped),
         cmocka_unit_test(test_look_says_where_a_call_stands),
         cmocka_unit_test(test_list_has_pages_and_says_what_calls_wait_for),
