@@ -22,14 +22,14 @@
 #define ANY CTL_WORDS_MAX
 
 /* What the commands that change many durable calls have in common. */
-#define TASK_CHANGE(...)                                                                 \
-    ARGUMENTS("[ID... | METHOD]", 0, ANY),                                               \
-        .flags = {{.name = "--stage"},                                                   \
-                  {.name = "--older"},                                                   \
-                  {"--all", "Select every call."},                                       \
-                  {.name = "--yes"},                                                     \
-                  __VA_ARGS__},                                                          \
-        .rejects = "--count --key", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
+#define TASK_CHANGE(...)                                                           \
+    ARGUMENTS("[ID... | METHOD]", 0, ANY),                                         \
+        .flags = {{.name = "--stage"},                                             \
+                  {.name = "--older"},                                             \
+                  {"--all", "Select every call."},                                 \
+                  {.name = "--yes"},                                               \
+                  __VA_ARGS__},                                                    \
+        .rejects = "--count", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
         .run = ctl_task_change
 #define SELECTION                                                                          \
     " Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
@@ -368,9 +368,9 @@ const struct ctl_command ctl_commands[] = {
      .run = ctl_task_show},
     {.name = "task held",
      .summary = "List external calls that wait for an operator",
-     .description =
-         "Lists each held external call with its idempotency key and the reason. Release "
-         "one with `task retry` or `task resolve`.",
+     .description = "Lists each held external call with its idempotency key, the reason and its "
+                    "request. Release "
+                    "one with `task retry` or `task resolve`.",
      .examples = {"task held"},
      .flags = {{"--count", "Show at most N calls. The default is 100, or all with `--json`."},
                {.name = "--json"}},
@@ -387,7 +387,7 @@ const struct ctl_command ctl_commands[] = {
      .description =
          "Makes the next attempt immediately, without waiting for the backoff." SELECTION,
      .examples = {"task retry 4711", "task retry --stage undoing"},
-     TASK_CHANGE()},
+     TASK_CHANGE({"--key", "Send only the held external call with this idempotency key."})},
     {.name = "task pause",
      .summary = "Pause durable calls",
      .description = "Keeps the calls from running further steps until they are resumed. Pausing "
@@ -398,9 +398,10 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Resume paused calls",
      .description = "Resumes calls that an operator, a bug or a deployment paused." SELECTION,
      .examples = {"task resume 4711", "task resume --all --yes", "task resume 4711 --reconciled"},
-     TASK_CHANGE({"--reconciled",
-                  "After a restore, also send the external calls of the calls that these calls "
-                  "start. They have new keys, so first resolve those that the old cluster made."})},
+     TASK_CHANGE(
+         {"--reconciled",
+          "After a restore, also send the writes that these calls and their descendants "
+          "have made since, and hold no more. First resolve those that the old cluster made."})},
     {.name = "task repair",
      .summary = "Continue durable calls in fixed code",
      .description =

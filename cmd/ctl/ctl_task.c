@@ -506,6 +506,8 @@ static void print_call(const struct ctl_options *options, const json_t *answer,
         print_stage(answer);
         printf("started     %s UTC\n", ctl_task_time(ctl_number(answer, "begunUs"), at));
     }
+    if (json_is_true(json_object_get(answer, "restored")))
+        printf("restored    not reconciled yet, so its new writes are held\n");
     if (*ctl_said(answer, "waitsFor"))
         printf("waits for   %s\n", ctl_said(answer, "waitsFor"));
     if (*ctl_said(answer, "repair") && strcmp(ctl_said(answer, "repair"), "current") != 0)

@@ -45,8 +45,9 @@ static bool order(const struct ctl_options *options, const char *change, const c
 
 static bool order_id(const struct ctl_options *options, const char *change, uint64_t id,
                      struct changed *ret_changed) {
-    char query[64];
-    snprintf(query, sizeof query, "&id=%" PRIu64, id);
+    char query[160];
+    snprintf(query, sizeof query, "&id=%" PRIu64 "%s%.64s", id, options->key ? "&key=" : "",
+             options->key ? options->key : "");
     return order(options, change, query, 0, ret_changed);
 }
 
@@ -69,6 +70,36 @@ static bool reconcile(const struct ctl_options *options, const char *query) {
     if (!ctl_task_send(options, "reconcile", query, &count))
         return false;
     printf("reconciled: %" PRIu64 " call%s\n", count, count == 1 ? "" : "s");
+    return true;
+}
+
+struct marks {
+    uint64_t count, without_hold;
+};
+
+static bool count_mark(void *user, const json_t *page, const json_t *task) {
+    struct marks *marks = user;
+    (void)page;
+    if (json_is_true(json_object_get(task, "restored"))) {
+        marks->count++;
+        marks->without_hold += !strstr(ctl_said(task, "waitsFor"), "(held)");
+    }
+    return true;
+}
+
+/* Precedes the confirmation. `task held` cannot show the requests that calls have yet to make. */
+static bool print_marks(const struct ctl_options *options, const char *method, const char *filter) {
+    char query[CTL_TASK_PATH_BYTES + 16];
+    struct marks marks = {0};
+    snprintf(query, sizeof query, "%s&ended=1", filter);
+    struct ctl_task_walk walk = {
+        .query = query, .method = method, .loud = true, .visit = count_mark, .user = &marks};
+    if (ctl_task_walk(options, &walk) != CTL_WALKED_ALL)
+        return false;
+    if (marks.count > 0)
+        printf("restored calls: %" PRIu64 ", of which %" PRIu64 " wait for no held request yet; "
+               "their later writes will be sent unchecked\n",
+               marks.count, marks.without_hold);
     return true;
 }
 
@@ -245,6 +276,27 @@ static bool retry_reaches(const json_t *call, uint64_t id) {
     return reaches;
 }
 
+static bool is_key(const char *text) {
+    return text[0] && strlen(text) <= 64 && !text[strspn(text, "0123456789abcdef-")];
+}
+
+static int retry_key(const struct ctl_options *options) {
+    struct changed changed = {0};
+    uint64_t id;
+    if (!ctl_task_id(options->words[2], &id) || !has_no_filter(options))
+        return 2;
+    if (!order_id(options, "retry", id, &changed))
+        return 1;
+    if (changed.count > 0)
+        printf("%" PRIu64 ": done\n", id);
+    else
+        fprintf(stderr,
+                "maroonctl: call %" PRIu64 " has no held external call with the key \"%s\"; "
+                "`maroonctl task held` lists them\n",
+                id, options->key);
+    return changed.count == 0;
+}
+
 /* Why a bug or a deployment keeps the call from running, or "". An operator's pause has no reason. */
 static const char *blocked_reason(const json_t *call) {
     return strcmp(ctl_said(call, "stage"), "paused") ? "" : ctl_said(call, "message");
@@ -393,6 +445,8 @@ static int change_many(const struct ctl_options *options, const char *change, co
         return ctl_task_repair(options);
     if (!strcmp(change, "move") && !can_move_many(options, method, query))
         return 1;
+    if (options->reconciled && !print_marks(options, method, query))
+        return 1;
     snprintf(question, sizeof question, "%s all durable calls%s%.300s%s%s?", change,
              method ? " of " : "", method ? method : "",
              options->stage || options->older ? " that match" : "",
@@ -419,6 +473,12 @@ int ctl_task_change(const struct ctl_options *options) {
     if ((options->at && strcmp(change, "repair") != 0) || (options->request && !options->at))
         return ctl_command_misused(
             options->command, "--at applies only to `task repair`, and --request only with --at");
+    if (options->key &&
+        (strcmp(change, "retry") != 0 || options->word_count != 3 || !is_key(options->key)))
+        return ctl_command_misused(
+            options->command, "--key applies only to `task retry ID`, with a key from `task held`");
+    if (options->key)
+        return retry_key(options);
     if (options->word_count == 2)
         return options->all || options->stage || options->older
                    ? change_many(options, change, NULL)

@@ -12,6 +12,7 @@
 #define HOLD_PREFIX "unusable: " /* proto/tasks.proto */
 #define NAME_BYTES 320
 #define MESSAGE_BYTES 2048
+#define REQUEST_SHOWN_BYTES 200
 
 static bool is_set(const json_t *object, const char *name) {
     return json_is_true(json_object_get(object, name));
@@ -24,7 +25,7 @@ static bool fetch(const struct ctl_options *options, uint64_t id, json_t **ret_e
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
         long status = ctl_http_wait(options->nodes[i], "GET", path, CTL_STALL_TIMEOUT_MS, &body);
-        *ret_external = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        *ret_external = status == 200 && body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
         free(body);
         if (*ret_external || status == 404)
             return true;
@@ -64,6 +65,18 @@ static const char *message_of(const json_t *external, char ret_text[MESSAGE_BYTE
     return text_clean_string(ret_text);
 }
 
+/* Control characters are escaped. `--json` has all of a long one. */
+static const char *request_of(const json_t *external, char ret_text[MESSAGE_BYTES]) {
+    char *json = json_dumps(json_object_get(external, "request"), JSON_COMPACT | JSON_ENCODE_ANY);
+    if (json)
+        snprintf(ret_text, MESSAGE_BYTES, "%.*s%s", REQUEST_SHOWN_BYTES, json,
+                 strlen(json) > REQUEST_SHOWN_BYTES ? "..." : "");
+    else
+        snprintf(ret_text, MESSAGE_BYTES, "(%s bytes)", ctl_text(external, "requestBytes"));
+    free(json);
+    return text_clean_string(ret_text);
+}
+
 static void print_state(const json_t *external) {
     char at[CTL_SPAN_BYTES];
     if (is_set(external, "held") && ctl_number(external, "heldUs"))
@@ -99,8 +112,10 @@ void ctl_task_external_print(const json_t *external, const char *label) {
     if (!held && *message_of(external, message))
         printf(", the last one: %s", message);
     printf("\n%-11s   key     %s\n", "", ctl_said(external, "key"));
-    if (held)
+    if (held) {
+        printf("%-11s   request %s\n", "", request_of(external, message));
         printf("%-11s   reason  %s\n", "", message_of(external, message));
+    }
     if (held || is_set(external, "inDoubt"))
         printf("%-11s   the service may have done the work\n", "");
     if (held && !is_set(external, "resolvable"))
@@ -134,15 +149,15 @@ static void print_table(const json_t *externals) {
     struct ctl_table table = {0};
     const json_t *external;
     size_t place;
-    ctl_table_row(&table, 5, "ID", "EXTERNAL CALL", "KEY", "HELD FOR", "REASON");
+    ctl_table_row(&table, 6, "ID", "EXTERNAL CALL", "KEY", "HELD FOR", "REQUEST", "REASON");
     json_array_foreach(externals, place, external) {
-        char name[NAME_BYTES], span[CTL_SPAN_BYTES], message[MESSAGE_BYTES];
+        char name[NAME_BYTES], span[CTL_SPAN_BYTES], message[MESSAGE_BYTES], request[MESSAGE_BYTES];
         uint64_t held_us = ctl_number(external, "heldUs");
         uint64_t now_us = ctl_number(external, "logicalTimeUs");
-        ctl_table_row(&table, 5, ctl_text(external, "task"), name_of(external, name),
+        ctl_table_row(&table, 6, ctl_text(external, "task"), name_of(external, name),
                       ctl_said(external, "key"),
                       held_us ? ctl_task_span(now_us > held_us ? now_us - held_us : 0, span) : "-",
-                      message_of(external, message));
+                      request_of(external, request), message_of(external, message));
     }
     ctl_table_print(&table, stdout);
 }

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_clock.h"
+#include "controlplane/admin/admin_requests.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
 #include "proto/reasons.h"
@@ -94,9 +95,9 @@ static bool which(admin_argument argument, void *context, Maroon__V1__ListReques
 struct asked {
     admin_tasks_done done;
     void *context;
-    const struct mailbox_status *status;
+    const struct admin_setup *setup;
     /* NULL: it cannot be read */
-    json_t *(*to_json)(const struct mailbox_status *status, const struct question *answer);
+    json_t *(*to_json)(const struct admin_setup *setup, const struct question *answer);
     const struct call_stats *stats; /* set if the answer lists scheduled methods */
 };
 
@@ -144,7 +145,7 @@ static void set_repair(json_t *object, const Maroon__V1__TaskLine *line) {
     set_message(object, MRN_CODE_UNKNOWN, line->waits_for);
 }
 
-static json_t *line_json(const struct mailbox_status *status, const Maroon__V1__TaskLine *line) {
+static json_t *line_json(const struct admin_setup *setup, const Maroon__V1__TaskLine *line) {
     json_t *object = json_object();
     admin_number(object, "id", line->id);
     set_text(object, "method", line->method);
@@ -155,20 +156,21 @@ static json_t *line_json(const struct mailbox_status *status, const Maroon__V1__
     admin_number(object, "version", line->version);
     admin_number(object, "steps", line->steps);
     set_repair(object, line);
-    admin_number(object, "usualWaitUs", usual_us(status, line->method));
+    (void)json_object_set_new(object, "restored", json_boolean(line->restored));
+    admin_number(object, "usualWaitUs", usual_us(mailbox_status(setup->mailbox), line->method));
     if (line->stage == MAROON__V1__STAGE__STAGE_ENDED)
         set_text(object, "code", mrn_code_text(line->code));
     return object;
 }
 
-static json_t *list_json(const struct mailbox_status *status, const struct question *answer) {
+static json_t *list_json(const struct admin_setup *setup, const struct question *answer) {
     Maroon__V1__ListResponse *list =
         maroon__v1__list_response__unpack(NULL, answer->answer_bytes, answer->answer);
     if (!list)
         return NULL;
     json_t *root = json_object(), *tasks = json_array();
     for (size_t i = 0; i < list->n_tasks; i++)
-        (void)json_array_append_new(tasks, line_json(status, list->tasks[i]));
+        (void)json_array_append_new(tasks, line_json(setup, list->tasks[i]));
     (void)json_object_set_new(root, "tasks", tasks);
     admin_number(root, "count", list->count);
     admin_number(root, "after", list->after);
@@ -219,7 +221,7 @@ static void set_family(json_t *root, const Maroon__V1__TaskFacts *facts) {
     admin_number(root, "openChildren", facts->open_children);
 }
 
-static json_t *show_json(const struct mailbox_status *status, const struct question *answer) {
+static json_t *show_json(const struct admin_setup *setup, const struct question *answer) {
     Maroon__V1__TaskFacts *facts =
         maroon__v1__task_facts__unpack(NULL, answer->answer_bytes, answer->answer);
     if (!facts || !facts->line) {
@@ -227,7 +229,7 @@ static json_t *show_json(const struct mailbox_status *status, const struct quest
             maroon__v1__task_facts__free_unpacked(facts, NULL);
         return NULL;
     }
-    json_t *root = line_json(status, facts->line), *undo = json_array();
+    json_t *root = line_json(setup, facts->line), *undo = json_array();
     admin_number(root, "savedBytes", facts->saved_bytes);
     set_message(root, facts->line->code ? facts->line->code : MRN_CODE_UNKNOWN, facts->message);
     admin_number(root, "lateAnswers", facts->late);
@@ -245,9 +247,8 @@ static json_t *show_json(const struct mailbox_status *status, const struct quest
     return root;
 }
 
-static json_t *asked_json(const struct mailbox_status *status, const struct question *answer) {
+static json_t *asked_json(const struct admin_setup *setup, const struct question *answer) {
     Maroon__V1__Ask *ask = maroon__v1__ask__unpack(NULL, answer->answer_bytes, answer->answer);
-    (void)status;
     if (!ask)
         return NULL;
     json_t *root = json_object();
@@ -275,14 +276,19 @@ static json_t *asked_json(const struct mailbox_status *status, const struct ques
     (void)json_object_set_new(root, "resolvable", json_boolean(ask->level != 0));
     admin_number(root, "heldUs", ask->held_us);
     admin_number(root, "firstClaimedUs", ask->first_claimed_us);
+    char *request = ask->held ? admin_requests_show(setup, ask) : NULL;
+    if (request)
+        (void)json_object_set_new(root, "request",
+                                  json_loads(request, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL));
+    free(request);
     maroon__v1__ask__free_unpacked(ask, NULL);
     return root;
 }
 
-static json_t *holds_json(const struct mailbox_status *status, const struct question *answer) {
+static json_t *holds_json(const struct admin_setup *setup, const struct question *answer) {
     Maroon__V1__HoldsResponse *holds =
         maroon__v1__holds_response__unpack(NULL, answer->answer_bytes, answer->answer);
-    (void)status;
+    (void)setup;
     if (!holds)
         return NULL;
     json_t *root = json_object();
@@ -292,10 +298,10 @@ static json_t *holds_json(const struct mailbox_status *status, const struct ques
     return root;
 }
 
-static json_t *clock_json(const struct mailbox_status *status, const struct question *answer) {
+static json_t *clock_json(const struct admin_setup *setup, const struct question *answer) {
     const struct runtime_clock_method *methods = (const void *)answer->answer;
     json_t *root = json_object(), *list = json_array();
-    (void)status;
+    (void)setup;
     for (uint32_t i = 0; i < answer->answer_bytes / sizeof *methods; i++) {
         json_t *object = json_object();
         set_text(object, "method", methods[i].name);
@@ -330,8 +336,7 @@ static void answered(void *context, const struct question *answer) {
     else if (answer->error)
         refuse(asked->done, asked->context, MHD_HTTP_SERVICE_UNAVAILABLE,
                mrn_error_text(answer->error));
-    else if (answer->code == MRN_CODE_OK &&
-             (root = asked->to_json(asked->status, answer)) != NULL) {
+    else if (answer->code == MRN_CODE_OK && (root = asked->to_json(asked->setup, answer)) != NULL) {
         if (asked->stats)
             admin_calls_schedules(asked->stats, json_object_get(root, "methods"));
         admin_number(root, "epoch", answer->epoch_seq);
@@ -367,8 +372,7 @@ void admin_tasks_list(const struct admin_setup *setup, struct admin_reads *reads
         return;
     }
     size_t count = maroon__v1__list_request__pack(&list, bytes);
-    ask(reads, "List", bytes, count,
-        &(struct asked){done, context, mailbox_status(setup->mailbox), list_json, NULL});
+    ask(reads, "List", bytes, count, &(struct asked){done, context, setup, list_json, NULL});
 }
 
 /* TaskKey and AskKey are alike. */
@@ -382,7 +386,7 @@ static void ask_by_id(const struct admin_setup *setup, struct admin_reads *reads
         return;
     }
     size_t count = maroon__v1__task_key__pack(&key, bytes);
-    what.status = mailbox_status(setup->mailbox);
+    what.setup = setup;
     ask(reads, method, bytes, count, &what);
 }
 
@@ -402,8 +406,7 @@ void admin_tasks_clock(const struct admin_setup *setup, struct admin_reads *read
                        admin_argument argument, void *context, admin_tasks_done done) {
     (void)argument;
     ask(reads, NULL, NULL, 0,
-        &(struct asked){done, context, mailbox_status(setup->mailbox), clock_json,
-                        mailbox_call_stats(setup->mailbox)});
+        &(struct asked){done, context, setup, clock_json, mailbox_call_stats(setup->mailbox)});
 }
 
 void admin_tasks_held(const struct admin_setup *setup, struct admin_reads *reads,
@@ -416,7 +419,7 @@ void admin_tasks_held(const struct admin_setup *setup, struct admin_reads *reads
         return;
     }
     ask(reads, "Holds", bytes, maroon__v1__holds_request__pack(&request, bytes),
-        &(struct asked){done, context, mailbox_status(setup->mailbox), holds_json, NULL});
+        &(struct asked){done, context, setup, holds_json, NULL});
 }
 
 /* ---- the schema of a call's version ---- */
@@ -606,14 +609,23 @@ static const char *read_change(admin_argument argument, void *context, struct ch
         if ((why = read_resolution(argument, context, &resolution)) != NULL)
             return why;
     }
+    const char *key = argument(context, "key");
+    if (request.change == MAROON__V1__CHANGE__CHANGE_RETRY && key) {
+        if (!request.id || !key[0] || strlen(key) > KEY_BYTES)
+            return "retry with a key needs id, and the idempotency key of a held call";
+        request.resolution = &resolution;
+        resolution.key = (char *)(uintptr_t)key;
+    }
     if (maroon__v1__change_request__get_packed_size(&request) > sizeof change->order.request)
         return "request and method are too long together; name the calls by id";
     change->order.call = (struct wire_order_call){.head = {WIRE_ORDER_CALL, nonce},
                                                   .service = wire_name_id(SERVICE, strlen(SERVICE)),
                                                   .method = wire_name_id("Change", 6)};
     change->request_bytes = maroon__v1__change_request__pack(&request, change->order.request);
-    change->resumes_all = request.change == MAROON__V1__CHANGE__CHANGE_RESUME && !request.id &&
-                          maroon__v1__list_request__get_packed_size(&list) == 0;
+    /* Reconciling all calls clears the sign by which the resume would recognize a restore. */
+    change->resumes_all = (request.change == MAROON__V1__CHANGE__CHANGE_RESUME ||
+                           request.change == MAROON__V1__CHANGE__CHANGE_RECONCILE) &&
+                          !request.id && maroon__v1__list_request__get_packed_size(&list) == 0;
     snprintf(change->method, sizeof change->method, "%s", list.method);
     if (!argument(context, "after"))
         snprintf(change->logged, sizeof change->logged, "change=%s id=%.24s",
@@ -670,16 +682,17 @@ static void check_selector(struct admin_reads *reads, struct change *change) {
     list.method = change->method;
     list.after = UINT64_MAX - 1; /* an empty page is enough */
     ask(reads, "List", bytes, maroon__v1__list_request__pack(&list, bytes),
-        &(struct asked){selector_checked, change, mailbox_status(change->setup->mailbox), list_json,
-                        NULL});
+        &(struct asked){selector_checked, change, change->setup, list_json, NULL});
 }
 
-static const char *level_refused(const struct admin_setup *setup, const char *what) {
+static const char *level_refused(const struct admin_setup *setup, const char *what, bool has_key) {
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     if (strcmp(what, "reconcile") == 0 && !level_has(facts.level, FEATURE_INHERITED_DOUBT))
         return "reconciling needs cluster level 9, and below it a restore holds no calls; see "
                "`maroonctl upgrade --check`";
+    if (strcmp(what, "retry") == 0 && has_key && !level_has(facts.level, FEATURE_MARKED_CALLS))
+        return "retry with a key needs cluster level 10; see `maroonctl upgrade --check`";
     if (strcmp(what, "repair") == 0 && !level_has(facts.level, FEATURE_REPAIR))
         return "repair needs cluster level 9; see `maroonctl upgrade --check`";
     if (strcmp(what, "resolve") != 0 || level_has(facts.level, FEATURE_SYSTEM_TABLES))
@@ -701,7 +714,7 @@ void admin_tasks_change(const struct admin_setup *setup, struct admin_reads *rea
     if (!why)
         why = admin_orders_refused(setup, &status);
     if (!why)
-        why = level_refused(setup, argument(context, "change"));
+        why = level_refused(setup, argument(context, "change"), argument(context, "key") != NULL);
     if (!why && change->method[0]) {
         check_selector(reads, change);
         return;

@@ -8,6 +8,8 @@
  *         /v1/tasks/schema?service=NAME&version=N        the descriptor set of a call's version
  *   POST  /v1/tasks/change?change=C&nonce=N&id=N         cancel, retry, pause, resume or move a call,
  *         /v1/tasks/change?change=C&nonce=N&method=...   or a batch of those that the filter selects
+ *         /v1/tasks/change?change=retry&nonce=N&id=N&key=K
+ *                                                        release one held external call
  *         /v1/tasks/change?change=skip&nonce=N&id=N&step=N
  *                                                        give up a compensation or an external call
  *         /v1/tasks/change?change=resolve&nonce=N&id=N&key=K&response=HEX (or &refused=CODE)

@@ -277,6 +277,7 @@ export interface ExternalCall {
   undoes: boolean;
   held: boolean;
   inDoubt: boolean;
+  request?: unknown;
   message: string;
 }
 

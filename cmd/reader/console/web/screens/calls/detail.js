@@ -38,7 +38,7 @@ async function askNodes(id) {
 }
 
 /** @param {ExternalCall} external */
-function externalItem({ service, method, key, gateway, held, untaken, inDoubt, message }) {
+function externalItem({ service, method, key, gateway, held, untaken, inDoubt, message, request }) {
   const state = held
     ? badge("held", "bad")
     : untaken
@@ -50,6 +50,7 @@ function externalItem({ service, method, key, gateway, held, untaken, inDoubt, m
     "li",
     h("div", h("code", shortName(`${service}/${method}`)), h("span", inDoubt && badge("in doubt", "warn"), state)),
     h("p.muted", "Key ", h("code", key)),
+    request !== undefined && jsonView(JSON.stringify(request)),
     message && h("p.message", visible(message)),
   );
 }
