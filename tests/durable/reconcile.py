@@ -1,90 +1,258 @@
-"""An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice."""
+"""An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice.
+
+With a number as its argument, it instead releases that many held calls with one command, and prints how long that takes."""
+import collections
 import json
+import pathlib
 import shutil
+import sys
+import time
 
-from live import Live
-from programs import NEVER_MS, Kind, Op, Program
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
-from lib import cluster as c
-from lib import http, scenario
-from lib.process import wait_until
+from lib import cluster as c  # noqa: E402
+from lib import http, mock, scenario  # noqa: E402
+from lib.local import free_port  # noqa: E402
+from lib.process import wait_until  # noqa: E402
+from lib.solo import Solo  # noqa: E402
 
-PAYS = [Op(Kind.PAY), Op(Kind.JOIN, 0, 1), Op(Kind.RETURN)]
-# After two changes of a cell, the call pays (operation 1), and so do its child (6) and a background call (9).
-CHECKOUT = Program([Op(Kind.UNTIL, 0, NEVER_MS), Op(Kind.PAY), Op(Kind.CHILD, PAYS), Op(Kind.BEGIN, PAYS), Op(Kind.JOIN, 2, 1),
-                    Op(Kind.RETURN)])
-# This call pays (operation 2) after a race between a cell and a child.
-RACE = Program([Op(Kind.CHILD, [Op(Kind.SLEEP, 0, NEVER_MS), Op(Kind.RETURN)]), Op(Kind.RACE, 0, NEVER_MS), Op(Kind.PAY),
-                Op(Kind.JOIN, 2, 1), Op(Kind.RETURN)])
+PROTO = """option (maroon.semantics) = 2;
+message Row { option (maroon.table) = {key: "id"}; uint64 id = 1; uint32 period = 2; }
+message Payment { uint64 id = 1; string password = 2 [(maroon.max_bytes) = 16]; }
+service Bank { option (maroon.external) = true; rpc Pay(Payment) returns (Payment); }
+service Mail { option (maroon.external) = true; rpc Send(Payment) returns (Payment); }
+service Shop {
+  rpc Set(Row) returns (Row);
+  rpc Accept(Row) returns (Row);
+  rpc Payroll(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Checkout(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Charge(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Renew(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Subscribe(Row) returns (Row) { option (maroon.durable) = true; }
+}
+"""
+SOURCE = """
+#define PLAIN(name) enum mrn_code shop_##name(const struct shop_row *in, struct shop_row *out)
+#define DURABLE(name) enum mrn_code shop_##name(struct mrn_task *task, const struct shop_row *in, struct shop_row *out)
+#define PAYMENT(number) (&(struct shop_payment){.id = (number), .password = "sesame"})
+
+static void await_period(struct mrn_task *task, uint64_t id, uint32_t period) {
+    struct shop_row row;
+    while (!shop_row_get(id, &row) || row.period < period)
+        (void)shop_row_wait(task, &row, MRN_FOREVER);
+}
+
+PLAIN(set) {
+    (void)shop_row_get(in->id, out);
+    out->period = in->period;
+    shop_row_save(out);
+    return MRN_CODE_OK;
+}
+
+/* Starts `period` renewals in the background, and returns the id of the last. */
+PLAIN(accept) {
+    for (uint32_t i = 0; i < in->period; i++)
+        out->id = shop_renew_begin(&(struct shop_row){.id = in->id});
+    return MRN_CODE_OK;
+}
+
+/* Pays the next three ids, except for those that have a row. */
+DURABLE(payroll) {
+    await_period(task, in->id, 0);
+    for (uint64_t id = in->id + 1; id <= in->id + 3; id++)
+        if (!shop_row_get(id, out))
+            (void)bank_pay(task, PAYMENT(id), PAYMENT(0));
+    return MRN_CODE_OK;
+}
+
+DURABLE(charge) {
+    return bank_pay(task, PAYMENT(in->id), PAYMENT(0));
+}
+
+/* Pays itself, through a child and in the background. */
+DURABLE(checkout) {
+    await_period(task, in->id, 0);
+    (void)bank_pay_ask(task, PAYMENT(in->id + 1));
+    (void)bank_pay_ask(task, PAYMENT(in->id + 2));
+    (void)shop_charge_ask(task, &(struct shop_row){.id = in->id + 3});
+    (void)shop_charge_begin(&(struct shop_row){.id = in->id + 4});
+    return MRN_CODE_OK;
+}
+
+DURABLE(renew) {
+    await_period(task, in->id, 0);
+    return bank_pay(task, PAYMENT(in->id), PAYMENT(0));
+}
+
+DURABLE(subscribe) {
+    await_period(task, in->id, in->period + 1);
+    (void)mail_send(task, PAYMENT(in->id + in->period), PAYMENT(0));
+    return shop_subscribe_continue_with(task, &(struct shop_row){.id = in->id, .period = in->period + 1});
+}
+"""
+
+
+class Provider(mock.Server):
+    work = collections.Counter()  # by id
+    keys = {}  # the id of each
+
+    def respond(self, request):
+        number, key = int(request.json()["id"]), request.headers["Idempotency-Key"]
+        if key not in self.keys:
+            self.work[number] += 1
+        if key:
+            self.keys.setdefault(key, number)
+        request.reply(*((200, {}) if self.keys.get(key, number) == number else (400, {"message": "the key has another request"})))
+
+
+class Shop(Solo):
+    def __init__(self, cluster, *node_flags):
+        self.provider, self.store = Provider(), cluster.workdir / "store"
+        self.store.mkdir()
+        url, outside = f"url = http://127.0.0.1:{self.provider.server_port}\n", cluster.workdir / "outside.conf"
+        outside.write_text(f"[shop.v1.Bank]\n{url}[shop.v1.Mail]\n{url}idempotency-header = none\n")
+        super().__init__(cluster, free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", "3600", *node_flags,
+                         gateway_flags=("--outside-file", outside))
+        self.deploy(self.write("shop", PROTO, SOURCE))
+
+    def run(self, method, number, period=0, headers=None):
+        return self.call("shop.v1.Shop", method, {"id": number, "period": period}, headers)
+
+    def begin(self, method, number):
+        return self.run(method, number, headers={"Prefer": "respond-async", "Idempotency-Key": f"{number}"}).headers["maroon-tx-id"]
+
+    def set(self, number, period=0):
+        self.run("Set", number, period).expect(200)
+
+    def accept(self, number, count=1):
+        return int(self.run("Accept", number, count).expect(200).json()["id"])
+
+    def go_back(self):
+        self.node.kill()
+        self.gateway.kill()
+        shutil.rmtree(self.workdir / "data")
+        self.ctl("restore", "--applications", "echo", "--store-url", f"dir:{self.store}", self.workdir / "data")
+        shutil.rmtree(self.store)
+        self.store.mkdir()
+        self.node.start()
+        self.gateway.start()
+        self.wait_ready()
+
+    def task(self, *words, check=True):
+        return self.ctl("task", *words, check=check)
+
+    def held(self, *numbers):
+        """Waits until exactly these payments are held, and returns them."""
+        def find():
+            found = {int(request["request"]["id"]): request for request in json.loads(self.task("held", "--json").stdout)}
+            return sorted(found) == sorted(numbers) and [[found[number] for number in numbers]]
+        return wait_until(find, 120, f"{numbers} are held")[0]
+
+    def done(self, *numbers):
+        wait_until(lambda: all(self.provider.work[number] for number in numbers), 120, f"{numbers} are done")
+
+    def resolve(self, request):
+        self.task("resolve", request["task"], "--key", request["key"], "--response", "{}", "--yes")
+
+    def retry(self, request):
+        self.task("retry", request["task"], "--key", request["key"])
+
+    def stage(self, call):
+        return json.loads(self.task("show", call, "--json").stdout)["stage"]
+
+
+def shifted_payments(shop, call):
+    """The old cluster skipped 11, so its first two keys were those of 12 and 13."""
+    shop.set(10)
+    first, = shop.held(11)
+    assert shop.provider.keys.get(first["key"]) is None and first["request"]["password"] == "(hidden)", first
+    listed = shop.task("held").stdout
+    assert '{"id":"11","password":"(hidden)"}' in listed and f"task resume {call} --reconciled" in listed, listed
+
+    shop.task("retry", "--all", "--yes")  # it skips what a restore holds
+    shop.retry(*shop.held(11))
+    for number in (12, 13):
+        shop.resolve(*shop.held(number))
+    wait_until(lambda: shop.stage(call) == "ended", 120, "the payroll ends")
+    assert "restored call ended with ok" in shop.ctl("app", "logs").stdout
+
+
+def family(shop, lost, untouched):
+    shop.set(20)
+    for request in shop.held(21, 22, 23, 24):
+        assert shop.task("retry", lost, "--key", "0-0-0", check=False).returncode == 1
+        shop.resolve(request)
+
+    shop.set(30)
+    own = shop.held(31, 32, 33, 34)[0]
+    shop.retry(own)
+    shop.held(32, 33, 34)
+    shop.task("resume", untouched, "--reconciled")
+    shop.done(31, 32, 33, 34)
+
+
+def canceled(shop, call):
+    shop.set(40)
+    shop.held(40)
+    shop.task("cancel", call)
+    wait_until(lambda: shop.stage(call) == "undoing", 120, "it waits for its held payment")
+    shop.task("resume", call, "--reconciled")
+    wait_until(lambda: shop.stage(call) == "ended", 120, "it drops the payment")
 
 
 def reconcile(cluster):
-    store = f"dir:{cluster.workdir / 'store'}"
-    (cluster.workdir / "store").mkdir()
-    live = Live(cluster, "c", "--store-url", store, "--dump-interval-s", "3600")
+    shop = Shop(cluster)
+    calls = [shop.begin(method, number) for method, number in (("Payroll", 10), ("Checkout", 20), ("Checkout", 30), ("Renew", 40))]
+    shop.begin("Subscribe", 50)
+    shop.begin("Renew", 60)
+    wait_until(lambda: "not ended: 6" in shop.task("list").stdout, 120, "the calls wait")
+    shop.ctl("dump", "now")
 
-    def approve(number):
-        for _ in range(2):
-            assert live.play("Touch", {"program": number}).status == 200
+    for number in (11, 10, 20):
+        shop.set(number)
+    lost_id = shop.accept(70)
+    shop.done(12, 13, 21, 22, 23, 24)
+    shop.go_back()
+    assert shop.accept(70) > lost_id
 
-    def paid(count):
-        wanted = [f"pay {number} {op}" for number in range(count) for op in (1, 6, 9)]
-        wait_until(lambda: len(live.requests()) >= len(wanted), 120, "the payments arrive")
-        assert live.run(count - 1, CHECKOUT).status == 200 and live.requests() == wanted, live.provider.requests
+    shop.task("resume", "--all", "--yes")
+    shifted_payments(shop, calls[0])
+    family(shop, calls[1], calls[2])
+    canceled(shop, calls[3])
+    shop.set(70)
+    shop.done(70)  # a new call is not held
 
-    def held(count=2):
-        return wait_until(lambda: len(found := json.loads(live.ctl("task", "held", "--json").stdout)) == count and found, 120,
-                          "the payments with new keys are held")
+    shop.set(50, 1)
+    shop.held(50)
+    said = shop.task("resume", "--all", "--reconciled", "--yes").stdout
+    assert "restored calls: 2, of which 1 wait for no held request" in said, said
+    shop.set(50, 3)
+    shop.set(60)
+    shop.done(50, 51, 52, 60)
+    shop.held()
+    assert shop.provider.work == dict.fromkeys((11, 12, 13, 21, 22, 23, 24, 31, 32, 33, 34, 50, 51, 52, 60, 70), 1), shop.provider.work
 
-    def status():
-        return http.request(live.admin, "/v1/status").json()
 
-    calls = [live.run(number, CHECKOUT, {"Prefer": "respond-async"}).headers["maroon-tx-id"] for number in range(3)]
-    live.run(3, RACE, {"Prefer": "respond-async"})
-    wait_until(lambda: "not ended: 5" in live.ctl("task", "list").stdout, 120, "the calls wait")
-    seq = int(status()["execSeq"])
-    assert http.request(live.admin, "/v1/dump", method="POST").status == 202
-    wait_until(lambda: int(status()["dumps"]["lastSeq"]) >= seq, 120, "the dump is written")
-    approve(0)
-    paid(1)
+def release_many(cluster):
+    shop, count = Shop(cluster, "--state-bytes", "1G"), int(sys.argv[1])
 
-    live.node.kill()
-    live.gateway.kill()
-    shutil.rmtree(cluster.workdir / "data")
-    live.ctl("restore", "--applications", "echo", "--store-url", store, cluster.workdir / "data")
-    shutil.rmtree(cluster.workdir / "store")
-    (cluster.workdir / "store").mkdir()
-    live.node.start()
-    live.gateway.start()
-    live.wait_ready()
+    def calls():
+        return http.request(shop.admin, "/v1/status").json()["durableCalls"]
 
-    approve(0)  # this time, the call sees both changes at once
-    live.ctl("task", "resume", "--all", "--yes")
-    held()
-    live.ctl("task", "retry", "--all", "--yes")
-    for request in held():
-        assert f"task resume {calls[0]} --reconciled" in request["message"], request
-        live.ctl("task", "resolve", request["task"], "--key", request["key"], "--response", "{}", "--yes")
-    paid(1)
+    for _ in range(count // 500):
+        shop.accept(1, 500)
+    shop.ctl("dump", "now")
+    shop.go_back()
+    shop.task("resume", "--all", "--yes")
+    shop.set(1)
+    wait_until(lambda: int(calls()["held"]) == count, 600, "all payments are held")
 
-    approve(3)
-    raced, = held(1)
-    assert raced["key"].split("-")[0] == request["key"].split("-")[0], "the key must be one of the new cluster"
-    live.ctl("task", "cancel", raced["task"])
-    wait_until(lambda: "undoing" in live.ctl("task", "show", raced["task"]).stdout, 120, "it waits for its held payment")
-    live.ctl("task", "resume", raced["task"], "--reconciled")
-    assert live.run(3, RACE).json()["code"] == "canceled"
-    paid(1)
-
-    approve(1)
-    held()
-    live.ctl("task", "resume", calls[1], "--reconciled")
-    paid(2)
-
-    live.ctl("task", "resume", "--all", "--reconciled", "--yes")
-    approve(2)
-    paid(3)
+    started_s = time.monotonic()
+    assert f"reconciled: {count} calls" in shop.task("resume", "--all", "--reconciled", "--yes").stdout
+    print(f"released {count} calls in {time.monotonic() - started_s:.1f} s", flush=True)
+    wait_until(lambda: int(calls()["living"]) == 0, 800, "all calls end")
+    assert shop.provider.work == {1: count}
 
 
 if __name__ == "__main__":
-    scenario.main(reconcile, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.main(release_many if sys.argv[1:] else reconcile, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

@@ -13,6 +13,7 @@
 #define LOST_ONE_IN 30 /* of the leases, and of the responses to Answer */
 
 struct nodes {
+    struct nodes *older;
     struct loop loop;
     uint32_t range;
     struct outside outside;
@@ -30,7 +31,7 @@ struct nodes_question {
 extern const unsigned char rules_set[];
 extern const size_t rules_set_bytes;
 
-static struct nodes *gateways[GATEWAYS_MAX];
+static struct nodes *gateways[GATEWAYS_MAX], *newest;
 static const char *file_path;
 
 /* ---- gateway/outside/nodes.h ---- */
@@ -133,6 +134,8 @@ void gateway_start(uint32_t index) {
     char error[SERVICES_TEXT_BYTES];
     struct nodes *gateway = *slot_of(index) = allocate(sizeof *gateway);
     struct outside *o = &gateway->outside;
+    gateway->older = newest;
+    newest = gateway;
     gateway->loop.poll_timer = &o->look_timer;
     o->number = gateway->range = node_connect(send_lease, gateway);
     o->lease_ns = LEASE_USUAL_NS;
@@ -154,6 +157,13 @@ void gateway_start(uint32_t index) {
 void gateway_crash(uint32_t index) {
     (*slot_of(index))->loop.dead = true;
     gateway_start(index);
+}
+
+void gateways_crash_all(void) {
+    for (struct nodes *gateway = newest; gateway; gateway = gateway->older)
+        gateway->loop.dead = true;
+    for (uint32_t i = 0; i < scenario.gateway_count; i++)
+        gateway_start(i);
 }
 
 void gateway_drain(uint32_t index) {

@@ -12,6 +12,7 @@ void gateway_start(uint32_t index);
 /* Each starts a successor. */
 void gateway_crash(uint32_t index);
 void gateway_drain(uint32_t index);
+void gateways_crash_all(void); /* also those that are draining */
 
 /* Calls a method of the application as a client, and returns the call's id. */
 uint64_t gateway_call(uint32_t index, const char *method, const void *request);

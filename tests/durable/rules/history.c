@@ -13,7 +13,7 @@ struct history history;
 static struct period {
     enum disturbance kind;
     uint32_t from_ms, to_ms;
-} periods[2 * ACTIONS_MAX];
+} periods[4 * ACTIONS_MAX];
 static uint32_t period_count;
 static uint32_t running; /* the routine that has logged last */
 
@@ -32,6 +32,33 @@ bool history_is_disturbed(unsigned kinds, uint32_t from_ms, uint32_t to_ms) {
         if ((period->kind & kinds) && period->from_ms <= to_ms && period->to_ms >= from_ms)
             return true;
     return false;
+}
+
+/* ---- restores ---- */
+
+static struct history dumped;
+static uint32_t dumped_ms;
+
+void history_dump(void) {
+    dumped = history;
+    dumped_ms = now_ms;
+}
+
+static struct entry surviving(struct entry entry, const struct entry *at_dump) {
+    entry.is_unmatched = at_dump->is_unmatched || entry.running || entry.landed_ms >= dumped_ms;
+    entry.denied = at_dump->denied;
+    return entry;
+}
+
+void history_restore(void) {
+    memcpy(history.calls, dumped.calls, sizeof history.calls);
+    for (uint32_t n = 0; n < OPS_MAX; n++) {
+        struct op_history op = dumped.ops[n];
+        op.request = surviving(history.ops[n].request, &op.request);
+        op.compensation = surviving(history.ops[n].compensation, &op.compensation);
+        history.ops[n] = op;
+    }
+    history.restores++;
 }
 
 /* ---- responses ---- */

@@ -19,7 +19,8 @@ struct entry {
     uint32_t killed_ms, killed_before_ms; /* the last two attempts that died with their worker */
     uint32_t held_ms, released_ms;
     bool in_doubt, denied; /* the second: an operator has resolved it with an error */
-    char key[80];          /* under which its outcome is stored */
+    bool
+        is_unmatched; /* it may have landed after a restore point, and the cluster has not learned that */
 };
 
 struct op_history {
@@ -64,6 +65,8 @@ struct history {
     uint32_t upgraded_ms; /* what began earlier may break the rules as level 9 does */
     bool settled;         /* the node has ended and forgotten all calls */
     bool all_paused;
+    uint32_t restores;
+    uint32_t reused_key_op; /* one more than an operation that was sent with the key of another */
     void (*on_first_run)(uint32_t op); /* called within an epoch */
 };
 extern struct history history;
@@ -76,6 +79,10 @@ uint32_t history_unnamed_child(void);
 void history_add_result(uint64_t id, uint32_t code);
 void history_add_line(const struct app_log_line *line);
 void history_add_event(const Event *event);
+
+/* A restore takes everything back to the dump, except for the provider's ledger. */
+void history_dump(void);
+void history_restore(void);
 
 void history_disturb(enum disturbance kind, uint32_t length_ms);
 bool history_is_disturbed(unsigned kinds, uint32_t from_ms, uint32_t to_ms);

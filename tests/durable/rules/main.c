@@ -28,6 +28,7 @@ static const char USAGE[] =
     "  --first N, --seeds N   the seeds to run\n"
     "  --level 9              stay at level 9, and require the violations that it is frozen with\n"
     "  --only-c               run the seeds of TypeScript in C\n"
+    "  --restores             add dumps and restores to every seed\n"
     "  --transitions          require every listed transition\n"
     "  --survey               count the violations, instead of shrinking the first\n"
     "  --violation N          shrink only this one, as the survey numbers them\n";
@@ -35,12 +36,12 @@ static const char USAGE[] =
 static struct {
     uint64_t first, seeds;
     uint64_t ignored; /* violations that do not stop the run */
-    bool frozen, only_c, covers;
+    bool frozen, only_c, covers, restores;
     const char *directory, *outside_file;
 } options = {.first = 1, .seeds = 1000};
 
 static struct { /* written by the forks */
-    uint64_t violations, transitions[TRANSITIONS_MAX];
+    uint64_t violations, restored_seeds, transitions[TRANSITIONS_MAX];
 } * shared;
 
 static struct { uint64_t seeds, first; } tally[VIOLATION_COUNT];
@@ -74,7 +75,7 @@ static bool print_rare_transitions(void) {
         const struct transition *transition = &TRANSITIONS[i];
         if (transition->machine == TRANSITION_OF_EXTERNAL && transition->from == EXTERNAL_PENDING &&
             transition->to == EXTERNAL_HELD)
-            continue; /* it takes a restore, which only ../model.py has */
+            continue; /* it takes --restores */
         if (shared->transitions[i] < 10)
             printf("%s: %" PRIu64 " times%s\n", TRANSITIONS[i].name, shared->transitions[i],
                    shared->transitions[i] ? "" : ", but it is REQUIRED");
@@ -93,6 +94,7 @@ static uint64_t play(void) {
             close(STDERR_FILENO);
         history.upgraded_ms = upgrades(scenario.seed) ? UINT32_MAX : 0;
         world_run();
+        shared->restored_seeds += history.restores > 0;
         shared->violations ^= 1 << CRASH | oracle_check();
         _exit(0);
     }
@@ -131,6 +133,8 @@ static bool run_seeds(enum dialect dialect) {
             is_prepared = true;
         }
         scenario_generate(seed, dialect, upgrades(seed));
+        if (options.restores)
+            scenario_add_restores();
         const uint64_t violations = play();
         for (int i = 0; i < VIOLATION_COUNT; i++)
             if ((violations >> i & 1) && tally[i].seeds++ == 0)
@@ -161,11 +165,15 @@ static bool print_tally(void) {
 }
 
 static bool parse_options(int argc, char **argv) {
-    static const struct option OPTIONS[] = {
-        {"first", required_argument, NULL, 'f'}, {"seeds", required_argument, NULL, 'n'},
-        {"level", required_argument, NULL, 'l'}, {"only-c", no_argument, NULL, 'c'},
-        {"survey", no_argument, NULL, 's'},      {"violation", required_argument, NULL, 'v'},
-        {"transitions", no_argument, NULL, 't'}, {0}};
+    static const struct option OPTIONS[] = {{"first", required_argument, NULL, 'f'},
+                                            {"seeds", required_argument, NULL, 'n'},
+                                            {"level", required_argument, NULL, 'l'},
+                                            {"only-c", no_argument, NULL, 'c'},
+                                            {"survey", no_argument, NULL, 's'},
+                                            {"violation", required_argument, NULL, 'v'},
+                                            {"transitions", no_argument, NULL, 't'},
+                                            {"restores", no_argument, NULL, 'r'},
+                                            {0}};
     for (int option; (option = getopt_long(argc, argv, "", OPTIONS, NULL)) != -1;) {
         char *end = NULL;
         const uint64_t number = optarg ? strtoull(optarg, &end, 10) : 0;
@@ -176,13 +184,14 @@ static bool parse_options(int argc, char **argv) {
         case 'n': options.seeds = number; break;
         case 'l': options.frozen = true; break;
         case 'c': options.only_c = true; break;
+        case 'r': options.restores = true; break;
         case 't': options.covers = true; break;
         case 's': options.ignored = UINT64_MAX; break;
         case 'v': options.ignored = ~(UINT64_C(1) << number % VIOLATION_COUNT); break;
         default: return false;
         }
     }
-    if (argc != optind + 2)
+    if (argc != optind + 2 || (options.restores && options.frozen))
         return false;
     options.directory = argv[optind];
     options.outside_file = argv[optind + 1];
@@ -206,6 +215,8 @@ int main(int argc, char **argv) {
         if (!run_seeds(dialect))
             return 1;
     bool passed = print_tally();
+    if (options.restores)
+        printf("%" PRIu64 " seeds contain a restore\n", shared->restored_seeds);
     if (options.covers)
         passed &= print_rare_transitions();
     printf("%" PRIu64 " seeds from %" PRIu64 ": %s\n", options.seeds, options.first,

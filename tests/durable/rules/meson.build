@@ -45,7 +45,8 @@ executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_so
   '../../../gateway/outside/judge.c', '../../../gateway/outside/pace.c',
   c_args: '-DMAROON_MUTANTS', include_directories: runtime_inc, build_by_default: false, kwargs: rules_program)
 
-foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000']}
+foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000'],
+    'rules_restores': ['--restores', '--only-c', '--seeds', '200']}
   test('durable_' + name, python, args: [files('run.py'), meson.project_build_root(), words], suite: 'sim', timeout: 600,
     env: cluster_environment, depends: [rules_model, rules_modules])
 endforeach

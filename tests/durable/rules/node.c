@@ -316,6 +316,30 @@ void node_crash(uint32_t down_ms) {
     schedule_epoch();
 }
 
+static struct feed *dump;
+static uint32_t dump_active;
+
+static struct feed *copy_of(struct feed *from) {
+    struct feed *copy = feed_new(&from->runtime->config);
+    orders_copy(from, copy);
+    return copy;
+}
+
+void node_dump(void) {
+    run_epoch(NULL, 0);
+    dump = copy_of(feed);
+    dump_active = active;
+}
+
+void node_restore(void) {
+    const struct wire_hash genesis = wire_hash_blake2b(&now_ms, sizeof now_ms);
+    run_epoch(NULL, 0);
+    feed = copy_of(dump);
+    active = dump_active;
+    assert_int_equal(runtime_found(feed->runtime, now_ms, &genesis), 0);
+    runtime_observe(feed->runtime, &OBSERVER);
+}
+
 bool node_is_down(void) {
     return now_ms < down_until_ms;
 }

@@ -35,6 +35,10 @@ void node_upgrade(void);
 /* Lowers state-bytes to little more than is in use, or restores it. */
 void node_limit_state(bool tight);
 
+void node_dump(void);
+/* Replaces the node with a new cluster that has the last dump's state. All key ranges are gone. */
+void node_restore(void);
+
 /* Restarts from a snapshot. Reads fail meanwhile, and transactions wait. */
 void node_crash(uint32_t down_ms);
 bool node_is_down(void);

@@ -155,8 +155,10 @@ static void resolve(const struct hold *hold) {
         resolution.code = MRN_CODE_FAILED_PRECONDITION;
         resolution.message = message;
     }
-    if (node_change(&request) && resolution.code)
-        hold->entry->denied = true;
+    if (!node_change(&request))
+        return;
+    hold->entry->denied |= resolution.code != MRN_CODE_OK;
+    hold->entry->is_unmatched = false;
 }
 
 void operator_resolve(const struct action *action) {
@@ -184,6 +186,53 @@ void operator_retry(const struct action *action) {
     (void)change(CHANGE(RETRY), call->id);
 }
 
+/* ---- restores ---- */
+
+static void retry(const struct hold *hold) {
+    Maroon__V1__ChangeRequest request = request_for(CHANGE(RETRY), hold->ask->task);
+    Maroon__V1__Resolution resolution = MAROON__V1__RESOLUTION__INIT;
+    request.resolution = &resolution;
+    resolution.key = hold->ask->key;
+    (void)node_change(&request);
+}
+
+static int root_of(int routine) {
+    const int origin = scenario.routines[routine].origin;
+    return origin < 0 ? routine : root_of(origin / STRIDE);
+}
+
+/* Whether the cluster knows all that the provider has done for this client's call, or for all if it is -1. A call
+ * that began after the restore point is gone, and cannot repeat anything. */
+static bool is_matched(int root) {
+    for (int n = 0; n < (int)scenario.routine_count * STRIDE; n++) {
+        const int own = root_of(n / STRIDE);
+        const bool is_read = !TARGETS[scenario.ops[n].target].writes;
+        if ((root < 0 || own == root) && history.calls[own].accepted_ms &&
+            ((history.ops[n].request.is_unmatched && !is_read) ||
+             history.ops[n].compensation.is_unmatched))
+            return false;
+    }
+    return true;
+}
+
+void operator_reconcile(const struct action *action) {
+    struct hold holds[OPS_MAX];
+    const uint32_t choice = action ? action->object : scenario_draw(now_ms, 1000);
+    for (size_t i = 0, count = list_holds(holds); i < count; i++) {
+        const int root = root_of((int)holds[i].op / STRIDE);
+        if (holds[i].entry->running)
+            continue;
+        const bool is_request = holds[i].entry == &history.ops[holds[i].op].request;
+        if (holds[i].entry->landings || (is_request && holds[i].entry->refused_ms))
+            resolve(&holds[i]);
+        else if (choice % 3 == 0 || !is_matched(root) ||
+                 !change(CHANGE(RECONCILE), history.calls[root].id))
+            retry(&holds[i]);
+    }
+    if (choice % 2 && is_matched(-1))
+        (void)change(CHANGE(RECONCILE), 0);
+}
+
 /* ---- the cluster ---- */
 
 void operator_deploy(const struct action *action) {
@@ -199,7 +248,8 @@ void operator_configure(const struct action *action) {
 void operator_upgrade(const struct action *action) {
     (void)action;
     node_upgrade();
-    history.upgraded_ms = now_ms;
+    if (history.upgraded_ms == UINT32_MAX)
+        history.upgraded_ms = now_ms;
 }
 
 void operator_heal(void) {
@@ -216,5 +266,5 @@ void operator_heal(void) {
         if (call->paused)
             resume(call);
     }
-    operator_resolve(NULL);
+    (history.restores ? operator_reconcile : operator_resolve)(NULL);
 }

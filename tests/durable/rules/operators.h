@@ -13,6 +13,8 @@ void operator_retry(const struct action *action);
 void operator_repair(const struct action *action);
 void operator_repair_at(const struct action *action);
 void operator_resolve(const struct action *action);
+/* One round of the runbook for restored calls. */
+void operator_reconcile(const struct action *action);
 void operator_deploy(const struct action *action);
 void operator_configure(const struct action *action);
 void operator_upgrade(const struct action *action);

@@ -417,13 +417,18 @@ static void check_line(int n) {
 
 /* ---- 6: a write happens once, and is held only in doubt ---- */
 
+static bool is_dropped(int n) {
+    return is_write(n) && ops[n].performed_ms && !ops[n].request.landings && !has_error(n) &&
+           !deadline_ms(n) && !TARGETS[scenario.ops[n].target].impatient &&
+           calls[n / STRIDE].returned_ms;
+}
+
 static void check_attempts(int n) {
     const struct entry *request = &ops[n].request;
     const uint32_t from_ms = ops[n].performed_ms;
     if (is_write(n) && request->landings > 1)
         report(WRITE_REPEATED, n);
-    if (is_write(n) && from_ms && !request->landings && !has_error(n) && !deadline_ms(n) &&
-        !TARGETS[scenario.ops[n].target].impatient && calls[n / STRIDE].returned_ms)
+    if (is_dropped(n))
         report(WRITE_DROPPED, n);
 
     const bool in_doubt =
@@ -432,9 +437,39 @@ static void check_attempts(int n) {
         report_since(from_ms, HELD_WITHOUT_DOUBT, n);
 }
 
+/* ---- restores: the ledger also has the lost histories, so its times say nothing about this one ---- */
+
+static void check_restored(int n) {
+    const struct op_history *op = &ops[n];
+    const struct call_history *call = &calls[n / STRIDE];
+    if (n % STRIDE == 0 && call->accepted_ms && call->ends != 1)
+        report(UNFINISHED, n);
+    if ((is_write(n) && op->request.landings > 1) || op->compensation.landings > 1)
+        report(RESTORE_REPEATS, n);
+    if (is_dropped(n))
+        report(WRITE_DROPPED, n);
+    if (is_write(n) && op->received_ms && !call->miscounted_ms &&
+        (op->code ? op->request.landings != 0 : op->receipt != op->request.payment))
+        report(WRONG_OUTCOME, n);
+
+    /* An attached compensation is due only if this history has made its call. */
+    const bool is_attached = scenario.ops[n].kind == KIND__CALL;
+    if (call->ends && is_due(n) && !op->compensation.landings && (!is_attached || op->received_ms))
+        report(UNDO_COUNT, n);
+}
+
 uint64_t oracle_check(void) {
     if (!history.settled)
         report(UNFINISHED, 0);
+    if (history.reused_key_op) /* a restore can shift the keys of calls that began at level 9 */
+        report_since(history.restores ? 0 : UINT32_MAX, KEY_REUSED, (int)history.reused_key_op - 1);
+    if (history.restores) {
+        EACH_OP(n) {
+            check_restored(n);
+        }
+        return found;
+    }
+
     EACH_ROUTINE(r) {
         check_acceptance(r);
         check_decision(r);

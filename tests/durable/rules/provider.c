@@ -13,6 +13,7 @@
 #define PROBE_GAP_MS \
     50 /* a worker that is lost this soon before a request may have had its probe */
 #define FIRST_PAYMENT 1000
+#define KEY_BYTES 80
 
 struct http_client {
     struct loop *loop;
@@ -20,6 +21,7 @@ struct http_client {
 
 struct http_call {
     struct http_call *next;
+    const struct http_call *next_booked;
     struct loop *loop;
     void (*done)(void *context, const struct http_answer *answer); /* NULL: nobody waits */
     void *context;
@@ -28,7 +30,7 @@ struct http_call {
     Target target;
     Effect *effect;
     struct entry *entry; /* NULL: it is a probe */
-    char key[sizeof((struct entry *)0)->key];
+    char key[KEY_BYTES];
     enum trouble trouble;
     bool sent, running, is_outcome;
 
@@ -38,6 +40,7 @@ struct http_call {
 };
 
 static struct http_call *started;
+static const struct http_call *booked;
 static uint32_t crashed_ms[SERVICE_COUNT], down_until_ms[SERVICE_COUNT];
 static uint32_t throttled_until_ms[TARGET_COUNT];
 static uint32_t next_payment = FIRST_PAYMENT;
@@ -67,10 +70,12 @@ static void deliver(void *context) {
     struct http_call *call = context;
     if (!call->done)
         return;
-    if (call->is_outcome)
+    if (call->is_outcome) {
         keep_first(&call->entry->answered_ms, now_ms);
-    else if (call->entry || !call->outcome)
+        call->entry->is_unmatched = false;
+    } else if (call->entry || !call->outcome) {
         keep_first(&history.unhealthy_ms[call->target], now_ms);
+    }
     call->done(call->context, &call->answer);
     http_client_cancel(NULL, call);
 }
@@ -117,12 +122,25 @@ static void respond_with_outcome(struct http_call *call) {
 
 /* ---- work ---- */
 
-static void book(const struct http_call *call) {
+static bool is_repeat(const struct http_call *call) {
+    for (const struct http_call *other = booked; other; other = other->next_booked) {
+        if (strcmp(other->key, call->key) != 0)
+            continue;
+        if (other->entry == call->entry && other->effect->payment == call->effect->payment)
+            return true;
+        show(call, "has the key of another request");
+        history.reused_key_op = call->effect->op + 1;
+    }
+    return false;
+}
+
+static void book(struct http_call *call) {
     struct entry *entry = call->entry;
     const bool refunds = call->target == TARGET__REFUND;
-    if (TARGETS[call->target].keyed && !strcmp(entry->key, call->key))
+    if (TARGETS[call->target].keyed && is_repeat(call))
         return;
-    memcpy(entry->key, call->key, sizeof entry->key);
+    call->next_booked = booked;
+    booked = call;
     if (scenario.ops[call->effect->op].refused && !(refunds && entry->refused_ms)) {
         show(call, "is refused");
         keep_first(&entry->refused_ms, now_ms);

@@ -50,7 +50,7 @@ def main() -> None:
     output = build / "tests/durable/rules"
     if options.mutant:
         os.environ["PLANTED_BUG"] = options.mutant
-        words.append("--only-c")
+        words += ["--only-c", "--restores"] if options.mutant.startswith("saga_restore_") else ["--only-c"]
     if not {"--only-c", "--level"} & set(words):
         build_typescript(build, output)
 

@@ -39,7 +39,7 @@ struct scenario scenario;
 /* Each seed leaves out some kinds of operations and actions, so that the others meet more often. */
 static struct {
     struct sim_random random;
-    uint8_t kinds[COUNT(KIND_WEIGHTS)], actions[COUNT(ACTION_WEIGHTS)];
+    uint8_t kinds[COUNT(KIND_WEIGHTS)], actions[ACTION_DUMP];
     uint32_t trouble_percent;
     enum trouble usual_trouble;
     Target favorite;
@@ -266,7 +266,7 @@ static void add_parked_calls(void) {
 void scenario_generate(uint64_t seed, enum dialect dialect, bool upgrades) {
     sim_random_seed(&mix.random, seed, 0);
     vary(KIND_WEIGHTS, COUNT(KIND_WEIGHTS), mix.kinds);
-    vary(ACTION_WEIGHTS, COUNT(ACTION_WEIGHTS), mix.actions);
+    vary(ACTION_WEIGHTS, COUNT(mix.actions), mix.actions);
     mix.trouble_percent = ONE_OF(10, 40, 70);
     mix.usual_trouble = 1 + below(TROUBLE_COUNT - 1);
     mix.favorite = any_request();
@@ -304,6 +304,40 @@ void scenario_generate(uint64_t seed, enum dialect dialect, bool upgrades) {
         add_action(ACTION_FILL, ROWS_TO_REFUSE, length_ms / 2);
     if (upgrades)
         add_action(ACTION_UPGRADE, 0, length_ms);
+}
+
+/* A call pays one of two payees, depending on a row that changes only in the lost history. */
+static void add_payroll(uint32_t dump_ms) {
+    const uint16_t routine = add_routine(TARGET__RUN, 0, -1);
+    struct operation *ops = &scenario.ops[routine * STRIDE];
+    ops[0] = (struct operation){KIND__SLEEP, .ms = (uint16_t)(dump_ms - CLOCK_START_MS + 100)};
+    ops[1].kind = KIND__IF_ROW;
+    ops[2] = ops[3] = (struct operation){KIND__CALL, .target = ONE_OF(TARGET__PAY, TARGET__GRANT)};
+    ops[4] = (struct operation){KIND__AWAIT, .object = 3};
+    add_action(ACTION_START, routine, 1);
+    add_action(ACTION_TOUCH, 0, 1)->at_ms = dump_ms + 50;
+}
+
+void scenario_add_restores(void) {
+    uint32_t at_ms = scenario.actions[0].at_ms + ONE_OF(2, 10, 50, 500, 1500);
+    scenario.restores = true;
+    if (scenario.routine_count < ROUTINES_MAX && chance(20))
+        add_payroll(at_ms);
+
+    for (uint32_t i = 0, count = ONE_OF(1, 1, 2, 2, 3); i < count; i++) {
+        if (i == 0 || chance(40)) /* or else it goes back to the same point */
+            add_action(ACTION_DUMP, 0, 1)->at_ms = at_ms;
+        at_ms += ONE_OF(30, 500, 3000, 6000);
+        struct action *restore = add_action(ACTION_RESTORE, 0, 1);
+        restore->at_ms = at_ms;
+        for (uint32_t round = 0; round < 3; round++) {
+            at_ms += round == 0 ? restore->length_ms + 5 : ONE_OF(5, 300, 1500);
+            add_action(ACTION_RECONCILE, below(1000), 1)->at_ms = at_ms;
+        }
+        at_ms += ONE_OF(1, 300);
+    }
+    if (scenario.heals_ms < at_ms)
+        scenario.heals_ms = at_ms;
 }
 
 /* ---- shrinking and printing ---- */

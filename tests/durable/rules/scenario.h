@@ -13,7 +13,7 @@
 #define STRIDE 16 /* operations of a routine; the last one is its return */
 #define ROUTINES_MAX 32
 #define OPS_MAX (ROUTINES_MAX * STRIDE)
-#define ACTIONS_MAX 80
+#define ACTIONS_MAX 100
 #define CELLS 2
 #define TARGET_COUNT (TARGET__UNDO + 1)
 
@@ -66,7 +66,10 @@ enum trouble {
     X(DRAIN_GATEWAY, drain_gateway, 1)  \
     X(CRASH_SERVICE, crash_service, 3)  \
     X(EXHAUST_QUOTA, exhaust_quota, 1)  \
-    X(FILL, fill_state, 0)
+    X(FILL, fill_state, 0)              \
+    X(DUMP, take_dump, 0)               \
+    X(RESTORE, restore_dump, 0)         \
+    X(RECONCILE, operator_reconcile, 0)
 
 enum action_kind {
     ACTION_NONE,
@@ -108,6 +111,7 @@ struct scenario {
     uint32_t gateway_count, routine_count, action_count;
     uint32_t heals_ms; /* the time at which all trouble ends */
     bool has_proxy;    /* in front of the worker */
+    bool restores;
     bool checks_state; /* after every epoch, and not only after the last */
     struct routine routines[ROUTINES_MAX];
     struct operation ops[OPS_MAX];
@@ -117,6 +121,8 @@ extern struct scenario scenario;
 
 /* `upgrades`: an operator raises the level while calls are in flight. */
 void scenario_generate(uint64_t seed, enum dialect dialect, bool upgrades);
+/* Adds dumps, restores, and an operator who follows their runbook. */
+void scenario_add_restores(void);
 /* Removes whatever is not needed for `still_fails`. */
 void scenario_shrink(bool (*still_fails)(void));
 void scenario_print(void);

@@ -88,6 +88,29 @@ static void pause_all(const struct action *action) {
     clock_after(NULL, action->length_ms, resume_all, NULL);
 }
 
+static bool has_dump;
+
+static void take_dump(const struct action *action) {
+    (void)action;
+    node_dump();
+    history_dump();
+    has_dump = true;
+}
+
+/* The calls of an older dump resume only after the upgrade. */
+static void restore_dump(const struct action *action) {
+    if (!has_dump)
+        take_dump(action);
+    node_restore();
+    history_restore();
+    gateways_crash_all();
+
+    history.all_paused = true;
+    operator_upgrade(action);
+    node_limit_state(false);
+    clock_after(NULL, action->length_ms, resume_all, NULL);
+}
+
 static void act(void *context) {
     static const struct {
         const char *name;
