@@ -11,7 +11,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 from lib import cluster as c  # noqa: E402
-from lib import http, mock, scenario  # noqa: E402
+from lib import http, mock, scenario, secrets  # noqa: E402
 from lib.local import free_port  # noqa: E402
 from lib.process import wait_until  # noqa: E402
 from lib.solo import Solo  # noqa: E402
@@ -212,8 +212,10 @@ def reconcile(cluster):
         shop.set(number)
     lost_id = shop.accept(70)
     shop.done(12, 13, 21, 22, 23, 24)
+    restored_s = time.time()
     shop.go_back()
     assert shop.accept(70) > lost_id
+    assert restored_s < min(secrets.orders(shop.workdir / "data").values()) < time.time(), "the floor of ids lacks the wall clock"
 
     shop.task("resume", "--all", "--yes")
     shifted_payments(shop, calls[0])
