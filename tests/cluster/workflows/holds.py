@@ -154,7 +154,7 @@ def restored(desk, keys):
         desk.ctl("restore", data, "--cluster", "copy", "--store-url", keys["store-url"], "--etcd-endpoints", cluster.etcd.endpoints)
     (cluster.workdir / "copy").mkdir()
     restart(cluster, {**keys, "cluster": "copy", "store-url": f"dir:{cluster.workdir / 'copy'}"}, meanwhile=restore)
-    desk.ctl("task", "resume", "--all", "--yes")
+    desk.ctl("task", "resume", "--all", "--reconciled", "--yes")  # holds from before the restore remain
 
 
 def at_newest_level(cluster):
