@@ -122,12 +122,6 @@ int restore_cluster_directory_done(const char *dir, char *text) {
     return unlink(path) ? wrong(text, MRN_ERR_IO, path, strerror(errno)) : 0;
 }
 
-static int put(void *user, const void *bytes, size_t length_bytes) {
-    return fwrite(bytes, 1, length_bytes, user) == length_bytes ? 0
-           : errno == ENOSPC                                    ? MRN_ERR_NO_SPACE
-                                                                : MRN_ERR_IO;
-}
-
 int restore_cluster_sync(const char *dir) {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int error = fd < 0 || fsync(fd) ? MRN_ERR_IO : 0;
@@ -138,26 +132,15 @@ int restore_cluster_sync(const char *dir) {
 
 int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text) {
     char folder[PATH_BYTES], half[PATH_BYTES + 32], whole[PATH_BYTES + 32];
-    struct runtime_snapshot_info info;
     snprintf(folder, sizeof folder, "%.500s/snapshots", dir);
     snprintf(half, sizeof half, "%s/snapshot.new", folder);
     snprintf(whole, sizeof whole, "%s/snapshot-%016" PRIx64, folder, seq);
     if (mkdir(folder, 0700) && errno != EEXIST)
         return wrong(text, MRN_ERR_IO, folder, strerror(errno));
-    FILE *file = fopen(half, "we");
-    if (!file)
-        return wrong(text, MRN_ERR_IO, half, strerror(errno));
-    (void)setvbuf(file, NULL, _IOFBF, 1 << 20);
-    int error = runtime_snapshot_write(runtime, put, file, &info);
-    if (!error && (fflush(file) || fsync(fileno(file))))
-        error = errno == ENOSPC ? MRN_ERR_NO_SPACE : MRN_ERR_IO;
-    const char *why =
-        error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno) : mrn_error_text(error);
-    if (fclose(file) && !error)
-        return wrong(text, MRN_ERR_IO, half, strerror(errno));
+    int error = restore_state_save(runtime, half, text);
     if (!error && (rename(half, whole) || restore_cluster_sync(folder)))
         return wrong(text, MRN_ERR_IO, whole, strerror(errno));
-    return error ? wrong(text, error, half, why) : 0;
+    return error;
 }
 
 /* An empty journal: with it the node's number is the one that genesis lists. */

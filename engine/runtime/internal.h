@@ -322,8 +322,6 @@ bool runtime_retired_insert(struct runtime *runtime, const struct retired *recor
 bool runtime_retired_forget(struct runtime *runtime, uint64_t range);
 /* Whether every record ends within its range. */
 const char *runtime_retired_check(const struct runtime *runtime);
-/* Executes a MEMBERS record. INVALID below FEATURE_MEMBERSHIP. */
-int runtime_members_store(struct runtime *runtime, const struct wire_members *record);
 int runtime_range_control(struct runtime *runtime, const struct wire_control *control);
 
 static inline uint32_t runtime_level_of(const struct region_header *header) {

@@ -13,6 +13,7 @@
 #include "runtime/exec/partition.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
+#include "runtime/state/members.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
 

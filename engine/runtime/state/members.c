@@ -1,4 +1,6 @@
 /* The state keeps the last MEMBERS record, so that snapshots and dumps carry the membership. */
+#include "runtime/state/members.h"
+
 #include "runtime/internal.h"
 #include <maroon/error.h>
 

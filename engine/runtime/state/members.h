@@ -1,4 +1,4 @@
-/* Sets the MEMBERS record of a state outside an epoch, for a restore that keeps the membership.
+/* Sets the MEMBERS record of a state: in an epoch, or for a restore that keeps the membership.
  *
  * Threads: the runtime's. */
 #ifndef MAROON_RUNTIME_STATE_MEMBERS_H
