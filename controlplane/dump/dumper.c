@@ -20,6 +20,7 @@
 #include "maroon/error.h"
 #include "proto/levels.h"
 
+#define BASE_RETRY_NS (UINT64_C(60) * 1000000000)
 #define REPLAY_NS_MAX (UINT64_C(300) * 1000000000) /* a restore executes this much of the log */
 
 struct dumper {
@@ -45,6 +46,8 @@ struct dumper {
     struct dump_position position;
     uint64_t busy_ns;
     bool is_behind;
+    uint64_t base_failed_ns; /* its error stands until any node stores a base; 0: none has failed */
+    char newest_base[DUMP_NAME_MAX];
     uint64_t diverged_seq; /* of a dump that contradicts this node's log; 0: none */
     bool error_of_look;
     char mark[DUMP_MARK_MAX]; /* of a dump under way, when it was last looked for */
@@ -73,7 +76,7 @@ static void note_outcome(struct dumper *dumper, bool looked, int error, const ch
         if (!known)
             mrn_log_warning(looked ? "dump_store" : "not_dumped", "error=%s why=%s",
                             mrn_error_name(error), mrn_log_quote(words));
-    } else if (status->error && (!looked || dumper->error_of_look)) {
+    } else if (status->error && (!looked || dumper->error_of_look) && !dumper->base_failed_ns) {
         mrn_log_info("dump_store_again", "after=%s", mrn_error_name(status->error));
         status->error = 0;
         status->failures_in_a_row = 0;
@@ -102,6 +105,10 @@ static void see_pointer(struct dumper *dumper, const struct dump_pointer *pointe
     char text[DUMP_POINTER_BYTES] = "";
     if (*pointer->manifest)
         (void)dump_pointer_format(pointer, dumper->writer.cluster, text);
+    if (strcmp(pointer->base, dumper->newest_base) > 0) {
+        memcpy(dumper->newest_base, pointer->base, sizeof dumper->newest_base);
+        dumper->base_failed_ns = 0;
+    }
     if (pointer->number != status->latest_number)
         status->latest_write_ns = clock_read_ns(CLOCK_MONOTONIC);
     status->latest_number = pointer->number;
@@ -225,8 +232,7 @@ static void note_dump(struct dumper *dumper, const struct dump_outcome *outcome,
 
     const bool is_overtaken = error == MRN_ERR_EXISTS; /* another node was faster: as good */
     status->overtaken += is_overtaken;
-    if (error || !outcome->base_reason) /* a base that keeps failing keeps its alarm */
-        note_outcome(dumper, false, is_overtaken ? 0 : error, text);
+    note_outcome(dumper, false, is_overtaken ? 0 : error, text);
 }
 
 static bool wants_append(void *context) {
@@ -266,6 +272,11 @@ static void append(void *context) {
         outcome.base_reason = "replay_time";
 
     pthread_mutex_lock(&dumper->lock);
+    if (!error && dumper->base_failed_ns) { /* the log continues, so the base can wait */
+        dumper->status.failures_in_a_row = 0;
+        if (since_ns - dumper->base_failed_ns < BASE_RETRY_NS)
+            outcome.base_reason = NULL;
+    }
     note_dump(dumper, &outcome, error, since_ns, text);
     dumper->append = false;
     pthread_mutex_unlock(&dumper->lock);
@@ -293,6 +304,8 @@ static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
         dumper->status.latest_wall_ms = manifest->wall_us / 1000;
     }
     note_dump(dumper, &outcome, error, since_ns, text);
+    if (is_base && error && *outcome.pointer.base)
+        dumper->base_failed_ns = clock_read_ns(CLOCK_MONOTONIC);
     pthread_mutex_unlock(&dumper->lock);
     free(pointer);
     if (is_base)

@@ -246,9 +246,25 @@ def refused(cluster, store):
                  lambda: store.fault("status", code=507, s3code="QuotaExceeded", method="PUT"), store.clear)
 
 
+def failing_base(cluster, store):
+    """The log continues while a base fails, and does not end its alarm."""
+    def failed():
+        dumps.age_bases(store.files())
+        return [i for i in range(3) if "full" in cluster.status(i)["dumps"]["why"]]
+    store.fault("status", code=507, s3code="QuotaExceeded", method="PUT", match="chunks")
+    index = wait_until(failed, 120, "a base fails", interval=0.5, alive=cluster.nodes)[0]
+    for _ in range(3):
+        epoch = int(cluster.bank("Deposit", {"account": 1, "amount": 1}).headers["maroon-epoch"])
+        wait_until(lambda: int(cluster.status(index)["dumps"]["latestSeq"]) >= epoch, 120, "the log continues", interval=0.05)
+        assert any("dumps fail (NO_SPACE)" in text for text in cluster.status(index)["alarms"])
+    print("a failing base keeps its alarm", flush=True)
+
+
 def pruned(cluster, store):
     for node in cluster.nodes:
         node.kill()
+    if store.s3:
+        store.clear()
     print(store.ctl("dump", "prune", "--keep", 1, "--grace-s", 0, direct=True).stdout.strip())
     dumps.check_one_generation(store.files())
     assert "sound" in store.ctl("dump", "verify", direct=True).stdout
@@ -278,6 +294,8 @@ def main(arguments):
         if not arguments.only:
             refused(cluster, store)
             bounded(cluster, store)
+            if store.s3:
+                failing_base(cluster, store)
             pruned(cluster, store)
     scenario.main(store_faults, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))
 
