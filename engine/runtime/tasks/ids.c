@@ -14,9 +14,16 @@ uint64_t tasks_id(struct runtime *runtime) {
 }
 
 void tasks_ids_raise(struct runtime *runtime, uint64_t time_us) {
-    if (runtime_has(runtime, FEATURE_SIGNED_IDS) &&
-        call_ids_floor(time_us) > tasks_head(runtime)->ids)
-        runtime_catalogue_change(runtime)->tasks.ids = call_ids_floor(time_us);
+    const uint64_t floor = runtime_has(runtime, FEATURE_SIGNED_IDS) ? call_ids_floor(time_us) : 0;
+    if (floor == 0)
+        return;
+    if (floor > tasks_head(runtime)->ids)
+        runtime_catalogue_change(runtime)->tasks.ids = floor;
+
+    /* This counter numbers the external requests. A gateway may outlive a restore, and then report the response
+     * to a request of the lost history. */
+    if (floor > tasks_head(runtime)->queued)
+        runtime_catalogue_change(runtime)->tasks.queued = floor;
 }
 
 enum { PART_BELOW, PART_ABOVE, PART_ASSIGNED, PART_ALL };
