@@ -90,7 +90,8 @@ static int check(struct restoring *r, const char *old_cluster) {
         return error;
     if (r->look.led)
         return say(r, MRN_ERR_EXISTS,
-                   "a cluster of this name has a leader: stop its nodes, or choose another "
+                   "a cluster of this name has a leader: stop its nodes and wait for its lease to "
+                   "expire, or choose another "
                    "--cluster");
     if (r->look.there && !c->options->replace)
         return say(r, MRN_ERR_EXISTS,
@@ -255,7 +256,13 @@ static void print_losses(const struct restoring *r) {
         fprintf(out, "left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the %s%s\n",
                 s->seq + 1, r->end, r->source ? "journal" : "store, up to ",
                 r->source ? "" : dump_time_text(s->any->head.logical_time_us, time));
-    if (!r->look.latest_known)
+    const uint64_t successor = r->look.genesis.cluster_id;
+    if (successor && successor != s->any->cluster_id)
+        fprintf(out,
+                "lost: every epoch after %" PRIu64
+                ", and all that the later cluster with the id %" PRIx64 " has done\n",
+                r->end, successor);
+    else if (!r->look.latest_known)
         fprintf(out,
                 "lost: every epoch after %" PRIu64 "; their number is unknown, because etcd has no "
                 "record of the last epoch of cluster %s\n",
