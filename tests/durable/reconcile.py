@@ -6,6 +6,7 @@ import json
 import pathlib
 import shutil
 import sys
+import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
@@ -95,6 +96,7 @@ DURABLE(subscribe) {
 class Provider(mock.Server):
     work = collections.Counter()  # by id
     keys = {}  # the id of each
+    may_respond = threading.Event()  # to payment 80
 
     def respond(self, request):
         number, key = int(request.json()["id"]), request.headers["Idempotency-Key"]
@@ -102,6 +104,8 @@ class Provider(mock.Server):
             self.work[number] += 1
         if key:
             self.keys.setdefault(key, number)
+        if number == 80:
+            self.may_respond.wait(600)
         request.reply(*((200, {}) if self.keys.get(key, number) == number else (400, {"message": "the key has another request"})))
 
 
@@ -127,14 +131,18 @@ class Shop(Solo):
     def accept(self, number, count=1):
         return int(self.run("Accept", number, count).expect(200).json()["id"])
 
-    def go_back(self):
+    def restore_node(self):
         self.node.kill()
-        self.gateway.kill()
         shutil.rmtree(self.workdir / "data")
         self.ctl("restore", "--applications", "echo", "--store-url", f"dir:{self.store}", self.workdir / "data")
         shutil.rmtree(self.store)
         self.store.mkdir()
         self.node.start()
+        wait_until(lambda: http.request(self.admin, "/readyz").status == 200, 300, "the node is ready", alive=[self.node])
+
+    def go_back(self):
+        self.gateway.kill()
+        self.restore_node()
         self.gateway.start()
         self.wait_ready()
 
@@ -200,6 +208,23 @@ def canceled(shop, call):
     wait_until(lambda: shop.stage(call) == "ended", 120, "it drops the payment")
 
 
+def late_response(shop):
+    """The gateway outlives the restore, and gets the response to a lost call's payment. No new call may take it for its own."""
+    shop.ctl("dump", "now")
+    shop.begin("Charge", 80)
+    shop.done(80)
+    shop.gateway.pause()
+    shop.provider.may_respond.set()
+    shop.restore_node()
+
+    other = shop.add_gateway("other")  # it makes no external calls
+    shop.task("resume", "--all", "--yes")
+    call = http.call_until(http.was_sent, other, "shop.v1.Shop", "Charge", {"id": 81}, {"Prefer": "respond-async"}).expect(202)
+    shop.gateway.resume()
+    wait_until(lambda: shop.stage(call.headers["maroon-tx-id"]) == "ended", 120, "the new call ends")
+    assert shop.provider.work[81] == 1, "the call has ended without its payment"
+
+
 def reconcile(cluster):
     shop = Shop(cluster)
     calls = [shop.begin(method, number) for method, number in (("Payroll", 10), ("Checkout", 20), ("Checkout", 30), ("Renew", 40))]
@@ -233,6 +258,7 @@ def reconcile(cluster):
     shop.done(50, 51, 52, 60)
     shop.held()
     assert shop.provider.work == dict.fromkeys((11, 12, 13, 21, 22, 23, 24, 31, 32, 33, 34, 50, 51, 52, 60, 70), 1), shop.provider.work
+    late_response(shop)
 
 
 def release_many(cluster):
