@@ -274,6 +274,7 @@ def skips_the_released_gateway(site):
     old = Process("released", [released.programs("ec82abc2")[1], "--key-range", 7, "--http-port", local.free_port(),
                                "--outside-file", site.outside, *site.solo.connect_flags], site.cluster.workdir)
     site.cluster.others.append(old.start())
+    wait_until(lambda: http.request(f"127.0.0.1:{old.command[4]}", "/readyz").status == 200, 300, "it is ready", alive=[old])
     wait_until(lambda: any("no gateway is configured" in alarm for alarm in site.solo.alarms()), 60, "nobody claims it", alive=[old])
     assert http.metric_sum(http.metrics(f"127.0.0.1:{old.command[4]}"), "maroon_outside_attempts_total") == 0
     old.stop()
