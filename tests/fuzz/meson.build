@@ -1,7 +1,7 @@
 wire_sources = files('../../proto/caller.c', '../../proto/wire.c',
   '../../proto/wire_blake2b.c', '../../proto/wire_epoch.c', '../../proto/wire_hash.c', '../../proto/wire_level.c', '../../proto/wire_members.c',
   '../../proto/wire_settings.c')
-fuzz_common = files('../../lib/common/buffer.c', '../../lib/common/text.c')
+fuzz_common = files('../../lib/common/buffer.c', '../../lib/common/secrets.c', '../../lib/common/text.c')
 
 # clang compiles fuzz_NAME.c and `sources` with instrumentation; their file names must differ. `linked` has libraries and generated data.
 fuzzers = {
@@ -13,7 +13,7 @@ fuzzers = {
     'sources': [wire_sources, channel_world_sources, net_session_sources, files('../../proto/packet_cipher.c', '../../proto/peer_identity.c')]},
   'auth': {'seconds': 3, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [schema_proto_lib],
     'sources': [gateway_auth_check_sources, fuzz_common,
-      files('../../lib/common/lines.c', '../../gateway/ini/ini.c', '../../lib/common/secrets.c', '../../proto/caller.c',
+      files('../../lib/common/lines.c', '../../gateway/ini/ini.c', '../../proto/caller.c',
             '../../proto/wire_blake2b.c', '../../lib/schema/access.c', '../../lib/schema/places.c', '../../lib/transcode/json_tokens.c',
             '../../lib/transcode/number.c', '../../lib/transcode/decimal.c')]},
   'http1': {'seconds': 3, 'options': ['-max_len=600', '-len_control=0'], 'flags': ['-O1'],
