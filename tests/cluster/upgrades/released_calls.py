@@ -52,6 +52,8 @@ class Depot(Solo):
         self.workers.append(Process(f"worker{len(self.workers)}", ["node", SAMPLE / "worker.mjs"], self.workdir, environment={
             "MAROON_WORKER_LISTEN": self.worker_address, "MAROON_WORKER_SECRET": payout.SECRET, **environment}))
         self.cluster.others.append(self.workers[-1].start())
+        # After a refused connection, the released gateway sends only one request, and a stalled action never answers it.
+        wait_until(lambda: "worker: serves" in self.workers[-1].log_path.read_text(), PATIENCE_S, "the worker listens")
 
     def attempts(self):
         """Counts the actions that have started, by name and key."""
