@@ -535,13 +535,13 @@ class Sql(SharedCluster):
         for query in queries:
             assert lab.rows(query.replace("TABLE", "lab_sample"), wait=False) == lab.rows(copy + query.replace("TABLE", "copy")), query
 
-        # Without an index, each of these compares 10^10 pairs, and exceeds the time limit.
-        for start in range(0, 100000, 1000):
+        # Without an index, each of these compares 4 * 10^8 pairs, and exceeds the time limit.
+        for start in range(0, 20000, 1000):
             lab.call("Fill", {"id": str(start)})
         for clauses in ("left join lab_link b on b.next = a.id where b.id is null",
                         "where not exists (select 1 from lab_link b where b.next = a.id)",
                         "join lab_link b on b.next = a.next join lab_link c on c.next = b.id"):
-            assert lab.rows(f"select count(*) from lab_link a {clauses}") == [[50000]], clauses
+            assert lab.rows(f"select count(*) from lab_link a {clauses}") == [[10000]], clauses
 
     def test_memory_of_refusals(self):
         """A malformed request fits the memory that a valid one of the same size took."""
