@@ -64,11 +64,28 @@ static void core_ranges(void *context, uint64_t owner, const uint64_t ranges[2])
 
 /* ---- the thread ---- */
 
+/* Drops whatever was learned from, or addressed to, the previous cluster. */
+static void follow_cluster(struct mrn_gateway *g) {
+    const uint64_t now = net_session_configuration(g->port.sessions);
+    const uint64_t before = atomic_load_explicit(&g->configuration_id, memory_order_relaxed);
+    if (now == 0 || now == before)
+        return;
+    atomic_store(&g->configuration_id, now);
+    if (before == 0)
+        return;
+    gateway_reads_forget(&g->reads);
+    gateway_watches_forget(&g->watches);
+    atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
+    g->takes_traces = g->takes_trace_state = false;
+    gateway_core_change_cluster(g->core);
+}
+
 static void take_frame(void *context, struct net_received *received,
                        const struct wire_frame *frame) {
     struct mrn_gateway *g = context;
     const uint8_t node = (uint8_t)(received->peer - g->peers[0]); /* all its peers are nodes */
     enum wire_drop drop = WIRE_DROP_NONE;
+    follow_cluster(g);
     if (frame->kind == WIRE_DIRECTORY)
         drop = gateway_members_take(g, node, frame);
     else if (frame->kind == WIRE_LIMITS)
@@ -263,8 +280,7 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
 }
 
 /* When no node responds, the cluster may have a successor (proto/wire_lineage.h), which refuses the
- * old configuration id. Without an id, the session table accepts either of the two. A successor
- * responds with NOT_OWNER for the range that we held. */
+ * old configuration id. Without an id, the session table accepts either of the two. */
 static void look_for_successor(struct mrn_gateway *g, const struct gateway_core_facts *c) {
     if (c->nodes_heard)
         g->heard_us = g->now_us;
@@ -292,6 +308,7 @@ static void leave(struct mrn_gateway *g) {
 static bool pass(struct mrn_gateway *g) {
     g->now_us = gateway_clock_us();
     uint32_t work = port_receive(&g->port, g->now_us, take_frame, g);
+    follow_cluster(g);
     gateway_calls_take(g);
     uint32_t waited = g->waiting.count;
     bool expires = g->now_us - g->published_us > FACTS_INTERVAL_US;

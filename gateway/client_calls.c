@@ -243,6 +243,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
         memcpy(call->bytes + call->length_bytes, trace, sizeof *trace);
     }
     call->system = system;
+    call->cluster = options->cluster;
     if (request->key && !system)
         set_key(call, request, options->derived_bytes);
     return gateway_call_enqueue_as(g, caller, call);
@@ -271,9 +272,11 @@ bool gateway_has_decisions(const struct mrn_gateway *g) {
     return g->takes_trace_state;
 }
 
-int gateway_submit_system(struct mrn_gateway *g, const struct mrn_gateway_request *request,
-                          mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, request, &NO_OPTIONS, true, callback, user);
+int gateway_submit_system(struct mrn_gateway *g, uint64_t cluster,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user) {
+    const struct gateway_submit_options options = {.cluster = cluster};
+    return submit(g, NULL, request, &options, true, callback, user);
 }
 
 uint32_t mrn_gateway_method_key(const char *service, const char *method) {

@@ -42,6 +42,7 @@ struct call {
     bool awaits;               /* gateway_await_as */
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
+    uint64_t cluster;          /* of a system call: the only one that may get it; 0: any */
     uint64_t since_us, timeout_us, repeat_us;
     uint64_t queued_us; /* since then it waits to be sent */
     struct fair_item item;
@@ -149,7 +150,7 @@ struct mrn_gateway {
     bool expects;                                /* something is to come from the nodes */
     struct mrn_gateway_reads reads_told;         /* by mutex, as facts */
     struct mrn_gateway_reads reads_count;
-    _Atomic uint64_t configuration_id; /* of the cluster whose epochs `reads` knows */
+    _Atomic uint64_t configuration_id; /* of the cluster that it follows */
     int waiting_error;                 /* why the first one waits */
     struct contention contention;
     bool blocks;              /* instead of polling, because other threads need the core */
@@ -200,7 +201,7 @@ int gateway_callers_error(struct mrn_gateway *g);
 void gateway_calls_reads_open(struct mrn_gateway *g);
 void gateway_calls_reads_start(struct mrn_gateway *g, struct call *call); /* of `reading` */
 void gateway_calls_reads_expire(struct mrn_gateway *g);
-/* Each pass: asks again, and looks whether the cluster is still the same. */
+/* Each pass: asks again. */
 void gateway_calls_reads_run(struct mrn_gateway *g);
 /* What frames for the core say of the nodes. */
 void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,

@@ -121,17 +121,6 @@ void gateway_calls_reads_expire(struct mrn_gateway *g) {
 }
 
 void gateway_calls_reads_run(struct mrn_gateway *g) {
-    uint64_t configuration_id = net_session_configuration(g->port.sessions);
-    uint64_t before = atomic_load_explicit(&g->configuration_id, memory_order_relaxed);
-    if (configuration_id && configuration_id != before) {
-        if (before) {
-            gateway_reads_forget(&g->reads);
-            gateway_watches_forget(&g->watches);
-            atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
-            g->takes_traces = g->takes_trace_state = false;
-        }
-        atomic_store(&g->configuration_id, configuration_id);
-    }
     for (uint8_t i = 0; i < g->members.slot_count; i++)
         if (g->generations[i] != g->peers[i]->generation) {
             g->generations[i] = g->peers[i]->generation;

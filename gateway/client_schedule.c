@@ -125,6 +125,10 @@ static void pace(struct mrn_gateway *g, struct call *call) {
 /* Returns false if the call has to wait. */
 static bool submit_call(struct mrn_gateway *g, struct call *call, bool fair) {
     struct gateway_core_done refused;
+    if (call->cluster && call->cluster != mrn_gateway_cluster(g)) {
+        gateway_schedule_fail(g, call, MRN_ERR_UNAVAILABLE);
+        return true;
+    }
     if (gateway_core_refuse(g->core, call->length_bytes + caller_prefix_bytes(call->caller),
                             call->has_key, &refused)) {
         refused.id = MRN_GATEWAY_ID_NONE;

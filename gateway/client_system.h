@@ -7,9 +7,11 @@
 
 #include <maroon/gateway.h>
 
-/* Submits a system transaction (WIRE_BODY_SYSTEM) of maroon.v1.Tasks. Its key is ignored. */
-int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
-                          mrn_gateway_callback callback, void *user);
+/* Submits a system transaction (WIRE_BODY_SYSTEM) of maroon.v1.Tasks. Its key is ignored. If `cluster` is not 0,
+ * it fails with UNAVAILABLE rather than go to any other than that mrn_gateway_cluster. */
+int gateway_submit_system(struct mrn_gateway *gateway, uint64_t cluster,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user);
 
 struct wire_trace_context;
 
@@ -21,6 +23,7 @@ struct gateway_submit_options {
     /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
     bool answer_when_accepted;
     bool retries_bugs; /* from level 10 on, a bug is not stored under the key */
+    uint64_t cluster;  /* see gateway_submit_system */
 };
 
 /* As mrn_gateway_submit_as. */

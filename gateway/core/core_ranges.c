@@ -383,9 +383,7 @@ enum wire_drop gateway_ranges_sealed(struct gateway_core *c, const struct wire_s
 
 /* What was sent of it may be executed or not: who held the range since then may have used its ids,
  * so no answer about them would be one about us. Returns the first number that was not sent. */
-static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to) {
-    static const char why[] = "another holds this gateway's key range now: whether the transaction "
-                              "was executed is not known";
+static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, const char *why) {
     uint64_t unsent = c->sent < from ? from : c->sent;
     while (unsent < to && !part_at(c, unsent)->first)
         unsent++; /* it went out in part */
@@ -401,7 +399,7 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to) 
                                          .id = p->id,
                                          .code = GATEWAY_CORE_DOUBT,
                                          .bytes = (const uint8_t *)why,
-                                         .length_bytes = sizeof why - 1};
+                                         .length_bytes = (uint32_t)strlen(why)};
         c->answered++;
         c->doubt++;
         c->shell.done(c->shell.context, &done);
@@ -412,6 +410,8 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to) 
 }
 
 static void segment_lost(struct gateway_core *c, uint32_t index) {
+    static const char why[] = "another holds this gateway's key range now: whether the transaction "
+                              "was executed is not known";
     struct segment *s = segment_at(c, index);
     uint64_t to = s->first_number + (s->next_offset - s->first_offset);
     uint64_t from = s->first_number < c->low ? c->low : s->first_number;
@@ -419,7 +419,7 @@ static void segment_lost(struct gateway_core *c, uint32_t index) {
     ended_keep(c, s, 0);
     if (c->own.id != NO_ID && wire_tx_range(c->own.id) == s->range)
         c->own.id = NO_ID;
-    from = from < to ? parts_doubt(c, from, to) : to;
+    from = from < to ? parts_doubt(c, from, to, why) : to;
     if (from < to) { /* never sent: under another id */
         s->next_offset = s->first_offset + (uint32_t)(from - s->first_number);
         parts_uproot(c, index, from, to);
@@ -427,6 +427,23 @@ static void segment_lost(struct gateway_core *c, uint32_t index) {
     tell_ranges(c);
     gateway_ranges_trim(c);
     gateway_ranges_place(c);
+}
+
+void gateway_core_change_cluster(struct gateway_core *c) {
+    for (uint32_t i = 0; i < c->segment_count; i++) {
+        struct segment *s = segment_at(c, i);
+        if (s->live)
+            ended_keep(c, s, 0);
+        s->live = false;
+    }
+    c->next_range = WIRE_RANGE_NONE;
+    c->own.id = NO_ID;
+    c->sent = c->placed = c->end;
+    (void)parts_doubt(c, c->low, c->end,
+                      "the cluster was restored or replaced, so the outcome of this call is "
+                      "unknown; retry it");
+    tell_ranges(c);
+    gateway_ranges_trim(c);
 }
 
 static struct denial *denial_of(struct gateway_core *c, uint64_t range) {

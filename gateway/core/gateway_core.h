@@ -164,6 +164,10 @@ void gateway_core_set_members(struct gateway_core *core, uint8_t members, uint8_
 /* Forgets what is known of the node, because its number now stands for another one. */
 void gateway_core_reset_node(struct gateway_core *core, uint8_t node);
 
+/* Call before the first frame of a successor cluster. It drops the ranges, which the successor may
+ * never have granted, and ends every outstanding transaction with GATEWAY_CORE_DOUBT. */
+void gateway_core_change_cluster(struct gateway_core *core);
+
 /* Takes one checked frame from the member `node`. Returns WIRE_DROP_NONE, or why it was refused. */
 enum wire_drop gateway_core_frame(struct gateway_core *core, uint64_t now_us, uint8_t node,
                                   const struct wire_frame *frame);

@@ -30,13 +30,13 @@ struct nodes_question {
     uint8_t *bytes;
     bool is_lease; /* nobody asked */
     uint64_t leased_ns;
+    uint64_t cluster; /* that the gateway followed when the answer arrived */
 };
 
 struct nodes {
     struct mrn_gateway *gateway;
-    void (*woken)(void *context);
-    nodes_lease_callback leased;
-    void *context;
+    struct nodes_listener listener;
+    uint64_t cluster; /* of the last answer that the loop has handled */
     int wake_fd;
     _Atomic bool begun;
     pthread_mutex_t mutex; /* of what follows */
@@ -57,6 +57,7 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     struct nodes_question *q = user;
     struct nodes *n = q->nodes;
     q->answer = *answer;
+    q->cluster = mrn_gateway_cluster(n->gateway);
     q->bytes = malloc(answer->length_bytes + 1);
     if (q->bytes && answer->length_bytes)
         memcpy(q->bytes, answer->bytes, answer->length_bytes);
@@ -104,26 +105,27 @@ static void on_wake(void *context, int fd, uint32_t events) {
     (void)!read(fd, &count, sizeof count);
     for (struct nodes_question *q = take(n), *next; q; q = next) {
         next = q->next;
+        if (n->cluster && n->cluster != q->cluster)
+            n->listener.moved(n->listener.context);
+        n->cluster = q->cluster;
         if (q->is_lease)
-            n->leased(n->context, &q->answer, q->leased_ns);
+            n->listener.leased(n->listener.context, &q->answer, q->leased_ns);
         else if (q->callback)
             q->callback(q->context, &q->answer);
         free(q->bytes);
         free(q);
     }
     if (atomic_exchange(&n->begun, false))
-        n->woken(n->context);
+        n->listener.woken(n->listener.context);
 }
 
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
-                         void (*woken)(void *context), nodes_lease_callback leased, void *context) {
+                         const struct nodes_listener *listener) {
     struct nodes *n = calloc(1, sizeof *n);
     if (!n)
         return NULL;
     n->gateway = gateway;
-    n->woken = woken;
-    n->leased = leased;
-    n->context = context;
+    n->listener = *listener;
     n->last = &n->first;
     pthread_mutex_init(&n->mutex, NULL);
     n->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -196,7 +198,7 @@ static struct nodes_question *ask(struct nodes *n, bool reads, const char *metho
                                                  .length_bytes = length,
                                                  .timeout_us = CALL_US};
         error = reads ? read_as_operator(n, &read, q)
-                      : gateway_submit_system(n->gateway, &call, on_answer, q);
+                      : gateway_submit_system(n->gateway, n->cluster, &call, on_answer, q);
     }
     free(bytes);
     if (!error)

@@ -24,10 +24,18 @@ typedef void (*nodes_callback)(void *context, const struct mrn_gateway_answer *a
 typedef void (*nodes_lease_callback)(void *context, const struct mrn_gateway_answer *answer,
                                      uint64_t since_ns);
 
-/* `woken` is called when a durable call of this gateway has begun to wait. Leases and responses keep
- * their order. NULL: no memory. */
+struct nodes_listener {
+    void *context;
+    void (*woken)(void *context); /* a durable call of this gateway has begun to wait */
+    nodes_lease_callback leased;
+    /* The gateway has moved to another cluster. No response or lease of that cluster precedes this call,
+     * and no transaction from before the call reaches that cluster. */
+    void (*moved)(void *context);
+};
+
+/* Leases and responses keep their order. NULL: no memory. */
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
-                         void (*woken)(void *context), nodes_lease_callback leased, void *context);
+                         const struct nodes_listener *listener);
 
 /* Wakes the loop from another thread. */
 void nodes_wake(struct nodes *nodes);

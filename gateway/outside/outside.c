@@ -354,6 +354,36 @@ static void drain(struct outside *o) {
     atomic_store(&drained, true);
 }
 
+/* Their leases expire. */
+static void drop_calls(struct outside *o) {
+    TAILQ_INIT(&o->reports);
+    o->report_count = 0;
+    for (struct outside_call *call = LIST_FIRST(&o->calls), *next; call; call = next) {
+        next = LIST_NEXT(call, link);
+        outside_call_end(call);
+    }
+}
+
+static void draw_number(struct outside *o) {
+    do
+        randombytes_buf(&o->number, sizeof o->number);
+    while (!o->number);
+}
+
+/* A restored cluster may give the ids of lost requests to other calls, so the gateway starts again as a new one. */
+static void change_cluster(void *context) {
+    struct outside *o = context;
+    if (!LIST_EMPTY(&o->calls))
+        mrn_log_warning("outside_dropped",
+                        "calls=%" PRIu64 " why=\"they were claimed from the previous cluster\" "
+                        "do=\"compare maroonctl task held with the services' records\"",
+                        atomic_load(&o->counts.calls));
+    drop_calls(o);
+    draw_number(o);
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+        q->offer = (struct outside_offer){0};
+}
+
 static void abandon_calls(struct outside *o) {
     uint64_t until_ns = loop_now_ns(o->loop) + STOP_MS * OUTSIDE_NS_PER_MS;
     if (!LIST_EMPTY(&o->calls))
@@ -364,10 +394,7 @@ static void abandon_calls(struct outside *o) {
     (void)give_back_calls(o, true);
     while (!is_idle(o) && loop_now_ns(o->loop) < until_ns)
         loop_run_once(o->loop, STOP_MS / 10);
-    for (struct outside_call *call = LIST_FIRST(&o->calls), *next; call; call = next) {
-        next = LIST_NEXT(call, link);
-        outside_call_end(call); /* its lease expires */
-    }
+    drop_calls(o);
 }
 
 static void *run(void *context) {
@@ -395,9 +422,7 @@ bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other
     if (!strcmp(file, "off"))
         return true;
     snprintf(o->file, sizeof o->file, "%s", file);
-    do
-        randombytes_buf(&o->number, sizeof o->number);
-    while (!o->number);
+    draw_number(o);
     atomic_store(&drains, false);
     atomic_store(&drained, false);
     atomic_store(&ends, false);
@@ -406,8 +431,9 @@ bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other
     TAILQ_INIT(&o->reports);
     o->loop = loop_create();
     o->http = o->loop ? http_client_create(o->loop) : NULL;
-    o->nodes =
-        o->http ? nodes_open(o->loop, gateway, outside_claims_wake, outside_offers_take, o) : NULL;
+    const struct nodes_listener listener = {o, outside_claims_wake, outside_offers_take,
+                                            change_cluster};
+    o->nodes = o->http ? nodes_open(o->loop, gateway, &listener) : NULL;
     if (!o->nodes)
         return false;
     struct services *services = *file ? open_file(o, text) : NULL;

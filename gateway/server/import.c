@@ -52,7 +52,7 @@ bool import_start(struct request *r, const char *method) {
     }
     r->service = WIRE_IMPORT_SERVICE;
     server_hold(r);
-    int error = gateway_submit_system(r->server->gateway, &call, on_answer, r);
+    int error = gateway_submit_system(r->server->gateway, 0, &call, on_answer, r);
     free(body);
     if (error) {
         r->answer.error = error;

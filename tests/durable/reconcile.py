@@ -1,6 +1,7 @@
 """An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice.
 
-With a number as its argument, it instead releases that many held calls with one command, and prints how long that takes."""
+With the argument "released", it only checks a late response at level 9. With a number, it instead releases that many held calls with one
+command, and prints how long that takes."""
 import collections
 import json
 import pathlib
@@ -12,7 +13,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 from lib import cluster as c  # noqa: E402
-from lib import http, mock, scenario, secrets  # noqa: E402
+from lib import http, mock, released, scenario, secrets  # noqa: E402
 from lib.local import free_port  # noqa: E402
 from lib.process import wait_until  # noqa: E402
 from lib.solo import Solo  # noqa: E402
@@ -110,13 +111,13 @@ class Provider(mock.Server):
 
 
 class Shop(Solo):
-    def __init__(self, cluster, *node_flags):
+    def __init__(self, cluster, *node_flags, node=c.NODE):
         self.provider, self.store = Provider(), cluster.workdir / "store"
         self.store.mkdir()
         url, outside = f"url = http://127.0.0.1:{self.provider.server_port}\n", cluster.workdir / "outside.conf"
         outside.write_text(f"[shop.v1.Bank]\n{url}[shop.v1.Mail]\n{url}idempotency-header = none\n")
         super().__init__(cluster, free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", "3600", *node_flags,
-                         gateway_flags=("--outside-file", outside))
+                         node=node, gateway_flags=("--outside-file", outside))
         self.deploy(self.write("shop", PROTO, SOURCE))
 
     def run(self, method, number, period=0, headers=None):
@@ -261,6 +262,14 @@ def reconcile(cluster):
     late_response(shop)
 
 
+def late_response_at_level_9(cluster):
+    """The ids of requests have no floor there, so the new call's payment gets the id of the lost one."""
+    shop = Shop(cluster, node=released.programs("4dc02d02")[0])
+    shop.node.command[0] = str(c.absolute(c.NODE))
+    late_response(shop)
+    assert http.request(shop.admin, "/v1/status").json()["level"] == 9
+
+
 def release_many(cluster):
     shop, count = Shop(cluster, "--state-bytes", "1G"), int(sys.argv[1])
 
@@ -283,4 +292,5 @@ def release_many(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(release_many if sys.argv[1:] else reconcile, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    main = {"": reconcile, "released": late_response_at_level_9}.get("".join(sys.argv[1:]), release_many)
+    scenario.main(main, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

@@ -187,8 +187,8 @@ uint64_t gateway_call(uint32_t index, const char *method, const void *request) {
 /* ---- only the thread of outside.c uses these, and it never starts ---- */
 
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
-                         void (*woken)(void *context), nodes_lease_callback leased, void *context) {
-    (void)loop, (void)gateway, (void)woken, (void)leased, (void)context;
+                         const struct nodes_listener *listener) {
+    (void)loop, (void)gateway, (void)listener;
     return NULL;
 }
 

@@ -474,6 +474,32 @@ static void a_lost_range_ends_what_was_sent_and_moves_the_rest(void **state) {
     assert_int_equal(world_facts(w).outstanding_parts, 0);
 }
 
+static void a_successor_gets_nothing_that_was_meant_for_its_predecessor(void **state) {
+    struct world *w = *state;
+    world_grant(w, R, WIRE_RANGE_OFFSETS / 10 * 9);
+    world_tick(w, 1);
+    world_grant(w, 8, 0);
+    world_submit(w, 10, 1);
+    world_submit(w, 3000, 2);
+    world_tick(w, 1);
+    world_submit(w, 10, 3); /* not sent yet */
+    gateway_core_change_cluster(w->core);
+    assert_int_equal(w->done_count, 3);
+    for (uint32_t i = 0; i < 3; i++)
+        assert_true(w->done[i].code == GATEWAY_CORE_DOUBT && w->done[i].user == i + 1);
+    assert_true(w->ranges[0] == WIRE_RANGE_NONE && w->ranges[1] == WIRE_RANGE_NONE);
+
+    w->sent_count = 0;
+    world_tick(w, 1000001);
+    assert_int_equal(world_count(w, WIRE_RANGE_RENEW) + world_count(w, WIRE_TX), 0);
+    world_grant(w, 9, 0);
+    world_submit(w, 10, 4);
+    world_tick(w, 1);
+    assert_true(world_last(w, WIRE_TX)->id == wire_tx_id(9, 0));
+    assert_int_equal(world_result(w, wire_tx_id(9, 0), 0), WIRE_DROP_NONE);
+    assert_int_equal(world_facts(w).outstanding_parts, 0);
+}
+
 /* Of a range that is opened for nobody the leader sends no VECTOR: its denial says that it leads.
  * What it said before it led counts for no more than any node's. */
 static void a_range_is_lost_on_the_word_of_a_leader_that_sent_no_vector(void **state) {
@@ -868,6 +894,7 @@ int main(void) {
         TEST(an_expired_result_ends_its_transaction),
         TEST(what_a_seal_cuts_off_goes_again_under_new_ids),
         TEST(a_lost_range_ends_what_was_sent_and_moves_the_rest),
+        TEST(a_successor_gets_nothing_that_was_meant_for_its_predecessor),
         TEST(a_range_is_lost_on_the_word_of_a_leader_that_sent_no_vector),
         TEST(a_range_is_not_lost_on_the_word_of_few_or_of_those_who_know_less),
         TEST(seals_at_either_edge),
