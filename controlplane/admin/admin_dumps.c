@@ -73,10 +73,10 @@ void admin_dumps_alarms(const struct admin_setup *setup, struct alarms *alarms) 
     const uint64_t cut_seq = atomic_load(&mailbox_status(setup->mailbox)->log_cut_seq);
     if (status.error)
         ALARM_RAISE(alarms, dumps_fail, mrn_error_name(status.error), status.text);
-    else if (status.latest_known && cut_seq > status.latest_seq)
-        ALARM_RAISE(alarms, journal_truncated, status.latest_seq, cut_seq);
     else if (status.last_lie)
         ALARM_RAISE(alarms, object_corrupted, status.lie);
+    if (status.latest_known && cut_seq > status.latest_seq)
+        ALARM_RAISE(alarms, journal_truncated, status.latest_seq, cut_seq);
 
     const uint64_t waited_s =
         dump_retention_overdue_s(setup->retention, clock_read_ns(CLOCK_MONOTONIC));

@@ -222,12 +222,9 @@ def bounded(cluster, store):
     (store.root / "dumps").rename(hidden)
     fill(cluster, 2 * RETAIN_MIB, first=500000)
     said = "the journal was truncated past the newest dump"
-    wait_until(lambda: any(int(cluster.status(i)["journal"]["cutSeq"]) > int(cluster.status(i)["dumps"]["pointerSeq"])
-                           for i in range(3)), 60, "the journal is cut", alive=cluster.nodes)
+    wait_until(lambda: any(said in text for i in range(3) for text in cluster.status(i)["alarms"]), 60, "it is said", alive=cluster.nodes)
     most = max(int(cluster.metric(i, "maroon_log_reserved_bytes")) for i in range(3)) >> 20
     hidden.rename(store.root / "dumps")
-    wait_until(lambda: any(said in text for i in range(3) for text in cluster.status(i)["alarms"]) or
-               "gap" in store.ctl("dump", "list", direct=True, check=False).stdout, 60, "it is said", alive=cluster.nodes)
     limit = RETAIN_MIB + SNAPSHOT_MIB + 6 * SEGMENT_MIB  # ahead and spare files count
     assert most <= limit, f"{most} MiB of journal"
     pointed(cluster, newest_commit(cluster))
