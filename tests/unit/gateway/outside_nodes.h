@@ -195,9 +195,15 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
     return 0;
 }
 
-int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
-                          mrn_gateway_callback callback, void *user) {
+uint64_t mrn_gateway_cluster(struct mrn_gateway *gateway) {
     (void)gateway;
+    return 1;
+}
+
+int gateway_submit_system(struct mrn_gateway *gateway, uint64_t cluster,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user) {
+    assert(cluster == mrn_gateway_cluster(gateway));
     pthread_mutex_lock(&nodes.mutex);
     if (!strcmp(request->method, "Claim")) {
         Maroon__V1__ClaimRequest *read =
