@@ -133,6 +133,22 @@ static int complete_list(struct search *search) {
     return error;
 }
 
+/* Either cluster may have served between the last dump of one and the first of the next. */
+static int check_handover(const struct search *search, const struct dump_listed *last) {
+    const struct dump_listed *first = last + 1;
+    char from[DUMP_TIME_BYTES], to[DUMP_TIME_BYTES];
+    if (first == search->list + search->count || search->time_us <= last->time_us ||
+        search->time_us / 1000 <= last->modified_ms)
+        return 0;
+    snprintf(search->text, DUMP_TEXT_BYTES,
+             "the store lacks the epochs between %" PRIu64 " of the cluster %016" PRIx64
+             " (%s) and %" PRIu64 " of its successor %016" PRIx64
+             " (%s); restore either of them with --to-epoch and --cluster-id",
+             last->seq, last->cluster_id, dump_time_text(last->time_us, from), first->seq,
+             first->cluster_id, dump_time_text(first->time_us, to));
+    return MRN_ERR_NOT_FOUND;
+}
+
 static int search_clusters(struct search *search, uint64_t *cluster_id) {
     const struct dump_listed *oldest = NULL;
     char time[DUMP_TIME_BYTES];
@@ -144,7 +160,9 @@ static int search_clusters(struct search *search, uint64_t *cluster_id) {
             continue;
 
         oldest = &search->list[first];
-        const int error = search_cluster(search, oldest, end - first);
+        int error = search_cluster(search, oldest, end - first);
+        if (!error && !*cluster_id)
+            error = check_handover(search, &search->list[end - 1]);
         if (error != TOO_EARLY) {
             *cluster_id = id;
             return error;

@@ -100,6 +100,7 @@ def restore_time(cluster):
     site.deposit(2000)
     cluster.ctl("dump", "now")
     site.deposit(4000)
+    undumped = site.next_second()
     site.destroy()
     dumped = check_refusals(site, start_s, moment)
 
@@ -113,6 +114,8 @@ def restore_time(cluster):
     assert "last backup: " in cluster.ctl("status")
 
     site.destroy()
+    refusal = maroonctl.output(*site.words, "--to-time", utc(undumped), status=1)
+    assert " of its successor " in refusal, refusal
     made = maroonctl.run(*site.words, "--to-time", utc(moment), "--json")
     assert "warning" not in made.stderr and json.loads(made.stdout)["leftOut"]["last"] == str(dumped), made
     site.start()
