@@ -87,7 +87,7 @@ static bool may_move(const struct runtime *runtime, const struct maroon_task *ta
 
 static bool retry(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
-    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id, request);
+    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task, request);
     if (request->resolution.key[0] != '\0' && runtime_has(runtime, FEATURE_MARKED_CALLS))
         return released;
     if (call_state_of(task) != CALL_COMPENSATING)

@@ -4,6 +4,7 @@
  * again until an operator releases it (task retry) or ends it (task resolve). From level 8 on, a held
  * call is a row of Outside that is never due, with its reason in `message` and a row of Delivery.
  * Below level 8 only the message marks it, and gateways keep the hold (proto/tasks.proto). */
+#include <stdio.h>
 #include <string.h>
 
 #include "common/mutant.h"
@@ -55,6 +56,9 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
     /* The old cluster may have used up a release from before the restore point. */
     response->released = delivery.released != 0 && !(runtime_has(runtime, FEATURE_MARKED_CALLS) &&
                                                      tasks_external_is_restored(runtime, ask));
+    if (runtime_has(runtime, FEATURE_MARKED_CALLS) && tasks_external_is_restored(runtime, ask) &&
+        !response->held && !tasks_has_hold_message(ask)) /* its last error may not be the last */
+        snprintf(response->message, sizeof response->message, "lost in a restore");
     response->held_us = delivery.held_us;
     if (response->held)
         response->lease_us = 0;
@@ -77,10 +81,13 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* ---- holding and releasing ---- */
 
+/* The old cluster may have done any write of a marked call, whatever holds it now. */
 static bool is_selected(const struct runtime *runtime, const struct maroon_change_request *request,
-                        const struct maroon_outside *ask) {
+                        const struct maroon_task *task, const struct maroon_outside *ask) {
     if (request->id == 0)
-        return !tasks_awaits_reconciliation(runtime, ask);
+        return runtime_has(runtime, FEATURE_MARKED_CALLS)
+                   ? !tasks_holds_writes(runtime, task)
+                   : !tasks_awaits_reconciliation(runtime, ask);
     if (request->resolution.key[0] == '\0' || !runtime_has(runtime, FEATURE_MARKED_CALLS))
         return true;
 
@@ -89,13 +96,14 @@ static bool is_selected(const struct runtime *runtime, const struct maroon_chang
     return strcmp(key, request->resolution.key) == 0;
 }
 
-bool tasks_holds_release(uint64_t task, const struct maroon_change_request *request) {
+bool tasks_holds_release(const struct maroon_task *task,
+                         const struct maroon_change_request *request) {
     struct runtime *runtime = runtime_here();
-    struct maroon_outside_scan scan = maroon_outside_by_task(task);
+    struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     bool any = false;
     while (maroon_outside_next(&scan, &ask)) {
-        if (!tasks_is_held(runtime, &ask) || !is_selected(runtime, request, &ask))
+        if (!tasks_is_held(runtime, &ask) || !is_selected(runtime, request, task, &ask))
             continue;
 
         /* The release belongs to this era. The request stays in doubt, and as old as it is. */

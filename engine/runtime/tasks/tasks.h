@@ -408,9 +408,10 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
 
 /* The following functions require that tasks_is_legacy is false. */
 
-/* Releases the holds of a durable call's external calls, or the one with the request's key. Those that await
- * reconciliation need a request that names the call. False: it has none. */
-bool tasks_holds_release(uint64_t task, const struct maroon_change_request *request);
+/* Releases the holds of a durable call's external calls, or the one with the request's key. A call that a
+ * restore has marked needs a request that names it. False: it has none. */
+bool tasks_holds_release(const struct maroon_task *task,
+                         const struct maroon_change_request *request);
 /* A claim has ended without an answer. `sent`: one of its attempts may have reached the service. */
 void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool sent);
 
