@@ -73,6 +73,7 @@ static void follow_cluster(struct mrn_gateway *g) {
     atomic_store(&g->configuration_id, now);
     if (before == 0)
         return;
+    gateway_calls_tasks_change_cluster(g);
     gateway_reads_forget(&g->reads);
     gateway_watches_forget(&g->watches);
     atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);

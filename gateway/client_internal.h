@@ -221,6 +221,8 @@ void gateway_calls_begun(struct mrn_gateway *g, struct call *call,
 /* One of gateway_await_as. */
 void gateway_calls_await(struct mrn_gateway *g, struct call *call);
 void gateway_calls_tasks_expire(struct mrn_gateway *g);
+/* Ends every wait, because the new cluster may lack its call. */
+void gateway_calls_tasks_change_cluster(struct mrn_gateway *g);
 /* Does the answer to a query say less than the durable call of this id would? Then it is asked for, and
  * the query answered later. */
 bool gateway_calls_look(struct mrn_gateway *g, struct call *call,

@@ -122,6 +122,26 @@ void gateway_calls_tasks_expire(struct mrn_gateway *g) {
     }
 }
 
+/* A client that only observes a call asks again after a timeout. */
+void gateway_calls_tasks_change_cluster(struct mrn_gateway *g) {
+    for (struct call *call = g->lasting.first, *next; call; call = next) {
+        const struct mrn_gateway_answer doubt = {.id = call->id,
+                                                 .code = GATEWAY_CORE_DOUBT,
+                                                 .outcome = WIRE_TX_EXECUTED,
+                                                 .bytes = (const uint8_t *)GATEWAY_CORE_MOVED_TEXT,
+                                                 .length_bytes =
+                                                     sizeof GATEWAY_CORE_MOVED_TEXT - 1};
+        next = call->next;
+        gateway_tasks_end(&g->tasks, call->task);
+        gateway_list_remove(&g->lasting, call);
+        if (call->awaits)
+            gateway_call_fail(g, call, MRN_ERR_TIMEOUT);
+        else
+            gateway_call_answer(g, call, &doubt);
+        gateway_call_free(call);
+    }
+}
+
 /* The packet may have waited for long, so its arrival says nothing about the age of the lease. But a
  * transaction executes after it is submitted, which relates logical time to this gateway's clock. */
 void gateway_calls_leased(struct mrn_gateway *g, const struct wire_frame *frame) {

@@ -52,7 +52,7 @@ static bool next_segment(struct gateway_core *c) {
 
 static struct segment *segment_with_room(struct gateway_core *c, uint32_t parts) {
     struct segment *s = segment_now(c);
-    while (!s || !s->live || (uint64_t)s->next_offset + parts > WIRE_RANGE_OFFSETS) {
+    while (!segment_is_usable(s) || (uint64_t)s->next_offset + parts > WIRE_RANGE_OFFSETS) {
         if (!next_segment(c))
             return NULL;
         s = segment_now(c);
@@ -117,7 +117,7 @@ static bool needs_range(const struct gateway_core *c) {
     const struct segment *s = segment_now(c);
     if (c->next_range != WIRE_RANGE_NONE)
         return false;
-    return !s || !s->live || s->given_up || s->reserved ||
+    return !segment_is_usable(s) || s->given_up || s->reserved ||
            s->next_offset >= WIRE_RANGE_OFFSETS / 10 * 9;
 }
 
@@ -158,7 +158,7 @@ enum wire_drop gateway_ranges_granted(struct gateway_core *c,
     c->next_denial = (struct denial){0};
     c->renew_at_us = 0; /* shown at once: it may be needed now */
     struct segment *s = segment_now(c);
-    if ((s && s->live) || !next_segment(c))
+    if (segment_is_usable(s) || !next_segment(c))
         tell_ranges(c);
     gateway_ranges_place(c);
     return WIRE_DROP_NONE;
@@ -182,11 +182,13 @@ static void close_given_up(struct gateway_core *c, uint64_t now_us) {
 
 void gateway_ranges_tick(struct gateway_core *c, uint64_t now_us) {
     struct segment *s = segment_now(c);
-    if ((!s || !s->live || (s->reserved && c->segment_count == 1)) && next_segment(c)) {
+    if ((!segment_is_usable(s) || (s->reserved && c->segment_count == 1)) && next_segment(c)) {
         gateway_ranges_place(c);
         if (s && s->reserved) /* an idle gateway gets no result that would close it */
             gateway_ranges_trim(c);
     }
+    if (c->segment_count > 1 && segment_at(c, 0)->inherited)
+        gateway_ranges_trim(c);
     if (needs_range(c))
         ask_range(c, now_us);
     close_given_up(c, now_us);
@@ -409,9 +411,7 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
     return to;
 }
 
-static void segment_lost(struct gateway_core *c, uint32_t index) {
-    static const char why[] = "another holds this gateway's key range now: whether the transaction "
-                              "was executed is not known";
+static void segment_lost(struct gateway_core *c, uint32_t index, const char *why) {
     struct segment *s = segment_at(c, index);
     uint64_t to = s->first_number + (s->next_offset - s->first_offset);
     uint64_t from = s->first_number < c->low ? c->low : s->first_number;
@@ -430,20 +430,16 @@ static void segment_lost(struct gateway_core *c, uint32_t index) {
 }
 
 void gateway_core_change_cluster(struct gateway_core *c) {
-    for (uint32_t i = 0; i < c->segment_count; i++) {
-        struct segment *s = segment_at(c, i);
-        if (s->live)
-            ended_keep(c, s, 0);
-        s->live = false;
+    for (uint64_t n = c->low; n < c->end; n++) {
+        struct wire_body_header *header = (void *)part_at(c, n)->bytes;
+        if (part_at(c, n)->first && header->flags & WIRE_BODY_SYSTEM)
+            header->method = 0;
     }
+    for (uint32_t i = 0; i < c->segment_count; i++)
+        segment_at(c, i)->inherited = true;
     c->next_range = WIRE_RANGE_NONE;
-    c->own.id = NO_ID;
-    c->sent = c->placed = c->end;
-    (void)parts_doubt(c, c->low, c->end,
-                      "the cluster was restored or replaced, so the outcome of this call is "
-                      "unknown; retry it");
+    c->renew_at_us = 0;
     tell_ranges(c);
-    gateway_ranges_trim(c);
 }
 
 static struct denial *denial_of(struct gateway_core *c, uint64_t range) {
@@ -497,6 +493,10 @@ enum wire_drop gateway_ranges_denied(struct gateway_core *c, uint64_t now_us, ui
     uint32_t index = 0;
     while (&segment_at(c, index)->denial != d)
         index++;
-    segment_lost(c, index);
+    segment_lost(c, index,
+                 segment_at(c, index)->inherited
+                     ? GATEWAY_CORE_MOVED_TEXT
+                     : "another holds this gateway's key range now: whether the transaction was "
+                       "executed is not known");
     return WIRE_DROP_NONE;
 }

@@ -163,7 +163,7 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         return MRN_ERR_FULL;
     }
     if (c->placed < c->end || !gateway_ranges_room(c, parts))
-        return segment_now(c) && segment_now(c)->live ? MRN_ERR_FULL : MRN_ERR_UNAVAILABLE;
+        return segment_is_usable(segment_now(c)) ? MRN_ERR_FULL : MRN_ERR_UNAVAILABLE;
     const uint8_t *at = payload;
     uint64_t number = c->end;
     for (uint32_t i = 0; i < parts; i++) {
@@ -480,7 +480,7 @@ void gateway_core_facts(const struct gateway_core *c, uint64_t now_us,
     const struct segment *s = segment_now(c);
     memset(f, 0, sizeof *f);
     f->owner = c->config.owner;
-    f->range = s && s->live ? s->range : WIRE_RANGE_NONE;
+    f->range = segment_is_usable(s) ? s->range : WIRE_RANGE_NONE;
     f->next_range = c->next_range;
     f->offset = s ? s->next_offset : 0;
     f->committed = s ? s->committed : 0;

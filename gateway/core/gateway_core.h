@@ -41,6 +41,8 @@
 #define GATEWAY_CORE_EXPIRED UINT32_MAX
 /* Connect's "unknown", with a message and epoch_seq 0: its range is another's, nobody can tell */
 #define GATEWAY_CORE_DOUBT 2
+#define GATEWAY_CORE_MOVED_TEXT \
+    "the cluster was restored or replaced, so the outcome of this call is unknown; retry it"
 #define GATEWAY_CORE_LOST_US 3000000 /* NOT_OWNER for so long: the range is lost */
 
 /* nodes take what was sent later, and not this: it is given up */
@@ -164,8 +166,9 @@ void gateway_core_set_members(struct gateway_core *core, uint8_t members, uint8_
 /* Forgets what is known of the node, because its number now stands for another one. */
 void gateway_core_reset_node(struct gateway_core *core, uint8_t node);
 
-/* Call before the first frame of a successor cluster. It drops the ranges, which the successor may
- * never have granted, and ends every outstanding transaction with GATEWAY_CORE_DOUBT. */
+/* Call before the first frame of a successor cluster. New transactions wait for a range of that cluster.
+ * Outstanding ones continue if it seals their range, and end in doubt if it denies that. Those of the
+ * system lose their method, so they can only fail. */
 void gateway_core_change_cluster(struct gateway_core *core);
 
 /* Takes one checked frame from the member `node`. Returns WIRE_DROP_NONE, or why it was refused. */

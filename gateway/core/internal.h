@@ -74,10 +74,11 @@ struct segment { /* numbers first_number .. of one range */
     uint64_t head_at_us;   /* when it goes again */
     uint64_t overtaken_us; /* since when a node holds what was sent after `head`, and nobody that */
     struct denial denial;
-    bool folds;    /* a node has said that long bodies may be WIRE_BODY_FOLDED */
-    bool reserved; /* by an import: used only until the next range is granted */
-    bool given_up; /* nothing is sent of it any more: it ends, and what waits moves on */
-    bool live;     /* held: renewed; false once it is sealed */
+    bool folds;     /* a node has said that long bodies may be WIRE_BODY_FOLDED */
+    bool reserved;  /* by an import: used only until the next range is granted */
+    bool inherited; /* from a previous cluster: it takes no new transactions */
+    bool given_up;  /* nothing is sent of it any more: it ends, and what waits moves on */
+    bool live;      /* held: renewed; false once it is sealed */
 };
 
 struct ended { /* a holding that is over: the ids [from, to) were given to transactions here */
@@ -165,6 +166,11 @@ static inline struct segment *segment_at(const struct gateway_core *c, uint32_t 
 
 static inline struct segment *segment_now(const struct gateway_core *c) {
     return c->segment_count ? segment_at(c, c->segment_count - 1) : NULL;
+}
+
+/* Accepts NULL. */
+static inline bool segment_is_usable(const struct segment *s) {
+    return s && s->live && !s->inherited;
 }
 
 static inline struct segment *segment_of(const struct gateway_core *c, uint64_t range) {

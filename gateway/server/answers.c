@@ -174,7 +174,7 @@ static void answer_error(struct request *r) {
 static void answer_async(struct request *r) {
     if (r->answer.outcome == WIRE_TX_EXECUTED) { /* the client fetches it like a late result */
         r->answer.method_key = r->method_key;
-        server_on_late(NULL, &r->answer, r->caller ? r->caller->bytes : "");
+        server_on_late(r->server->gateway, &r->answer, r->caller ? r->caller->bytes : "");
     }
 
     char text[96];

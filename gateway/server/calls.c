@@ -64,12 +64,12 @@ static void on_state(void *user, const struct mrn_gateway_answer *answer) {
 }
 
 void server_on_late(void *user, const struct mrn_gateway_answer *answer, const char *caller_id) {
-    (void)user;
+    struct mrn_gateway *gateway = user;
     bool begun = answer->code == WIRE_CODE_BEGUN && answer->length_bytes == sizeof answer->id &&
                  !memcmp(answer->bytes, &answer->id, sizeof answer->id);
     /* Else the nodes know what became of it; of a durable call with a key only under its first id. */
     if (answer->epoch_seq && answer->code != UINT32_MAX && !begun)
-        results_put(answer, caller_id);
+        results_put(mrn_gateway_cluster(gateway), answer, caller_id);
     waits_wake(answer->id);
 }
 
@@ -314,7 +314,8 @@ static bool owner_named(struct request *r, uint32_t *ret_mark) {
 /* What came late is here; of the rest the nodes know. */
 static bool is_kept(struct request *r) {
     struct mrn_gateway_answer kept;
-    if (!results_get(r->asked_id, r->asked_mark, r->caller, &kept))
+    if (!results_get(mrn_gateway_cluster(r->server->gateway), r->asked_id, r->asked_mark, r->caller,
+                     &kept))
         return false;
     if (kept.code == WIRE_CODE_BEGUN && kept.length_bytes == sizeof r->asked_id) {
         memcpy(&r->asked_id, kept.bytes, sizeof r->asked_id); /* a durable call: of this id */

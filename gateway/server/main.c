@@ -325,7 +325,7 @@ static int serve(struct net *net, int listener, unsigned port) {
         return 1;
     }
     gateway_keep_marks(server.gateway);
-    mrn_gateway_on_late_as(server.gateway, server_on_late, NULL);
+    mrn_gateway_on_late_as(server.gateway, server_on_late, server.gateway);
     mrn_gateway_follow(server.gateway);
     mrn_gateway_shed(server.gateway, (uint64_t)g->shed_after_ms * 1000);
     if (!learn_start(server.gateway, server_resume))

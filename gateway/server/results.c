@@ -24,7 +24,7 @@ struct result {
 static struct {
     pthread_mutex_t mutex;
     struct result *places[PLACES], *oldest, *youngest;
-    uint64_t max_bytes, bytes, count, keep_ms;
+    uint64_t max_bytes, bytes, count, keep_ms, cluster;
 } all = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static struct result **place_of(uint64_t id) { /* ids count up */
@@ -66,13 +66,19 @@ static void expire(uint64_t now) {
         forget_oldest();
 }
 
+static void follow(uint64_t cluster) {
+    while (all.oldest && cluster != all.cluster)
+        forget_oldest();
+    all.cluster = cluster;
+}
+
 void results_expire(void) {
     pthread_mutex_lock(&all.mutex);
     expire(clock_now_ms());
     pthread_mutex_unlock(&all.mutex);
 }
 
-void results_put(const struct mrn_gateway_answer *result, const char *owner) {
+void results_put(uint64_t cluster, const struct mrn_gateway_answer *result, const char *owner) {
     size_t owner_bytes = strlen(owner) + 1;
     struct result *r = malloc(sizeof *r + result->length_bytes + owner_bytes);
     if (!r)
@@ -85,6 +91,7 @@ void results_put(const struct mrn_gateway_answer *result, const char *owner) {
     r->answer.has_caller = *owner != '\0';
     bool full = false;
     pthread_mutex_lock(&all.mutex);
+    follow(cluster);
     expire(r->since_ms);
     r->next = *place_of(result->id);
     *place_of(result->id) = r;
@@ -105,10 +112,11 @@ static bool is_visible(const struct result *r, const struct mrn_gateway_caller *
                        caller_has_role(caller->bytes, caller->length_bytes, CALLER_ROLE_OPERATOR)));
 }
 
-bool results_get(uint64_t id, uint32_t owner_mark, const struct mrn_gateway_caller *caller,
-                 struct mrn_gateway_answer *ret_answer) {
+bool results_get(uint64_t cluster, uint64_t id, uint32_t owner_mark,
+                 const struct mrn_gateway_caller *caller, struct mrn_gateway_answer *ret_answer) {
     uint8_t *copy = NULL;
     pthread_mutex_lock(&all.mutex);
+    follow(cluster);
     const struct result *r = *place_of(id);
     while (r && (r->answer.id != id || (owner_mark && r->answer.owner_mark != owner_mark)))
         r = r->next;

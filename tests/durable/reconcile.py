@@ -3,6 +3,7 @@
 With the argument "released", it only checks a late response at level 9. With a number, it instead releases that many held calls with one
 command, and prints how long that takes."""
 import collections
+import concurrent.futures
 import json
 import pathlib
 import shutil
@@ -214,6 +215,11 @@ def late_response(shop):
     shop.ctl("dump", "now")
     shop.begin("Charge", 80)
     shop.done(80)
+    lost = shop.run("Set", 82, headers={"Prefer": "respond-async"}).expect(202).headers["maroon-tx-id"]
+    wait_until(lambda: http.request(shop.address, f"/v1/tx/{lost}").json()["state"] == "executed", 120, "the gateway has the result")
+    waiting = concurrent.futures.ThreadPoolExecutor(1).submit(
+        http.call, shop.address, "shop.v1.Shop", "Renew", {"id": 83}, 600, {"Connect-Timeout-Ms": "600000"})
+    wait_until(lambda: "Renew" in shop.task("list").stdout, 120, "a client waits for a call")
     shop.gateway.pause()
     shop.provider.may_respond.set()
     shop.restore_node()
@@ -224,6 +230,28 @@ def late_response(shop):
     shop.gateway.resume()
     wait_until(lambda: shop.stage(call.headers["maroon-tx-id"]) == "ended", 120, "the new call ends")
     assert shop.provider.work[81] == 1, "the call has ended without its payment"
+    assert waiting.result().json()["code"] in ("unknown", "deadline_exceeded"), "a lost call is reported as executed"
+    assert http.request(shop.address, f"/v1/tx/{lost}").json().get("state") != "executed"
+
+
+def older_holds(shop):
+    """A retry by filter leaves a marked call's write alone, even if it was held before the restore."""
+    call = shop.begin("Renew", 90)
+    shop.ctl("dump", "now")
+    shop.go_back()
+    shop.task("resume", "--all", "--yes")
+    shop.set(90)
+    shop.held(90)
+    shop.ctl("dump", "now")
+    shop.go_back()
+    shop.task("resume", "--all", "--yes")
+    shop.task("retry", "--all", "--yes")
+    shop.held(90)
+    shop.task("resume", call, "--reconciled")
+    assert not shop.provider.work[90]
+    shop.task("retry", "--all", "--yes")
+    shop.done(90)
+    wait_until(lambda: "Renew" not in shop.task("list").stdout, 120, "all renewals end")
 
 
 def reconcile(cluster):
@@ -259,6 +287,7 @@ def reconcile(cluster):
     shop.done(50, 51, 52, 60)
     shop.held()
     assert shop.provider.work == dict.fromkeys((11, 12, 13, 21, 22, 23, 24, 31, 32, 33, 34, 50, 51, 52, 60, 70), 1), shop.provider.work
+    older_holds(shop)
     late_response(shop)
 
 
