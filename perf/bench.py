@@ -1,6 +1,7 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
   user        an application's writes, reads and durable calls over HTTP, beside their floors
+  sustained   keyed TypeScript transfers at a fixed rate for minutes, on a large state and on a small one
   peers       applications, or with --rows engine the engine alone, beside other systems
   page        the figures of docs/concepts/performance.md and README.md, which it rewrites
   targets     the engine's targets and misses; see --list-targets
@@ -55,12 +56,12 @@ def probe_options(options):
     return [f"--{key.replace('_', '-')}={value}" for key, value in options.items()]
 
 
-def run_probe(command, name):
+def run_probe(command, name, limit_s=PROBE_SECONDS):
     """What the command, called `name`, prints as JSON, or None with the reason on stderr."""
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=PROBE_SECONDS)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=limit_s)
     except subprocess.TimeoutExpired:
-        return not_measured(name, f"no result in {PROBE_SECONDS} s")
+        return not_measured(name, f"no result in {limit_s} s")
     if done.returncode != 0:
         return not_measured(name, f"status {done.returncode} {done.stderr.strip()[-300:]}")
     return json.loads(done.stdout)
@@ -74,7 +75,7 @@ def not_measured(name, why):
 def probe(program, measurement, **options):
     """One run: the probe's JSON, or None with the reason on stderr."""
     command = [str(program), measurement, *probe_options(options)]
-    return run_probe(command, " ".join(command[1:]))
+    return run_probe(command, " ".join(command[1:]), PROBE_SECONDS + options.get("seconds", 0))
 
 
 def latency(took_ns):
@@ -396,7 +397,7 @@ def imported(module, function):
 def main():
     global OUT
     profiles = {"floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale,
-                **{name: imported(name, name) for name in ("compose", "targets", "peers", "page", "languages", "watches")},
+                **{name: imported(name, name) for name in ("compose", "targets", "peers", "page", "languages", "watches", "sustained")},
                 "user": imported("user_path", "user"), "failover": imported("cluster", "failover"),
                 "gateway": imported("gateway_cost", "gateway"), "security": imported("security_cost", "security"),
                 "reader": imported("reader_cost", "reader_profile"), "feed": imported("feed_latency", "feed"),
@@ -422,7 +423,9 @@ def main():
     parser.add_argument("--security", choices=("off", "on", "both"), default="both", help="profile peers: which variants to run")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
     parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 3, with --quick 1), "
-                                                    "profile user (default 4, with --quick 0.3)")
+                                                    "profile user (default 4, with --quick 0.3), profile sustained (default 300)")
+    parser.add_argument("--rate", type=int, default=5000, help="profile sustained: calls a second")
+    parser.add_argument("--mib", type=int, nargs="+", default=[1024, 10], help="profile sustained: MiB of rows, one run for each")
     parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
     parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")
     parser.add_argument("--accounts", type=int, help="profiles user and sql: rows in the table (default 1000000, fewer with --quick)")

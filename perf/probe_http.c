@@ -10,7 +10,11 @@
  * TLS. With --sum=TEXT the client ignores --seconds, requests every key once, and adds up the numbers
  * that follow TEXT in the responses.
  *
- * With --idempotent=1 every request has a new Idempotency-Key. Runs with different seeds share none. */
+ * With --idempotent=1 every request has a new Idempotency-Key. Runs with different seeds share none.
+ *
+ * With --rate=N the loop is open: N requests are due each second, and latency counts from that time
+ * even if all connections were busy. --samples=FILE then gets each request's latency in us, as
+ * 32-bit numbers in the order in which they were due. */
 #include "perf/probe.h"
 
 #include <arpa/inet.h>
@@ -113,7 +117,8 @@ struct connection {
 struct call {
     struct perf_http_exchange exchange; /* first member; includes the headers with HTTP/1.1 */
     struct connection *connection;
-    uint64_t sent_ns;
+    uint64_t sent_ns, number;
+    struct call *next_idle;
     char expected[128];
     char key[sizeof UUID]; /* with HTTP/2 */
 };
@@ -128,8 +133,12 @@ static struct run {
     const char *body, *expect;
     uint64_t keys, seed, random;
     bool idempotent;
-    uint32_t waiting; /* requests in flight */
-    bool draining;    /* the time is over: responses are checked, but not timed */
+    uint32_t waiting;   /* requests in flight */
+    bool draining;      /* the time is over: responses are checked, but not timed */
+    double interval_ns; /* of an open loop; otherwise 0 */
+    uint64_t open_ns;   /* when its first request was due */
+    struct call *idle;
+    uint32_t *samples_us;
 } run;
 
 /* `text` is a copy of `pattern`. Writes a number over each run of #, drawn from *random. */
@@ -156,6 +165,10 @@ static void write_idempotency_key(char *key) {
         }
 }
 
+static uint64_t next_due_ns(void) {
+    return run.open_ns + (uint64_t)((double)run.asked * run.interval_ns);
+}
+
 static void ask(struct call *call) {
     struct perf_http_exchange *exchange = &call->exchange;
     if (run.sum_after && run.asked == run.keys)
@@ -168,14 +181,23 @@ static void ask(struct call *call) {
     }
     if (exchange->key)
         write_idempotency_key(exchange->key);
-    run.asked++;
+    call->sent_ns = run.interval_ns > 0 ? next_due_ns() : perf_clock_ns();
+    call->number = run.asked++;
     run.waiting++;
     exchange->response_bytes = 0;
-    call->sent_ns = perf_clock_ns();
     if (call->connection->http2)
         perf_http2_submit(call->connection->http2, exchange);
     else
         perf_stream_send(&call->connection->stream, exchange->request, exchange->request_bytes);
+}
+
+static void reuse(struct call *call) {
+    if (run.interval_ns > 0) {
+        call->next_idle = run.idle;
+        run.idle = call;
+    } else if (!run.draining) {
+        ask(call);
+    }
 }
 
 /* Bytes of the whole answer, 0 while its head is not complete. */
@@ -207,10 +229,11 @@ static void complete(struct perf_http_exchange *exchange) {
         run.refused++;
     else if (run.answered >= run.warm_up && !run.draining)
         perf_histogram_add(&run.latency, perf_clock_ns() - call->sent_ns);
+    if (run.samples_us)
+        run.samples_us[call->number] = (uint32_t)((perf_clock_ns() - call->sent_ns) / 1000);
     run.answered++;
     run.waiting--;
-    if (!run.draining)
-        ask(call);
+    reuse(call);
 }
 
 static void receive_http1(struct perf_stream *stream, struct perf_http_exchange *exchange) {
@@ -244,6 +267,59 @@ static void take_ready(int poller) {
         take(events[i].data.u32);
 }
 
+static void write_samples(const char *path) {
+    FILE *file = fopen(path, "we");
+    if (!file || fwrite(run.samples_us, sizeof *run.samples_us, run.asked, file) != run.asked ||
+        fclose(file))
+        probe_die("cannot write --samples=%s", path);
+}
+
+static void run_open_loop(int poller, uint64_t count, const char *samples_path) {
+    struct epoll_event events[CONNECTIONS_MAX];
+    run.samples_us = samples_path ? calloc(count, sizeof *run.samples_us) : NULL;
+    if (samples_path && !run.samples_us)
+        probe_die("no memory for the samples");
+    run.open_ns = perf_clock_ns();
+    while (run.answered < count) {
+        const uint64_t now_ns = perf_clock_ns();
+        while (run.idle && run.asked < count && next_due_ns() <= now_ns) {
+            struct call *call = run.idle;
+            run.idle = call->next_idle;
+            ask(call);
+            if (call->connection->http2)
+                perf_http2_flush(call->connection->http2);
+        }
+        if (!run.idle || run.asked == count) {
+            take_ready(poller);
+            continue;
+        }
+        const uint64_t wait_ns = next_due_ns() - now_ns;
+        const struct timespec wait = {(time_t)(wait_ns / 1000000000), (long)(wait_ns % 1000000000)};
+        const int ready = epoll_pwait2(poller, events, CONNECTIONS_MAX, &wait, NULL);
+        for (int i = 0; i < ready; i++)
+            take(events[i].data.u32);
+    }
+    if (samples_path)
+        write_samples(samples_path);
+    free(run.samples_us);
+}
+
+/* Returns for how long responses were timed. */
+static uint64_t run_closed_loop(int poller, uint64_t limit_ns) {
+    uint64_t start_ns = 0, end_ns = UINT64_MAX, now_ns = 0;
+    for (; run.sum_after ? run.waiting > 0 : now_ns < end_ns; now_ns = perf_clock_ns()) {
+        if (!start_ns && run.answered >= run.warm_up) {
+            start_ns = perf_clock_ns();
+            end_ns = start_ns + limit_ns;
+        }
+        take_ready(poller);
+    }
+    run.draining = true;
+    while (*run.expect && run.waiting)
+        take_ready(poller);
+    return now_ns - start_ns;
+}
+
 static void start_call(struct call *call, struct connection *connection, const char *path) {
     struct perf_http_exchange *exchange = &call->exchange;
     call->connection = connection;
@@ -263,7 +339,7 @@ static void start_call(struct call *call, struct connection *connection, const c
     if (run.idempotent)
         exchange->key = connection->http2 ? memcpy(call->key, UUID, sizeof UUID)
                                           : strstr(exchange->request, UUID);
-    ask(call);
+    reuse(call);
 }
 
 int probe_http(void) {
@@ -281,7 +357,9 @@ int probe_http(void) {
     run.random = run.seed = probe_number("seed", 1);
     run.idempotent = probe_number("idempotent", 0) != 0;
     run.sum_after = probe_text("sum", NULL);
-    const char *ca_file = probe_text("ca", NULL);
+    const double rate_per_s = probe_real("rate", 0);
+    run.interval_ns = rate_per_s > 0 ? 1e9 / rate_per_s : 0;
+    const char *ca_file = probe_text("ca", NULL), *samples_path = probe_text("samples", NULL);
     uint32_t streams = (uint32_t)probe_number("streams", 0);
     uint32_t connections = streams ? (flight + streams - 1) / streams : flight;
     probe_options_end();
@@ -305,21 +383,16 @@ int probe_http(void) {
         if (c->http2)
             perf_http2_flush(c->http2);
     }
-    uint64_t start_ns = 0, end_ns = UINT64_MAX, now_ns = 0;
-    for (; run.sum_after ? run.waiting > 0 : now_ns < end_ns; now_ns = perf_clock_ns()) {
-        if (!start_ns && run.answered >= run.warm_up) {
-            start_ns = perf_clock_ns();
-            end_ns = start_ns + limit_ns;
-        }
-        take_ready(poller);
-    }
-    run.draining = true;
-    while (*run.expect && run.waiting)
-        take_ready(poller);
-    probe_print(json_pack("{si sf sI sI sI so}", "flight", (int)flight, "per_s",
-                          (double)run.latency.count * 1e9 / (double)(now_ns - start_ns), "refused",
+    uint64_t took_ns = limit_ns;
+    if (rate_per_s > 0)
+        run_open_loop(poller, (uint64_t)((double)limit_ns / run.interval_ns), samples_path);
+    else
+        took_ns = run_closed_loop(poller, limit_ns);
+    probe_print(json_pack("{si sf sI sI sI sI so}", "flight", (int)flight, "per_s",
+                          (double)run.latency.count * 1e9 / (double)took_ns, "refused",
                           (json_int_t)run.refused, "answered", (json_int_t)run.answered, "sum",
-                          (json_int_t)run.sum, "latency", probe_latency(&run.latency)));
+                          (json_int_t)run.sum, "open_ns", (json_int_t)run.open_ns, "latency",
+                          probe_latency(&run.latency)));
     for (uint32_t i = 0; i < connections; i++) {
         if (run.connections[i].http2)
             perf_http2_close(run.connections[i].http2);
