@@ -9,8 +9,8 @@
 
 #include "proto/reasons.h"
 #include "wasm/limits.h"
-#if defined(__SSE2__)
-#    include <emmintrin.h>
+#if defined(__SSSE3__)
+#    include <tmmintrin.h>
 #endif
 
 #define FORMAT 1
@@ -18,11 +18,62 @@
 #define LINE_WORDS (CODE_LINE_BYTES / WORD_BYTES)
 #define BLOCK_WORDS 4U
 #define BLOCK_BYTES (BLOCK_WORDS * WORD_BYTES)
+#define DIFFERENCE_WORDS 128U                 /* at once */
 #define TOKEN_MOST_BYTES (6 + 1 + WORD_BYTES) /* zeros, and the word behind them */
 
 static_assert(SAVED_SPARE_BYTES >= BLOCK_WORDS * TOKEN_MOST_BYTES + WORD_BYTES, "");
 static_assert(SAVED_WORDS(0) >= SAVED_WORDS_KEPT(0) + WASM_GLOBALS_MAX + 1 + BLOCK_WORDS,
               "the globals, free_at and one block of overread fit behind the frames");
+
+static inline uint32_t count_of(uint32_t which) {
+    return (uint32_t)__builtin_popcount(which);
+}
+
+/* pack_word moves the bytes that `which` selects to the front of a word, and unpack_word moves them
+ * back. Both read a whole word. */
+#if defined(__SSSE3__)
+#    define RANK(which, i) (uint64_t) __builtin_popcount((which) & ((1U << (i)) - 1))
+#    define PACK(which, i) ((which) >> (i)&1 ? UINT64_C(i) << 8 * RANK(which, i) : 0)
+#    define UNPACK(which, i) (((which) >> (i)&1 ? RANK(which, i) : 0x80) << 8 * (i))
+#    define MASK(f, w) \
+        (f(w, 0) | f(w, 1) | f(w, 2) | f(w, 3) | f(w, 4) | f(w, 5) | f(w, 6) | f(w, 7))
+#    define MASKS_4(f, w) MASK(f, w), MASK(f, (w) + 1), MASK(f, (w) + 2), MASK(f, (w) + 3)
+#    define MASKS_16(f, w) \
+        MASKS_4(f, w), MASKS_4(f, (w) + 4), MASKS_4(f, (w) + 8), MASKS_4(f, (w) + 12)
+#    define MASKS_64(f, w) \
+        MASKS_16(f, w), MASKS_16(f, (w) + 16), MASKS_16(f, (w) + 32), MASKS_16(f, (w) + 48)
+#    define MASKS(f) \
+        { MASKS_64(f, 0U), MASKS_64(f, 64U), MASKS_64(f, 128U), MASKS_64(f, 192U) }
+
+static inline uint64_t shuffle(const uint8_t *word, const uint64_t *mask) {
+    return (uint64_t)_mm_cvtsi128_si64(
+        _mm_shuffle_epi8(_mm_loadl_epi64((const void *)word), _mm_loadl_epi64((const void *)mask)));
+}
+
+static inline uint64_t pack_word(const uint8_t *word, uint32_t which) {
+    static const uint64_t masks[] = MASKS(PACK);
+    return shuffle(word, &masks[which]);
+}
+
+static inline uint64_t unpack_word(const uint8_t *packed, uint32_t which) {
+    static const uint64_t masks[] = MASKS(UNPACK);
+    return shuffle(packed, &masks[which]);
+}
+#else
+static inline uint64_t pack_word(const uint8_t *word, uint32_t which) {
+    uint64_t packed = 0;
+    for (uint32_t shift = 0; which != 0; which &= which - 1, shift += 8)
+        packed |= (uint64_t)word[__builtin_ctz(which)] << shift;
+    return packed;
+}
+
+static inline uint64_t unpack_word(const uint8_t *packed, uint32_t which) {
+    uint64_t word = 0;
+    for (; which != 0; which &= which - 1)
+        word |= (uint64_t)*packed++ << 8 * __builtin_ctz(which);
+    return word;
+}
+#endif
 
 /* ---- words to bytes ---- */
 
@@ -33,7 +84,7 @@ struct writer {
 };
 
 /* Of a block: bit n says that byte n is not 0. */
-#if defined(__SSE2__)
+#if defined(__SSSE3__)
 static inline uint32_t bytes_set(const uint8_t *block) {
     const __m128i zeros = _mm_setzero_si128();
     __m128i low = _mm_loadu_si128((const void *)block);
@@ -50,7 +101,7 @@ static inline uint32_t bytes_set(const uint8_t *block) {
 }
 #endif
 
-__attribute__((noinline)) static uint8_t *put_zeros(uint8_t *to, uint32_t zeros) {
+static inline uint8_t *put_zeros(uint8_t *to, uint32_t zeros) {
     *to++ = 0;
     for (zeros--; zeros > 127; zeros >>= 7)
         *to++ = (uint8_t)(zeros | 128);
@@ -58,23 +109,7 @@ __attribute__((noinline)) static uint8_t *put_zeros(uint8_t *to, uint32_t zeros)
     return to;
 }
 
-static inline void put_apart(uint8_t *to, uint32_t which, const uint8_t *word) {
-    for (; which != 0; which &= which - 1)
-        *to++ = word[__builtin_ctz(which)];
-}
-
-/* Which bytes of words are not 0. */
-enum kind {
-    SMALL,  /* the lowest one */
-    NUMBER, /* the lowest ones */
-    ANY
-};
-
-static inline uint32_t count_of(uint32_t which) {
-    return (uint32_t)__builtin_popcount(which);
-}
-
-static inline void put(struct writer *w, uint32_t which, const uint8_t *word, enum kind kind) {
+static inline void put(struct writer *w, uint32_t which, const uint8_t *word) {
     if (which == 0) {
         w->zeros++;
         return;
@@ -83,23 +118,10 @@ static inline void put(struct writer *w, uint32_t which, const uint8_t *word, en
         w->to = put_zeros(w->to, w->zeros);
         w->zeros = 0;
     }
-    *w->to++ = (uint8_t)which;
-    if (kind == SMALL) {
-        *w->to++ = *word;
-        return;
-    }
-    if (kind == NUMBER)
-        memcpy(w->to, word, WORD_BYTES);
-    else
-        put_apart(w->to, which, word);
-    w->to += count_of(which);
-}
-
-static inline void put_all(struct writer *w, uint32_t set, const uint8_t *words, enum kind kind) {
-    put(w, set & 0xff, words, kind);
-    put(w, set >> 8 & 0xff, words + WORD_BYTES, kind);
-    put(w, set >> 16 & 0xff, words + 2 * WORD_BYTES, kind);
-    put(w, set >> 24, words + 3 * WORD_BYTES, kind);
+    const uint64_t packed = pack_word(word, which);
+    *w->to = (uint8_t)which;
+    memcpy(w->to + 1, &packed, sizeof packed);
+    w->to += 1 + count_of(which);
 }
 
 static inline void put_block(struct writer *w, uint32_t set, const uint8_t *words) {
@@ -107,13 +129,10 @@ static inline void put_block(struct writer *w, uint32_t set, const uint8_t *word
         w->zeros += BLOCK_WORDS;
         return;
     }
-    const uint32_t lowest = UINT32_C(0x01010101);
-    if ((set & ~lowest) == 0)
-        put_all(w, set, words, SMALL);
-    else if ((set & ~(set << 1 | lowest)) == 0)
-        put_all(w, set, words, NUMBER);
-    else
-        put_all(w, set, words, ANY);
+    put(w, set & 0xff, words);
+    put(w, set >> 8 & 0xff, words + WORD_BYTES);
+    put(w, set >> 16 & 0xff, words + 2 * WORD_BYTES);
+    put(w, set >> 24, words + 3 * WORD_BYTES);
     if (w->to > w->end) { /* too much: the rest is only counted */
         w->beyond_bytes += (uint32_t)(w->to - w->end);
         w->to = w->end;
@@ -203,11 +222,12 @@ static inline uint64_t word_at(const uint8_t *memory, uint64_t place) {
 /* As their difference from what each call finds. */
 static void put_difference(const struct wasm_machine *machine, struct writer *w, uint32_t first,
                            uint32_t end) {
-    uint64_t words[LINE_WORDS + BLOCK_WORDS];
+    uint64_t words[DIFFERENCE_WORDS + BLOCK_WORDS];
+    const uint8_t *memory = machine->memory, *image = machine->image;
     for (uint32_t some; first < end; first += some) {
-        some = smaller(end - first, LINE_WORDS + 1);
-        for (uint32_t i = 0; i < some; i++)
-            words[i] = word_at(machine->memory, first + i) ^ word_at(machine->image, first + i);
+        some = smaller(end - first, DIFFERENCE_WORDS);
+        for (uint64_t i = 0; i < some; i++)
+            words[i] = word_at(memory, first + i) ^ word_at(image, first + i);
         put_words(w, words, some);
     }
 }
@@ -286,30 +306,11 @@ static inline const uint8_t *take_zeros(const uint8_t *at, uint32_t *ret_count) 
     return at;
 }
 
-__attribute__((noinline)) static uint64_t take_apart(const uint8_t *at, uint32_t which) {
-    uint64_t word = 0;
-    for (; which != 0; which &= which - 1)
-        word |= (uint64_t)*at++ << 8 * __builtin_ctz(which);
-    return word;
-}
-
-/* One that is not 0, behind the byte that says which of its bytes are here. Small ones go their own way:
- * then the processor knows where the next one is before it has this one. */
+/* A word that is not 0, behind the byte that says which of its bytes are here. */
 static inline uint64_t take_set(const uint8_t **at, uint32_t which) {
-    static const uint64_t LOWEST[] = {0,          0xff,         0xffff,         0xffffff,
-                                      0xffffffff, 0xffffffffff, 0xffffffffffff, 0xffffffffffffff,
-                                      UINT64_MAX};
-    const uint8_t *from = *at;
-    uint64_t word;
-    if (which == 1) {
-        *at = from + 1;
-        return *from;
-    }
-    *at = from + count_of(which);
-    if ((which & (which + 1)) != 0)
-        return take_apart(from, which);
-    memcpy(&word, from, sizeof word); /* the lowest ones, as of most numbers */
-    return word & LOWEST[count_of(which)];
+    const uint64_t word = unpack_word(*at, which);
+    *at += count_of(which);
+    return word;
 }
 
 const unsigned long long *saved_take(struct code_run *run, uint32_t count) {
