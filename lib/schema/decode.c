@@ -385,10 +385,11 @@ static bool take_short_bytes(const struct schema_short *field, struct bytes *in,
     struct bytes bytes;
     if (!take_delimited(in, &bytes) || (size_t)(bytes.end - bytes.at) > field->most)
         return false;
-    uint32_t length = (uint32_t)(bytes.end - bytes.at);
+    uint32_t length = (uint32_t)(bytes.end - bytes.at), earlier;
+    memcpy(&earlier, whole + field->count_offset, sizeof earlier);
     memcpy(whole + field->count_offset, &length, sizeof length);
     memcpy(whole + field->offset, bytes.at, length);
-    if (length < field->most)
+    if (earlier > length) /* otherwise the rest is still zero */
         memset(whole + field->offset + length, 0, field->most - length);
     return true;
 }
