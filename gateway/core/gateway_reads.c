@@ -227,6 +227,7 @@ static void start(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
     read->own.reported = false;
     read->own.window_bytes = bytes;
     r->slots[slot_of(r->counter)] = read;
+    r->used_slots[slot_of(r->counter) / 64] |= UINT64_C(1) << slot_of(r->counter) % 64;
     r->count++;
     r->window_bytes += bytes;
     ask(r, now_us, leader, read);
@@ -278,6 +279,7 @@ void gateway_reads_cancel(struct gateway_reads *r, struct gateway_read *read) {
         return;
     release(r, read);
     *slot = NULL;
+    r->used_slots[slot_of(read->own.nonce) / 64] &= ~(UINT64_C(1) << slot_of(read->own.nonce) % 64);
     r->count--;
     r->window_bytes -= read->own.window_bytes;
 }
@@ -564,6 +566,16 @@ static void note_tick(struct gateway_reads *r, uint64_t now_us) {
     r->ticked_us = now_us;
 }
 
+/* Returns the first used slot from `slot` on, or GATEWAY_READS_MAX. */
+static uint32_t next_used(const struct gateway_reads *r, uint32_t slot) {
+    for (; slot < GATEWAY_READS_MAX; slot = (slot / 64 + 1) * 64) {
+        const uint64_t used = r->used_slots[slot / 64] >> slot % 64;
+        if (used)
+            return slot + (uint32_t)__builtin_ctzll(used);
+    }
+    return GATEWAY_READS_MAX;
+}
+
 void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader) {
     uint64_t wait_us = 8 * r->latency_us, oldest_offer = UINT64_MAX;
     wait_us = wait_us < WAIT_LEAST_US ? WAIT_LEAST_US : wait_us;
@@ -571,11 +583,9 @@ void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader
     note_tick(r, now_us);
     if (r->wanted)
         probe(r, now_us);
-    for (uint32_t i = 0, left = r->count; left && i < GATEWAY_READS_MAX; i++) {
+    for (uint32_t i = 0, left = r->count; left && (i = next_used(r, i)) < GATEWAY_READS_MAX;
+         i++, left--) {
         struct gateway_read *read = r->slots[i];
-        if (!read)
-            continue;
-        left--;
         if (read->own.phase == GATEWAY_READ_OFFERED && read->own.nonce < oldest_offer)
             oldest_offer = read->own.nonce;
         if (now_us >= r->grace_until_us)

@@ -130,6 +130,7 @@ struct gateway_reads {
     struct gateway_reads_size sizes[GATEWAY_READS_SIZES]; /* a cache; only long ones enter it */
     struct gateway_reads_node nodes[WIRE_NODES_MAX];
     struct gateway_read *slots[GATEWAY_READS_MAX]; /* by the nonce's low bits */
+    uint64_t used_slots[GATEWAY_READS_MAX / 64];   /* a bit each */
 };
 
 void gateway_reads_init(struct gateway_reads *reads, const struct gateway_reads_shell *shell,
