@@ -60,6 +60,8 @@ static bool collect(struct checkpoints *checkpoints) {
     if (!snapshots_poll(checkpoints->files, &done))
         return snapshots_idle(checkpoints->files);
     snapshot_plan_end(&checkpoints->plan, done.error || !checkpoints->plan.next ? 0 : done.bytes);
+    while (snapshot_plan_free_some(&checkpoints->plan))
+        ;
     if (done.error == MRN_ERR_CORRUPT)
         atomic_store(&checkpoints->damaged, true);
     if (done.error) {

@@ -364,10 +364,10 @@ static void stages(struct metric metric, const struct mailbox_status *status) {
                 (double)status->stage_busy_ns[i] * 1e-9);
 }
 
-static void busy(struct metric metric, const struct mailbox_status *status) {
+static void by_lcore(struct metric metric, const _Atomic uint64_t *values, double unit) {
     for (int i = 0; i < MAILBOX_LCORES_MAX; i++)
         fprintf(metric.out, "maroon_%s{lcore=\"%d\"} %.6f\n", metric.name, i,
-                (double)status->lcore_busy_ppm[i] * 1e-6);
+                (double)values[i] * unit);
 }
 
 static void paths(struct metric metric, const struct mailbox_facts *facts) {

@@ -421,6 +421,7 @@ void journal_read_counters(const struct journal *journal, struct journal_counter
     for (int i = 0; i < JOURNAL_MAKINGS; i++)
         made[i] = __atomic_load_n(&keeper->made_counts[i], __ATOMIC_RELAXED);
     ret_counters->scrub_passes = __atomic_load_n(&keeper->scrub.passes, __ATOMIC_RELAXED);
+    ret_counters->room_bytes = __atomic_load_n(&keeper->room_bytes, __ATOMIC_RELAXED);
     ret_counters->segments_zeroed = made[JOURNAL_ZEROED] + made[JOURNAL_ZEROED_SLOWLY];
     ret_counters->segments_allocated = made[JOURNAL_ALLOCATED];
     ret_counters->segments_recycled = made[JOURNAL_RECYCLED];
@@ -453,6 +454,10 @@ void journal_release(struct journal *journal, uint64_t below) {
     __atomic_store_n(retained, *retained > gone ? *retained - gone : 0, __ATOMIC_RELAXED);
     __atomic_store_n(&keeper->released, journal->segment_begin, __ATOMIC_RELEASE);
     journal_keeper_kick(keeper);
+}
+
+void journal_set_release_bytes(struct journal *journal, uint64_t release_bytes) {
+    __atomic_store_n(&journal->keeper.release_bytes, release_bytes, __ATOMIC_RELEASE);
 }
 
 void journal_check(const struct journal *journal) {

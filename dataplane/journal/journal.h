@@ -179,6 +179,9 @@ int journal_failed(const struct journal *journal, const char **ret_text);
  * kept with its segment: append it again to let go of an old one. `below` <= journal_stable. */
 void journal_release(struct journal *journal, uint64_t below);
 
+/* Changes journal_config.release_bytes. */
+void journal_set_release_bytes(struct journal *journal, uint64_t release_bytes);
+
 /* Returns how many holes the scrub has found since the last call, including covered ones. An empty
  * interval stands for a bad slot in `store` or `promise`, which appending a promise repairs. */
 uint32_t journal_take_damage(struct journal *journal,
@@ -196,6 +199,7 @@ struct journal_counters {
     uint64_t scrub_passes;
     uint64_t retained_bytes; /* now: of kept segments, as used (log_bytes) */
     uint64_t reserved_bytes; /* now: of all segment files */
+    uint64_t room_bytes;     /* that it could take, with the disk's free space of a second ago */
     uint64_t recovered_records, recovered_bytes, cut_bytes; /* at open */
     /* log_sync_seconds: submit -> known stable. Bucket i counts syncs of at most
      * journal_bucket_us(i); the last one counts the rest. Not cumulative over buckets. */

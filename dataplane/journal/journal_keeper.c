@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -12,6 +13,7 @@
 #include "dataplane/journal/journal_walk.h"
 
 #define ROUND_SECONDS 1 /* without a kick */
+#define SPARES_LEAST 2
 
 static uint64_t load(const uint64_t *field) {
     return __atomic_load_n(field, __ATOMIC_ACQUIRE);
@@ -39,6 +41,8 @@ static void keeper_release(struct journal_keeper *keeper) {
     uint64_t released = load(&keeper->released);
     if (released == store->segment_begin)
         return;
+    keeper->dir.spares_max =
+        SPARES_LEAST + (uint32_t)(load(&keeper->release_bytes) / store->segment_bytes);
     uint64_t old = store->segment_begin;
     store->segment_begin = released;
     store->first_position = keeper->first_positions[released % JOURNAL_SEGMENTS_MAX];
@@ -120,6 +124,17 @@ static void keeper_look(struct journal_keeper *keeper) {
     check_linked(keeper, keeper->promise_fd, "promise");
 }
 
+static void measure_room(struct journal_keeper *keeper) {
+    const struct journal_dir *dir = &keeper->dir;
+    const uint64_t segments = dir->store.segment_end - dir->store.segment_begin + dir->spare_count;
+    struct statvfs disk;
+    const uint64_t free_bytes = fstatvfs(dir->fd, &disk) ? 0 : disk.f_bavail * disk.f_frsize;
+    const uint64_t room_bytes = free_bytes + segments * dir->store.segment_bytes;
+    const uint64_t most_bytes = JOURNAL_SEGMENTS_MAX * dir->store.segment_bytes;
+    __atomic_store_n(&keeper->room_bytes, room_bytes < most_bytes ? room_bytes : most_bytes,
+                     __ATOMIC_RELAXED);
+}
+
 void journal_keeper_round(struct journal_keeper *keeper) {
     if (__atomic_load_n(&keeper->state, __ATOMIC_ACQUIRE) >= JOURNAL_KEEPER_FAILED)
         return;
@@ -127,6 +142,7 @@ void journal_keeper_round(struct journal_keeper *keeper) {
     keeper_level(keeper);
     keeper_release(keeper);
     keeper_prepare(keeper);
+    measure_room(keeper);
     journal_scrub_round(keeper);
 }
 

@@ -39,6 +39,7 @@ struct journal_keeper {
     uint64_t in_use;                                /* segment that takes records */
     uint64_t released;                              /* segments below it are not needed */
     uint64_t written;                               /* no write is under way in segments below it */
+    uint64_t release_bytes;                         /* as in journal_config */
     uint64_t stable;                                /* position */
     uint64_t first_positions[JOURNAL_SEGMENTS_MAX]; /* by segment modulo; of segments <= in_use */
     uint32_t level;                                 /* store.version is to be it, or more */
@@ -49,6 +50,7 @@ struct journal_keeper {
     uint64_t prepared;    /* segments below it may be used */
     int fds[JOURNAL_FDS]; /* by segment modulo; -1: closed */
     int state;            /* enum journal_keeper_state */
+    uint64_t room_bytes;  /* as in journal_counters */
     uint64_t made_counts[JOURNAL_MAKINGS];
     char text[JOURNAL_TEXT_BYTES]; /* set before state is */
     int error;

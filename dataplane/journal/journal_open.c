@@ -13,7 +13,6 @@
 #include "dataplane/journal/journal_recover.h"
 #include "dataplane/journal/journal_state.h"
 
-#define SPARES_LEAST 2
 #define SYNC_SEGMENTS JOURNAL_WRITES_MAX /* as many as could have writes under way at a crash */
 
 static void set_defaults(struct journal_config *config) {
@@ -83,7 +82,7 @@ static int open_store(struct journal *journal, char *text) {
                             mine->configuration_id, config->identity.configuration_id);
     if (error)
         return error;
-    dir->spares_max = SPARES_LEAST + (uint32_t)(config->release_bytes / dir->store.segment_bytes);
+    journal->keeper.release_bytes = config->release_bytes;
     return journal_dir_clean(dir, text);
 }
 

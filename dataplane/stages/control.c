@@ -331,13 +331,6 @@ uint32_t stage_done_poll(struct stage *s) {
 
 /* ---- the journal ---- */
 
-/* A local snapshot is slow to come, and with it the end of what the journal holds. */
-static bool journal_full(const struct stage *s) {
-    const struct config *config = s->setup.config;
-    return s->gossip.snapshot_asked &&
-           storage_kept_bytes(s->gossip.storage) >= config->retain_bytes + config->snapshot_bytes;
-}
-
 uint32_t stage_storage_poll(struct stage *s) {
     struct gossip *g = &s->gossip;
     if (!g->storage)
@@ -349,7 +342,7 @@ uint32_t stage_storage_poll(struct stage *s) {
         stage_step(s, &event);
     else if (news < 0)
         stage_fail(s, news, text);
-    bool full = journal_full(s);
+    bool full = g->snapshot_asked && storage_is_full(g->storage);
     if (full && !atomic_load_explicit(&s->status->log_full, memory_order_relaxed))
         atomic_fetch_add_explicit(&s->status->log_fulls, 1, memory_order_relaxed);
     atomic_store_explicit(&s->status->log_full, full, memory_order_relaxed);

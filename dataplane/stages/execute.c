@@ -15,7 +15,9 @@
 #define HASH_INTERVAL_NS UINT64_C(100000000)
 #define HASH_INTERVAL_MAX_NS UINT64_C(1000000000)
 #define HASH_SHARE 50 /* hashing takes no more than one part in so many of the time */
-#define HASH_PAGES 32 /* in a pass: 40 us */
+#define HASH_PAGES 8
+#define HASH_SLICE_NS 40000 /* in a pass; the last HASH_PAGES may exceed it */
+#define HASH_SLICE_PAGES 32
 #define HASH_LAST_PAGES 128
 #define HASH_RETRY_SHARE 500        /* as HASH_SHARE, for turns that fail */
 #define HASH_QUIET_TRANSACTIONS 100 /* between two checks */
@@ -440,9 +442,14 @@ static bool hash_ahead(struct execute *x) {
         return true;
     uint64_t begun_ns = stage_clock_ns();
     x->hash_pages = x->hash_pages ? x->hash_pages : left;
-    (void)runtime_hash_some(x->runtime, HASH_PAGES);
-    x->hash_pages -= x->hash_pages < HASH_PAGES ? x->hash_pages : HASH_PAGES;
-    x->hash_ns += stage_clock_ns() - begun_ns;
+    uint64_t took_ns = 0;
+    for (uint32_t pages = 0; pages < HASH_SLICE_PAGES && took_ns < HASH_SLICE_NS && x->hash_pages;
+         pages += HASH_PAGES) {
+        (void)runtime_hash_some(x->runtime, HASH_PAGES);
+        x->hash_pages -= x->hash_pages < HASH_PAGES ? x->hash_pages : HASH_PAGES;
+        took_ns = stage_clock_ns() - begun_ns;
+    }
+    x->hash_ns += took_ns;
     if (!x->hash_pages) {
         x->hash_retry_ns = x->worker->now_ns + x->hash_ns * HASH_RETRY_SHARE;
         hash_rests(x);
@@ -474,9 +481,11 @@ static bool hash_state(struct stage *s) {
         return false;
     if (!hash_ahead(x))
         return x->hash_pages != 0;
+    const uint64_t began_cpu_ns = stage_housekeeping_begin();
     uint64_t at = stage_part_begin(), begun_ns = stage_clock_ns();
     struct done done = {.kind = DONE_HASH, .seq = exec_seq, .hash = runtime_state_hash(x->runtime)};
     (void)stage_part_end(STAGE_PART_HASH, at);
+    stage_housekeeping_end(s, began_cpu_ns);
     x->hash_seq = exec_seq;
     x->hash_ns += stage_clock_ns() - begun_ns;
     hash_rests(x);
@@ -485,13 +494,16 @@ static bool hash_state(struct stage *s) {
 }
 
 /* One step in each pass, under load too. Returns whether the sweep continues. */
-static bool reclaim_memory(struct execute *x) {
+static bool reclaim_memory(struct stage *s) {
+    struct execute *x = &s->execute;
     if (x->worker->now_ns < x->reclaim_at_ns || x->handed_over)
         return false;
-    if (runtime_reclaim(x->runtime))
-        return true;
-    x->reclaim_at_ns = x->worker->now_ns + RUNTIME_RECLAIM_INTERVAL_NS;
-    return false;
+    const uint64_t began_cpu_ns = stage_housekeeping_begin();
+    const bool continues = snapshot_plan_free_some(&x->plan) || runtime_reclaim(x->runtime);
+    stage_housekeeping_end(s, began_cpu_ns);
+    if (!continues)
+        x->reclaim_at_ns = x->worker->now_ns + RUNTIME_RECLAIM_INTERVAL_NS;
+    return continues;
 }
 
 void stage_execute_snapshot(struct stage *s) {
@@ -591,6 +603,6 @@ uint32_t stage_execute_poll(struct stage *s) {
         finish_epoch(s);
     work += stage_state_poll(s);
     work += stage_deployed_poll(s);
-    work += reclaim_memory(x);
+    work += reclaim_memory(s);
     return work ? work : hash_state(s);
 }

@@ -224,6 +224,10 @@ struct worker { /* a thread */
     uint64_t wall_read_ns, wall_ahead_us; /* of the monotonic clock, modulo 2^64 */
     _Atomic uint64_t pass_ns;             /* now_ns, for other threads; 0: no pass yet */
     uint64_t busy_ns, loop_ns, shared_ns;
+    struct {
+        uint64_t current_ns, previous_ns; /* in two periods */
+        uint64_t period_end_ns;
+    } longest_pass;
     struct {                         /* of the time stamp counter */
         uint64_t at;                 /* since then it is the next stage's that has work */
         uint64_t of[MAILBOX_STAGES]; /* with work, since `shared` */
@@ -418,7 +422,10 @@ struct stage {
     struct mailbox_status *status;
     uint64_t rest_us; /* longest sleep at rest */
     _Atomic bool stop, failed, failed_told, leads, pressed;
-    _Atomic bool saves;              /* execute writes a snapshot after `stop` */
+    _Atomic bool saves; /* execute writes a snapshot after `stop` */
+    struct {
+        _Atomic uint64_t truncating, full; /* the last of each kind */
+    } snapshot_bytes;
     _Atomic bool tells;              /* stage_tells */
     _Atomic bool peer_behind;        /* one lacks epochs that memory keeps no more */
     _Atomic int trail_error;         /* of status->trails_lost, the newest */
@@ -448,6 +455,10 @@ void stage_runtime_limits(const struct config *g, struct runtime_config *ret_con
 uint64_t stage_rest_us(uint64_t silence_ns);
 
 uint64_t stage_clock_ns(void);
+
+/* Around each step of housekeeping on the execution thread. Each makes a system call. */
+uint64_t stage_housekeeping_begin(void);
+void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns);
 
 /* Before its thread runs: its clocks have a value from the start. */
 void stage_worker_begin(struct worker *worker);
@@ -540,8 +551,9 @@ void stage_limits_take(struct ingress *in, struct net_peer *peer, uint32_t numbe
 /* The replica gets room for what the settings say that were told. */
 void stage_make_room(struct stage *s);
 uint32_t stage_state_poll(struct stage *s);
-bool stage_state_wanted(const struct stage *s); /* as a whole: to copy or to replace it */
-void stage_state_save(struct stage *s);         /* execute, after its last pass */
+bool stage_state_wanted(const struct stage *s);   /* as a whole: to copy or to replace it */
+bool stage_state_has_work(const struct stage *s); /* that does not wait for the disk */
+void stage_state_save(struct stage *s);           /* execute, after its last pass */
 /* The state of `seq` is on disk, and replaying what was executed since then takes `replay_ns`. */
 void stage_state_saved(struct stage *s, uint64_t seq, uint64_t replay_ns);
 void stage_done(struct stage *s, const struct done *done);

@@ -349,6 +349,8 @@ static int open_storage(void *context) {
     struct storage_config config = {
         .retain_bytes = g->retain_bytes,
         .snapshot_bytes = g->snapshot_bytes,
+        .adapts = config_source_of(g, "snapshot_bytes") == CONFIG_SOURCE_DEFAULT,
+        .node_index = identity->node_index,
         .data_dir = g->data_dir,
         .identity = {.incarnation = (uint64_t)randombytes_random() << 32 | randombytes_random() | 1,
                      .configuration_id = identity->configuration_id},

@@ -4,16 +4,36 @@
 
 #define SLACK_BYTES (UINT64_C(4) << 20) /* for the error of the estimate, in a small state */
 
+static void retire(struct snapshot_plan *plan, struct snapshot_hashes *hashes) {
+    assert(plan->retired_count < sizeof plan->retired / sizeof plan->retired[0]);
+    if (hashes)
+        plan->retired[plan->retired_count++] = hashes;
+}
+
+static void free_retired(struct snapshot_plan *plan) {
+    while (plan->retired_count)
+        snapshot_hashes_free(plan->retired[--plan->retired_count]);
+}
+
+bool snapshot_plan_free_some(struct snapshot_plan *plan) {
+    if (!plan->retired_count)
+        return false;
+    plan->retired_count -= !snapshot_hashes_free_some(plan->retired[plan->retired_count - 1]);
+    return true;
+}
+
 static void drop_deltas(struct snapshot_plan *plan) {
     if (plan->newest != plan->full)
-        snapshot_hashes_free(plan->newest);
+        retire(plan, plan->newest);
     plan->newest = plan->full;
     plan->delta_bytes = 0;
     plan->delta_count = 0;
 }
 
 void snapshot_plan_clear(struct snapshot_plan *plan) {
-    drop_deltas(plan);
+    free_retired(plan);
+    if (plan->newest != plan->full)
+        snapshot_hashes_free(plan->newest);
     snapshot_hashes_free(plan->full);
     snapshot_hashes_free(plan->next);
     *plan = (struct snapshot_plan){0};
@@ -63,17 +83,19 @@ int snapshot_plan_begin(struct snapshot_plan *plan, const struct runtime *runtim
 void snapshot_plan_end(struct snapshot_plan *plan, uint64_t file_bytes) {
     struct snapshot_hashes *written = plan->next;
     plan->next = NULL;
+    free_retired(plan);
     if (!file_bytes) {
-        snapshot_hashes_free(written);
+        retire(plan, written);
     } else if (!plan->parent) {
-        snapshot_plan_clear(plan);
+        drop_deltas(plan);
+        retire(plan, plan->full);
         plan->full = plan->newest = written;
         plan->full_bytes = file_bytes;
     } else {
         if (plan->parent == plan->full)
             drop_deltas(plan);
         else
-            snapshot_hashes_free(plan->newest);
+            retire(plan, plan->newest);
         plan->newest = written;
         plan->delta_bytes += file_bytes;
         plan->delta_count++;

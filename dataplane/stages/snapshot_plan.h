@@ -24,6 +24,8 @@ struct snapshot_plan {
     uint32_t delta_count;
     struct snapshot_hashes *next;         /* of the snapshot that is being written; NULL: idle */
     const struct snapshot_hashes *parent; /* of that snapshot; NULL: it is a full file */
+    struct snapshot_hashes *retired[2];   /* by the last snapshot */
+    uint32_t retired_count;
 };
 
 /* Forgets the chain, so that the next snapshot is a full file. */
@@ -39,5 +41,9 @@ int snapshot_plan_begin(struct snapshot_plan *plan, const struct runtime *runtim
 
 /* `file_bytes` is 0 if the snapshot failed; the chain then stays as it was. */
 void snapshot_plan_end(struct snapshot_plan *plan, uint64_t file_bytes);
+
+/* Frees a part of the hashes that snapshot_plan_end has replaced, and returns false if none were left.
+ * The end of the next snapshot frees the rest at once. */
+bool snapshot_plan_free_some(struct snapshot_plan *plan);
 
 #endif

@@ -390,9 +390,8 @@ size_t snapshots_room_bytes(const struct snapshots *s) {
 int snapshots_write(void *snapshots, const void *bytes, size_t length_bytes) {
     struct snapshots *s = snapshots;
     const uint8_t *from = bytes;
-    int error = atomic_load_explicit(&s->error, memory_order_relaxed);
-    if (error || length_bytes > snapshots_room_bytes(s))
-        return error ? error : MRN_ERR_FULL;
+    if (length_bytes > snapshots_room_bytes(s))
+        return MRN_ERR_FULL;
     uint64_t head = atomic_load_explicit(&s->head, memory_order_relaxed);
     size_t at = head % s->ring_bytes;
     size_t first = length_bytes < s->ring_bytes - at ? length_bytes : s->ring_bytes - at;

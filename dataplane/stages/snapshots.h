@@ -68,7 +68,8 @@ int snapshots_begin(struct snapshots *snapshots, const char *path);
 size_t snapshots_room_bytes(const struct snapshots *snapshots);
 
 /* A runtime_write_callback (user: struct snapshots *): copies, never blocks. MRN_ERR_FULL beyond
- * the room, or the keeper's error. */
+ * the room. After an error, the keeper discards the bytes, and snapshots_poll reports it at the end:
+ * abandoning the snapshot instead would release all its memory in one long step. */
 int snapshots_write(void *snapshots, const void *bytes, size_t length_bytes);
 
 /* All bytes were given; they are the state at epoch `seq`. */

@@ -36,9 +36,20 @@
 /* A single node that leads: nobody waits for its timers. Before it leads, so long a sleep would be
  * taken for a loop that stood still, and its wait to campaign would never end. */
 #define SLEEP_ALONE_US 5000
+#define LONGEST_PASS_PERIOD_NS UINT64_C(60000000000)
 
 uint64_t stage_clock_ns(void) {
     return clock_read_ns(CLOCK_MONOTONIC);
+}
+
+uint64_t stage_housekeeping_begin(void) {
+    return clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
+}
+
+void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns) {
+    const uint64_t took_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - began_cpu_ns;
+    if (took_ns > atomic_load_explicit(&s->status->housekeeping_max_ns, memory_order_relaxed))
+        atomic_store_explicit(&s->status->housekeeping_max_ns, took_ns, memory_order_relaxed);
 }
 
 static uint64_t wall_us(void) {
@@ -236,8 +247,8 @@ static bool waited_for(const struct worker *w) {
            (runs(w, WIRE_STAGE_FETCH) && queue_count(&s->parcels_out)) ||
            (runs(w, WIRE_STAGE_GOSSIP) &&
             (asked || queue_count(&s->parcels_in) || queue_count(&s->dones))) ||
-           (runs(w, STAGE_EXECUTE) && (stage_execute_waits(s) || stage_reads_wait(s) ||
-                                       s->execute.snapshot_on || stage_state_wanted(s)));
+           (runs(w, STAGE_EXECUTE) &&
+            (stage_execute_waits(s) || stage_reads_wait(s) || stage_state_has_work(s)));
 }
 
 static uint64_t may_sleep_us(const struct worker *w) {
@@ -365,6 +376,19 @@ static void share_of_stages(struct worker *w) {
     w->ticks.shared_ns = w->now_ns;
 }
 
+static void publish_longest_pass(struct worker *w) {
+    const uint64_t current_ns = w->longest_pass.current_ns;
+    const uint64_t previous_ns = w->longest_pass.previous_ns;
+    atomic_store_explicit(&w->stage->status->lcore_pass_max_ns[w->number],
+                          current_ns > previous_ns ? current_ns : previous_ns,
+                          memory_order_relaxed);
+    if (w->now_ns < w->longest_pass.period_end_ns)
+        return;
+    w->longest_pass.period_end_ns = w->now_ns + LONGEST_PASS_PERIOD_NS;
+    w->longest_pass.previous_ns = current_ns;
+    w->longest_pass.current_ns = 0;
+}
+
 static void share_of_work(struct worker *w) {
     if (w->now_ns < w->shared_ns)
         return;
@@ -376,6 +400,7 @@ static void share_of_work(struct worker *w) {
                                atomic_load_explicit(&w->stage->body_ns, memory_order_relaxed);
     w->busy_ns = w->loop_ns = 0;
     share_of_stages(w);
+    publish_longest_pass(w);
 }
 
 static void *run(void *argument) {
@@ -388,6 +413,8 @@ static void *run(void *argument) {
         uint64_t work = pass(w);
         uint64_t after_ns = stage_clock_ns();
         w->busy_ns += work ? after_ns - w->now_ns : 0;
+        if (after_ns - w->now_ns > w->longest_pass.current_ns)
+            w->longest_pass.current_ns = after_ns - w->now_ns;
         w->idle_passes = work ? 0 : w->idle_passes + 1;
         w->loop_ns += after_ns - last_ns;
         last_ns = after_ns;

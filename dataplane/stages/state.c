@@ -73,12 +73,26 @@ void stage_state_saved(struct stage *s, uint64_t seq, uint64_t replay_ns) {
     struct execute *x = &s->execute;
     uint64_t load_ns = x->plan.full_bytes * LOAD_NS_PER_BYTE;
     uint64_t allowed_ns = load_ns > REPLAY_MAX_NS ? load_ns : REPLAY_MAX_NS;
+    atomic_store(&s->snapshot_bytes.full, x->plan.full_bytes);
     x->saving.seq = seq;
     x->saving.due_busy_ns = busy_ns(s) + (replay_ns < allowed_ns ? allowed_ns - replay_ns : 0);
 }
 
 static bool is_idle(const struct execute *x) {
     return !x->snapshot_on && !x->handed_over && snapshots_idle(x->snapshots);
+}
+
+/* Returns how many pages the writer's ring takes now. Head or tail may come with the last one. */
+static uint32_t room_pages(const struct execute *x) {
+    const size_t room = snapshots_room_bytes(x->snapshots) / PIECE_BYTES;
+    return room > PAGES_PER_PASS ? PAGES_PER_PASS : room ? (uint32_t)room - 1 : 0;
+}
+
+bool stage_state_has_work(const struct stage *s) {
+    const struct execute *x = &s->execute;
+    if (x->handed_over)
+        return true;
+    return x->snapshot_on ? room_pages(x) > 0 : stage_state_wanted(s) && is_idle(x);
 }
 
 /* The next full file repairs all damage. */
@@ -132,6 +146,7 @@ static void begin(struct stage *s) {
     bool local = indexed || !x->snapshot.ordered;
     bool is_current =
         seq && seq == x->saving.seq && local && (x->plan.newest || !x->snapshot.ordered);
+    const uint64_t began_cpu_ns = stage_housekeeping_begin();
     if (!is_current && runtime_snapshot_begin(x->runtime))
         return;
     x->saving.for_peer = x->snapshot.ordered;
@@ -143,6 +158,7 @@ static void begin(struct stage *s) {
             .truncates) /* gossip notes what a replay needs, before it hears of the next epoch */
         stage_done(s, &(struct done){.kind = DONE_SNAPSHOT_BEGUN, .seq = seq});
     int error = is_current ? 0 : begin_file(s, local ? NULL : x->snapshot.path.text, indexed);
+    stage_housekeeping_end(s, began_cpu_ns);
     if (!x->snapshot_on)
         answer_orders(s, error, seq, "");
 }
@@ -150,13 +166,14 @@ static void begin(struct stage *s) {
 static uint32_t write_some(struct stage *s) {
     struct execute *x = &s->execute;
     const struct snapshot_plan *plan = &x->plan;
-    size_t room = snapshots_room_bytes(x->snapshots) / PIECE_BYTES;
-    uint32_t pages = room < PAGES_PER_PASS + 1 ? (uint32_t)room : PAGES_PER_PASS + 1;
-    if (pages < 2) /* head or tail may come with the last page */
+    const uint32_t pages = room_pages(x);
+    if (!pages)
         return 0;
     struct runtime_snapshot_info info;
-    int more = runtime_snapshot_step_since(x->runtime, plan->parent, plan->next, pages - 1,
+    const uint64_t began_cpu_ns = stage_housekeeping_begin();
+    int more = runtime_snapshot_step_since(x->runtime, plan->parent, plan->next, pages,
                                            snapshots_write, x->snapshots, &info);
+    stage_housekeeping_end(s, began_cpu_ns);
     atomic_fetch_add_explicit(&s->status->snapshot_progress, 1, memory_order_relaxed);
     if (more > 0)
         return pages;
@@ -193,6 +210,8 @@ static void written(struct stage *s, const struct snapshots_done *d) {
         x->saving.for_peer = x->saving.truncates = false;
         return;
     }
+    if (!d->error && x->saving.truncates)
+        atomic_store(&s->snapshot_bytes.truncating, d->bytes);
     if (!d->error && d->local) {
         stage_state_saved(s, d->seq, 0);
         atomic_store(&s->status->storage.snapshots.repaired,

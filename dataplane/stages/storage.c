@@ -2,9 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dataplane/stages/journal_size.h"
 #include "dataplane/stages/storage_state.h"
 
 #define QUEUE_PRESSED_BYTES (4u << 20)
+#define STAGGER_PARTS 16 /* each node's interval is one of these shorter than the previous node's */
 #define REPAIR_RETRY_NS UINT64_C(10000000000)
 
 struct waiting { /* in the queue, followed by its bytes */
@@ -244,6 +246,34 @@ uint64_t storage_kept_bytes(const struct storage *s) {
     return s->end_bytes - s->cut_bytes;
 }
 
+/* A snapshot releases its whole interval at once, and so that must not count against the backlog. */
+static uint64_t retain_bytes(const struct storage *s) {
+    return s->config.retain_bytes + s->extra_bytes;
+}
+
+static uint64_t interval_bytes(const struct storage *s) {
+    return s->config.snapshot_bytes + s->extra_bytes;
+}
+
+bool storage_is_full(const struct storage *s) {
+    return storage_kept_bytes(s) >= retain_bytes(s) + interval_bytes(s);
+}
+
+void storage_adapt(struct storage *s, uint64_t last_file_bytes, uint64_t full_file_bytes,
+                   uint64_t room_bytes) {
+    if (!s->config.adapts)
+        return;
+    const struct journal_size_inputs inputs = {
+        .snapshot_bytes = s->config.snapshot_bytes,
+        .retain_bytes = s->config.retain_bytes,
+        .last_file_bytes = last_file_bytes ? last_file_bytes : full_file_bytes,
+        .full_file_bytes = full_file_bytes,
+        .room_bytes = room_bytes,
+        .least_bytes = s->covered_count ? s->extra_bytes : 0}; /* dumps or peers still need it */
+    s->extra_bytes = journal_size_extra_bytes(&inputs);
+    journal_set_release_bytes(s->journal, interval_bytes(s));
+}
+
 /* ---- what a snapshot covers ---- */
 
 uint64_t storage_mark(struct storage *s, const struct replica *replica) {
@@ -292,7 +322,7 @@ void storage_trim(struct storage *s, uint64_t floor_seq, uint64_t now_ns) {
     if (s->released != STORAGE_NO_POSITION || !has_own_room(s) || storage_is_under_repair(s))
         return;
     while (count < s->covered_count && s->covered[count].mark <= stable &&
-           (s->covered[count].seq <= floor_seq || storage_kept_bytes(s) > s->config.retain_bytes)) {
+           (s->covered[count].seq <= floor_seq || storage_kept_bytes(s) > retain_bytes(s))) {
         s->released = s->covered[count].mark;
         s->cut_seq = s->covered[count].seq;
         s->cut_bytes = s->covered[count++].offset_bytes;
@@ -332,8 +362,9 @@ void storage_check(struct storage *s, uint64_t now_ns) {
 
 bool storage_wants_snapshot(struct storage *s, uint64_t now_ns) {
     const bool repairs = s->damaged_below && now_ns >= s->repair_at_ns;
-    if ((!repairs && storage_grown_bytes(s) < s->config.snapshot_bytes) ||
-        storage_is_under_repair(s))
+    const uint64_t due_bytes =
+        interval_bytes(s) - interval_bytes(s) / STAGGER_PARTS * s->config.node_index;
+    if ((!repairs && storage_grown_bytes(s) < due_bytes) || storage_is_under_repair(s))
         return false;
     if (repairs)
         s->repair_at_ns = now_ns + REPAIR_RETRY_NS;

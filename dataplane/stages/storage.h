@@ -33,6 +33,8 @@ struct storage_config {
     const char *data_dir;
     struct journal_identity identity;
     uint64_t segment_bytes, body_sync_delay_ns, retain_bytes, snapshot_bytes;
+    bool adapts;        /* the limits grow with the snapshots (journal_size.h) */
+    uint8_t node_index; /* staggers the nodes' snapshots */
     bool caller_yields; /* its loop gives up the core regularly, so the journal need not */
     uint32_t log_epochs;
     struct bodies *bodies; /* its positions are kept here */
@@ -111,6 +113,13 @@ uint64_t storage_grown_bytes(const struct storage *storage);
 
 /* The same of all that was not let go. */
 uint64_t storage_kept_bytes(const struct storage *storage);
+
+/* Whether bodies must wait for the snapshot that is being written. */
+bool storage_is_full(const struct storage *storage);
+
+/* Every few milliseconds, while no snapshot is ordered. The arguments are as in journal_size.h. */
+void storage_adapt(struct storage *storage, uint64_t last_file_bytes, uint64_t full_file_bytes,
+                   uint64_t room_bytes);
 
 /* Whether to begin a local snapshot now: the journal has grown enough, or it is damaged. */
 bool storage_wants_snapshot(struct storage *storage, uint64_t now_ns);

@@ -60,6 +60,7 @@ struct storage {
     uint64_t covered_bytes;      /* where it ended for the newest snapshot, */
     uint64_t marked_bytes;       /* and for the last mark; */
     uint64_t cut_bytes, cut_seq; /* what was let go; up to which epoch */
+    uint64_t extra_bytes;        /* added to snapshot_bytes and to retain_bytes */
     uint64_t released;           /* position to release up to; STORAGE_NO_POSITION: it is done */
     struct storage_covered covered[STORAGE_COVERED_MAX]; /* oldest first */
     uint32_t covered_count;

@@ -170,8 +170,11 @@ struct execution {
 
 struct runtime_snapshot {
     bool on, header_written;
-    bool group_used;                /* the group of next_page has a page in it */
-    uint32_t next_page, page_count; /* of the region when it began */
+    bool group_used;                            /* the group of next_page has a page in it */
+    uint32_t next_page, page_count;             /* of the region when it began */
+    struct wire_hash leaves[STATE_TREE_FANOUT]; /* of that group */
+    uint64_t known_leaves;                      /* a bit for each that was hashed ahead */
+    bool has_passed_copies;                     /* since the shadow was last released */
     struct state_tree tree;
     struct runtime_snapshot_info info;
     uint8_t *buffer; /* SNAPSHOT_BUFFER_BYTES: fewer and longer writes */

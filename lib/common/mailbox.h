@@ -470,6 +470,8 @@ struct mailbox_status {
     _Atomic bool snapshot_damaged; /* set by any reader of the chain; the dataplane rewrites it */
     /* share of the last second with work, in millionths */
     _Atomic uint64_t lcore_busy_ppm[MAILBOX_LCORES_MAX];
+    _Atomic uint64_t lcore_pass_max_ns[MAILBOX_LCORES_MAX]; /* in the last one to two minutes */
+    _Atomic uint64_t housekeeping_max_ns;                   /* of CPU time, since the start */
     /* time with work, of all threads: ingress, gossip, fetch, execute */
     _Atomic uint64_t stage_busy_ns[MAILBOX_STAGES];
     _Atomic uint64_t heartbeat_ns; /* clock of the dataplane's last loop pass */

@@ -61,6 +61,7 @@ foreach name, scenario : {
   'lost_all': ['storage/lost_all.py', 240, ['--mib', '16']],
   'delta_snapshots': ['storage/delta_snapshots.py', 300, []],
   'delta_snapshots_peers': ['storage/delta_snapshots.py', 300, ['--peers']],
+  'long_journal': ['storage/long_journal.py', 400, []],
   'incremental': ['storage/incremental.py', 180, []],
   'dump_kills': ['storage/dump_kills.py', 240, ['--mib', '16', '--kills', '2']],
   'gateway_http': ['gateway/gateway_http.py', 120, []],

@@ -7,6 +7,7 @@
 #include "runtime/snapshot/cursor.h"
 
 #define WRITE_ENTRIES 1024
+#define FREE_STEP_BYTES ((size_t)1 << 20)
 
 static size_t size_of(uint64_t page_count) {
     return sizeof(struct snapshot_hashes) + page_count * sizeof(struct wire_hash);
@@ -25,6 +26,15 @@ struct snapshot_hashes *snapshot_hashes_new(uint64_t page_count) {
 void snapshot_hashes_free(struct snapshot_hashes *hashes) {
     if (hashes)
         (void)munmap(hashes, size_of(hashes->page_count));
+}
+
+bool snapshot_hashes_free_some(struct snapshot_hashes *hashes) {
+    const size_t length_bytes = size_of(hashes->page_count);
+    const size_t left_bytes = (length_bytes - 1) / FREE_STEP_BYTES * FREE_STEP_BYTES;
+    if (left_bytes > 0)
+        hashes->page_count = (left_bytes - sizeof *hashes) / sizeof hashes->pages[0];
+    (void)munmap((uint8_t *)hashes + left_bytes, length_bytes - left_bytes);
+    return left_bytes > 0;
 }
 
 int snapshot_hashes_load(struct snapshot_chain *chain, uint32_t file_count,

@@ -18,6 +18,8 @@ struct snapshot_hashes {
 /* All pages are zero at first. NULL: no memory. */
 struct snapshot_hashes *snapshot_hashes_new(uint64_t page_count);
 void snapshot_hashes_free(struct snapshot_hashes *hashes); /* accepts NULL */
+/* Frees them in steps of about 100 us. Returns false once they are gone. */
+bool snapshot_hashes_free_some(struct snapshot_hashes *hashes);
 
 /* Reads the hashes of the chain's first `file_count` files. Errors as in cursor.h. */
 int snapshot_hashes_load(struct snapshot_chain *chain, uint32_t file_count,

@@ -52,6 +52,7 @@ int runtime_snapshot_begin(struct runtime *runtime) {
                                                     .result_hash = header->result_hash,
                                                     .identity = header->identity,
                                                     .level = runtime_level(runtime)};
+    runtime_span_small(state->shadow, state->length_bytes);
     mark_pending(state);
     snapshot->on = true;
     return 0;
@@ -153,26 +154,61 @@ static void head_make(const struct runtime *runtime, struct snapshot_head *head)
 #define LOOKS_PER_PAGE 1024      /* that is written or hashed */
 #define LOOKS_PER_SKIPPED_PAGE 8 /* that the parent has */
 
+#define RELEASE_PAGES 512 /* of the shadow at once; releasing a GiB takes 100 ms */
+
+static const uint8_t *page_at_begin(const struct state *state, uint32_t page) {
+    return (state->flags[page] & STATE_PAGE_SAVED ? state->shadow : state->base) +
+           ((uint64_t)page << STATE_PAGE_SHIFT);
+}
+
+/* Whether the snapshot has the page, and the state's tree lacks its hash. */
+static bool needs_hash(uint8_t flags) {
+    return flags & STATE_PAGE_SAVED || (flags & STATE_PAGE_PENDING && flags & STATE_PAGE_DIRTY);
+}
+
+/* Hashes `first` together with the next pages of its group that need it. */
+static void hash_ahead(struct runtime *runtime, uint32_t first) {
+    struct runtime_snapshot *snapshot = &runtime->snapshot;
+    const void *pages[STATE_HASH_PAGES] = {NULL};
+    struct wire_hash hashes[STATE_HASH_PAGES];
+    uint32_t leaves[STATE_HASH_PAGES], count = 0, page = first;
+    do {
+        const uint32_t leaf = page % STATE_TREE_FANOUT;
+        if (needs_hash(runtime->state.flags[page]) && !(snapshot->known_leaves >> leaf & 1)) {
+            pages[count] = page_at_begin(&runtime->state, page);
+            leaves[count++] = leaf;
+        }
+    } while (count < STATE_HASH_PAGES && ++page % STATE_TREE_FANOUT != 0 &&
+             page < snapshot->page_count);
+    runtime_state_page_hashes(pages, count, hashes);
+    for (uint32_t i = 0; i < count; i++) {
+        snapshot->leaves[leaves[i]] = hashes[i];
+        snapshot->known_leaves |= UINT64_C(1) << leaves[i];
+    }
+}
+
 /* Writes the page as it was at begin, unless it is all zeros or the parent has it. Returns the work
  * that this took, or an error. */
 static int page_write(struct runtime *runtime, uint32_t page, struct writer *writer) {
     struct runtime_snapshot *snapshot = &runtime->snapshot;
     struct state *state = &runtime->state;
-    uint64_t at = (uint64_t)page << STATE_PAGE_SHIFT;
-    uint8_t flags = state->flags[page];
+    const uint8_t flags = state->flags[page];
     if (!(flags & (STATE_PAGE_PENDING | STATE_PAGE_SAVED)))
         return 1;
-    const uint8_t *bytes = (flags & STATE_PAGE_SAVED ? state->shadow : state->base) + at;
-    bool hashed = !(flags & (STATE_PAGE_SAVED | STATE_PAGE_DIRTY));
-    struct wire_hash hash =
-        hashed ? state->tree.levels[0].nodes[page] : runtime_state_page_hash(bytes);
+    const uint32_t leaf = page % STATE_TREE_FANOUT;
+    const bool hashed = !needs_hash(flags);
+    if (hashed)
+        snapshot->leaves[leaf] = state->tree.levels[0].nodes[page];
+    else if (!(snapshot->known_leaves >> leaf & 1))
+        hash_ahead(runtime, page);
+    const struct wire_hash hash = snapshot->leaves[leaf];
     bool used = !snapshot_hash_is_zero(&hash);
     int work = !hashed ? LOOKS_PER_PAGE : used ? LOOKS_PER_SKIPPED_PAGE : 1;
     if (used && snapshot_hashes_differ(writer->parent, page, &hash)) {
         uint64_t number = page;
         int error = writer_put(writer, &number, sizeof number);
         if (error == 0)
-            error = writer_put(writer, bytes, STATE_PAGE_BYTES);
+            error = writer_put(writer, page_at_begin(state, page), STATE_PAGE_BYTES);
         if (error != 0)
             return error;
         work = LOOKS_PER_PAGE;
@@ -181,7 +217,7 @@ static int page_write(struct runtime *runtime, uint32_t page, struct writer *wri
         writer->hashes->pages[page] = hash;
     snapshot->info.page_count += used;
     snapshot->group_used |= used;
-    snapshot->tree.levels[0].nodes[page] = hash;
+    snapshot->has_passed_copies |= (flags & STATE_PAGE_SAVED) != 0;
     state->flags[page] &= (uint8_t) ~(STATE_PAGE_PENDING | STATE_PAGE_SAVED);
     return work;
 }
@@ -200,6 +236,24 @@ static int tail_write(struct runtime *runtime, struct writer *writer) {
     return error != 0 ? error : writer_put(writer, &tail, sizeof tail);
 }
 
+/* After the last page of a group. */
+static void end_group(struct runtime *runtime) {
+    struct runtime_snapshot *snapshot = &runtime->snapshot;
+    if (snapshot->group_used) { /* else its node and its leaves are zeros */
+        runtime_state_tree_fold(&snapshot->tree, (snapshot->next_page - 1) / STATE_TREE_FANOUT,
+                                snapshot->leaves);
+        memset(snapshot->leaves, 0, sizeof snapshot->leaves);
+    }
+    snapshot->group_used = false;
+    snapshot->known_leaves = 0;
+    if (!snapshot->has_passed_copies || snapshot->next_page % RELEASE_PAGES != 0)
+        return;
+    const uint64_t first = snapshot->next_page - RELEASE_PAGES;
+    runtime_span_discard(runtime->state.shadow + (first << STATE_PAGE_SHIFT),
+                         (uint64_t)RELEASE_PAGES << STATE_PAGE_SHIFT);
+    snapshot->has_passed_copies = false;
+}
+
 /* One step; an error leaves the snapshot to be abandoned. */
 static int step(struct runtime *runtime, uint32_t pages_max, struct writer *writer) {
     struct runtime_snapshot *snapshot = &runtime->snapshot;
@@ -215,18 +269,14 @@ static int step(struct runtime *runtime, uint32_t pages_max, struct writer *writ
     while (snapshot->next_page < snapshot->page_count) {
         if (cost >= cost_max)
             return 1;
-        uint32_t page = snapshot->next_page;
-        int result = page_write(runtime, page, writer);
+        int result = page_write(runtime, snapshot->next_page, writer);
         if (result < 0)
             return result;
         cost += (uint64_t)result;
         snapshot->next_page++;
-        if (snapshot->next_page % STATE_TREE_FANOUT != 0 &&
-            snapshot->next_page != snapshot->page_count)
-            continue;
-        if (snapshot->group_used) /* else its node is zeros, as it was made */
-            runtime_state_tree_fold(&snapshot->tree, page / STATE_TREE_FANOUT);
-        snapshot->group_used = false;
+        if (snapshot->next_page % STATE_TREE_FANOUT == 0 ||
+            snapshot->next_page == snapshot->page_count)
+            end_group(runtime);
     }
     snapshot->info.state_hash = runtime_state_tree_finish(&snapshot->tree);
     if (writer->hashes) {

@@ -8,8 +8,6 @@
 #include "common/poison.h"
 #include <maroon/error.h>
 
-#define STATE_HASH_PAGES 8 /* at once: as many as the hash has lanes */
-
 void *runtime_state_reserve(uint64_t length_bytes) {
     void *memory = mmap(NULL, length_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -112,41 +110,53 @@ struct wire_hash runtime_state_page_hash(const void *page) {
     return wire_hash_blake2b(page, STATE_PAGE_BYTES);
 }
 
+void runtime_state_page_hashes(const void *const *pages, uint32_t count,
+                               struct wire_hash *ret_hashes) {
+    const void *inputs[STATE_HASH_PAGES] = {NULL};
+    struct wire_hash hashes[STATE_HASH_PAGES];
+    uint32_t places[STATE_HASH_PAGES], filled = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        ret_hashes[i] = (struct wire_hash){{0}};
+        if (all_zero(pages[i], STATE_PAGE_BYTES))
+            continue;
+        inputs[filled] = pages[i];
+        places[filled++] = i;
+    }
+    wire_hash_blake2b_many(inputs, STATE_PAGE_BYTES, filled, hashes);
+    for (uint32_t i = 0; i < filled; i++)
+        ret_hashes[places[i]] = hashes[i];
+}
+
 /* Of `count` pages that are to be hashed anew. */
 static void leaves_fill(struct state *state, const uint32_t *pages, uint32_t count) {
     const void *inputs[STATE_HASH_PAGES] = {NULL};
     struct wire_hash hashes[STATE_HASH_PAGES];
-    uint32_t numbers[STATE_HASH_PAGES], filled = 0;
+    for (uint32_t i = 0; i < count; i++)
+        inputs[i] = state->base + ((uint64_t)pages[i] << STATE_PAGE_SHIFT);
+    runtime_state_page_hashes(inputs, count, hashes);
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t page = pages[i];
-        const uint8_t *bytes = state->base + ((uint64_t)page << STATE_PAGE_SHIFT);
-        state->flags[page] &= (uint8_t)~STATE_PAGE_DIRTY;
-        if (all_zero(bytes, STATE_PAGE_BYTES)) {
-            state->tree.levels[0].nodes[page] = (struct wire_hash){{0}};
-            continue;
-        }
-        inputs[filled] = bytes;
-        numbers[filled++] = page;
+        state->flags[pages[i]] &= (uint8_t)~STATE_PAGE_DIRTY;
+        state->tree.levels[0].nodes[pages[i]] = hashes[i];
     }
-    wire_hash_blake2b_many(inputs, STATE_PAGE_BYTES, filled, hashes);
-    for (uint32_t i = 0; i < filled; i++)
-        state->tree.levels[0].nodes[numbers[i]] = hashes[i];
 }
 
-static void tree_fold_level(struct state_tree *tree, uint32_t level, uint64_t i) {
-    uint64_t first = i * STATE_TREE_FANOUT;
-    uint64_t count = tree->levels[level - 1].count - first;
+static void tree_fold_children(struct state_tree *tree, uint32_t level, uint64_t i,
+                               const struct wire_hash *children) {
+    uint64_t count = tree->levels[level - 1].count - i * STATE_TREE_FANOUT;
     if (count > STATE_TREE_FANOUT)
         count = STATE_TREE_FANOUT;
-    const struct wire_hash *children = &tree->levels[level - 1].nodes[first];
     struct wire_hash *node = &tree->levels[level].nodes[i];
     size_t length_bytes = count * sizeof children[0];
     *node = all_zero(children, length_bytes) ? (struct wire_hash){{0}}
                                              : wire_hash_blake2b(children, length_bytes);
 }
 
-void runtime_state_tree_fold(struct state_tree *tree, uint64_t i) {
-    tree_fold_level(tree, 1, i);
+static void tree_fold_level(struct state_tree *tree, uint32_t level, uint64_t i) {
+    tree_fold_children(tree, level, i, &tree->levels[level - 1].nodes[i * STATE_TREE_FANOUT]);
+}
+
+void runtime_state_tree_fold(struct state_tree *tree, uint64_t i, const struct wire_hash *leaves) {
+    tree_fold_children(tree, 1, i, leaves);
 }
 
 /* The root, bound to the region's size. */

@@ -27,6 +27,7 @@
 
 #define STATE_PAGE_SHIFT 12
 #define STATE_PAGE_BYTES (UINT32_C(1) << STATE_PAGE_SHIFT)
+#define STATE_HASH_PAGES 8 /* at once: as many as the hash has lanes */
 #define STATE_TREE_FANOUT 64
 #define STATE_TREE_LEVELS_MAX 8
 /* Beyond undo_bytes: room for late writes (ROWS_LATE_WRITES_MAX), and for the one table operation
@@ -199,8 +200,11 @@ struct wire_hash runtime_state_filled(struct state *state, uint32_t count);
 int runtime_state_tree_open(struct state_tree *tree, uint64_t page_count);
 void runtime_state_tree_close(struct state_tree *tree);
 struct wire_hash runtime_state_page_hash(const void *page);
-/* Recomputes the node above leaves [64 i, 64 i + 64). */
-void runtime_state_tree_fold(struct state_tree *tree, uint64_t i);
+/* The same for up to STATE_HASH_PAGES pages, in less than half the time. */
+void runtime_state_page_hashes(const void *const *pages, uint32_t count,
+                               struct wire_hash *ret_hashes);
+/* Computes the node above leaves [64 i, 64 i + 64). They are passed in, so level 0 takes no memory. */
+void runtime_state_tree_fold(struct state_tree *tree, uint64_t i, const struct wire_hash *leaves);
 /* Recomputes everything above level 1, and gives the hash of the whole. */
 struct wire_hash runtime_state_tree_finish(struct state_tree *tree);
 

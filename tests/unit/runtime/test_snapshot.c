@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdio.h>
+#include <sys/mman.h>
 
 #include "runtime/internal.h"
 #include "runtime/snapshot/snapshot_format.h"
@@ -244,6 +245,41 @@ static void test_copy_on_write(void **state) {
     assert_memory_not_equal(&live, &info.state_hash, sizeof live);
     free(whole.bytes);
     free(stepped.bytes);
+    feed_free(feed);
+}
+
+static uint32_t resident_pages(void *at, uint32_t page_count) {
+    unsigned char *is_resident = calloc(page_count + 1, 1);
+    uint32_t count = 0;
+    assert_int_equal(mincore(at, (size_t)page_count << STATE_PAGE_SHIFT, is_resident), 0);
+    for (uint32_t i = 0; i < page_count; i++)
+        count += is_resident[i] & 1;
+    free(is_resident);
+    return count;
+}
+
+/* Otherwise the last step would release them all, and stop the node for 100 ms per GiB. */
+static void test_copies_are_released_as_they_are_written(void **state) {
+    (void)state;
+    enum { PAGES = 3000 };
+    struct runtime_config config = small_config();
+    struct feed *feed = feed_new(&config);
+    struct state *region = &feed->runtime->state;
+    const uint32_t first = region->page_count;
+    assert_int_equal(runtime_state_extend(region, first + PAGES), 0);
+    for (uint64_t page = first; page < first + PAGES; page++)
+        memcpy(runtime_state_change(region, page << STATE_PAGE_SHIFT, 8), &page, sizeof page);
+    const struct wire_hash before = runtime_state_hash(feed->runtime);
+
+    struct file file = {0};
+    struct runtime_snapshot_info info;
+    assert_int_equal(runtime_snapshot_begin(feed->runtime), 0);
+    for (uint64_t page = first; page < first + PAGES; page += 1 + page % 3 / 2)
+        memset(runtime_state_change(region, page << STATE_PAGE_SHIFT, 16), 7, 16);
+    while (runtime_snapshot_step(feed->runtime, 5, file_write, &file, &info) > 0)
+        assert_in_range(resident_pages(region->shadow, feed->runtime->snapshot.next_page), 0, 512);
+    assert_same_hash(info.state_hash, before);
+    free(file.bytes);
     feed_free(feed);
 }
 
@@ -628,21 +664,23 @@ static void test_restore_ends_the_stop(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_determinism),
-                                       cmocka_unit_test(test_result_hash_covers_the_bytes),
-                                       cmocka_unit_test(test_batching_does_not_matter),
-                                       cmocka_unit_test(test_restore_gives_the_same_future),
-                                       cmocka_unit_test(test_copy_on_write),
-                                       cmocka_unit_test(test_failed_write_abandons),
-                                       cmocka_unit_test(test_damage_is_refused),
-                                       cmocka_unit_test(test_a_crew_restores),
-                                       cmocka_unit_test(test_another_format_is_refused),
-                                       cmocka_unit_test(test_layout_is_of_the_format_version),
-                                       cmocka_unit_test(test_another_configuration_is_refused),
-                                       cmocka_unit_test(test_a_new_cluster_begins_with_it),
-                                       cmocka_unit_test(test_config_of_a_snapshot),
-                                       cmocka_unit_test(test_result_hash_whenever_it_is_asked),
-                                       cmocka_unit_test(test_check_survives_any_bytes),
-                                       cmocka_unit_test(test_restore_ends_the_stop)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_determinism),
+        cmocka_unit_test(test_result_hash_covers_the_bytes),
+        cmocka_unit_test(test_batching_does_not_matter),
+        cmocka_unit_test(test_restore_gives_the_same_future),
+        cmocka_unit_test(test_copy_on_write),
+        cmocka_unit_test(test_copies_are_released_as_they_are_written),
+        cmocka_unit_test(test_failed_write_abandons),
+        cmocka_unit_test(test_damage_is_refused),
+        cmocka_unit_test(test_a_crew_restores),
+        cmocka_unit_test(test_another_format_is_refused),
+        cmocka_unit_test(test_layout_is_of_the_format_version),
+        cmocka_unit_test(test_another_configuration_is_refused),
+        cmocka_unit_test(test_a_new_cluster_begins_with_it),
+        cmocka_unit_test(test_config_of_a_snapshot),
+        cmocka_unit_test(test_result_hash_whenever_it_is_asked),
+        cmocka_unit_test(test_check_survives_any_bytes),
+        cmocka_unit_test(test_restore_ends_the_stop)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

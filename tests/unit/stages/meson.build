@@ -12,6 +12,8 @@ test('stages_served', executable('test_served', 'test_served.c', objects: stages
   link_with: deployed_test_lib, dependencies: runtime_test_dep), suite: 'unit')
 test('stages_usage', executable('test_usage', 'test_usage.c', objects: stages_lib.extract_objects('usage.c'), include_directories: root_inc,
   dependencies: [runtime_test_dep, common_dep]), suite: 'unit')
+test('stages_journal_size', executable('test_journal_size', 'test_journal_size.c', include_directories: root_inc, dependencies: cmocka_dep),
+  suite: 'unit')
 test('stages_replay_plan', executable('test_replay_plan', 'test_replay_plan.c', dependencies: [replay_plan_dep, cmocka_dep]),
   suite: 'unit')
 test('stages_trail', executable('test_trail', 'test_trail.c', objects: stages_lib.extract_objects('trail.c', 'trail_record.c', 'snapshots.c'),

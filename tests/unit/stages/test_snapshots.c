@@ -435,6 +435,15 @@ static void test_the_periodic_check_finds_damage(void **state) {
         (void)usleep(1000);
 }
 
+static void test_hashes_are_freed_in_steps(void **state) {
+    (void)state;
+    struct snapshot_hashes *hashes = snapshot_hashes_new(1 << 18); /* 8 MiB and a head */
+    uint32_t steps = 1;
+    for (; snapshot_hashes_free_some(hashes); steps++)
+        memset(&hashes->pages[hashes->page_count - 1], 1, sizeof hashes->pages[0]);
+    assert_int_equal(steps, 9);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_delta_holds_what_changed, set_up, tear_down),
@@ -444,6 +453,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_damage_to_each_file_is_detected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_delta_on_a_truncated_file_fails, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_periodic_check_finds_damage, set_up, tear_down),
+        cmocka_unit_test(test_hashes_are_freed_in_steps),
     };
     main_thread = pthread_self();
     return cmocka_run_group_tests_name("snapshots", tests, NULL, NULL);
