@@ -18,7 +18,6 @@
 #define LINE_WORDS (CODE_LINE_BYTES / WORD_BYTES)
 #define BLOCK_WORDS 4U
 #define BLOCK_BYTES (BLOCK_WORDS * WORD_BYTES)
-#define DIFFERENCE_WORDS 128U                 /* at once */
 #define TOKEN_MOST_BYTES (6 + 1 + WORD_BYTES) /* zeros, and the word behind them */
 
 static_assert(SAVED_SPARE_BYTES >= BLOCK_WORDS * TOKEN_MOST_BYTES + WORD_BYTES, "");
@@ -124,7 +123,8 @@ static inline void put(struct writer *w, uint32_t which, const uint8_t *word) {
     w->to += 1 + count_of(which);
 }
 
-static inline void put_block(struct writer *w, uint32_t set, const uint8_t *words) {
+__attribute__((always_inline)) static inline void put_block(struct writer *w, uint32_t set,
+                                                            const uint8_t *words) {
     if (set == 0) {
         w->zeros += BLOCK_WORDS;
         return;
@@ -220,16 +220,23 @@ static inline uint64_t word_at(const uint8_t *memory, uint64_t place) {
 }
 
 /* As their difference from what each call finds. */
-static void put_difference(const struct wasm_machine *machine, struct writer *w, uint32_t first,
-                           uint32_t end) {
-    uint64_t words[DIFFERENCE_WORDS + BLOCK_WORDS];
-    const uint8_t *memory = machine->memory, *image = machine->image;
-    for (uint32_t some; first < end; first += some) {
-        some = smaller(end - first, DIFFERENCE_WORDS);
-        for (uint64_t i = 0; i < some; i++)
-            words[i] = word_at(memory, first + i) ^ word_at(image, first + i);
-        put_words(w, words, some);
+static void put_difference(const struct wasm_machine *machine, struct writer *writer,
+                           uint32_t first, uint32_t end) {
+    struct writer w = *writer;
+    const uint8_t *memory = machine->memory + (size_t)first * WORD_BYTES;
+    const uint8_t *image = machine->image + (size_t)first * WORD_BYTES;
+    uint64_t words[BLOCK_WORDS];
+    uint32_t left = end - first;
+    for (; left >= BLOCK_WORDS; left -= BLOCK_WORDS, memory += BLOCK_BYTES, image += BLOCK_BYTES) {
+        for (uint32_t i = 0; i < BLOCK_WORDS; i++)
+            words[i] = word_at(memory, i) ^ word_at(image, i);
+        put_block(&w, bytes_set((const uint8_t *)words), (const uint8_t *)words);
     }
+    for (uint32_t i = 0; i < BLOCK_WORDS; i++)
+        words[i] = i < left ? word_at(memory, i) ^ word_at(image, i) : 0;
+    put_block(&w, bytes_set((const uint8_t *)words), (const uint8_t *)words);
+    w.zeros -= BLOCK_WORDS - left;
+    *writer = w;
 }
 
 /* Lines that are marked, and the first word behind them: a store may end there. */
