@@ -260,8 +260,8 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("ID", 1, 1),
      .summary = "Show what a past call read, wrote and sent",
      .description = "Executes recorded history in this process, and sends nothing. It needs "
-                    "`durability = disk`, and memory for the whole state. A node keeps at most "
-                    "`snapshot-bytes` of history; dumps keep a week by default.",
+                    "`durability = disk`, and memory for the whole state. A node keeps history "
+                    "until its next snapshot; dumps keep a week by default.",
      .examples = {"replay 1073742573 --with shop",
                   "replay 1073742573 --store-url s3://backups/main"},
      .flags = {{"--with=DIR", "Deploy this project in the replay just before the call starts. "

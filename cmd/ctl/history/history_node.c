@@ -219,7 +219,7 @@ bool history_node_open(struct history *history, const struct ctl_options *option
                                   .last_epoch = offer.node.last_epoch};
     snprintf(span->source, sizeof span->source, "node %.100s", address);
     snprintf(span->older, sizeof span->older,
-             "a node keeps at most `snapshot-bytes` of its journal; %s%s",
+             "a node keeps its journal only until its next snapshot (`snapshot-bytes`); %s%s",
              offer.node.relays_dumps ? "for older calls, give --since, or add --store-url "
              : *offer.node.store_url ? "for older calls, add --store-url "
                                      : "set `store-url` on the nodes to keep a week in dumps",
