@@ -46,8 +46,8 @@ def build_module() -> pathlib.Path:
     """Builds perf/accounts_ts with wider rows, which shortens the load."""
     place: pathlib.Path = apps.copy("perf/accounts_ts", apps.scratch())
     proto = place / "accounts.proto"
-    proto.write_text(proto.read_text().replace("  uint64 payments = 4;  //", f"  string note = 5 [(maroon.max_bytes) = {NOTE_BYTES}];\n"
-                                                                            "  uint64 payments = 4;  //"))
+    last_field = "  uint64 payments = 4;  //"
+    proto.write_text(proto.read_text().replace(last_field, f"  string note = 5 [(maroon.max_bytes) = {NOTE_BYTES}];\n{last_field}"))
     prepare(bench.BUILD, place)
     subprocess.run([bench.BUILD / "maroonctl", "app", "build", place], check=True, stdout=subprocess.DEVNULL)
     return next(place.glob("*.wasm"))
