@@ -385,7 +385,11 @@ enum wire_drop gateway_ranges_sealed(struct gateway_core *c, const struct wire_s
 
 /* What was sent of it may be executed or not: who held the range since then may have used its ids,
  * so no answer about them would be one about us. Returns the first number that was not sent. */
-static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, const char *why) {
+static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, bool moved) {
+    static const char MOVED[] = GATEWAY_CORE_MOVED_TEXT;
+    static const char TAKEN[] =
+        "another holds this gateway's key range now: whether the transaction "
+        "was executed is not known";
     uint64_t unsent = c->sent < from ? from : c->sent;
     while (unsent < to && !part_at(c, unsent)->first)
         unsent++; /* it went out in part */
@@ -400,8 +404,9 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
         struct gateway_core_done done = {.user = p->user,
                                          .id = p->id,
                                          .code = GATEWAY_CORE_DOUBT,
-                                         .bytes = (const uint8_t *)why,
-                                         .length_bytes = (uint32_t)strlen(why)};
+                                         .bytes = (const uint8_t *)(moved ? MOVED : TAKEN),
+                                         .length_bytes =
+                                             moved ? sizeof MOVED - 1 : sizeof TAKEN - 1};
         c->answered++;
         c->doubt++;
         c->shell.done(c->shell.context, &done);
@@ -411,7 +416,7 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
     return to;
 }
 
-static void segment_lost(struct gateway_core *c, uint32_t index, const char *why) {
+static void segment_lost(struct gateway_core *c, uint32_t index) {
     struct segment *s = segment_at(c, index);
     uint64_t to = s->first_number + (s->next_offset - s->first_offset);
     uint64_t from = s->first_number < c->low ? c->low : s->first_number;
@@ -419,7 +424,7 @@ static void segment_lost(struct gateway_core *c, uint32_t index, const char *why
     ended_keep(c, s, 0);
     if (c->own.id != NO_ID && wire_tx_range(c->own.id) == s->range)
         c->own.id = NO_ID;
-    from = from < to ? parts_doubt(c, from, to, why) : to;
+    from = from < to ? parts_doubt(c, from, to, s->inherited) : to;
     if (from < to) { /* never sent: under another id */
         s->next_offset = s->first_offset + (uint32_t)(from - s->first_number);
         parts_uproot(c, index, from, to);
@@ -493,10 +498,6 @@ enum wire_drop gateway_ranges_denied(struct gateway_core *c, uint64_t now_us, ui
     uint32_t index = 0;
     while (&segment_at(c, index)->denial != d)
         index++;
-    segment_lost(c, index,
-                 segment_at(c, index)->inherited
-                     ? GATEWAY_CORE_MOVED_TEXT
-                     : "another holds this gateway's key range now: whether the transaction was "
-                       "executed is not known");
+    segment_lost(c, index);
     return WIRE_DROP_NONE;
 }
