@@ -69,7 +69,7 @@ def check_one_generation(files):
     assert bases(files) == dumps[:1], dumps
     needed = {name for dump in dumps for name in (dump.path, *objects_of(files[dump.path]))}
     assert needed <= set(files), needed - set(files)
-    others = set(files) - needed - {"latest", read_dump.MARKER, f"pointers/{dumps[0].cluster:016x}"}
+    others = set(files) - needed - {"latest", "first-range", read_dump.MARKER, f"pointers/{dumps[0].cluster:016x}"}
     orphans = [name for name in others if not name.startswith("log/") or int(name.split("/")[2][:16], 16) < dumps[0].seq]
     assert not orphans, orphans
     assert pointer(files)["manifest"] in needed
