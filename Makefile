@@ -143,7 +143,7 @@ sim: build-test ## longer simulation: SEEDS, CHANNEL_SEEDS, SEED_BASE; SEED=n or
 
 sim-mutants: build-test ## checks that the simulator catches every planted bug
 	@ninja -C $(BUILD) --quiet tests/sim/sim-mutant tests/sim/sim-channels-mutant tests/sim/watches/sim-watches-mutant \
-	  tests/sim/reads/sim-reads-mutant tests/cluster/cluster-node-mutant tests/cluster/cluster-ctl-mutant tests/durable/driver-mutant \
+	  tests/sim/reads/sim-reads-mutant tests/sim/keys/sim-keys-mutant tests/cluster/cluster-node-mutant tests/cluster/cluster-ctl-mutant tests/durable/driver-mutant \
 	  tests/durable/rules/model-mutant
 	@BUILD=$(BUILD) sh tests/sim/mutants.sh
 

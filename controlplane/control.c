@@ -142,6 +142,8 @@ static int start_dumper(void *context) {
         .restored_seq = control->identity.restored_seq,
         .applications = config->applications,
         .application_count = config->application_count,
+        .fetch_key_file = key_sources_fetch,
+        .fetch_context = &control->key_sources,
     };
     if (!config->store.url || !config->store.url[0])
         return 0;
@@ -255,7 +257,10 @@ static int start_snapshot(void *context) {
         .speaks = speaks,
         .status = status_page,
         .context = control,
+        .key_sources = &control->key_sources,
     };
+    control->key_sources.cluster_id = control->identity.cluster_id;
+    key_sources_set_peers(&control->key_sources, arbiter_members(control->arbiter));
     control->snapshot = snapshot_create(&setup);
     if (control->snapshot)
         return 0;
@@ -369,6 +374,7 @@ int control_prepare(const struct control_config *config, struct control **ret_co
     if (!control)
         return MRN_ERR_NO_MEMORY;
     control->config = *config;
+    key_sources_init(&control->key_sources, &control->config);
     control->prepared = (struct parts){.table = prepared,
                                        .count = sizeof prepared / sizeof prepared[0],
                                        .context = control,
@@ -387,6 +393,10 @@ int control_prepare(const struct control_config *config, struct control **ret_co
     *ret_control = control;
     *ret_identity = *identity;
     return 0;
+}
+
+struct key_sources *control_key_sources(struct control *control) {
+    return &control->key_sources;
 }
 
 const struct control_limits *control_limits(const struct control *control) {

@@ -64,8 +64,8 @@ struct control_limits {
 #undef CONTROL_LIMIT
 };
 
-/* A node's memory. Nodes whose pools have the same id share those bytes; 0 is unknown. */
-enum { CONTROL_POOL_HOST, CONTROL_POOL_CGROUP, CONTROL_POOLS };
+/* A node's memory and disk. Nodes whose pools have the same id share those bytes; 0 is unknown. */
+enum { CONTROL_POOL_HOST, CONTROL_POOL_CGROUP, CONTROL_POOL_DISK, CONTROL_POOLS };
 struct control_memory {
     struct control_pool {
         uint64_t id, bytes;
@@ -152,6 +152,9 @@ struct control;
  * until it is a member. */
 int control_prepare(const struct control_config *config, struct control **ret_control,
                     struct control_identity *ret_identity);
+
+/* catchup/key_sources.h. Until control_destroy. */
+struct key_sources *control_key_sources(struct control *control);
 
 /* Of the cluster: they rule, whatever this node was started with. Until control_destroy. */
 const struct control_limits *control_limits(const struct control *control);

@@ -57,6 +57,7 @@ static void on_campaign(void *context, enum mailbox_campaign result,
 static void on_members(void *context) {
     struct control *control = context;
     membership_registered(&control->membership);
+    key_sources_set_peers(&control->key_sources, arbiter_members(control->arbiter));
     nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
 }
 

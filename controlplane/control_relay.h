@@ -27,6 +27,7 @@ struct control {
     struct http_client *http;
     struct arbiter *arbiter;
     struct arbiter_sink sink;
+    struct key_sources key_sources;
     struct snapshot *snapshot;
     struct stretches *stretches;
     struct dump_turns dumps; /* dumps.dumper NULL: no store is configured */

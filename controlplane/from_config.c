@@ -1,8 +1,14 @@
 #include "controlplane/from_config.h"
 
+#include <ftw.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include "common/log.h"
 #include "controlplane/store/from_config.h"
@@ -42,6 +48,29 @@ static void advertise(const struct config *config, struct control_config *c) {
         snprintf(c->admin_advertise, sizeof c->admin_advertise, "%s", config->admin_advertise);
 }
 
+static _Thread_local uint64_t counted_bytes; /* nftw passes no context */
+
+static int count_file(const char *path, const struct stat *status, int kind, struct FTW *walk) {
+    (void)path, (void)walk;
+    counted_bytes += kind == FTW_F ? (uint64_t)status->st_blocks * 512 : 0;
+    return 0;
+}
+
+/* The free space, plus what the node already uses. A tmpfs is memory, and does not count. */
+static struct control_pool measure_disk(const char *data_dir, uint64_t host_id) {
+    char parent[MAILBOX_PATH_MAX];
+    struct statfs disk;
+    struct stat status;
+    snprintf(parent, sizeof parent, "%s", data_dir);
+    const char *path = access(data_dir, F_OK) == 0 ? data_dir : dirname(parent);
+    if (statfs(path, &disk) || stat(path, &status) || disk.f_type == TMPFS_MAGIC)
+        return (struct control_pool){0};
+    counted_bytes = 0;
+    (void)nftw(data_dir, count_file, 8, FTW_MOUNT);
+    return (struct control_pool){host_id ? host_id ^ status.st_dev : 0,
+                                 disk.f_bavail * (uint64_t)disk.f_frsize + counted_bytes};
+}
+
 static void size_from_config(const struct config *config, struct control_config *c) {
     static const enum wire_setting chosen[] = {
         WIRE_SETTING_state_bytes, WIRE_SETTING_idempotency_bytes, WIRE_SETTING_idempotency_keys,
@@ -50,7 +79,8 @@ static void size_from_config(const struct config *config, struct control_config 
     groups_read_memory(&(struct system){""}, &memory);
     c->memory = (struct control_memory){
         .pools = {[CONTROL_POOL_HOST] = {memory.host_id, memory.host_bytes},
-                  [CONTROL_POOL_CGROUP] = {memory.group_id, memory.group_bytes}},
+                  [CONTROL_POOL_CGROUP] = {memory.group_id, memory.group_bytes},
+                  [CONTROL_POOL_DISK] = measure_disk(config->data_dir, memory.host_id)},
         .budget_bytes = config->memory_budget};
     for (size_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
         uint32_t index = wire_setting_index(chosen[i]);

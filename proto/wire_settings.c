@@ -70,6 +70,20 @@ enum level_feature wire_setting_feature(enum wire_setting setting) {
                                               : FEATURE_SETTINGS;
 }
 
+uint64_t wire_key_memory_bytes(uint64_t limit_bytes, uint64_t limit_keys) {
+    const uint64_t buffers_bytes = UINT64_C(128) << 20, fitting_keys = limit_bytes / 64;
+    const uint64_t keys =
+        limit_keys == WIRE_KEYS_UNCAPPED || fitting_keys < limit_keys ? fitting_keys : limit_keys;
+    const uint64_t bytes = buffers_bytes + keys * WIRE_KEY_INDEX_TENTHS / 10;
+    return bytes < limit_bytes ? bytes : limit_bytes;
+}
+
+uint64_t wire_setting_most(enum wire_setting setting, uint32_t level) {
+    return setting == WIRE_SETTING_idempotency_keys && !level_has(level, FEATURE_KEY_FILES)
+               ? WIRE_KEYS_UNCAPPED
+               : 0;
+}
+
 bool wire_setting_only_grows(enum wire_setting setting) {
     return setting == WIRE_SETTING_results_kept || setting == WIRE_SETTING_max_transaction_bytes ||
            setting == WIRE_SETTING_PARTITIONS;
@@ -100,6 +114,11 @@ bool wire_setting_refused(const struct wire_setting_spec *spec,
     else if (value < spec->least || value > spec->greatest)
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES, "%s is from %" PRIu64 " to %" PRIu64,
                  spec->name, spec->least, spec->greatest);
+    else if (fact->most != 0 && value > fact->most &&
+             spec->setting == WIRE_SETTING_idempotency_keys)
+        snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
+                 "%s is from %" PRIu64 " to %" PRIu64 " below cluster level %" PRIu32, spec->name,
+                 spec->least, fact->most, level_of(FEATURE_KEY_FILES));
     else if (fact->most != 0 && value > fact->most)
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
                  "%s: this cluster was made with room for results of up to %" PRIu64, spec->name,

@@ -63,6 +63,17 @@ bool wire_setting_refused(const struct wire_setting_spec *spec,
 /* The feature from which the setting can be changed. */
 enum level_feature wire_setting_feature(enum wire_setting setting);
 
+/* This value of idempotency-keys is no cap. Below FEATURE_KEY_FILES it is also the greatest. */
+#define WIRE_KEYS_UNCAPPED 16777216
+
+#define WIRE_KEY_INDEX_TENTHS 55 /* of a byte of memory, for each key in a file */
+
+/* The memory that a full key store takes from FEATURE_KEY_FILES on: its buffers and its index. */
+uint64_t wire_key_memory_bytes(uint64_t limit_bytes, uint64_t limit_keys);
+
+/* The greatest value at this level, or 0 if it is that of the setting's spec. */
+uint64_t wire_setting_most(enum wire_setting setting, uint32_t level);
+
 /* Whether gateways rely on the value, so that it is only ever raised. */
 bool wire_setting_only_grows(enum wire_setting setting);
 

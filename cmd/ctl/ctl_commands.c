@@ -535,7 +535,8 @@ const struct ctl_command ctl_commands[] = {
      .description =
          "Changes a setting on all nodes, if the cluster's level and every node allow "
          "the value. VALUE is written as in a configuration file. memory-budget sets state-bytes "
-         "and idempotency-bytes to half of VALUE each, and lifts the cap idempotency-keys.",
+         "and idempotency-bytes to half of VALUE each, and lifts the cap idempotency-keys. With "
+         "auto, it sizes all three for the nodes' memory and disks.",
      .examples = {"set state-bytes 4G", "set memory-budget auto"},
      ON_MEMBERS(READY),
      .run = ctl_set},

@@ -11,6 +11,7 @@
 
 #include "common/clock.h"
 #include "controlplane/dump/dump_expire.h"
+#include "controlplane/dump/dump_keys.h"
 #include "controlplane/dump/dump_show.h"
 #include "controlplane/dump/dump_time.h"
 #include "controlplane/dump/dump_verify.h"
@@ -20,7 +21,9 @@
 #include "ctl/ctl.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_state.h"
 #include "maroon/error.h"
+#include "runtime/snapshot/key_names.h"
 
 #define PAGE_BYTES 4096
 
@@ -203,6 +206,11 @@ static int read_dump(struct dump_command *c, const struct dump_manifest *manifes
     int error = manifest->is_log_only ? replay_dump(c, manifest, file, &show)
                                       : dump_read(&c->store, &c->key, manifest->path, file,
                                                   ctl_tell, &show, NULL, c->text);
+    char keys[KEY_FILE_PATH_BYTES];
+    snapshot_key_directory(file, keys);
+    if (!error)
+        error = dump_keys_fetch_all(&c->store, &c->key, manifest, keys, ctl_state_show_key_files,
+                                    c->text);
     ctl_progress_end();
     if (!error && stat(file, &status) == 0)
         printf("epoch %" PRIu64 ": %" PRIu64 " pages fetched and checked in %.2f s\n",

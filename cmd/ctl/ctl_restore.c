@@ -20,6 +20,7 @@
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_restore_source.h"
+#include "ctl/ctl_state.h"
 #include "ctl/history/history.h"
 #include "maroon/error.h"
 #include "runtime/names.h"
@@ -201,7 +202,10 @@ static bool step_back(struct restoring *r, uint64_t base, uint64_t *to) {
  * do, or, when the newest epoch is wanted, as many of them as there are; each step is said. */
 static int reach(struct restoring *r, uint64_t *to, char file[600]) {
     struct dump_command *c = r->c;
-    const struct restore_hooks hooks = {.progress = tell, .executed = count_epoch, .context = r};
+    const struct restore_hooks hooks = {.progress = tell,
+                                        .executed = count_epoch,
+                                        .key_progress = ctl_state_show_key_files,
+                                        .context = r};
     for (;;) {
         uint64_t base = r->state.base ? r->state.base->head.seq : 0;
         /* Beside the directory: a try after kill -9 takes up the pages that are there. */
@@ -491,12 +495,29 @@ static void list_dropped_epoch(void *context, const struct wire_record *record) 
     }
 }
 
+static void report_lost_keys(const struct key_file_salvage *salvage, uint64_t first_us,
+                             uint64_t last_us) {
+    char first[DUMP_TIME_BYTES], last[DUMP_TIME_BYTES];
+    fprintf(stderr, "maroonctl: warning: a key file with requests from about %s to %s is damaged: ",
+            dump_time_text(first_us, first), dump_time_text(last_us, last));
+    if (salvage->has_unknown_keys)
+        fprintf(stderr, "some of its keys are lost, so retries of those requests may run twice\n");
+    else
+        fprintf(stderr, "%" PRIu32 " results are lost, and their retries will get data_loss\n",
+                salvage->lost_count);
+}
+
 static int make_from_source(struct restoring *r, struct ctl_restore_source *source) {
     static struct restore_hooks hooks;
     char scratch[600];
     const struct restore_directory *directory = &source->directory;
-    hooks = (struct restore_hooks){
-        .executed = count_epoch, .dropped = list_dropped_epoch, .context = r};
+    hooks = (struct restore_hooks){.executed = count_epoch,
+                                   .dropped = list_dropped_epoch,
+                                   .keys_lost = report_lost_keys,
+                                   .fetch_key_file =
+                                       r->c->options->from_node ? ctl_state_fetch_key_file : NULL,
+                                   .context = r,
+                                   .fetch_context = (void *)(uintptr_t)r->c->options->from_node};
     const uint64_t to_seq = r->to_seq;
     const uint64_t last_seq = to_seq < directory->last_seq ? to_seq : directory->last_seq;
     if (last_seq > directory->origin.head.seq)

@@ -199,6 +199,9 @@ static bool resolve_budget(const struct ctl_options *options, uint64_t *budget_b
     uint64_t node_bytes = ctl_number(answer, "smallestNodeBytes");
     uint32_t level = (uint32_t)ctl_number(answer, "level");
     json_decref(answer);
+    const uint64_t half_bytes = *budget_bytes / 2;
+    const uint64_t needed_bytes = budget_memory_needed(
+        level, (struct budget_limits){half_bytes, half_bytes, WIRE_KEYS_UNCAPPED});
     if (!level_has(level, FEATURE_MEMORY_BUDGET))
         (void)fprintf(stderr,
                       "maroonctl: memory-budget needs cluster level %" PRIu32
@@ -207,12 +210,11 @@ static bool resolve_budget(const struct ctl_options *options, uint64_t *budget_b
     else if (!*budget_bytes && !node_bytes)
         (void)fprintf(
             stderr, "maroonctl: the nodes do not know their memory: give a size instead of auto\n");
-    else if (*budget_bytes && node_bytes && budget_memory_needed(*budget_bytes) > node_bytes)
+    else if (*budget_bytes && node_bytes && needed_bytes > node_bytes)
         (void)fprintf(stderr,
                       "maroonctl: this budget needs %" PRIu64
-                      " MiB on each node, because a snapshot can copy the state, "
-                      "but the smallest node has %" PRIu64 " MiB\n",
-                      budget_memory_needed(*budget_bytes) >> 20, node_bytes >> 20);
+                      " MiB on each node, but the smallest node has %" PRIu64 " MiB\n",
+                      needed_bytes >> 20, node_bytes >> 20);
     else {
         *budget_bytes = *budget_bytes ? *budget_bytes : budget_of_memory(node_bytes);
         return true;
@@ -220,17 +222,31 @@ static bool resolve_budget(const struct ctl_options *options, uint64_t *budget_b
     return false;
 }
 
+/* The cap on keys comes first, because it bounds the memory that idempotency-bytes takes. Returns -1 if
+ * the cluster keeps its keys in memory. */
+static int set_auto(const struct ctl_options *options) {
+    static const char *const names[] = {"idempotency-keys", "idempotency-bytes", "state-bytes"};
+    json_t *answer = ctl_http_json(options->nodes[0], "/v1/settings");
+    const json_t *limits = json_object_get(answer, "auto");
+    int status = limits ? 0 : -1;
+    for (size_t i = 0; status == 0 && i < sizeof names / sizeof *names; i++) {
+        const uint64_t value = ctl_number(limits, names[i]);
+        status = !all_can(options, names[i], value) || change(options, names[i], value);
+    }
+    json_decref(answer);
+    return status;
+}
+
 /* Changes nothing unless the cluster can have all three values. */
 static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) {
     if (!resolve_budget(options, &budget_bytes))
         return 1;
-    const struct wire_setting_spec *keys = wire_setting_of_number(WIRE_SETTING_idempotency_keys);
     const struct {
         const char *name;
         uint64_t value;
     } parts[] = {{"state-bytes", budget_part_bytes(budget_bytes, 0)},
                  {"idempotency-bytes", budget_part_bytes(budget_bytes, 0)},
-                 {keys->name, keys->greatest}};
+                 {"idempotency-keys", WIRE_KEYS_UNCAPPED}};
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         if (!all_can(options, parts[i].name, parts[i].value))
             return 1;
@@ -247,6 +263,9 @@ static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) 
 /* A setting's value is written like that of its configuration key, but two have none. */
 static bool read_value(const char *name, const char *word, uint64_t *ret_value,
                        char ret_error[CONFIG_ERROR_BYTES]) {
+    if (strcmp(name, "idempotency-keys") == 0 && decimal_read(word, ret_value) &&
+        *ret_value > WIRE_KEYS_UNCAPPED) /* the configuration key allows less */
+        return true;
     if (strcmp(name, "max-work") != 0 && strcmp(name, "partitions") != 0)
         return config_number_read(name, word, ret_value, ret_error) == 0;
     snprintf(ret_error, CONFIG_ERROR_BYTES, "%s must be a plain number, without a suffix", name);
@@ -263,8 +282,10 @@ int ctl_set(const struct ctl_options *options) {
         (void)fprintf(stderr, "maroonctl: %s\n", text);
         return 2;
     }
-    if (is_budget)
-        return set_budget(options, value);
+    if (is_budget) {
+        const int status = value == 0 ? set_auto(options) : -1;
+        return status >= 0 ? status : set_budget(options, value);
+    }
     if (!all_can(options, name, value) || change(options, name, value))
         return 1;
     if (strcmp(name, "idempotency-span-s") == 0)

@@ -6,8 +6,10 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "controlplane/catchup/key_sources.h"
 #include "controlplane/restore/restore_state.h"
 #include "ctl/ctl_discovery.h"
 #include "ctl/ctl_dump.h"
@@ -54,6 +56,21 @@ long ctl_state_download(const char *node, const char *file) {
             status = ctl_http_file(node, path, file);
         while (status == 202);
     return status;
+}
+
+int ctl_state_fetch_key_file(void *context, const struct key_file_name *name, bool needs_records,
+                             const char *directory) {
+    char route[160], digits[KEY_FILE_TEXT_BYTES], file[KEY_FILE_PATH_BYTES];
+    key_file_name_text(name, digits);
+    key_file_path(directory, name, file);
+    snprintf(route, sizeof route, KEY_FILE_ROUTE "?name=%s%s", digits,
+             needs_records ? "" : "&directory=1");
+    (void)mkdir(directory, 0700);
+    return ctl_http_file(context, route, file) == 200 ? 0 : MRN_ERR_UNAVAILABLE;
+}
+
+void ctl_state_show_key_files(uint64_t done_bytes, uint64_t total_bytes) {
+    ctl_progress_logged("Downloading idempotency keys", done_bytes, total_bytes, "bytes");
 }
 
 static bool download_from_any(const struct ctl_options *options, const char *file) {

@@ -19,6 +19,8 @@
 #include "common/parts.h"
 #include "config/version.h"
 #include "controlplane/arbiter/arbiter_store.h"
+#include "controlplane/arbiter/budget.h"
+#include "controlplane/catchup/key_sources.h"
 #include "controlplane/control.h"
 #include "controlplane/dump/dump_cluster_file.h"
 #include "controlplane/from_config.h"
@@ -236,15 +238,38 @@ static bool sizes_fit(const struct config *config, struct config *next,
     return false;
 }
 
-/* A state that became larger is copied by a snapshot: what is told is the most that it may take. */
+/* Returns the cluster's level. */
+static uint32_t configure_current(const struct node *node, struct config *ret_config) {
+    const struct mailbox_status *status = mailbox_status(node->mailbox);
+    *ret_config = *node->config;
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+        configure_setting(ret_config, wire_setting_at(i)->setting,
+                          atomic_load(&status->settings[i].value));
+    return atomic_load(&status->level);
+}
+
+/* The preflight check doubles all data, so it gets the state that would then take as much memory. */
+static bool memory_fits(uint32_t level, const struct config *config,
+                        char ret_why[CONTROL_WHY_BYTES]) {
+    static_assert(CONTROL_WHY_BYTES >= PREFLIGHT_WHY_BYTES, "it says no more");
+    static struct config equivalent;
+    const struct budget_limits limits = {config->state_bytes, config->idempotency_bytes,
+                                         config->idempotency_keys};
+    equivalent = *config;
+    equivalent.state_bytes = (budget_memory_needed(level, limits) - BUDGET_PROCESS_BYTES) / 2;
+    equivalent.idempotency_bytes = wire_setting_of_number(WIRE_SETTING_idempotency_bytes)->least;
+    equivalent.idempotency_keys =
+        (uint32_t)wire_setting_of_number(WIRE_SETTING_idempotency_keys)->least;
+    return preflight_memory_fits(&equivalent, &(struct system){""}, ret_why);
+}
+
 static bool setting_fits(void *context, enum wire_setting setting, uint64_t value,
                          char ret_why[CONTROL_WHY_BYTES]) {
-    static_assert(CONTROL_WHY_BYTES >= PREFLIGHT_WHY_BYTES, "it says no more");
     static struct config next;
-    next = *((const struct node *)context)->config;
+    const uint32_t level = configure_current(context, &next);
     configure_setting(&next, setting, value);
     return sizes_fit(((const struct node *)context)->config, &next, ret_why) &&
-           preflight_memory_fits(&next, &(struct system){""}, ret_why);
+           memory_fits(level, &next, ret_why);
 }
 
 static int join_cluster(void *context) {
@@ -337,7 +362,9 @@ static int open_dataplane(void *context) {
                                 .mailbox = node->mailbox,
                                 .names = node->names,
                                 .schema_of = applications_schema_of,
-                                .interrupted = &interrupted};
+                                .interrupted = &interrupted,
+                                .fetch_key_file = key_sources_fetch,
+                                .fetch_context = control_key_sources(node->control)};
     setup.applications = applications_list(&setup.application_count);
     struct start_timeout timeout;
     start_timeout_begin(&timeout);
@@ -364,17 +391,13 @@ static int open_dataplane(void *context) {
 /* What was set while the cluster ran lies in the state, and that is there by now. */
 static int look_at_memory(void *context) {
     const struct node *node = context;
-    const struct mailbox_status *status = mailbox_status(node->mailbox);
     static struct config rules;
     char why[CONTROL_WHY_BYTES];
-    rules = *node->config;
-    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
-        configure_setting(&rules, wire_setting_at(i)->setting,
-                          atomic_load(&status->settings[i].value));
+    const uint32_t level = configure_current(node, &rules);
     bool same = rules.state_bytes == node->config->state_bytes &&
                 rules.idempotency_keys == node->config->idempotency_keys &&
                 rules.idempotency_bytes == node->config->idempotency_bytes;
-    if (!same && !preflight_memory_fits(&rules, &(struct system){""}, why))
+    if (!same && !memory_fits(level, &rules, why))
         mrn_log_warning("memory_short", "why=%s", mrn_log_quote(why));
     if (!sizes_fit(node->config, &rules, why))
         mrn_log_warning("sizes_short", "why=%s", mrn_log_quote(why));

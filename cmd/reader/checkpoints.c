@@ -16,6 +16,7 @@
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
 #include "runtime/runtime.h"
+#include "runtime/state/key_files.h"
 
 #define CLUSTER_FILE "cluster-id"
 #define INTERVAL_MS 60000
@@ -73,6 +74,7 @@ static bool collect(struct checkpoints *checkpoints) {
     checkpoints->due_ms = now_ms + (rest_ms > INTERVAL_MS ? rest_ms : INTERVAL_MS);
     checkpoints->file_bytes = stat(done.path, &file) ? 0 : (uint64_t)file.st_size;
     set_epoch(checkpoints, done.seq);
+    key_files_collect(checkpoints->reader->key_files, done.seq);
     reader_clear_alarm(checkpoints->reader, ALARM_reader_checkpoints_fail);
     mrn_log_info("checkpoint_written", "epoch=%" PRIu64 " bytes=%" PRIu64 " ms=%" PRIu64, done.seq,
                  checkpoints->file_bytes, now_ms - checkpoints->begun_ms);
@@ -245,7 +247,8 @@ struct checkpoints *checkpoints_open(struct reader *reader) {
     const struct snapshots_config config = {.directory = checkpoints->directory,
                                             .ring_bytes = SNAPSHOTS_RING_BYTES,
                                             .verify_interval_ms = SNAPSHOTS_VERIFY_INTERVAL_MS,
-                                            .damaged = &checkpoints->damaged};
+                                            .damaged = &checkpoints->damaged,
+                                            .key_files = reader->key_files};
     if (!snapshots_open(&config, &checkpoints->files))
         return checkpoints;
     free(checkpoints);

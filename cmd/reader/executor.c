@@ -11,12 +11,15 @@
 #include "common/clock.h"
 #include "config/config.h"
 #include "dataplane/stages/machines.h"
+#include "reader/nodes.h"
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
 #include "reader/tracing.h"
 #include "runtime/reclaim.h"
+#include "runtime/snapshot/key_names.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/state/sealed_keys.h"
 #include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
@@ -112,6 +115,7 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
     config.genesis_hash = head->origin;
     config.applications = applications_list(&config.application_count);
     config.machine = runtime_wasm_machine(machines_find, machines_refused, executor->machines);
+    config.key_files = executor->reader->key_files;
     int error = runtime_open(&config, ret_runtime);
     if (error) {
         snprintf(ret_error, READER_ERROR_BYTES, "cannot create the state: %s",
@@ -127,6 +131,27 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
         "set `applications` as on the nodes",
         executor->reader->config->applications);
     return MRN_ERR_UNSUPPORTED;
+}
+
+static const char *describe(const struct reader *reader, int error) {
+    const char *failure = key_files_failure(reader->key_files);
+    return failure ? failure : mrn_error_text(error);
+}
+
+/* Fetches the key files that the reader lacks, those that expire first before the others. */
+static int load_key_files(struct reader *reader, struct snapshot_chain *chain,
+                          struct runtime *runtime) {
+    char directory[KEY_FILE_PATH_BYTES];
+    struct key_file_name *names;
+    uint32_t count;
+    snapshot_key_directory(snapshot_chain_tip(chain)->path, directory);
+    int error = snapshot_key_names(chain, &names, &count);
+    for (uint32_t i = 0; !error && i < count; i++)
+        if (!key_file_exists(directory, &names[i]))
+            error = nodes_fetch_key_file(reader, &names[i], true, directory);
+    free(names);
+    error = error ? error : runtime_sealed_keys_load(runtime);
+    return error && reader_is_stopping(reader) ? MRN_ERR_CLOSED : error;
 }
 
 static int read_state(struct executor *executor, struct snapshot_chain *chain,
@@ -150,6 +175,9 @@ static int read_state(struct executor *executor, struct snapshot_chain *chain,
     if (error)
         snprintf(ret_error, READER_ERROR_BYTES, "cannot load the snapshot: %s",
                  mrn_error_text(error));
+    else if ((error = load_key_files(executor->reader, chain, *ret_runtime)))
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot load the key files: %.300s",
+                 describe(executor->reader, error));
     return error;
 }
 
@@ -249,6 +277,11 @@ static int wait_for_modules(struct executor *executor) {
 static int run_epoch(struct executor *executor, const struct runtime_epoch *epoch,
                      char ret_error[READER_ERROR_BYTES]) {
     struct reader *reader = executor->reader;
+    if (key_files_are_backlogged(reader->key_files) && key_files_flush(reader->key_files)) {
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot write %.300s",
+                 describe(reader, MRN_ERR_IO));
+        return MRN_ERR_IO;
+    }
     recorder_begin_epoch(reader->recorder, epoch);
     int error = runtime_execute_epoch(reader->runtime, epoch, recorder_on_result, reader->recorder);
     bool waited = error == MRN_ERR_AGAIN;
@@ -262,8 +295,8 @@ static int run_epoch(struct executor *executor, const struct runtime_epoch *epoc
         reader_clear_alarm(reader, ALARM_reader_compiler_fails);
     if (!error)
         return recorder_end_epoch(reader->recorder, ret_error);
-    snprintf(ret_error, READER_ERROR_BYTES, "cannot execute epoch %" PRIu64 ": %s", epoch->seq,
-             mrn_error_text(error));
+    snprintf(ret_error, READER_ERROR_BYTES, "cannot execute epoch %" PRIu64 ": %.300s", epoch->seq,
+             error == MRN_ERR_IO ? describe(reader, error) : mrn_error_text(error));
     return error;
 }
 
@@ -350,13 +383,25 @@ struct executor *executor_open(struct reader *reader) {
         return NULL;
     }
     executor->reader = reader;
-    return executor;
+
+    char keys[sizeof reader->config->data_dir + sizeof "/checkpoints/" KEY_FILE_FOLDER];
+    snprintf(keys, sizeof keys, "%s/checkpoints/" KEY_FILE_FOLDER, reader->config->data_dir);
+    const struct key_files_config config = {.directory = keys,
+                                            .is_durable = true,
+                                            .is_server = true,
+                                            .fetch = nodes_fetch_key_file,
+                                            .context = reader};
+    if (!key_files_open(&config, &reader->key_files))
+        return executor;
+    executor_close(executor);
+    return NULL;
 }
 
 void executor_close(struct executor *executor) {
     if (!executor)
         return;
     executor_unload(executor);
+    key_files_close(executor->reader->key_files);
     machines_close(executor->machines);
     free(executor);
 }

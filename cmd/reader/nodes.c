@@ -314,6 +314,20 @@ int nodes_request(const struct nodes *nodes, const char *address, struct http_cl
     return peer_request_start(ret_request, http, &nodes->credentials, address, path, options);
 }
 
+int nodes_fetch_key_file(void *context, const struct key_file_name *name, bool needs_records,
+                         const char *directory) {
+    struct reader *reader = context;
+    struct nodes_view view;
+    int error = MRN_ERR_CORRUPT;
+    (void)needs_records;
+    nodes_view(reader->nodes, &view);
+    for (uint32_t i = 0; error == MRN_ERR_CORRUPT && i < view.count; i++)
+        if (nodes_view_is_usable(&view, i))
+            error = key_sources_fetch_from(&reader->nodes->credentials, view.slot[i].address, name,
+                                           directory, &reader->stopping);
+    return error;
+}
+
 /* A reader that has stopped needs no epochs, so it names none. */
 static void registration_path(struct nodes *nodes, char *ret_path, size_t path_bytes) {
     struct reader_status status;

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "common/loop.h"
+#include "controlplane/catchup/key_sources.h"
 #include "controlplane/catchup/peer_request.h"
 #include "reader/nodes_view.h"
 #include "reader/reader.h"
@@ -35,6 +36,9 @@ void nodes_wake(struct nodes *nodes);
 int nodes_request(const struct nodes *nodes, const char *address, struct http_client *http,
                   const char *path, const struct http_options *options,
                   struct peer_request *ret_request);
+
+/* A key_files_fetch from any node. Its context is the struct reader. */
+key_files_fetch nodes_fetch_key_file;
 
 /* Describes why a request failed. */
 void nodes_describe_failure(const struct http_answer *answer, char *ret_text, size_t text_bytes);

@@ -32,6 +32,7 @@ struct reader {
     struct security *security;
     struct recorder *recorder;
     struct nodes *nodes;
+    struct key_files *key_files; /* the executor's */
     struct server *_Atomic server;
     _Atomic bool stopping;
     struct alarm_board alarms;

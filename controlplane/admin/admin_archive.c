@@ -71,7 +71,8 @@ static int get_object(struct job *job, struct dump_bytes *ret_body) {
 
     int error = dump_store_get(&archive->store, job->name, DUMP_MANIFEST_MAX_BYTES, &object);
     const enum dump_kind kind =
-        object.count > KIND_OFFSET && object.at[KIND_OFFSET] <= DUMP_MANIFEST
+        object.count > KIND_OFFSET &&
+                (object.at[KIND_OFFSET] <= DUMP_MANIFEST || object.at[KIND_OFFSET] == DUMP_KEYS)
             ? object.at[KIND_OFFSET]
             : DUMP_MANIFEST;
     if (error)

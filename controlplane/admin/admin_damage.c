@@ -61,6 +61,10 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
     if (!admin_is_under_repair(facts) && (in_journal || is_unrepaired(&status->storage.snapshots)))
         ALARM_RAISE(alarms, disk_damaged, in_journal ? "journal" : "snapshot");
 
+    const uint32_t damaged_files = atomic_load(&status->key_files.damaged);
+    if (damaged_files)
+        ALARM_RAISE(alarms, key_file_damaged, damaged_files);
+
     json_t *lacking = lacking_text(facts), *missing = missing_text(facts);
     if (lacking)
         ALARM_RAISE(alarms, node_under_repair, json_string_value(lacking));

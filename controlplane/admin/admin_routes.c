@@ -482,6 +482,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/settings", IDENTITY_ROLE_READ, get_settings},
     {ADMIN_GET, "/v1/archive", IDENTITY_ROLE_DATA, admin_archive_get},
     {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, admin_snapshots_get},
+    {ADMIN_GET, "/v1/key-file", IDENTITY_ROLE_DATA, admin_snapshots_key_file},
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */

@@ -91,6 +91,15 @@ char *admin_settings_json(const struct admin_setup *setup) {
     (void)json_object_set_new(root, "level", json_integer(facts.level));
     admin_number(root, "smallestNodeBytes",
                  budget_smallest_node_bytes(arbiter_members(setup->arbiter)));
+    struct budget_limits limits;
+    if (level_has(facts.level, FEATURE_KEY_FILES) &&
+        budget_auto(arbiter_members(setup->arbiter), 0, 0, &limits)) {
+        json_t *automatic = json_object();
+        admin_number(automatic, "state-bytes", limits.state_bytes);
+        admin_number(automatic, "idempotency-bytes", limits.key_bytes);
+        admin_number(automatic, "idempotency-keys", limits.key_count);
+        (void)json_object_set_new(root, "auto", automatic);
+    }
     char *text = json_dumps(root, JSON_COMPACT);
     json_decref(root);
     return text;
@@ -129,7 +138,10 @@ bool admin_setting_refused(const struct admin_setup *setup, const char *name, ui
     }
     struct wire_setting_fact fact = fact_of(status, place);
     const struct wire_setting_spec *spec = wire_setting_at(place);
+    fact.most = wire_setting_most(spec->setting, status->level);
     return wire_setting_refused(spec, &fact, value, ret_why) ||
+           (value > fact.value && spec->setting == WIRE_SETTING_idempotency_bytes &&
+            admin_usage_disk_refuses(setup, value, ret_why)) ||
            (value > fact.value && config->setting_fits &&
             !config->setting_fits(config->setting_context, spec->setting, value, ret_why)) ||
            admin_gateways_refuse(setup, spec->setting, value, ret_why, ret_soon);

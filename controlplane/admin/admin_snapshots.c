@@ -8,8 +8,10 @@
 
 #include "common/decimal.h"
 #include "common/log.h"
+#include "controlplane/loss.h"
 #include "maroon/error.h"
 #include "runtime/snapshot/cursor.h"
+#include "runtime/state/key_file.h"
 
 #define POLL_MS 20000 /* well below the time for which any client accepts silence */
 #define BLOCK_BYTES (128u << 10)
@@ -114,4 +116,38 @@ enum MHD_Result admin_snapshots_get(struct admin *admin, struct admin_request *r
     snapshot_want(admin->setup.snapshot, newer_than,
                   admin_request_argument(request, "poll") ? POLL_MS : 0, on_snapshot, request);
     return request->answered ? reply(request) : admin_reply_later(request);
+}
+
+/* The receiver verifies the file. During accept-loss, the new state's files are served too. */
+enum MHD_Result admin_snapshots_key_file(struct admin *admin, struct admin_request *request) {
+    const struct control_config *config = admin->setup.config;
+    const char *const folders[] = {config->durable ? "snapshots" : "tmp",
+                                   LOSS_DIRECTORY "/snapshots"};
+    const char *text = admin_request_argument(request, "name");
+    char directory[KEY_FILE_PATH_BYTES], path[KEY_FILE_PATH_BYTES];
+    struct key_file_name name;
+    if (!text || !key_file_name_parse(text, &name))
+        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
+                                   "name is not that of a key file");
+
+    int fd = -1;
+    for (size_t i = sizeof folders / sizeof *folders; fd < 0 && i-- > 0;) {
+        snprintf(directory, sizeof directory, "%s/%s/" KEY_FILE_FOLDER, config->data_dir,
+                 folders[i]);
+        key_file_path(directory, &name, path);
+        fd = key_file_exists(directory, &name) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    }
+    if (fd < 0)
+        return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such key file");
+
+    struct MHD_Response *response = admin_response_from_file(
+        request, fd,
+        admin_request_argument(request, "directory") ? key_file_directory_bytes(&name)
+                                                     : key_file_image_bytes(&name));
+    if (!response) {
+        close(fd);
+        return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE, "no memory");
+    }
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/octet-stream");
+    return admin_queue(request->connection, MHD_HTTP_OK, response);
 }

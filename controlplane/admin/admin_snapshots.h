@@ -8,4 +8,7 @@
 
 admin_handler admin_snapshots_get;
 
+/* GET /v1/key-file. */
+enum MHD_Result admin_snapshots_key_file(struct admin *admin, struct admin_request *request);
+
 #endif

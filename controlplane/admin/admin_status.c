@@ -407,9 +407,10 @@ static void etcd_latency(struct metric metric, const struct etcd_metrics *etcd) 
             metric.name, etcd->latency_count);
 }
 
-static void by_file(struct metric metric, uint64_t journal, uint64_t snapshot) {
+static void by_file(struct metric metric, uint64_t journal, uint64_t snapshot, uint64_t keys) {
     metric_series(metric, "file", "journal", journal);
     metric_series(metric, "file", "snapshot", snapshot);
+    metric_series(metric, "file", "keys", keys);
 }
 
 static void node_alarms(struct metric metric, const struct admin_setup *setup,

@@ -55,8 +55,26 @@ json_t *admin_usage_json(const struct admin_setup *setup) {
 
 uint64_t admin_usage_memory_bytes(const struct admin_setup *setup) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
-    return budget_memory_needed(limit_of(status, WIRE_SETTING_state_bytes).used +
-                                limit_of(status, WIRE_SETTING_idempotency_bytes).used);
+    return budget_memory_needed(
+        status->level,
+        (struct budget_limits){limit_of(status, WIRE_SETTING_state_bytes).used,
+                               limit_of(status, WIRE_SETTING_idempotency_bytes).used,
+                               limit_of(status, WIRE_SETTING_idempotency_keys).used});
+}
+
+bool admin_usage_disk_refuses(const struct admin_setup *setup, uint64_t key_bytes,
+                              char ret_why[CONTROL_WHY_BYTES]) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    const uint64_t free_bytes = atomic_load(&status->storage.free_bytes);
+    const uint64_t room_bytes = free_bytes + atomic_load(&status->key_files.bytes);
+    const uint64_t needed_bytes = key_bytes / 4 * 5; /* with expired files */
+    if (!free_bytes || room_bytes >= needed_bytes || !level_has(status->level, FEATURE_KEY_FILES))
+        return false;
+    snprintf(ret_why, CONTROL_WHY_BYTES,
+             "idempotency-bytes needs %" PRIu64 " MiB of disk, and data-dir has %" PRIu64
+             " MiB for key files",
+             needed_bytes >> 20, room_bytes >> 20);
+    return true;
 }
 
 /* ---- metrics ---- */
@@ -151,10 +169,13 @@ static void parked_alarm(const struct mailbox_status *status, struct alarms *ala
 
 static void memory_alarm(const struct admin_setup *setup, struct alarms *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
-    uint64_t limits_bytes = limit_of(status, WIRE_SETTING_state_bytes).max +
-                            limit_of(status, WIRE_SETTING_idempotency_bytes).max;
-    uint64_t needed_bytes = budget_memory_needed(limits_bytes), own_bytes = own_memory_bytes(setup);
-    if (!limits_bytes || !own_bytes || own_bytes >= needed_bytes)
+    const uint64_t key_count = limit_of(status, WIRE_SETTING_idempotency_keys).max;
+    const struct budget_limits limits = {limit_of(status, WIRE_SETTING_state_bytes).max,
+                                         limit_of(status, WIRE_SETTING_idempotency_bytes).max,
+                                         key_count ? key_count : WIRE_KEYS_UNCAPPED};
+    const uint64_t needed_bytes = budget_memory_needed(status->level, limits);
+    const uint64_t own_bytes = own_memory_bytes(setup);
+    if (!limits.state_bytes || !own_bytes || own_bytes >= needed_bytes)
         return;
     ALARM_RAISE(alarms, node_too_small, own_bytes >> 20, needed_bytes >> 20);
 }
@@ -165,4 +186,9 @@ void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms) 
     table_alarm(status, alarms);
     parked_alarm(status, alarms);
     memory_alarm(setup, alarms);
+
+    char cause[CONTROL_WHY_BYTES];
+    if (admin_usage_disk_refuses(setup, limit_of(status, WIRE_SETTING_idempotency_bytes).max,
+                                 cause))
+        ALARM_RAISE(alarms, disk_too_small, cause);
 }

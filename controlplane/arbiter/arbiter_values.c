@@ -104,7 +104,8 @@ static int put_nonzero(json_t *object, const char *name, uint64_t number) {
 
 static const struct {
     const char *id, *bytes;
-} POOL_NAMES[CONTROL_POOLS] = {{"hostId", "hostBytes"}, {"cgroupId", "cgroupBytes"}};
+} POOL_NAMES[CONTROL_POOLS] = {
+    {"hostId", "hostBytes"}, {"cgroupId", "cgroupBytes"}, {"diskId", "diskBytes"}};
 
 static void put_memory(json_t *root, const struct control_memory *memory) {
     for (int i = 0; i < CONTROL_POOLS; i++) {

@@ -15,6 +15,7 @@
 #include "common/io.h"
 #include "common/log.h"
 #include "common/log_relay.h"
+#include "common/pool.h"
 #include "controlplane/catchup/peer_request.h"
 #include "controlplane/dump/dump_show.h"
 #include "maroon/error.h"
@@ -37,6 +38,14 @@ struct waiter {
     uint64_t newer_than, until_ns;
     snapshot_ready ready;
     void *context;
+};
+
+struct key_fetch {
+    struct pool_job job; /* first, so that the pool's callbacks can cast it */
+    struct pool *pool;   /* NULL until the first fetch */
+    struct snapshot *snapshot;
+    _Atomic uint64_t bytes;
+    int error;
 };
 
 struct snapshot {
@@ -72,6 +81,7 @@ struct snapshot {
     char fetch_path[PATH_BYTES];
     struct peer_request request;
     struct loop_timer fetch_timer;
+    struct key_fetch keys;
 };
 
 static int empty_directory(const char *path) {
@@ -336,12 +346,62 @@ static void fetch_again(struct snapshot *snapshot) {
                    delay_ms < BACKOFF_MAX_MS ? delay_ms : BACKOFF_MAX_MS, fetch_begin, snapshot);
 }
 
-static void restore_fetched(struct snapshot *snapshot) {
+static void order_restore(struct snapshot *snapshot) {
     struct mailbox_down message = {.kind = MAILBOX_DOWN_SNAPSHOT_RESTORE, .node = snapshot->peer};
     snprintf(message.text, sizeof message.text, "%.255s", snapshot->fetch_path);
     take_begins(snapshot);
     snapshot->bootstrap.stage = SNAPSHOT_RESTORING;
     snapshot->setup.send_down(snapshot->setup.context, &message);
+}
+
+static void fetch_keys(struct pool_job *job, uint32_t worker) {
+    struct key_fetch *keys = (struct key_fetch *)job;
+    const struct snapshot *snapshot = keys->snapshot;
+    const struct control_config *config = snapshot->setup.config;
+    char directory[PATH_BYTES];
+    (void)worker;
+    snprintf(directory, sizeof directory, "%s/%s/" KEY_FILE_FOLDER, config->data_dir,
+             config->durable ? "snapshots" : "tmp");
+    keys->error = key_sources_fetch_all(
+        snapshot->setup.key_sources, snapshot->fetch_path,
+        snapshot->source == FETCH_STORE ? WIRE_NODES_MAX : snapshot->peer, directory, &keys->bytes);
+}
+
+static void keys_fetched(struct pool_job *job) {
+    const struct key_fetch *keys = (struct key_fetch *)job;
+    struct snapshot *snapshot = keys->snapshot;
+    if (keys->bytes)
+        mrn_log_info("key_files_fetched", "bytes=%" PRIu64, (uint64_t)keys->bytes);
+    if (!keys->error) {
+        order_restore(snapshot);
+        return;
+    }
+    snapshot->bootstrap.failures++;
+    costs_failed(snapshot, keys->error);
+    mrn_log_warning("key_files_not_fetched", "error=%s", mrn_error_name(keys->error));
+    fetch_begin(snapshot);
+}
+
+static void restore_fetched(struct snapshot *snapshot) {
+    struct key_fetch *keys = &snapshot->keys;
+    struct snapshot_head head;
+    if (!snapshot->setup.key_sources ||
+        io_read_file(snapshot->fetch_path, &head, sizeof head) != sizeof head ||
+        !snapshot_format_known(head.format_version) ||
+        !level_has(head.format_version, FEATURE_KEY_FILES)) {
+        order_restore(snapshot);
+        return;
+    }
+
+    snapshot->bootstrap.stage = SNAPSHOT_KEY_FILES;
+    keys->job = (struct pool_job){.run = fetch_keys, .done = keys_fetched};
+    keys->snapshot = snapshot;
+    keys->bytes = 0;
+    keys->error = keys->pool ? 0 : pool_start(snapshot->setup.loop, "key-fetch", 1, &keys->pool);
+    if (keys->error)
+        keys_fetched(&keys->job);
+    else
+        pool_put(keys->pool, &keys->job);
 }
 
 static bool fetch_data(void *context, const char *bytes, size_t count) {
@@ -699,6 +759,9 @@ void snapshot_restored(struct snapshot *snapshot, const struct mailbox_up *messa
 void snapshot_destroy(struct snapshot *snapshot) {
     if (!snapshot)
         return;
+    if (snapshot->keys.pool)
+        snapshot->setup.key_sources->stop = true;
+    (void)pool_stop(snapshot->keys.pool);
     answer_waiters(snapshot, MRN_ERR_CLOSED);
     loop_timer_clear(snapshot->setup.loop, &snapshot->take_timer);
     loop_timer_clear(snapshot->setup.loop, &snapshot->fetch_timer);
@@ -710,6 +773,8 @@ void snapshot_destroy(struct snapshot *snapshot) {
 
 void snapshot_bootstrap(const struct snapshot *snapshot, struct snapshot_bootstrap *ret_bootstrap) {
     *ret_bootstrap = snapshot->bootstrap;
+    if (snapshot->bootstrap.stage == SNAPSHOT_KEY_FILES)
+        ret_bootstrap->loaded_bytes = snapshot->keys.bytes;
     ret_bootstrap->taking = snapshot->taking;
 }
 
@@ -719,6 +784,7 @@ const char *snapshot_stage_name(enum snapshot_stage stage) {
     case SNAPSHOT_WAITING: return "waiting";
     case SNAPSHOT_STORE: return "store";
     case SNAPSHOT_PEER: return "peer";
+    case SNAPSHOT_KEY_FILES: return "key_files";
     case SNAPSHOT_RESTORING: return "restoring";
     case SNAPSHOT_STRETCH: return "stretch";
     case SNAPSHOT_LEARNING: return "learning";

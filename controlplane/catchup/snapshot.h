@@ -11,6 +11,9 @@
  *   store    the newest base --> DOWN_SNAPSHOT_RESTORE; the log after it --> DOWN_LEARN
  *   peer     GET /v1/snapshot --> DOWN_SNAPSHOT_RESTORE
  *
+ * A snapshot is restored only once this node has all its key files. If copying them outlasts the peers'
+ * journals, the node then needs another snapshot, which adds few files.
+ *
  * A node that needs the same again after a stretch, because the dataplane could not use it, passes
  * that source over. A peer that does not answer is passed over at once.
  *
@@ -28,6 +31,7 @@
 #include "common/mailbox.h"
 #include "controlplane/arbiter/arbiter.h"
 #include "controlplane/catchup/fetch_costs.h"
+#include "controlplane/catchup/key_sources.h"
 #include "controlplane/dump/dumper.h"
 #include "runtime/snapshot/chain.h"
 
@@ -46,7 +50,8 @@ struct snapshot_setup {
     bool (*speaks)(void *context, uint8_t node);     /* is it heard now? NULL: each is */
     struct mailbox_status *(*status)(void *context); /* NULL once the dataplane has stopped */
     void *context;
-    uint32_t stall_ms; /* a snapshot may make no progress for this long; 0: 60 s */
+    struct key_sources *key_sources; /* NULL: snapshots name no key files */
+    uint32_t stall_ms;               /* a snapshot may make no progress for this long; 0: 60 s */
 };
 
 /* Makes and empties data_dir/tmp. Returns NULL when that fails. */
@@ -73,9 +78,10 @@ void snapshot_use_store(struct snapshot *snapshot, struct dumper *dumper);
 /* A bootstrap: the node lacks what its peers no longer keep. */
 enum snapshot_stage {
     SNAPSHOT_IDLE = 0,
-    SNAPSHOT_WAITING, /* for another try */
-    SNAPSHOT_STORE,   /* a dump is being fetched */
-    SNAPSHOT_PEER,    /* a peer's snapshot is */
+    SNAPSHOT_WAITING,   /* for another try */
+    SNAPSHOT_STORE,     /* a dump is being fetched */
+    SNAPSHOT_PEER,      /* a peer's snapshot is */
+    SNAPSHOT_KEY_FILES, /* that it names are */
     SNAPSHOT_RESTORING,
     SNAPSHOT_STRETCH, /* epochs of a peer's journal are being fetched */
     SNAPSHOT_LEARNING /* and taken */
@@ -84,7 +90,7 @@ struct snapshot_bootstrap {
     enum snapshot_stage stage;
     uint64_t needed_seq;             /* newer than this */
     struct dump_progress progress;   /* STORE */
-    uint64_t loaded_bytes;           /* PEER, STRETCH */
+    uint64_t loaded_bytes;           /* PEER, STRETCH, KEY_FILES */
     uint64_t since_ns;               /* of the need, monotonic; 0: there was none */
     uint64_t from_store, from_peers; /* restored, of this process */
     uint64_t stretches;              /* learned, of this process */

@@ -7,10 +7,12 @@
 
 #include "common/clock.h"
 #include "controlplane/dump/dump_check.h"
+#include "controlplane/dump/dump_keys.h"
 #include "maroon/error.h"
 
 #define DAY_MS (UINT64_C(86400) * 1000)
-#define LOG_BYTES_MIN (UINT64_C(1) << 30) /* a shorter log never needs a new base */
+#define KEY_CHECK_BYTES (UINT64_C(4) << 20) /* that a dump reads back on average */
+#define LOG_BYTES_MIN (UINT64_C(1) << 30)   /* a shorter log never needs a new base */
 
 static int store_failed(const struct dump_writer *writer, int error, char *text) {
     snprintf(text, DUMP_TEXT_BYTES, "%s", writer->store->text);
@@ -78,6 +80,17 @@ static int check_base(struct dump_writer *writer, const struct dump_pointer *poi
                                      chunk->index_bytes, text);
 }
 
+static int check_key_file(struct dump_writer *writer, uint64_t number, char *text) {
+    const struct dump_manifest *base = &writer->base;
+    if (base->key_file_count == 0)
+        return 0;
+    const uint64_t interval = base->key_files[0].records_bytes / KEY_CHECK_BYTES + 1;
+    const struct dump_key_file *file = &base->key_files[number / interval % base->key_file_count];
+    return number % interval != 0 ? 0
+                                  : dump_check_object(writer->store, writer->key, base, DUMP_KEYS,
+                                                      &file->records, file->records_bytes, text);
+}
+
 /* Checks one dump of the log, and moves pointer->check to the one before it. */
 static int check_log(struct dump_writer *writer, struct dump_pointer *pointer, char *text) {
     const bool follows_base =
@@ -105,10 +118,13 @@ static int check_generation(struct dump_writer *writer, struct dump_outcome *out
     struct dump_pointer *pointer = &outcome->pointer;
     int error = as_damage(check_base(writer, pointer, ret_base_ms, text));
     if (!error)
+        error = as_damage(check_key_file(writer, pointer->number, text));
+    if (!error)
         error = as_damage(check_log(writer, pointer, text));
     if (error != MRN_ERR_CORRUPT)
         return error;
 
+    dump_manifest_free(&writer->stored_keys);
     writer->store->lies++;
     snprintf(writer->store->lie, sizeof writer->store->lie, "%s", text);
     error = dump_pointer_drop_base(writer, pointer->base, text);
@@ -295,7 +311,9 @@ static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
 
     dump_upload_describe(upload, head, outcome->pointer.number + 1);
     upload->advanced = allow_interlude;
-    error = dump_upload_pages(upload, chain, NULL);
+    error = dump_keys_upload(upload, chain, outcome->pointer.base);
+    if (!error)
+        error = dump_upload_pages(upload, chain, NULL);
     upload->advanced = NULL;
     if (!error && (error = dump_store_wait(writer->store)))
         return store_failed(writer, error, upload->text);
@@ -320,6 +338,8 @@ int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
     const int error = write_base(&base.upload, chain, ret_outcome);
     dump_upload_finish(&base.upload, error, &ret_outcome->report);
     dump_state_free(&state);
+    if (!error)
+        dump_manifest_free(&writer->stored_keys);
     if (!error && !*ret_outcome->pointer.base)
         ret_outcome->base_reason = "damage";
     return error;

@@ -72,13 +72,14 @@ static int remove_manifests(struct expiry *expiry, const struct dump_listed *dum
 
 /* The manifests go last, because they show that something is left. */
 static int remove_cluster(struct expiry *expiry, const struct dump_listed *dumps, uint32_t count) {
-    static const char *const FOLDERS[2][3] = {{"chunks", "indexes", "stretches"}, {"bases", "log"}};
+    static const char *const FOLDERS[2][3] = {{"chunks", "indexes", "stretches"},
+                                              {"bases", "log", "keys"}};
     const uint64_t cluster_id = dumps[0].cluster_id;
     char pointer[DUMP_NAME_MAX];
     snprintf(pointer, sizeof pointer, "pointers/%016" PRIx64, cluster_id);
     int error = dump_store_remove(expiry->store, cluster_id ? pointer : DUMP_MARK_NAME);
 
-    for (int i = 0; !error && i < 3 && FOLDERS[cluster_id != 0][i]; i++) {
+    for (int i = 0; !error && i < 3; i++) {
         const struct object *objects;
         size_t object_count;
         error = list(expiry, FOLDERS[cluster_id != 0][i], cluster_id, &objects, &object_count);
@@ -138,6 +139,38 @@ static int remove_bases(struct expiry *expiry, const struct dump_listed *dumps, 
     return error;
 }
 
+/* Returns UINT64_MAX if the path is not that of a key file's object. */
+static uint64_t day_of(const struct expiry *expiry, const struct object *object) {
+    const char *at = object->path + expiry->prefix_bytes;
+    uint64_t day;
+    return dump_path_field(&at, '/', &day) ? day : UINT64_MAX;
+}
+
+/* Key files stay from the first day with a kept base on, or with an object that is younger than the
+ * grace period, which a slow base may have written. */
+static int remove_key_files(struct expiry *expiry, const struct dump_listed *kept, uint32_t count,
+                            uint64_t grace_s) {
+    const struct object *objects;
+    size_t object_count;
+    uint64_t first_day = UINT64_MAX, now_ms = 0; /* by the store's clock */
+    for (uint32_t i = 0; i < count; i++) {
+        now_ms = MAX(now_ms, kept[i].modified_ms);
+        if (kept[i].base_id)
+            first_day = MIN(first_day, dump_day_of(kept[i].base_id));
+    }
+    if (first_day == UINT64_MAX)
+        return 0;
+
+    int error = list(expiry, "keys", kept[0].cluster_id, &objects, &object_count);
+    for (size_t i = 0; i < object_count; i++)
+        if (objects[i].modified_ms + grace_s * 1000 > now_ms)
+            first_day = MIN(first_day, day_of(expiry, &objects[i]));
+    for (size_t i = 0; !error && i < object_count; i++)
+        if (day_of(expiry, &objects[i]) < first_day)
+            error = remove_object(expiry, &objects[i]);
+    return error;
+}
+
 /* The cluster's dumps are those from `first` to `end`. */
 static int expire(struct expiry *expiry, const struct dump_listed *dumps, uint32_t count,
                   uint32_t first, uint32_t end, uint32_t keep, uint64_t grace_s) {
@@ -152,6 +185,8 @@ static int expire(struct expiry *expiry, const struct dump_listed *dumps, uint32
         error = remove_log(expiry, &dumps[base]);
     if (!error)
         error = remove_bases(expiry, dumps + first, end - first, base - first, grace_s);
+    if (!error)
+        error = remove_key_files(expiry, dumps + base, end - base, grace_s);
 
     for (uint32_t at = 0, next; !error && is_full && dumps[base].base_id && at < count; at = next) {
         next = dump_catalog_end(dumps, count, at);

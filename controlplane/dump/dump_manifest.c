@@ -111,7 +111,18 @@ bool dump_stretch_add(struct dump_manifest *manifest, const struct dump_stretch 
     return true;
 }
 
+bool dump_key_file_add(struct dump_manifest *manifest, const struct dump_key_file *file) {
+    struct dump_key_file *grown =
+        realloc(manifest->key_files, (manifest->key_file_count + (size_t)1) * sizeof *grown);
+    if (!grown)
+        return false;
+    manifest->key_files = grown;
+    manifest->key_files[manifest->key_file_count++] = *file;
+    return true;
+}
+
 void dump_manifest_free(struct dump_manifest *manifest) {
+    free(manifest->key_files);
     free(manifest->chunks);
     free(manifest->stretches);
     memset(manifest, 0, sizeof *manifest);
@@ -160,6 +171,7 @@ static bool hash_none(const struct wire_hash *hash) {
 struct lists {
     Dump__V1__Chunk *chunks, **chunk_pointers;
     Dump__V1__Stretch *stretches, **stretch_pointers;
+    Dump__V1__KeyFile *key_files, **key_file_pointers;
     Dump__V1__Application applications[DUMP_APPLICATIONS_MAX];
     Dump__V1__Application *application_pointers[DUMP_APPLICATIONS_MAX];
 };
@@ -169,7 +181,10 @@ static bool lists_make(struct lists *lists, const struct dump_manifest *manifest
     lists->chunk_pointers = calloc(manifest->chunk_count + 1, sizeof(Dump__V1__Chunk *));
     lists->stretches = calloc(manifest->stretch_count + 1, sizeof *lists->stretches);
     lists->stretch_pointers = calloc(manifest->stretch_count + 1, sizeof(Dump__V1__Stretch *));
-    return lists->chunks && lists->chunk_pointers && lists->stretches && lists->stretch_pointers;
+    lists->key_files = calloc(manifest->key_file_count + 1, sizeof *lists->key_files);
+    lists->key_file_pointers = calloc(manifest->key_file_count + 1, sizeof(Dump__V1__KeyFile *));
+    return lists->chunks && lists->chunk_pointers && lists->stretches && lists->stretch_pointers &&
+           lists->key_files && lists->key_file_pointers;
 }
 
 static void lists_free(struct lists *lists) {
@@ -177,6 +192,8 @@ static void lists_free(struct lists *lists) {
     free(lists->chunk_pointers);
     free(lists->stretches);
     free(lists->stretch_pointers);
+    free(lists->key_files);
+    free(lists->key_file_pointers);
 }
 
 static void put_chunks(const struct dump_manifest *manifest, struct lists *lists) {
@@ -190,6 +207,19 @@ static void put_chunks(const struct dump_manifest *manifest, struct lists *lists
         message->zeros = chunk->zeros;
         message->chunk_bytes = chunk->chunk_bytes;
         message->index_bytes = chunk->index_bytes;
+    }
+}
+
+static void put_key_files(const struct dump_manifest *manifest, struct lists *lists) {
+    for (uint32_t i = 0; i < manifest->key_file_count; i++) {
+        const struct dump_key_file *file = &manifest->key_files[i];
+        Dump__V1__KeyFile *message = lists->key_file_pointers[i] = &lists->key_files[i];
+        dump__v1__key_file__init(message);
+        message->name = binary(&file->name, sizeof file->name);
+        message->records = binary(&file->records, sizeof file->records);
+        message->directory = binary(&file->directory, sizeof file->directory);
+        message->records_bytes = file->records_bytes;
+        message->directory_bytes = file->directory_bytes;
     }
 }
 
@@ -234,6 +264,9 @@ static int encode_inner(const struct dump_manifest *manifest, struct lists *list
     message.digest_key = binary(&manifest->digest_key, sizeof manifest->digest_key);
     put_chunks(manifest, lists);
     put_history(manifest, lists);
+    put_key_files(manifest, lists);
+    message.n_key_files = manifest->key_file_count;
+    message.key_files = lists->key_file_pointers;
     message.n_chunks = manifest->chunk_count;
     message.chunks = lists->chunk_pointers;
     message.n_stretches = manifest->stretch_count;
@@ -289,6 +322,26 @@ static int take_chunks(const Dump__V1__Manifest *message, struct dump_manifest *
         memcpy(&chunk.name, from->name.data, sizeof chunk.name);
         memcpy(&chunk.index, from->index.data, sizeof chunk.index);
         if (!dump_chunk_add(manifest, &chunk))
+            return wrong(text, MRN_ERR_NO_MEMORY, "no memory");
+    }
+    return 0;
+}
+
+static int take_key_files(const Dump__V1__Manifest *message, struct dump_manifest *manifest,
+                          char *text) {
+    for (size_t i = 0; i < message->n_key_files; i++) {
+        const Dump__V1__KeyFile *from = message->key_files[i];
+        struct dump_key_file file = {.records_bytes = from->records_bytes,
+                                     .directory_bytes = from->directory_bytes};
+        if (from->name.len == sizeof file.name)
+            memcpy(&file.name, from->name.data, sizeof file.name);
+        if (i >= CHUNKS_MAX || !key_file_name_is_valid(&file.name) ||
+            from->records.len != sizeof file.records ||
+            from->directory.len != sizeof file.directory)
+            return wrong(text, MRN_ERR_CORRUPT, "a manifest with a malformed key file");
+        memcpy(&file.records, from->records.data, sizeof file.records);
+        memcpy(&file.directory, from->directory.data, sizeof file.directory);
+        if (!dump_key_file_add(manifest, &file))
             return wrong(text, MRN_ERR_NO_MEMORY, "no memory");
     }
     return 0;
@@ -373,6 +426,8 @@ static int take_inner(const Dump__V1__Manifest *message, struct dump_manifest *m
         error = take_chunks(message, manifest, text);
     if (!error)
         error = take_stretches(message, manifest, text);
+    if (!error)
+        error = take_key_files(message, manifest, text);
     return error ? error : take_applications(message, manifest, text);
 }
 
@@ -435,6 +490,9 @@ void dump_path_in(const struct dump_manifest *manifest, enum dump_kind kind,
         snprintf(ret_path, DUMP_NAME_MAX, "dumps/" HEX "/" HEX "-" HEX "-" HEX "-" HEX "-%s",
                  cluster_id, seq, manifest->number, manifest->head.logical_time_us,
                  manifest->is_log_only ? 0 : manifest->wall_us, text);
+    else if (kind == DUMP_KEYS)
+        snprintf(ret_path, DUMP_NAME_MAX, "keys/" HEX "/" HEX "/%s", cluster_id,
+                 dump_day_of(manifest->wall_us), text);
     else if (kind == DUMP_STRETCH)
         snprintf(ret_path, DUMP_NAME_MAX, "log/" HEX "/" HEX "-%s", cluster_id, seq, text);
     else

@@ -19,6 +19,7 @@
 
 #include "controlplane/dump/dump_object.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/state/key_file.h"
 
 #define DUMP_CLUSTER_MAX 64
 #define DUMP_NAME_MAX 192
@@ -34,6 +35,17 @@ struct dump_stretch { /* of the journal: dump_stretch.h */
     struct wire_hash name, previous_hash, last_hash;
     uint64_t first_seq, last_seq, stretch_bytes;
 };
+
+struct dump_key_file { /* dump_keys.h */
+    struct key_file_name name;
+    struct wire_hash records, directory; /* the names of its objects */
+    uint64_t records_bytes, directory_bytes;
+};
+
+/* The folder of the key files of a base with this wall clock. */
+static inline uint64_t dump_day_of(uint64_t wall_us) {
+    return wall_us / (UINT64_C(86400) * 1000000);
+}
 
 #define DUMP_APPLICATIONS_MAX 16
 struct dump_application {
@@ -51,6 +63,8 @@ struct dump_manifest {
     uint32_t chunk_count, chunk_room;
     struct dump_stretch *stretches; /* in order, none missing between them */
     uint32_t stretch_count, stretch_room;
+    struct dump_key_file *key_files;
+    uint32_t key_file_count;
     struct wire_digest_key digest_key;
     struct dump_application applications[DUMP_APPLICATIONS_MAX];
     uint32_t application_count;
@@ -89,6 +103,7 @@ int dump_key_load(const char *path, struct dump_key *ret_key, char *text);
 
 bool dump_chunk_add(struct dump_manifest *manifest, const struct dump_chunk *chunk);
 bool dump_stretch_add(struct dump_manifest *manifest, const struct dump_stretch *stretch);
+bool dump_key_file_add(struct dump_manifest *manifest, const struct dump_key_file *file);
 void dump_manifest_free(struct dump_manifest *manifest);
 /* Whether a head or tail is one, whole, of this format version. */
 int dump_snapshot_head_check(const struct snapshot_head *head, char *text);

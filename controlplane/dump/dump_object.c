@@ -42,6 +42,7 @@ const char *dump_kind_folder(enum dump_kind kind) {
     case DUMP_STRETCH: return "stretches";
     case DUMP_MANIFEST: return "manifests";
     case DUMP_REVOKED: return "revoked";
+    case DUMP_KEYS: return "keys";
     }
     return "";
 }

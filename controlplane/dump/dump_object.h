@@ -40,7 +40,8 @@ enum dump_kind {
     DUMP_INDEX = 2,
     DUMP_STRETCH = 3,
     DUMP_MANIFEST = 4,
-    DUMP_REVOKED = 5
+    DUMP_REVOKED = 5,
+    DUMP_KEYS = 6
 };
 
 /* Folder of a kind in the store: "chunks", ... */

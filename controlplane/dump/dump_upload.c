@@ -31,9 +31,8 @@ static int advance(struct dump_upload *upload) {
     return upload->advanced ? upload->advanced(upload) : 0;
 }
 
-/* Stores upload->payload. */
-static int put_object(struct dump_upload *upload, enum dump_kind kind, struct wire_hash *ret_name,
-                      uint64_t *ret_bytes) {
+int dump_upload_object(struct dump_upload *upload, enum dump_kind kind, struct wire_hash *ret_name,
+                       uint64_t *ret_bytes) {
     struct dump_store *store = upload->writer->store;
     char path[DUMP_NAME_MAX];
     if (dump_object_make(kind, upload->writer->key, upload->payload.at, upload->payload.count,
@@ -72,11 +71,11 @@ static int store_chunk(struct paging *paging) {
 
     int error = dump_chunk_encode(paging->pages[0], chunk.pages, &upload->payload);
     if (!error)
-        error = put_object(upload, DUMP_CHUNK, &chunk.name, &chunk.chunk_bytes);
+        error = dump_upload_object(upload, DUMP_CHUNK, &chunk.name, &chunk.chunk_bytes);
     if (!error)
         error = dump_index_encode(paging->entries, chunk.pages + chunk.zeros, &upload->payload);
     if (!error)
-        error = put_object(upload, DUMP_INDEX, &chunk.index, &chunk.index_bytes);
+        error = dump_upload_object(upload, DUMP_INDEX, &chunk.index, &chunk.index_bytes);
     if (!error)
         error = dump_state_add(upload->state, &chunk, paging->entries);
 
@@ -202,7 +201,7 @@ static int store_range(struct logging *logging) {
 
     int error = dump_stretch_encode(logging->records.at, logging->records.count, &upload->payload)
                     ? no_memory(upload)
-                    : put_object(upload, DUMP_STRETCH, &range->name, &range->stretch_bytes);
+                    : dump_upload_object(upload, DUMP_STRETCH, &range->name, &range->stretch_bytes);
     if (!error && !dump_stretch_add(&upload->state->manifest, range))
         error = no_memory(upload);
     range->first_seq = 0;

@@ -13,6 +13,7 @@
 #include "controlplane/dump/dump_journal.h"
 #include "controlplane/dump/dump_state.h"
 #include "runtime/snapshot/chain.h"
+#include "runtime/state/key_files.h"
 
 struct dump_writer {
     struct dump_store *store;
@@ -32,8 +33,12 @@ struct dump_writer {
     struct wire_hash origin;       /* as in its snapshots, and in those of its ancestors */
     struct dump_state state;       /* format 1: of the newest dump; dump_state_free at the end */
     struct dump_manifest base;     /* format 2: the newest base; dump_manifest_free at the end */
-    uint32_t check_next;           /* format 1: the chunk to read back next */
-    _Atomic uint64_t progress;     /* changes while a dump advances; any thread may read it */
+    /* The key files that a failed base has stored; dump_manifest_free at the end. */
+    struct dump_manifest stored_keys;
+    key_files_fetch *fetch_key_file; /* repairs a damaged one; may be NULL */
+    void *fetch_context;
+    uint32_t check_next;       /* format 1: the chunk to read back next */
+    _Atomic uint64_t progress; /* changes while a dump advances; any thread may read it */
 };
 
 struct dump_report {
@@ -62,6 +67,10 @@ void dump_upload_start(struct dump_upload *ret_upload, struct dump_writer *write
 /* Fills in the fields that the objects' paths depend on. `number` is 0 for format 1. */
 void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head *head,
                           uint64_t number);
+
+/* Starts to store upload->payload. */
+int dump_upload_object(struct dump_upload *upload, enum dump_kind kind, struct wire_hash *ret_name,
+                       uint64_t *ret_bytes);
 
 /* Stores the pages that differ from the state's, and those of the chunks that `moves` marks. It may be NULL. */
 int dump_upload_pages(struct dump_upload *upload, struct snapshot_chain *chain, const bool *moves);

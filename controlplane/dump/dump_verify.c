@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "controlplane/dump/dump_history.h"
+#include "controlplane/dump/dump_keys.h"
 #include "maroon/error.h"
 
 static int verify_base(struct dump_verify *verify, const struct dump_manifest *base, char *text) {
@@ -12,8 +13,9 @@ static int verify_base(struct dump_verify *verify, const struct dump_manifest *b
     verify->base_pages = base->tail.page_count;
     verify->state_hash = base->tail.state_hash;
     verify->first_seq = base->head.seq + 1;
-    return dump_read(verify->store, verify->key, base->path, "", verify->tell, verify->context,
-                     NULL, text);
+    const int error = dump_read(verify->store, verify->key, base->path, "", verify->tell,
+                                verify->context, NULL, text);
+    return error ? error : dump_keys_fetch_all(verify->store, verify->key, base, NULL, NULL, text);
 }
 
 static int verify_generation(struct dump_verify *verify, const struct dump_manifest *manifest,

@@ -410,6 +410,8 @@ int dumper_start(const struct dumper_setup *setup, struct dumper **ret_dumper, c
     writer->digest_key = setup->digest_key;
     writer->genesis_hash = setup->genesis_hash;
     writer->origin = setup->origin_hash;
+    writer->fetch_key_file = setup->fetch_key_file;
+    writer->fetch_context = setup->fetch_context;
     writer->catch_up_dir = dumper->tmp_dir;
     writer->begin_seq = setup->restored_seq;
     for (uint32_t i = 0; i < setup->application_count && i < DUMP_APPLICATIONS_MAX; i++) {
@@ -444,6 +446,7 @@ void dumper_stop(struct dumper *dumper) {
     dump_store_close(&dumper->store);
     dump_state_free(&dumper->writer.state);
     dump_manifest_free(&dumper->writer.base);
+    dump_manifest_free(&dumper->writer.stored_keys);
     pthread_cond_destroy(&dumper->wake);
     pthread_mutex_destroy(&dumper->lock);
     sodium_memzero(&dumper->signer, sizeof dumper->signer);

@@ -43,6 +43,8 @@ struct dumper_setup {
     uint64_t restored_seq; /* the cluster's first epoch is the one after */
     const struct mrn_application *const *applications;
     uint32_t application_count;
+    key_files_fetch *fetch_key_file; /* as in struct dump_writer */
+    void *fetch_context;
 };
 
 /* Of the newest fetch. */

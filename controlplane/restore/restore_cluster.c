@@ -167,15 +167,16 @@ int restore_cluster_journal(const struct arbiter_genesis *genesis, const char *d
 
 /* What a killed restore left is of another cluster, which was not founded. */
 static int remove_half(const char *dir, char *text) {
-    static const char *const folders[] = {"journal", "snapshots"};
+    static const char *const folders[] = {"journal", "snapshots", "snapshots/" KEY_FILE_FOLDER};
     char path[PATH_BYTES];
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         snprintf(path, sizeof path, "%.500s/%s", dir, folders[i]);
         DIR *list = opendir(path);
         if (!list)
             continue;
         for (struct dirent *entry; (entry = readdir(list));)
-            if (entry->d_name[0] != '.' && unlinkat(dirfd(list), entry->d_name, 0)) {
+            if (entry->d_name[0] != '.' && strcmp(entry->d_name, KEY_FILE_FOLDER) != 0 &&
+                unlinkat(dirfd(list), entry->d_name, 0)) {
                 closedir(list);
                 return wrong(text, MRN_ERR_IO, path, strerror(errno));
             }

@@ -11,6 +11,7 @@
 #include "maroon/error.h"
 #include "proto/wire_record.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/state/sealed_keys.h"
 #include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
@@ -22,6 +23,7 @@ struct restore_machine {
 void restore_code_open(struct restore_code *code, const char *beside) {
     *code = (struct restore_code){.count = 0};
     snprintf(code->directory, sizeof code->directory, "%s-code", beside);
+    snprintf(code->keys_directory, sizeof code->keys_directory, "%s-keys", beside);
 }
 
 static int remove_one(const char *path, const struct stat *facts, int kind, struct FTW *walk) {
@@ -36,6 +38,7 @@ void restore_code_close(struct restore_code *code) {
         wasm_close(code->machines[i].made);
     if (code->count)
         (void)nftw(code->directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    key_files_close(code->key_files);
     free(code->machines);
     memset(code, 0, sizeof *code);
 }
@@ -70,7 +73,13 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
     config.genesis_hash = head->origin;
     config.applications = applications_list(&config.application_count);
     config.machine = runtime_wasm_machine(find, refused, code);
-    int error = runtime_open(&config, ret_runtime);
+    const struct key_files_config files = {.directory = code->keys_directory,
+                                           .fetch = code->fetch_key_file,
+                                           .context = code->fetch_context};
+    int error = code->key_files ? 0 : key_files_open(&files, &code->key_files);
+    config.key_files = code->key_files;
+    if (!error)
+        error = runtime_open(&config, ret_runtime);
     if (error) {
         snprintf(text, DUMP_TEXT_BYTES, "no memory for the state");
         return error;
@@ -132,8 +141,9 @@ int restore_code_execute(struct restore_code *code, struct runtime *runtime,
     while ((error = runtime_execute_epoch(runtime, epoch, callback, user)) == MRN_ERR_AGAIN)
         if ((error = restore_code_make(code, runtime, text)))
             return error;
+    const char *failure = error == MRN_ERR_IO ? runtime_sealed_keys_failure(runtime) : NULL;
     if (error < 0)
-        snprintf(text, DUMP_TEXT_BYTES, "epoch %" PRIu64 " cannot be executed: %s", epoch->seq,
-                 mrn_error_text(error));
+        snprintf(text, DUMP_TEXT_BYTES, "epoch %" PRIu64 " cannot be executed: %.270s", epoch->seq,
+                 failure ? failure : mrn_error_text(error));
     return error;
 }

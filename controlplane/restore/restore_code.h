@@ -1,5 +1,5 @@
 /* restore_code: opens a runtime for replaying epochs, and compiles its deployed modules when an
- * epoch needs them.
+ * epoch needs them. It keeps their key files in a temporary directory, and fetches those on demand.
  *
  * Threads: one; compilation blocks it.
  * Ownership: must outlive the runtime that uses it. */
@@ -7,14 +7,20 @@
 #define MAROON_RESTORE_CODE_H
 
 #include "runtime/runtime.h"
+#include "runtime/state/key_files.h"
 
 struct restore_code {
     char directory[512]; /* temporary */
     struct restore_machine *machines;
     uint32_t count;
+    char keys_directory[512];    /* temporary */
+    struct key_files *key_files; /* NULL until the first runtime */
+    /* Set these after restore_code_open. NULL: no lookup needs a file that is not there. */
+    key_files_fetch *fetch_key_file;
+    void *fetch_context;
 };
 
-/* The temporary directory is placed next to the file `beside`. */
+/* The temporary directories are placed next to the file `beside`. */
 void restore_code_open(struct restore_code *code, const char *beside);
 void restore_code_close(struct restore_code *code); /* accepts a zeroed struct */
 

@@ -15,7 +15,9 @@
 #include "controlplane/dump/dump_journal.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
-#include "runtime/snapshot/chain.h"
+#include "runtime/capacity.h"
+#include "runtime/snapshot/key_names.h"
+#include "runtime/state/sealed_keys.h"
 
 #define PATH_BYTES 512
 #define SALVAGE_BYTES (UINT64_C(128) << 20) /* for one reading of the journal */
@@ -167,6 +169,51 @@ int restore_directory_open(const char *path, uint64_t to_seq, bool accept_damage
     return error ? error : read_origin(ret_directory, &file, text);
 }
 
+static int salvage_key_file(struct restore_state *state, const struct key_descriptor *file,
+                            uint32_t number, const char *source) {
+    struct key_file_salvage salvage;
+    struct runtime_capacity capacity;
+    struct runtime_facts facts;
+    const int error = runtime_sealed_keys_salvage(state->runtime, number, source, &salvage);
+    if (error)
+        return error;
+
+    runtime_capacity(state->runtime, &capacity);
+    runtime_facts(state->runtime, &facts);
+    const uint64_t ahead_us = facts.logical_time_us - capacity.service_time_us;
+    if (state->hooks->keys_lost)
+        state->hooks->keys_lost(&salvage, file->count ? file->first_us + ahead_us : 0,
+                                file->count ? file->last_us + ahead_us : facts.logical_time_us);
+    state->state_hash = runtime_state_hash(state->runtime);
+    return 0;
+}
+
+/* Loads the snapshot, and links its key files. */
+static int load(const struct restore_directory *directory, struct restore_state *state,
+                const char *scratch, const struct restore_hooks *hooks, char *text) {
+    char source[KEY_FILE_PATH_BYTES], path[KEY_FILE_PATH_BYTES];
+    int error =
+        restore_state_load(state, &directory->origin,
+                           *directory->snapshot ? directory->snapshot : NULL, scratch, hooks, text);
+    snapshot_key_directory(directory->snapshot, source);
+
+    const struct key_descriptor *file;
+    for (uint32_t number = 0;
+         !error && (file = runtime_sealed_keys_next(state->runtime, &number));) {
+        key_file_path(source, &file->name, path);
+        error = key_file_copy(source, &file->name, state->code.keys_directory);
+        if (error == MRN_ERR_CORRUPT && directory->accept_damage)
+            error = salvage_key_file(state, file, number, source);
+        if (error)
+            snprintf(text, DUMP_TEXT_BYTES, "key file %.190s: %s", path,
+                     error == MRN_ERR_CORRUPT
+                         ? "missing or damaged; copy it from another node, or give up its keys "
+                           "with `restore --from-dir --force`"
+                         : mrn_error_text(error));
+    }
+    return error;
+}
+
 struct replay {
     struct restore_state *state;
     uint64_t to_seq;
@@ -190,9 +237,7 @@ static int execute_record(void *context, uint64_t seq, const struct wire_hash *h
 int restore_directory_replay(const struct restore_directory *directory, struct restore_state *state,
                              const char *scratch, const struct restore_hooks *hooks, char *text) {
     struct dump_journal journal = {0};
-    int error =
-        restore_state_load(state, &directory->origin,
-                           *directory->snapshot ? directory->snapshot : NULL, scratch, hooks, text);
+    int error = load(directory, state, scratch, hooks, text);
     if (error || directory->last_seq <= state->seq)
         return error;
     const struct dump_journal_span span = {.after_seq = state->seq,
@@ -279,9 +324,7 @@ int restore_directory_salvage(struct restore_directory *directory, const char *p
     if (!error)
         error = read_origin(directory, &file, text);
     if (!error)
-        error = restore_state_load(state, &directory->origin,
-                                   *directory->snapshot ? directory->snapshot : NULL, scratch,
-                                   &hooks, text);
+        error = load(directory, state, scratch, &hooks, text);
     while (!error && state->seq < seq)
         error = salvage_some(directory, state, text);
     if (error)

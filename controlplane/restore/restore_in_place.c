@@ -4,16 +4,19 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/io.h"
+#include "controlplane/catchup/key_sources.h"
 #include "controlplane/catchup/peer_request.h"
 #include "controlplane/membership.h"
 #include "controlplane/restore/restore_directory.h"
 #include "controlplane/restore/restore_ranges.h"
 #include "maroon/error.h"
 #include "runtime/snapshot/cursor.h"
+#include "runtime/snapshot/key_names.h"
 #include "runtime/state/members.h"
 
 #define PATH_BYTES (MAILBOX_PATH_MAX + 64)
@@ -197,18 +200,25 @@ static int download_state(const struct restore_in_place *restore, const char *pa
     return error;
 }
 
-static int verify(const char *path) {
-    char culprit[SNAPSHOT_PATH_BYTES];
+/* Links those that this node has. */
+static int fetch_key_files(const struct restore_in_place *restore, const char *snapshot) {
+    char culprit[SNAPSHOT_PATH_BYTES], own[PATH_BYTES], new[PATH_BYTES];
     struct snapshot_chain *chain = NULL;
-    struct snapshot_cursor *cursor = NULL;
-    int result = snapshot_chain_open(path, &chain, culprit);
-    if (!result)
-        result = snapshot_cursor_open(chain, chain->file_count, &cursor);
-    for (bool has_more = !result; has_more; has_more = result > 0)
-        result = snapshot_cursor_verify(cursor, 0);
-    snapshot_cursor_close(cursor);
+    struct key_file_name *names = NULL;
+    uint32_t count = 0;
+    int error = snapshot_chain_open(snapshot, &chain, culprit);
+    if (!error)
+        error = snapshot_key_names(chain, &names, &count);
     snapshot_chain_release(chain);
-    return result;
+
+    make_path(restore, "snapshots/" KEY_FILE_FOLDER, own);
+    make_path(restore, LOSS_DIRECTORY "/snapshots/" KEY_FILE_FOLDER, new);
+    for (uint32_t i = 0; !error && i < count; i++)
+        if (key_file_copy(own, &names[i], new))
+            error = key_sources_fetch_from(restore->config, restore->loss->source, &names[i], new,
+                                           NULL);
+    free(names);
+    return error ? fail(restore, error, "cannot copy the key files", mrn_error_text(error)) : 0;
 }
 
 int restore_in_place_fetch(const struct restore_in_place *restore) {
@@ -221,9 +231,12 @@ int restore_in_place_fetch(const struct restore_in_place *restore) {
         error = restore_state_head(half, &head, restore->loss->text);
     if (error)
         return error;
-    if (head.configuration_id != restore->loss->configuration_id || verify(half))
+    if (head.configuration_id != restore->loss->configuration_id || snapshot_path_verify(half))
         return fail(restore, MRN_ERR_CORRUPT, restore->loss->source,
                     "it sent a damaged state, or that of another cluster");
+
+    if ((error = fetch_key_files(restore, half)))
+        return error;
 
     make_path(restore, LOSS_DIRECTORY "/snapshots", folder);
     snprintf(whole, sizeof whole, "%s/snapshot-%016" PRIx64, folder, head.seq);

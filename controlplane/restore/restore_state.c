@@ -8,8 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "controlplane/dump/dump_keys.h"
 #include "maroon/error.h"
+#include "runtime/snapshot/key_names.h"
 #include "runtime/snapshot/restore_file.h"
+#include "runtime/state/sealed_keys.h"
 
 static int wrong(char *text, int error, const char *what) {
     snprintf(text, DUMP_TEXT_BYTES, "%s", what);
@@ -122,7 +125,18 @@ static int load_snapshot(struct restore_state *state, const char *file, char *te
 static int load_base(struct restore_state *state, const char *file, char *text) {
     int error = dump_read(state->history.store, state->history.key, state->base->path, file,
                           state->hooks->progress, state->hooks->context, NULL, text);
+    if (!error && state->hooks->key_progress)
+        error = dump_keys_fetch_all(state->history.store, state->history.key, state->base,
+                                    state->code.keys_directory, state->hooks->key_progress, text);
     return error ? error : load_snapshot(state, file, text);
+}
+
+static int fetch_key_file(void *context, const struct key_file_name *name, bool needs_records,
+                          const char *directory) {
+    const struct restore_state *state = context;
+    char ignored[DUMP_TEXT_BYTES];
+    return dump_keys_fetch(state->history.store, state->history.key, state->base, name,
+                           needs_records, directory, ignored);
 }
 
 /* ---- the epochs ---- */
@@ -195,6 +209,8 @@ static int start(struct restore_state *state, const char *file, const struct res
     if (!state->bodies)
         return wrong(text, MRN_ERR_NO_MEMORY, "no memory");
     restore_code_open(&state->code, file);
+    state->code.fetch_key_file = state->base ? fetch_key_file : hooks->fetch_key_file;
+    state->code.fetch_context = state->base ? state : hooks->fetch_context;
     state->epoch_hash = state->any->head.origin;
     return open_runtime(state, text);
 }
@@ -218,7 +234,19 @@ static int put_bytes(void *user, const void *bytes, size_t length_bytes) {
     return fwrite(bytes, 1, length_bytes, user) == length_bytes ? 0 : MRN_ERR_IO;
 }
 
+static int save_key_files(const struct runtime *runtime, const char *path, char *text) {
+    char directory[KEY_FILE_PATH_BYTES];
+    snapshot_key_directory(path, directory);
+    const int error = runtime_sealed_keys_copy(runtime, directory);
+    const char *failure = runtime_sealed_keys_failure(runtime);
+    return error ? wrong(text, error, failure ? failure : mrn_error_text(error)) : 0;
+}
+
 int restore_state_save(struct runtime *runtime, const char *path, char *text) {
+    const int keys_error = save_key_files(runtime, path, text);
+    if (keys_error)
+        return keys_error;
+
     struct runtime_snapshot_info info;
     const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");

@@ -25,7 +25,12 @@ struct restore_hooks { /* each may be NULL */
     void (*executed)(void *context, uint64_t seq);
     /* For each epoch of a directory's journal that follows the requested one. */
     void (*dropped)(void *context, const struct wire_record *record);
-    void *context;
+    /* If it is set, all key files of the base are fetched before any epoch is executed. */
+    void (*key_progress)(uint64_t done_bytes, uint64_t total_bytes);
+    /* A directory's key file, with keys of this period of logical time, was damaged. */
+    void (*keys_lost)(const struct key_file_salvage *salvage, uint64_t first_us, uint64_t last_us);
+    key_files_fetch *fetch_key_file; /* for restore_state_load */
+    void *context, *fetch_context;
 };
 
 struct restore_state {
@@ -61,7 +66,7 @@ int restore_state_open_until(struct restore_state *state, struct dump_store *sto
 int restore_state_run(struct restore_state *state, uint64_t to, const char *file,
                       const struct restore_hooks *hooks, char *text);
 
-/* Writes a full snapshot to `path`, and syncs the file. */
+/* Writes a full snapshot to `path`, and its key files into the folder beside it, and syncs them. */
 int restore_state_save(struct runtime *runtime, const char *path, char *text);
 
 /* ---- without a store ---- */

@@ -421,6 +421,7 @@ void journal_read_counters(const struct journal *journal, struct journal_counter
     for (int i = 0; i < JOURNAL_MAKINGS; i++)
         made[i] = __atomic_load_n(&keeper->made_counts[i], __ATOMIC_RELAXED);
     ret_counters->scrub_passes = __atomic_load_n(&keeper->scrub.passes, __ATOMIC_RELAXED);
+    ret_counters->free_bytes = __atomic_load_n(&keeper->free_bytes, __ATOMIC_RELAXED);
     ret_counters->room_bytes = __atomic_load_n(&keeper->room_bytes, __ATOMIC_RELAXED);
     ret_counters->segments_zeroed = made[JOURNAL_ZEROED] + made[JOURNAL_ZEROED_SLOWLY];
     ret_counters->segments_allocated = made[JOURNAL_ALLOCATED];

@@ -200,6 +200,7 @@ struct journal_counters {
     uint64_t retained_bytes; /* now: of kept segments, as used (log_bytes) */
     uint64_t reserved_bytes; /* now: of all segment files */
     uint64_t room_bytes;     /* that it could take, with the disk's free space of a second ago */
+    uint64_t free_bytes;     /* that space; 0: unknown */
     uint64_t recovered_records, recovered_bytes, cut_bytes; /* at open */
     /* log_sync_seconds: submit -> known stable. Bucket i counts syncs of at most
      * journal_bucket_us(i); the last one counts the rest. Not cumulative over buckets. */

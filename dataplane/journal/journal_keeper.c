@@ -131,6 +131,7 @@ static void measure_room(struct journal_keeper *keeper) {
     const uint64_t free_bytes = fstatvfs(dir->fd, &disk) ? 0 : disk.f_bavail * disk.f_frsize;
     const uint64_t room_bytes = free_bytes + segments * dir->store.segment_bytes;
     const uint64_t most_bytes = JOURNAL_SEGMENTS_MAX * dir->store.segment_bytes;
+    __atomic_store_n(&keeper->free_bytes, free_bytes, __ATOMIC_RELAXED);
     __atomic_store_n(&keeper->room_bytes, room_bytes < most_bytes ? room_bytes : most_bytes,
                      __ATOMIC_RELAXED);
 }

@@ -46,11 +46,11 @@ struct journal_keeper {
     enum journal_making making; /* of the next segments, unless there are spares */
     int stop;
     /* the keeper's */
-    uint32_t level_saved; /* as the store file says */
-    uint64_t prepared;    /* segments below it may be used */
-    int fds[JOURNAL_FDS]; /* by segment modulo; -1: closed */
-    int state;            /* enum journal_keeper_state */
-    uint64_t room_bytes;  /* as in journal_counters */
+    uint32_t level_saved;            /* as the store file says */
+    uint64_t prepared;               /* segments below it may be used */
+    int fds[JOURNAL_FDS];            /* by segment modulo; -1: closed */
+    int state;                       /* enum journal_keeper_state */
+    uint64_t room_bytes, free_bytes; /* as in journal_counters */
     uint64_t made_counts[JOURNAL_MAKINGS];
     char text[JOURNAL_TEXT_BYTES]; /* set before state is */
     int error;

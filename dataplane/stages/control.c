@@ -302,6 +302,8 @@ static void take_done(struct stage *s, const struct done *done) {
         else if (!done->error) {
             storage_cut(g->storage, done->seq, g->snapshot_mark, g->worker->now_ns);
             atomic_store(&s->status->snapshot_history_seq, done->seq);
+            key_files_collect(s->execute.key_files, done->seq);
+            atomic_store(&s->wants_truncation, false);
         }
         g->snapshot_asked &= !done->local;
         break;
@@ -347,7 +349,10 @@ uint32_t stage_storage_poll(struct stage *s) {
         atomic_fetch_add_explicit(&s->status->log_fulls, 1, memory_order_relaxed);
     atomic_store_explicit(&s->status->log_full, full, memory_order_relaxed);
     atomic_store_explicit(&s->pressed, storage_pressed(g->storage) || full, memory_order_relaxed);
-    if (!g->snapshot_asked && storage_wants_snapshot(g->storage, g->worker->now_ns) &&
+    if (!g->snapshot_asked &&
+        (storage_wants_snapshot(g->storage, g->worker->now_ns) ||
+         (atomic_load_explicit(&s->wants_truncation, memory_order_relaxed) &&
+          !storage_is_under_repair(g->storage))) &&
         !quarantined(s)) {
         struct order order = {.kind = ORDER_SNAPSHOT};
         struct path local = {""};

@@ -72,6 +72,20 @@ static void tell_calls(struct stage *s) {
                           memory_order_release);
 }
 
+/* Without a journal, no old snapshot needs a file. */
+static void tell_key_files(struct stage *s) {
+    struct execute *x = &s->execute;
+    if (s->setup.config->durability != CONFIG_DURABILITY_DISK)
+        key_files_collect(x->key_files, runtime_exec_seq(x->runtime));
+    const struct key_files_stats stats = key_files_stats(x->key_files);
+    atomic_store(&s->wants_truncation, stats.wants_collection);
+    atomic_store(&s->status->key_files.bytes, stats.disk_bytes);
+    atomic_store(&s->status->key_files.reads, stats.read_count);
+    atomic_store(&s->status->key_files.damaged, stats.damaged_count);
+    atomic_store(&s->status->storage.keys.found, stats.damage_count);
+    atomic_store(&s->status->storage.keys.repaired, stats.repair_count);
+}
+
 void stage_settings_tell(struct stage *s) {
     struct execute *x = &s->execute;
     const struct wire_setting_spec *spec;
@@ -91,6 +105,8 @@ void stage_settings_tell(struct stage *s) {
     atomic_store_explicit(&s->status->blob_bytes, runtime_blobs_used_bytes(x->runtime),
                           memory_order_relaxed);
     tell_calls(s);
+    tell_key_files(s);
+    atomic_store(&s->status->level, runtime_level(x->runtime));
     runtime_report_methods(x->runtime);
     runtime_report_schedules(x->runtime);
     x->settings_seq = runtime_exec_seq(x->runtime);
@@ -374,6 +390,23 @@ static void tap_epoch(const struct execute *x, const struct delivery *d) {
     epoch_tap_commit(x->tap);
 }
 
+static void fail_execution(struct stage *s, int error) {
+    const char *failure = key_files_failure(s->execute.key_files);
+    const bool is_of_disk = error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE;
+    stage_fail(s, error,
+               is_of_disk && failure ? failure : "the runtime cannot execute a committed epoch");
+}
+
+/* A slow disk slows calls, instead of filling the memory with key files or copies of pages. */
+static bool waits_for_disk(struct stage *s) {
+    const struct execute *x = &s->execute;
+    if (!key_files_are_backlogged(x->key_files))
+        return x->snapshot_on && runtime_snapshot_is_behind(x->runtime);
+    if (key_files_error(x->key_files))
+        fail_execution(s, key_files_error(x->key_files));
+    return true;
+}
+
 /* Or goes on with it. An epoch that a restored snapshot covers was ordered before it came, and is passed
  * over. */
 static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
@@ -405,7 +438,7 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
     if (x->waits || x->under_way)
         return;
     if (error < 0) {
-        stage_fail(s, error, "the runtime cannot execute a committed epoch");
+        fail_execution(s, error);
         return;
     }
     send_leases(s);
@@ -547,8 +580,12 @@ static void take_order(struct stage *s, const struct order *order) {
     switch ((enum order_kind)order->kind) {
     case ORDER_EPOCH:
         finish_epoch(s);
-        execute_epoch(s, order->seq, order->delivery);
-        stage_deployed_waits(s, x->waits);
+        if (!x->under_way && waits_for_disk(s)) {
+            x->waits = true;
+        } else {
+            execute_epoch(s, order->seq, order->delivery);
+            stage_deployed_waits(s, x->waits);
+        }
         x->waiting = *order;
         break;
     case ORDER_RESULT: stage_execute_result(s, order); break;

@@ -77,6 +77,7 @@ static void journal(struct stage *s) {
     if (!s->gossip.snapshot_asked)
         storage_adapt(s->gossip.storage, atomic_load(&s->snapshot_bytes.truncating),
                       atomic_load(&s->snapshot_bytes.full), c.room_bytes);
+    atomic_store(&s->status->storage.free_bytes, c.free_bytes);
     struct mailbox_histogram *h = &s->status->log_sync;
     store(&s->status->log_bytes, c.retained_bytes);
     store(&s->status->log_reserved_bytes, c.reserved_bytes);

@@ -337,6 +337,7 @@ struct execute {
     struct worker *worker;
     struct runtime *runtime;
     struct runtime_body *bodies;
+    struct key_files *key_files;
     struct snapshots *snapshots;
     struct snapshot_plan plan;
     struct {
@@ -359,12 +360,12 @@ struct execute {
     bool of_cluster;         /* and it was a step or a setting */
     bool put_off;            /* in the last pass, for what others wait for */
     struct deployed *deployed;
-    bool waits;            /* `waiting` cannot be executed yet: machine code is missing */
-    bool under_way;        /* a part of `waiting` is executed: the state is for nobody to see */
-    uint64_t began_ns;     /* of this pass; the standby advances the worker's clock */
-    uint64_t end_ns;       /* of this pass */
-    bool ended;            /* it is */
-    uint64_t looked_ns;    /* at the clock, */
+    bool waits;         /* `waiting` cannot be executed yet: it needs machine code, or the disk */
+    bool under_way;     /* a part of `waiting` is executed: the state is for nobody to see */
+    uint64_t began_ns;  /* of this pass; the standby advances the worker's clock */
+    uint64_t end_ns;    /* of this pass */
+    bool ended;         /* it is */
+    uint64_t looked_ns; /* at the clock, */
     uint64_t looked_ticks; /* by the time stamp counter, or 0 when calls were long, */
     uint32_t unlooked;     /* and behind so many more calls it is not */
     uint64_t transactions; /* executed of `waiting` so far */
@@ -422,7 +423,8 @@ struct stage {
     struct mailbox_status *status;
     uint64_t rest_us; /* longest sleep at rest */
     _Atomic bool stop, failed, failed_told, leads, pressed;
-    _Atomic bool saves; /* execute writes a snapshot after `stop` */
+    _Atomic bool wants_truncation; /* so that expired key files can be deleted */
+    _Atomic bool saves;            /* execute writes a snapshot after `stop` */
     struct {
         _Atomic uint64_t truncating, full; /* the last of each kind */
     } snapshot_bytes;

@@ -59,13 +59,15 @@ void stage_runtime_limits(const struct config *g, struct runtime_config *ret_con
     ret_config->max_result_bytes = g->max_transaction_bytes + 4096;
 }
 
-/* The greatest idempotency-keys is no cap, and takes no memory. The plan then has enough slots to
- * stand for the index of a full key store. */
+/* Plans only for the part of the key store that stays in memory. Without a cap on keys, it has enough
+ * slots to stand for their index. */
 static void planned_limits(const struct config *g, struct runtime_config *ret_config) {
-    uint64_t no_cap = wire_setting_of_number(WIRE_SETTING_idempotency_keys)->greatest;
     stage_runtime_limits(g, ret_config);
-    if (g->idempotency_keys == no_cap && g->idempotency_bytes / 1024 < no_cap)
-        ret_config->idempotency_slots = (uint32_t)(g->idempotency_bytes / 1024);
+    ret_config->idempotency_bytes =
+        wire_key_memory_bytes(g->idempotency_bytes, g->idempotency_keys);
+    if (g->idempotency_keys == WIRE_KEYS_UNCAPPED &&
+        ret_config->idempotency_bytes / 1024 < WIRE_KEYS_UNCAPPED)
+        ret_config->idempotency_slots = (uint32_t)(ret_config->idempotency_bytes / 1024);
 }
 
 void stage_memory_plan(const struct config *g, struct stage_memory *ret_memory) {

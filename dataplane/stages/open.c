@@ -35,6 +35,24 @@ static void close_deployed(void *context) {
     stage_deployed_close(context);
 }
 
+static int open_key_files(void *context) {
+    struct stage *s = context;
+    const bool is_durable = s->opening->replica.durable;
+    char path[512];
+    snprintf(path, sizeof path, "%s/%s/" KEY_FILE_FOLDER, s->setup.config->data_dir,
+             is_durable ? "snapshots" : "tmp");
+    const struct key_files_config config = {.directory = path,
+                                            .is_durable = is_durable,
+                                            .is_server = true,
+                                            .fetch = s->setup.fetch_key_file,
+                                            .context = s->setup.fetch_context};
+    return key_files_open(&config, &s->execute.key_files);
+}
+
+static void close_key_files(void *context) {
+    key_files_close(((struct stage *)context)->execute.key_files);
+}
+
 static int open_runtime(void *context) {
     struct stage *s = context;
     const struct config *g = s->setup.config;
@@ -46,6 +64,7 @@ static int open_runtime(void *context) {
     c.applications = s->setup.applications;
     c.application_count = s->setup.application_count;
     stage_deployed_machine(s, &c.machine);
+    c.key_files = s->execute.key_files;
     int error = runtime_open(&c, &s->execute.runtime);
     if (!error) {
         stage_execute_begin(s);
@@ -324,7 +343,8 @@ static int open_snapshots(void *context) {
                                                 c->durable ? SNAPSHOTS_VERIFY_INTERVAL_MS : 0,
                                             .damaged = &s->status->snapshot_damaged,
                                             .under_repair = &s->status->storage.under_repair,
-                                            .progress = &s->status->snapshot_progress};
+                                            .progress = &s->status->snapshot_progress,
+                                            .key_files = s->execute.key_files};
     int error = snapshots_open(&config, &s->execute.snapshots);
     if (!error && !c->durable && (c->node_count > 1 || g->arbiter == CONFIG_ARBITER_ETCD)) {
         snprintf(path, sizeof path, "%s/tmp/" TRAIL_NAME, g->data_dir);
@@ -385,10 +405,15 @@ static void stop_learning(void *context) {
 
 static const struct part parts[] = {
     {"threads", open_workers, close_workers}, /* they run from stage_run on */
-    {"memory", open_memory, close_memory},    {"rings", open_queues, close_queues},
-    {"ports", open_ports, close_ports},       {"machine code", open_deployed, close_deployed},
-    {"runtime", open_runtime, close_runtime}, {"snapshots", open_snapshots, close_snapshots},
-    {"journal", open_storage, close_storage}, {"state", start_state, stop_learning},
+    {"memory", open_memory, close_memory},
+    {"rings", open_queues, close_queues},
+    {"ports", open_ports, close_ports},
+    {"machine code", open_deployed, close_deployed},
+    {"key files", open_key_files, close_key_files},
+    {"runtime", open_runtime, close_runtime},
+    {"snapshots", open_snapshots, close_snapshots},
+    {"journal", open_storage, close_storage},
+    {"state", start_state, stop_learning},
 };
 
 static int refuse_limits(char *ret_error) {

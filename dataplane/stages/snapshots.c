@@ -22,6 +22,7 @@
 #include "common/mutant.h"
 #include "dataplane/stages/snapshots_load.h"
 #include "runtime/snapshot/cursor.h"
+#include "runtime/state/key_files.h"
 #include <maroon/error.h>
 
 #define HALF_NAME "snapshot.new"
@@ -190,6 +191,8 @@ static void remove_files(const struct snapshots *s, bool all) {
 /* Completes the file, and makes sure that it can be read back. */
 static int complete(struct snapshots *s) {
     int error = s->hashes ? snapshot_hashes_write_index(s->hashes, s->parent, write_all, s) : 0;
+    if (!error && s->config.key_files)
+        error = key_files_flush(s->config.key_files);
     if (error || s->config.is_temporary)
         return error;
     if (fsync(s->fd))

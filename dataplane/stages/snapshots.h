@@ -44,7 +44,8 @@ struct snapshots_config {
     _Atomic bool *damaged;
     /* While it is set, files that were set aside (snapshots_load.h) stay. May be NULL. */
     const _Atomic bool *under_repair;
-    _Atomic uint64_t *progress; /* incremented as a snapshot advances; may be NULL */
+    _Atomic uint64_t *progress;  /* incremented as a snapshot advances; may be NULL */
+    struct key_files *key_files; /* a local snapshot is complete only after them; may be NULL */
 };
 
 /* Creates the directory if it is missing, and removes what an earlier process left half written.

@@ -19,6 +19,7 @@
 #include "config/config.h"
 #include "dataplane/net/net.h"
 #include "runtime/runtime.h"
+#include "runtime/state/key_files.h"
 #include <maroon/application.h>
 
 struct stage;
@@ -35,6 +36,8 @@ struct stage_setup {
     struct net_names *names; /* of the config's nodes; NULL: all are given by address */
     /* stage_open gives up when this turns true (set by a signal handler). NULL: never. */
     const volatile bool *interrupted;
+    key_files_fetch *fetch_key_file; /* NULL: a damaged one has no other copy */
+    void *fetch_context;
 };
 
 /* What stage_open takes beside DPDK's heap: ordinary memory, of which the bodies and the state fill

@@ -5,8 +5,10 @@
 
 #include "dataplane/stages/internal.h"
 #include "runtime/exec/import.h"
+#include "runtime/snapshot/cursor.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/state/sealed_keys.h"
 
 #define PAGES_PER_PASS 16
 #define SAVE_MAX_NS UINT64_C(10000000000)
@@ -138,7 +140,7 @@ static int begin_file(struct stage *s, const char *path, bool indexed) {
 static void begin(struct stage *s) {
     struct execute *x = &s->execute;
     if (!stage_state_wanted(s) || !is_idle(x) || x->under_way || x->unfinished_seq ||
-        (x->trail && !trail_begin(x->trail, x->worker->now_ns)))
+        atomic_load(&s->failed) || (x->trail && !trail_begin(x->trail, x->worker->now_ns)))
         return;
     x->trail_on = x->trail != NULL;
     uint64_t seq = runtime_exec_seq(x->runtime);
@@ -257,18 +259,41 @@ void stage_tell_restored(struct stage *s) {
     stage_step(s, &event);
 }
 
-/* Loads a peer's snapshot or a dump. EXISTS: this node went further while it came. */
+/* Whether the runtime would accept the file. It reads all of it. */
+static int verify(const struct execute *x, const char *path, const struct snapshot_head *head) {
+    char text[RUNTIME_TEXT_BYTES];
+    const int error = snapshot_path_verify(path);
+    return error ? error : runtime_snapshot_differs(x->runtime, head, text) ? MRN_ERR_MISMATCH : 0;
+}
+
+/* Loads a peer's snapshot or a dump. EXISTS: this node went further while it came.
+ *
+ * The node has no memory for two states, so it frees the old one once the file is verified. If the load
+ * fails after that, it stops, and starts again from its own disk. */
 static int load(struct stage *s, const char *path) {
     struct execute *x = &s->execute;
     struct snapshot_head head;
+    const bool has_state = runtime_exec_seq(x->runtime) > 0;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return MRN_ERR_IO;
     int error = pread(fd, &head, sizeof head, 0) != sizeof head ? MRN_ERR_CORRUPT
-                : head.seq <= runtime_exec_seq(x->runtime)
-                    ? MRN_ERR_EXISTS
-                    : runtime_restore_file(x->runtime, fd, &x->restored);
+                : head.seq <= runtime_exec_seq(x->runtime)      ? MRN_ERR_EXISTS
+                : has_state                                     ? verify(x, path, &head)
+                                                                : 0;
+    const bool clears = !error && has_state;
+    if (clears)
+        error = runtime_clear(x->runtime);
+    if (!error)
+        error = runtime_restore_file(x->runtime, fd, &x->restored);
     close(fd);
+
+    if (error && clears)
+        stage_fail(s, error, "a verified snapshot cannot be loaded");
+    else if (!error && (error = runtime_sealed_keys_load(x->runtime)))
+        stage_fail(s, error,
+                   error == MRN_ERR_CORRUPT ? key_files_failure(x->key_files)
+                                            : "no memory for the index of key files");
     return error;
 }
 

@@ -11,16 +11,42 @@
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/snapshots_load.h"
 #include "runtime/snapshot/restore_file.h"
+#include "runtime/state/sealed_keys.h"
 
 #define CODE_WAIT_US 1000
 
 /* ---- the snapshot ---- */
 
-static int load_chain(void *execute, struct snapshot_chain *chain) {
-    struct execute *x = execute;
+struct loading {
+    struct stage *stage;
+    uint64_t newest_seq;
+    int keys_error; /* of the chain that was loaded */
+};
+
+/* A snapshot before a damaged one may name key files that have since been deleted everywhere. It then
+ * counts as damaged too. The newest one stays, because a later start may find a copy. */
+static int load_key_files(struct loading *loading) {
+    struct stage *s = loading->stage;
+    struct execute *x = &s->execute;
+    const int error = runtime_sealed_keys_load(x->runtime);
+    if (error && s->setup.interrupted && *s->setup.interrupted)
+        return MRN_ERR_CLOSED;
+    if (error != MRN_ERR_CORRUPT || x->restored.seq >= loading->newest_seq) {
+        loading->keys_error = error;
+        return 0;
+    }
+    key_files_begin_state(x->key_files, 0);
+    return runtime_clear(x->runtime) ? MRN_ERR_NO_MEMORY : MRN_ERR_CORRUPT;
+}
+
+static int load_chain(void *context, struct snapshot_chain *chain) {
+    struct loading *loading = context;
+    struct execute *x = &loading->stage->execute;
     int error = snapshot_plan_load(&x->plan, chain);
     if (!error)
         error = runtime_restore_chain(x->runtime, chain, &x->restored);
+    if (!error)
+        error = load_key_files(loading);
     const int number = errno;
     if (error)
         snapshot_plan_clear(&x->plan);
@@ -58,9 +84,18 @@ static int load_snapshot(struct stage *s, const struct replica_config *config, c
     struct snapshots_loaded loaded;
     struct replica_event promise;
     snprintf(directory, sizeof directory, "%s/snapshots", s->setup.config->data_dir);
-    int error = snapshots_load(directory, load_chain, &s->execute, &loaded);
+    struct loading loading = {.stage = s};
+    (void)snapshots_newest(s->execute.snapshots, loaded.path, &loading.newest_seq);
+    key_files_begin_state(s->execute.key_files, 0);
+    int error = snapshots_load(directory, load_chain, &loading, &loaded);
     if (error)
         return refuse_snapshot(s, error, loaded.path, ret_error);
+    if (loading.keys_error) {
+        snprintf(ret_error, NET_TEXT_BYTES, "%.400s; see \"A disk is damaged\" in the runbooks",
+                 loading.keys_error == MRN_ERR_CORRUPT ? key_files_failure(s->execute.key_files)
+                                                       : mrn_error_text(loading.keys_error));
+        return loading.keys_error;
+    }
     if (storage_begin(storage, loaded.seq, *loaded.damaged, &promise)) {
         snprintf(ret_error, NET_TEXT_BYTES,
                  "%.300s is damaged or incomplete; keep this directory, and see \"A disk is "
@@ -127,7 +162,7 @@ static int replay_journal(struct stage *s, char *ret_error) {
         snprintf(text, sizeof text, "the journal's end");
     }
     if (error)
-        snprintf(ret_error, NET_TEXT_BYTES, "%.*s%s%.150s", NET_TEXT_BYTES - 160, text,
+        snprintf(ret_error, NET_TEXT_BYTES, "%.*s%s%.255s", NET_TEXT_BYTES - 265, text,
                  atomic_load(&s->failed) ? ": " : "",
                  atomic_load(&s->failed) ? s->failed_text : "");
     return error;

@@ -42,7 +42,7 @@ static void publish_limit(struct usage *usage, const struct runtime *runtime,
         keys_expire_first(usage, runtime, capacity, spec->setting, fact.value, full_in_s))
         full_in_s = FORECAST_NEVER;
     bool uncapped =
-        is_key_count && fact.value == spec->greatest && runtime_has(runtime, FEATURE_KEY_LOGS);
+        is_key_count && fact.value == WIRE_KEYS_UNCAPPED && runtime_has(runtime, FEATURE_KEY_LOGS);
     atomic_store(&page->used, used);
     atomic_store(&page->needed, needed);
     atomic_store(&page->full_in_s, full_in_s);

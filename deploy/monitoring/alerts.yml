@@ -97,6 +97,13 @@ groups:
         annotations:
           summary: The disk has damaged data
           runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonKeyFileDamaged
+        expr: maroon_alarm{alarm="key_file_damaged"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A file of idempotency keys is damaged, and no copy is available
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
       - alert: MaroonNodeUnderRepair
         expr: maroon_alarm{alarm="node_under_repair"} == 1
         for: 5m
@@ -170,6 +177,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node has too little memory for the cluster's limits
+          runbook: docs/reference/alarms.md#capacity
+      - alert: MaroonDiskTooSmall
+        expr: maroon_alarm{alarm="disk_too_small"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The node's disk would fill before the store of idempotency keys
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonIdempotencyKeysLow
         expr: maroon_alarm{alarm="idempotency_keys_low"} == 1

@@ -194,6 +194,7 @@ struct runtime {
     uint32_t max_work;               /* the setting; 0 below FEATURE_METHOD_WORK */
     uint32_t partition, partitions;  /* the settings; 0 and 1 below FEATURE_PARTITIONS */
     struct key_indexes *key_indexes; /* runtime/state/key_store.h */
+    struct key_files *key_files;     /* the config's, or the runtime's own */
     struct {
         uint64_t count, byte_seconds;
     } keys_added; /* by this process (runtime/capacity.h) */

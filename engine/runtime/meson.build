@@ -16,7 +16,8 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
 
 # The control plane reads snapshot files without the rest of the runtime.
 snapshot_chain_lib = static_library('snapshot_chain', 'snapshot/chain.c', 'snapshot/cursor.c', 'snapshot/hashes.c',
-  include_directories: root_inc, dependencies: proto_dep)
+  'snapshot/key_names.c', 'state/key_file.c', 'state/key_files.c',
+  include_directories: root_inc, dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, dependency('threads')])
 runtime_lib = static_library('runtime',
   'capacity.c', 'crash.c',
   'derive.c', 'leases.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_queues.c', 'stored_rows.c',
@@ -29,7 +30,7 @@ runtime_lib = static_library('runtime',
   'exec/scan_visits.c', 'exec/spans.c',
   'snapshot/found.c', 'snapshot/restore.c', 'snapshot/restore_file.c', 'snapshot/snapshot.c',
   'state/expired_ranges.c', 'state/growth.c', 'state/keys.c', 'state/layout.c', 'state/members.c', 'state/pages.c', 'state/ranges.c', 'state/results.c',
-  'state/key_index.c', 'state/key_store.c', 'state/page_log.c',
+  'state/key_index.c', 'state/key_locator.c', 'state/key_sealing.c', 'state/key_store.c', 'state/page_log.c', 'state/sealed_keys.c',
   'state/rings.c', 'state/secret.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c', 'state/zero_pages.c',
   'tables/btree.c', 'tables/btree_check.c', 'tables/btree_nodes.c',
   'tables/generations.c', 'tables/indexes.c', 'tables/packed_leaf.c', 'tables/prefetch.c', 'tables/readahead.c',
@@ -62,6 +63,7 @@ cleanup_sources = files('tasks/cleanup.c', 'tasks/compensations.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
+key_files_sources = files('state/key_file.c', 'state/key_files.c', 'state/sealed_keys.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
   dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

@@ -31,7 +31,12 @@ int runtime_open(const struct runtime_config *config, struct runtime **ret_runti
     runtime->module_call = runtime_module_call;
     if (runtime_hash_none(&config->origin_hash))
         runtime->config.origin_hash = config->genesis_hash;
-    int error = runtime_watch_open(runtime);
+    runtime->key_files = config->key_files;
+    int error = config->key_files != NULL
+                    ? 0
+                    : key_files_open(&(struct key_files_config){0}, &runtime->key_files);
+    if (error == 0)
+        error = runtime_watch_open(runtime);
     if (error == 0)
         error = open_parts(runtime);
     if (error != 0) {
@@ -50,7 +55,28 @@ void runtime_close(struct runtime *runtime) {
     runtime_state_close(&runtime->state);
     runtime_derived_close(runtime);
     runtime_watch_close(runtime);
+    if (runtime->config.key_files == NULL)
+        key_files_close(runtime->key_files);
     free(runtime);
+}
+
+int runtime_clear(struct runtime *runtime) {
+    struct runtime derived = {0};
+    struct state empty;
+    assert(!runtime->snapshot.on);
+    int error =
+        runtime_state_open(&empty, runtime->layout.length_bytes, runtime->config.undo_bytes);
+    if (error != 0)
+        return error;
+    runtime_derived_move(&derived, runtime);
+    runtime_state_close(&runtime->state);
+    runtime->state = empty;
+    runtime->chain.due = runtime->paused = false;
+    runtime_region_format(runtime);
+
+    error = runtime_derive(runtime, derived.tables);
+    runtime_derived_close(&derived);
+    return error != 0 ? error : runtime_indexes_build(runtime, NULL);
 }
 
 /* Where the parts begin is the layout's; the applications' tables are as large as they may be,

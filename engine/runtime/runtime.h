@@ -19,7 +19,7 @@
  *              begins the chain of result hashes, so that a difference shows at epoch 1
  *
  * Purity: no clock, socket, thread, file, log, random source; the allocator only in open, restore
- * and close.
+ * and close. The exception is `key_files`, which can stop a runtime, but never changes a result.
  * Threads: one at a time, no locks.
  * Ownership: pointers that a call takes are read until it returns; bytes in a result callback live
  * until the callback returns.
@@ -91,6 +91,9 @@ struct runtime_config {
     uint32_t application_count;
     struct runtime_machine machine; /* for applications that are deployed */
     bool serves_all_partitions;     /* in `app test`: no partition key is refused */
+    /* runtime/state/key_files.h; it must outlive the runtime. NULL: the files stay in its memory. */
+    struct key_files *key_files;
+    uint64_t ignored_key_hash_bits; /* tests provoke collisions in the locator with it */
 };
 
 /* 256 MiB of state, 1,024 ranges, 4,096 results kept, 64 MiB of results, 1,048,576 keys with 64
@@ -122,6 +125,10 @@ int runtime_memory_plan(const struct runtime_config *config, struct runtime_memo
 int runtime_open(const struct runtime_config *config, struct runtime **ret_runtime);
 
 void runtime_close(struct runtime *runtime);
+
+/* Replaces the state with an empty one, which frees its memory for a restore. No snapshot may be in
+ * progress. After NO_MEMORY, the runtime can only be closed. */
+int runtime_clear(struct runtime *runtime);
 
 /* The rules by which the next epoch is executed: WIRE_LEVEL_FIRST or later. Part of the state. */
 uint32_t runtime_level(const struct runtime *runtime);
@@ -202,7 +209,7 @@ typedef void (*runtime_result_callback)(void *user, const struct runtime_result 
  * each, in order (callback may be NULL). O(bytes). MISMATCH: seq, logical time, a body's position,
  * a range that is not open, or a SEAL's end are not what the state says. FULL: more active or
  * retired ranges than configured. INVALID: unknown control. NO_MEMORY: the system refuses what the
- * state grows by. After any of these the runtime is stopped. CLOSED: it was.
+ * state grows by. IO: a key file cannot be read or written (key_files_failure). After any of these the runtime is stopped. CLOSED: it was.
  * AGAIN: nothing has happened; the epoch needs machine code that is not ready here
  * (runtime_code_wanted), or indexes, which grow with each try (runtime_prepare). Try it again.
  * 1: paused, with transactions left. The next call gets the same epoch and goes on with them; how
@@ -381,6 +388,10 @@ int runtime_snapshot_step(struct runtime *runtime, uint32_t pages_max, runtime_w
                           void *user, struct runtime_snapshot_info *ret_info);
 
 void runtime_snapshot_abandon(struct runtime *runtime);
+
+/* Whether the snapshot's copies of changed pages exceed the state's headroom. The caller should then
+ * advance the snapshot before it executes another epoch. */
+bool runtime_snapshot_is_behind(const struct runtime *runtime);
 
 /* begin and all steps at once. */
 int runtime_snapshot_write(struct runtime *runtime, runtime_write_callback write, void *user,

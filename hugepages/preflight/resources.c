@@ -147,8 +147,7 @@ bool preflight_memory_fits(const struct config *config, const struct system *sys
     uint64_t most_mb = (need.stage.most_bytes >> 20) + need.heap_mb + PROGRAM_MB;
     uint64_t have_mb = room.mb + (held_kb >> 10);
     snprintf(ret_why, PREFLIGHT_WHY_BYTES,
-             "this node may take %" PRIu64
-             " MiB with these settings (a snapshot copies the state), and %s%.200s has %" PRIu64
+             "this node may take %" PRIu64 " MiB with these settings, and %s%.200s has %" PRIu64
              " MiB for it",
              most_mb, room.of_group ? "its control group " : "the machine",
              room.of_group ? groups.memory_path : "", have_mb);

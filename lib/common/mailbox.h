@@ -457,16 +457,22 @@ struct mailbox_status {
     _Atomic bool link_lost; /* of the interface; none: false */
     _Atomic uint64_t link_losses;
     _Atomic uint64_t trails_lost;
+    _Atomic uint32_t level;             /* of the state, which the settings belong to */
     _Atomic uint64_t snapshot_progress; /* changes while any snapshot is being written */
     /* The journal continues every snapshot from this epoch on; 0: it starts with the first epoch. */
     _Atomic uint64_t snapshot_history_seq;
     struct {
-        struct mailbox_damage journal, snapshots;
+        struct mailbox_damage journal, snapshots, keys;
+        _Atomic uint64_t free_bytes; /* of the disk; 0: unknown */
         _Atomic uint64_t scrub_passes;
         _Atomic bool under_repair;
         _Atomic bool
             hole_met; /* set by any reader of the journal; the dataplane hurries the scrub */
     } storage;
+    struct {
+        _Atomic uint64_t bytes, reads;
+        _Atomic uint32_t damaged; /* files without a copy to repair them from */
+    } key_files;
     _Atomic bool snapshot_damaged; /* set by any reader of the chain; the dataplane rewrites it */
     /* share of the last second with work, in millionths */
     _Atomic uint64_t lcore_busy_ppm[MAILBOX_LCORES_MAX];

@@ -65,8 +65,10 @@ def ordinary_memory(tree):
     assert abs(sum(plan.values()) - total) < 1, (plan, total)
     assert {"kept results", "idempotency keys", "state", "bodies"} <= set(plan), plan
     more = parts(tool(tree, "plan", "--idempotency-bytes", str(256 << 20), "--idempotency-keys", "2097152"))
-    assert more["idempotency keys"] > plan["idempotency keys"] + 192 + 80, more
-    assert more["sum"] > total + 2 * (192 + 80), "and its copies"
+    assert more["idempotency keys"] > plan["idempotency keys"] + 64 + 80, more
+    assert more["sum"] > total + 2 * (64 + 80), "and its copies"
+    on_disk = parts(tool(tree, "plan", "--idempotency-bytes", str(100 << 30), "--idempotency-keys", "2097152"))
+    assert on_disk["sum"] == more["sum"], "the rest of the key store is in files"
     printed_again = fake.run([node, "--check-config", "--config", tree.write("printed.conf", printed)])
     assert parts(printed_again) == parts(printed)
 

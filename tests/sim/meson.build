@@ -85,3 +85,4 @@ endforeach
 
 subdir('reads')
 subdir('watches')
+subdir('keys')

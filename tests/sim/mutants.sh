@@ -5,7 +5,7 @@
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
 # Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs of pending reads
-# to sim-reads-mutant, bugs of offers, queues, workflows, sagas and partitions to tests/durable, and bugs of revocation to tests/cluster/security/revocation.py.
+# to sim-reads-mutant, bugs of key files to sim-keys-mutant, bugs of offers, queues, workflows, sagas and partitions to tests/durable, and bugs of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -56,6 +56,7 @@ test_of() {
     revocation_*) echo revocation ;;
     watch_*) echo watches ;;
     pending_*) echo reads ;;
+    key_file* | key_locator_* | key_unreadable_* | key_expired_* | key_revived) echo keys ;;
     offer_* | cleanup_* | trace_*) echo model ;;
     destination_*) echo destinations ;;
     saga_*) echo rules/run ;;
@@ -82,6 +83,7 @@ run() {
         output=$("$program" --mutant "$1" $first $mixed --seeds "$2" --seed-base $((${kind:-0} + before + 1)) \
             --jobs "$jobs" --no-shrink 2>&1)
         ;;
+    keys) output=$("$build/tests/sim/keys/sim-keys-mutant" --mutant "$1" --seeds $(($2 / 30 + 1)) --seed-base $((before + 1)) 2>&1) ;;
     watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     destinations | model | partitions | queues | repairs | rules/run)

@@ -19,7 +19,8 @@ PAGE = 4096
 ZSTD = ctypes.CDLL(ctypes.util.find_library("zstd") or "libzstd.so.1")
 ZSTD.ZSTD_decompress.restype = ctypes.c_size_t
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium") or "libsodium.so.23")
-CHUNK, INDEX, LOG_RANGE, MANIFEST = 1, 2, 3, 4
+DAY_US = 86400 * 10**6
+CHUNK, INDEX, LOG_RANGE, MANIFEST, KEYS = 1, 2, 3, 4, 6
 FOLDERS = {CHUNK: "chunks", INDEX: "indexes", LOG_RANGE: "stretches"}
 MARKER = f"manifests/{'f' * 16}-{'0' * 64}"
 HEX, NAME = "([0-9a-f]{16})", "[0-9a-f]{64}"
@@ -142,12 +143,14 @@ def object_path(manifest, kind, name):
         return f"{FOLDERS[kind]}/{name.hex()[:2]}/{name.hex()}"
     if kind == LOG_RANGE:
         return f"log/{cluster:016x}/{seq:016x}-{name.hex()}"
+    if kind == KEYS:
+        return f"keys/{cluster:016x}/{one(manifest, 11) // DAY_US:016x}/{name.hex()}"
     return f"bases/{cluster:016x}/{seq:016x}-{one(manifest, 11):016x}/{FOLDERS[kind]}/{name.hex()}"
 
 
 def objects_of(manifest):
     """{path: stored size} of the objects that a manifest lists."""
-    parts = [(CHUNK, 6, 1, 5), (INDEX, 6, 2, 6), (LOG_RANGE, 12, 1, 6)]
+    parts = [(CHUNK, 6, 1, 5), (INDEX, 6, 2, 6), (LOG_RANGE, 12, 1, 6), (KEYS, 17, 2, 4), (KEYS, 17, 3, 5)]
     return {object_path(manifest, kind, one(entry, name)): one(entry, size)
             for kind, field, name, size in parts for entry in map(fields, manifest.get(field, []))}
 

@@ -8,8 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "controlplane/dump/dump_keys.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_state.h"
 #include "ctl/ctl_task.h"
 #include "ctl/history/history_private.h"
 #include "hugepages/preflight/groups.h"
@@ -123,6 +125,16 @@ bool history_fits(const struct history *history) {
 
 /* ---- opening ---- */
 
+static int fetch_key_file(void *context, const struct key_file_name *name, bool needs_records,
+                          const char *directory) {
+    struct history *history = context;
+    struct dump_command *store = &history->store;
+    return history->has_store ? dump_keys_fetch(&store->store, &store->key, history->dumps.base,
+                                                name, needs_records, directory, store->text)
+                              : ctl_state_fetch_key_file((void *)(uintptr_t)history->node.address,
+                                                         name, needs_records, directory);
+}
+
 static bool make_directory(struct history *history) {
     const char *temporary = getenv("TMPDIR");
     snprintf(history->directory, sizeof history->directory, "%.400s/maroonctl-XXXXXX",
@@ -131,6 +143,8 @@ static bool make_directory(struct history *history) {
         return history_fail("cannot create %s: %s", history->directory, strerror(errno));
     snprintf(history->file, sizeof history->file, "%s/state", history->directory);
     restore_code_open(&history->code, history->file);
+    history->code.fetch_key_file = fetch_key_file;
+    history->code.fetch_context = history;
     return true;
 }
 

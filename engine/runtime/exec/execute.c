@@ -13,6 +13,7 @@
 #include "runtime/exec/partition.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
+#include "runtime/state/key_sealing.h"
 #include "runtime/state/members.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
@@ -624,6 +625,7 @@ static int epoch_begin(struct execution *execution) {
     if (error != 0)
         return error;
     runtime_chain(runtime);
+    runtime_key_sealing_begin(runtime, epoch->logical_time_us);
     tasks_epoch_begin(runtime, epoch);
     region_change(runtime)->logical_time_us = epoch->logical_time_us;
     const uint64_t key_time_us = tasks_key_time_us(runtime);
@@ -678,6 +680,7 @@ static int epoch_end(struct execution *execution) {
         runtime_row_blobs_collect(&runtime->rows.blobs, execution->epoch->body_count > 0
                                                             ? CHUNKS_FREED
                                                             : CHUNKS_FREED_IDLE);
+    runtime_key_sealing_step(runtime);
     if (runtime->state.failed)
         return MRN_ERR_NO_MEMORY;
     runtime_growth_trim(runtime);
@@ -719,7 +722,8 @@ static int execute_epoch(struct runtime *runtime, const struct runtime_epoch *ep
     if (error == 0)
         error = epoch_end(&execution);
     runtime->stopped = error != 0;
-    return error;
+    return error == MRN_ERR_NO_MEMORY && runtime_sealed_keys_error(runtime) != 0 ? MRN_ERR_IO
+                                                                                 : error;
 }
 
 int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *epoch,

@@ -105,7 +105,11 @@ bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_
         if (is_retry(runtime, key, record->request_hash, ret_code))
             *ret_code = repeat_from_ring(runtime, record);
     } else if (runtime_key_store_find(runtime, key->idempotency_key, &stored)) {
-        if (is_retry(runtime, key, stored.request_hash, ret_code))
+        if (stored.code == KEY_CODE_LOST)
+            *ret_code = runtime_fail(&runtime->context, MRN_CODE_DATA_LOSS,
+                                     "a request with this idempotency key has been executed, but "
+                                     "its result was lost to disk damage");
+        else if (is_retry(runtime, key, stored.request_hash, ret_code))
             *ret_code = repeat(runtime, &stored);
     } else if (runtime->deployment != NULL &&
                tasks_joined(runtime, key->idempotency_key, &joined)) {

@@ -74,6 +74,7 @@ int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
     if (caller_bytes > 0)
         runtime_caller_begin(context, caller, caller_bytes);
     enum mrn_code code = read_checked(context, found, request, request_bytes);
+    runtime->state.failed = false; /* an unreadable key file fails only this read */
     runtime_caller_end(context);
     *ret_result = (struct runtime_result){.epoch_seq = header->exec_seq,
                                           .logical_time_us = header->logical_time_us,

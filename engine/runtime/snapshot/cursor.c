@@ -291,3 +291,17 @@ int64_t snapshot_cursor_read(struct snapshot_cursor *cursor, void *bytes, size_t
     cursor->unread_bytes -= count;
     return (int64_t)count;
 }
+
+int snapshot_path_verify(const char *path) {
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain = NULL;
+    struct snapshot_cursor *cursor = NULL;
+    int result = snapshot_chain_open(path, &chain, culprit);
+    if (!result)
+        result = snapshot_cursor_open(chain, chain->file_count, &cursor);
+    for (bool has_more = cursor != NULL; has_more; has_more = result > 0)
+        result = snapshot_cursor_verify(cursor, 0);
+    snapshot_cursor_close(cursor);
+    snapshot_chain_release(chain);
+    return result;
+}

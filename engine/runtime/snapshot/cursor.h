@@ -39,6 +39,9 @@ int snapshot_cursor_load(struct snapshot_cursor *cursor, const struct snapshot_p
  * at the end. */
 int snapshot_cursor_verify(struct snapshot_cursor *cursor, uint32_t first_file);
 
+/* Checks the whole chain that ends at `path`. Errors also as in chain.h. */
+int snapshot_path_verify(const char *path);
+
 /* Returns the next bytes of the equivalent plain file: their count, or 0 at the end. */
 int64_t snapshot_cursor_read(struct snapshot_cursor *cursor, void *bytes, size_t room_bytes);
 

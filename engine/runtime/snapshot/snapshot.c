@@ -68,8 +68,14 @@ void runtime_snapshot_abandon(struct runtime *runtime) {
     runtime_state_release(state->shadow, (uint64_t)snapshot->page_count << STATE_PAGE_SHIFT);
     runtime_state_release(snapshot->buffer, SNAPSHOT_BUFFER_BYTES);
     state->shadow = snapshot->buffer = NULL;
+    state->saved_count = 0;
     runtime_state_tree_close(&snapshot->tree);
     snapshot->on = false;
+}
+
+bool runtime_snapshot_is_behind(const struct runtime *runtime) {
+    return runtime->state.saved_count << STATE_PAGE_SHIFT >
+           runtime_headroom_bytes(runtime->rules.state_bytes);
 }
 
 /* Where the writer's bytes go on their way to the caller. */
@@ -218,6 +224,7 @@ static int page_write(struct runtime *runtime, uint32_t page, struct writer *wri
     snapshot->info.page_count += used;
     snapshot->group_used |= used;
     snapshot->has_passed_copies |= (flags & STATE_PAGE_SAVED) != 0;
+    state->saved_count -= (flags & STATE_PAGE_SAVED) != 0;
     state->flags[page] &= (uint8_t) ~(STATE_PAGE_PENDING | STATE_PAGE_SAVED);
     return work;
 }

@@ -1,4 +1,5 @@
 #include <string.h>
+#include <sys/param.h>
 
 #include "runtime/internal.h"
 
@@ -9,6 +10,7 @@ static_assert((TABLES_FIXED + REGION_TABLES_ALL) * LISTS_BYTES <= STATE_PAGE_BYT
               "each table has its lists");
 
 #define PAGES_MAX (UINT32_MAX - 1)
+#define EPOCH_RESULTS_MAX_BYTES (UINT64_C(32) << 30) /* more than one epoch can store under keys */
 
 static struct table *table_at(struct runtime *runtime, uint32_t number) {
     struct table *fixed[TABLES_FIXED] = {&runtime->ranges, &runtime->retired, &runtime->keys};
@@ -76,8 +78,10 @@ void runtime_growth_stay_ahead(struct runtime *runtime) {
     const uint64_t state_bytes = rules->state_bytes +
                                  2 * runtime_headroom_bytes(rules->state_bytes) +
                                  STATE_UNDO_SLACK_BYTES;
-    const uint64_t keys_bytes =
+    uint64_t keys_bytes =
         rules->idempotency_bytes + 2 * runtime_headroom_bytes(rules->idempotency_bytes);
+    if (keys_bytes > EPOCH_RESULTS_MAX_BYTES && runtime_has(runtime, FEATURE_KEY_FILES))
+        keys_bytes = EPOCH_RESULTS_MAX_BYTES;
     const uint64_t pages =
         runtime_growth_pages(runtime, state_bytes) + 2 * (keys_bytes >> STATE_PAGE_SHIFT);
     if (region_growth(runtime)->pages.page_limit - runtime->state.page_count < pages / 2)
@@ -92,7 +96,7 @@ static uint32_t entries_most(const struct runtime *runtime, uint32_t number) {
     if (number == 1) /* and the last of those that are over */
         return (uint32_t)runtime->rules.ranges_retired_max + region_growth(runtime)->expired.length;
     if (number == 2)
-        return (uint32_t)runtime->rules.idempotency_keys;
+        return (uint32_t)MIN(runtime->rules.idempotency_keys, WIRE_KEYS_UNCAPPED);
     uint32_t nth = number - TABLES_FIXED, a = 0;
     if (nth >= runtime->table_count)
         return runtime->tables[nth].entries_max; /* as its schema says */
@@ -274,6 +278,8 @@ const char *runtime_growth_check(const struct runtime *runtime) {
         if (!claims.broken)
             runtime_page_log_runs(&runtime->state, log, claim, &claims);
     }
+    if (region_growth(runtime)->sealed_keys.table_page != 0)
+        claim(&claims, region_growth(runtime)->sealed_keys.table_page, SEALED_TABLE_ORDER);
     runtime_catalogue_runs(runtime, claim, &claims);
     claim(&claims, region_growth(runtime)->expired.page, runtime_expired_order(runtime));
     claim_free(&claims);

@@ -61,6 +61,7 @@ struct growth { /* in the state */
     struct ring_pair keys, key_bytes;
     struct expired_ranges expired;
     struct key_store_head key_store;
+    struct sealed_head sealed_keys;
 };
 
 /* The offsets of a ring_pair, derived from the state. */

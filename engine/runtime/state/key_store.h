@@ -2,7 +2,8 @@
  *
  * Each span has a log (page_log.h), so its oldest record expires first, and the limits are only
  * numbers. Log 0 follows the setting idempotency-span-s. Keys of earlier levels expire in their rings
- * (keys.c), and count against the same limits.
+ * (keys.c), and count against the same limits. From level 10 on, a long log moves its oldest records into
+ * files (key_sealing.h, sealed_keys.h).
  *
  * The indexes by key and by call, and the total of each caller, are derived from the logs. Callers
  * whose hashes share 33 bits share a total.
@@ -13,29 +14,12 @@
 #define MAROON_RUNTIME_KEY_STORE_H
 
 #include "runtime/state/page_log.h"
+#include "runtime/state/sealed_keys.h"
 
-#define KEY_STORE_LOGS 16
-#define KEY_STORE_UNCAPPED 16777216 /* this value of idempotency-keys is no limit */
-
-struct key_store_head { /* in the state */
-    uint64_t count, used_bytes;
+struct key_store_head {         /* in the state */
+    uint64_t count, used_bytes; /* of the logs */
     struct page_log logs[KEY_STORE_LOGS];
     uint32_t spans_s[KEY_STORE_LOGS];
-};
-
-/* A durable call whose result is stored under its key. */
-struct stored_key_call {
-    uint64_t id; /* 0: the result is that of a transaction */
-    uint64_t begun_us, ended_us;
-};
-
-struct stored_key {
-    uint8_t key[16], request_hash[16];
-    uint64_t time_us; /* service time */
-    uint32_t method_key, code, length_bytes;
-    uint64_t caller; /* runtime_caller_hash; 0: anonymous */
-    struct stored_key_call call;
-    uint64_t position; /* of the result; set by lookups */
 };
 
 enum key_room {
@@ -51,7 +35,7 @@ struct runtime;
 int runtime_key_store_open(struct runtime *runtime);
 void runtime_key_store_close(struct runtime *runtime);
 
-/* Both include the keys of earlier levels. */
+/* All include the keys of earlier levels, and those in files. The count is 0 only if no key is stored. */
 uint64_t runtime_key_store_count(const struct runtime *runtime);
 uint64_t runtime_key_store_bytes(const struct runtime *runtime);
 uint64_t runtime_key_store_caller_bytes(const struct runtime *runtime, uint64_t caller);
@@ -80,6 +64,8 @@ void runtime_key_store_read(const struct runtime *runtime, const struct stored_k
 /* Deletes an epoch's share of the expired keys. */
 void runtime_key_store_expire(struct runtime *runtime, uint64_t time_us);
 bool runtime_key_store_has_expired(const struct runtime *runtime, uint64_t time_us);
+/* Frees some memory of expired keys. Returns whether there is more. */
+bool runtime_key_store_reclaim(struct runtime *runtime);
 
 /* Returns the idempotency-bytes that hold all that the rings of earlier levels could. */
 uint64_t runtime_key_store_upgraded_bytes(const struct runtime *runtime);

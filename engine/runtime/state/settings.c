@@ -116,7 +116,7 @@ void runtime_setting_fact(const struct runtime *runtime, enum wire_setting setti
         .least = in_use(runtime, setting),
         .most = setting == WIRE_SETTING_max_transaction_bytes
                     ? runtime_context_transaction_most(runtime)
-                    : 0,
+                    : wire_setting_most(setting, runtime_level(runtime)),
         .busy_s = grows && busy(runtime, setting) ? runtime->rules.idempotency_span_s : 0,
         .fixed = !grows || !runtime_has(runtime, wire_setting_feature(setting)),
         .was_set = region_growth(runtime)->settings[WAS_SET] >> setting & 1};

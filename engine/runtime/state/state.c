@@ -292,6 +292,7 @@ void runtime_state_touch_page(struct state *state, uint64_t page) {
         uint64_t at = page << STATE_PAGE_SHIFT;
         memcpy(state->shadow + at, state->base + at, STATE_PAGE_BYTES);
         flags = (uint8_t)((flags & ~STATE_PAGE_PENDING) | STATE_PAGE_SAVED);
+        state->saved_count++;
     }
     if (!(flags & STATE_PAGE_TOUCHED))
         state->touched_count++;

@@ -86,6 +86,7 @@ struct state {
         overdraws; /* what is written now is for calls that have begun: they may take more than that,
                        and nobody else gets anything until it is made up for */
     uint8_t *shadow; /* while a snapshot is under way: saved pages, at their places */
+    uint64_t saved_count;
     struct state_sweep sweep;
 };
 

@@ -89,6 +89,13 @@ bool tasks_key_is_visible(const struct runtime *runtime, const struct stored_key
            runtime_idempotency_caller(runtime) == key->caller;
 }
 
+enum mrn_code tasks_key_read_code(struct runtime *runtime, enum mrn_code code) {
+    return runtime_sealed_keys_error(runtime) != 0
+               ? mrn_fail(&runtime->context, MRN_CODE_UNAVAILABLE,
+                          "this node cannot read a key file")
+               : code;
+}
+
 /* ---- deleting ---- */
 
 static void forget(void *user) {

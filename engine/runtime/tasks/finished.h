@@ -23,6 +23,8 @@ void tasks_store_key(struct runtime *runtime, struct maroon_task *task, const vo
 
 /* Whether the context's caller may see the call of this stored key. */
 bool tasks_key_is_visible(const struct runtime *runtime, const struct stored_key *key);
+/* After a lookup by call: returns `code`, or fails the method if a key file was unreadable. */
+enum mrn_code tasks_key_read_code(struct runtime *runtime, enum mrn_code code);
 
 /* Whether a finished call is due to be deleted. */
 bool tasks_forget_is_due(const struct runtime *runtime);

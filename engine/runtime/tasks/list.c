@@ -229,7 +229,7 @@ enum mrn_code tasks_look(const struct maroon_task_key *request,
     response->id = request->id;
     if (!maroon_task_get(request->id, &task) || !is_call(&task)) {
         look_at_key(runtime, response);
-        return MRN_CODE_OK;
+        return tasks_key_read_code(runtime, MRN_CODE_OK);
     }
     if (tasks_caller_bytes(&task) > 0) {
         response->has_caller = true;

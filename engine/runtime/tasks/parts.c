@@ -69,8 +69,11 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
         return read_part(task.id, PIECE_TASK, 0, task.saved_bytes, request->offset_bytes, response);
     if (request->ask == 0 && runtime_key_store_find_call(runtime_here(), request->task, &key) &&
         key.code == MRN_CODE_OK && tasks_key_is_visible(runtime_here(), &key))
-        return read_stored_part(&key, request->offset_bytes, response);
-    return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND, "the message is no longer stored");
+        return tasks_key_read_code(runtime_here(),
+                                   read_stored_part(&key, request->offset_bytes, response));
+    const enum mrn_code code =
+        mrn_fail(module_current->context, MRN_CODE_NOT_FOUND, "the message is no longer stored");
+    return request->ask == 0 ? tasks_key_read_code(runtime_here(), code) : code;
 }
 
 /* ---- from a gateway ---- */

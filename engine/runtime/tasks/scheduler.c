@@ -6,6 +6,7 @@
 #include "runtime/choice.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
+#include "runtime/state/key_sealing.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/finished.h"
@@ -292,6 +293,8 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     uint64_t free_us = paused ? UINT64_MAX : tasks_externals_free_us(runtime);
     if (free_us != UINT64_MAX && free_us + tasks_head(runtime)->leaped_us < due_us)
         due_us = free_us + tasks_head(runtime)->leaped_us; /* gateways poll for it with reads */
+    const uint64_t sealing_us = runtime_key_sealing_due_us(runtime);
+    due_us = sealing_us < due_us ? sealing_us : due_us;
     bool counts_service = runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
                           first_of(runtime, TURN_SERVICE, &turn) ||
                           first_of(runtime, TURN_FORGET, &turn) || tasks_queues_count_time(runtime);

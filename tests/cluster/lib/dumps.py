@@ -64,12 +64,14 @@ def flip(path):
 
 def check_one_generation(files):
     """After `prune --keep 1`, the store has one base, the log after it, and nothing else.
-    Log ranges whose paths have an epoch from the base's on may be left by the dump before it, or by a failed one."""
+    Log ranges whose paths have an epoch from the base's on may be left by the dump before it, or by a failed one.
+    Key files are pruned by the day."""
     dumps = listed(files)
     assert bases(files) == dumps[:1], dumps
     needed = {name for dump in dumps for name in (dump.path, *objects_of(files[dump.path]))}
     assert needed <= set(files), needed - set(files)
     others = set(files) - needed - {"latest", "first-range", read_dump.MARKER, f"pointers/{dumps[0].cluster:016x}"}
-    orphans = [name for name in others if not name.startswith("log/") or int(name.split("/")[2][:16], 16) < dumps[0].seq]
+    oldest = {"log": dumps[0].seq, "keys": dumps[0].base // read_dump.DAY_US}
+    orphans = [name for name in others if (parts := name.split("/"))[0] not in oldest or int(parts[2][:16], 16) < oldest[parts[0]]]
     assert not orphans, orphans
     assert pointer(files)["manifest"] in needed

@@ -1,5 +1,6 @@
 """A new cluster sizes itself once from its nodes' memory, reports its usage, and warns before it is full or outgrows a node."""
 import re
+import shutil
 
 from lib import cluster as c
 from lib import http, local, maroonctl, members, scenario
@@ -8,6 +9,7 @@ from lib.solo import Solo
 
 MIB = 1 << 20
 NO_CAP = 1 << 24
+MIN_KEYS = 1 << 20
 PROTO = """message Row { option (maroon.table) = {key: "id" max_rows: 2000}; uint64 id = 1; string note = 2 [(maroon.max_bytes) = 2000]; }
 message Count { uint64 rows = 1; }
 service Heap { rpc Add(Count) returns (Count); }"""
@@ -60,7 +62,10 @@ def single(cluster):
     solo = Solo(cluster, local.free_port())
     memory = int(http.metric_sum(http.metrics(solo.admin), "maroon_node_memory_bytes"))
     automatic = sizes(solo.admin)
-    assert abs(automatic[0] - max(64 * MIB, (memory - 1024 * MIB) // 5)) <= MIB and automatic[1:] == (automatic[0], NO_CAP), automatic
+    usable, disk = max(memory - 1024 * MIB, 0), shutil.disk_usage(solo.workdir).total
+    assert abs(automatic[0] - max(64 * MIB, usable * 47 // 100)) <= MIB, automatic
+    assert 64 * MIB <= automatic[1] <= disk // 2, (automatic, disk)
+    assert MIN_KEYS <= automatic[2] <= max(MIN_KEYS, usable * 30 // 100 // 5), "the index of all keys fits in memory"
     shown = solo.ctl("settings").stdout
     assert "maroonctl set" not in shown and "was started with" not in shown, shown
 
@@ -106,7 +111,7 @@ def replicated(cluster):
     assert "too small" not in alarms(cluster.admin(0))
     wait_until(lambda: members.request(cluster, [0, 1, 2, 3], [0, 1, 2, 3]).json()["reason"] == "memory", 60, "it is not promoted")
     maroonctl.run("set", "memory-budget", "auto", admin=cluster.admin_addresses())
-    assert sizes(cluster.admin(3)) == (64 * MIB, 64 * MIB, NO_CAP)
+    assert sizes(cluster.admin(3))[::2] == (64 * MIB, MIN_KEYS)  # the disk determines idempotency-bytes
     members.change(cluster, [0, 1, 2, 3], [0, 1, 2, 3], force=True)
 
 

@@ -95,7 +95,7 @@ class Backups(SharedCluster):
         assert "the oldest dump is of epoch" in self.store.restore(self.place("early"), "--to-epoch", min(totals), status=1)
 
         self.store.ctl("bootstrap", self.place("bootstrapped"))
-        assert [path.name for path in (self.place("bootstrapped") / "snapshots").iterdir()] == [f"snapshot-{max(totals):016x}"]
+        assert [path.name for path in (self.place("bootstrapped") / "snapshots").glob("*-*")] == [f"snapshot-{max(totals):016x}"]
         self.store.ctl("dump", "prune", "--keep", 1)
         dumps.check_one_generation(self.store.files())
 

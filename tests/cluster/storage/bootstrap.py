@@ -79,7 +79,7 @@ def check_costs(cluster, index, mib, began):
     assert list(cost) == ["indexes", "chunks", "gets", "unpack", "end", "runtime"] and not fetch["error"], fetch
     seconds = {phase: both[0] for phase, both in cost.items()}
     pages = cost["chunks"][1]
-    assert pages > mib << 20 and pages % 4096 == 0, cost
+    assert pages + metrics["maroon_key_files_bytes"] > mib << 20 and pages % 4096 == 0, cost
     assert all(both[1] > 0 for phase, both in cost.items() if phase != "gets") and all(seconds[p] > 0 for p in cost if p != "gets"), cost
     assert cost["unpack"][1] == cost["end"][1] == pages, (cost, pages)
     assert pages < cost["runtime"][1] < pages * 1.01 + 100000, (cost, pages)

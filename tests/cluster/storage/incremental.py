@@ -28,7 +28,8 @@ def dump_now(cluster, index, epoch):
 def put_bytes(store):
     """Bytes that the server was given: of the state, and of everything else."""
     put = store.stats()["put_bytes"]
-    return put.get("bases", 0), sum(put.values()) - put.get("bases", 0)
+    state = put.get("bases", 0) + put.get("keys", 0)
+    return state, sum(put.values()) - state
 
 
 def measured(cluster, store, index, mib, first):

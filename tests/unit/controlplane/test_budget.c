@@ -94,6 +94,32 @@ static void test_an_explicit_value_leaves_the_rest_of_the_budget(void **state) {
     assert_int_equal(state_mib(), 2048);
 }
 
+static void test_keys_get_half_of_the_disk(void **state) {
+    (void)state;
+    const uint64_t disk_bytes = UINT64_C(400000000000);
+    for (uint32_t i = 0; i < 3; i++) {
+        place(i, (struct control_pool){1 + i, 16 * GIB}, (struct control_pool){0});
+        arbiter.members[i].memory.pools[CONTROL_POOL_DISK] =
+            (struct control_pool){1 + i, disk_bytes};
+    }
+    const struct budget_limits limits = {planned(10, WIRE_SETTING_state_bytes),
+                                         planned(10, WIRE_SETTING_idempotency_bytes),
+                                         planned(10, WIRE_SETTING_idempotency_keys)};
+    assert_in_range(limits.state_bytes / MIB, 7 * 1024, 7 * 1024 + 64);
+    assert_int_equal(limits.key_bytes / 1000000000, 189);
+    assert_int_equal(limits.key_count / 1000000, 878);
+    assert_in_range(budget_memory_needed(10, limits), 14 * GIB, 15 * GIB);
+    assert_in_range(planned(9, WIRE_SETTING_idempotency_bytes) / MIB, 3071, 3072);
+
+    arbiter.members[1].memory.pools[CONTROL_POOL_DISK].id = 1; /* shared with node 0 */
+    assert_int_equal(planned(10, WIRE_SETTING_idempotency_bytes) / 1000000000, 89);
+    arbiter.members[2].memory.pools[CONTROL_POOL_DISK].bytes = 8 * GIB;
+    assert_int_equal(planned(10, WIRE_SETTING_idempotency_bytes), 2 * GIB);
+    arbiter.members[2].memory.budget_bytes = 2 * GIB;
+    assert_int_equal(state_mib(), 1024);
+    assert_int_equal(planned(10, WIRE_SETTING_idempotency_keys), WIRE_KEYS_UNCAPPED);
+}
+
 static void run_in(const char *root, const char *script) {
     char command[1024];
     snprintf(command, sizeof command, "cd %s && %s", root, script);
@@ -197,6 +223,7 @@ int main(void) {
         cmocka_unit_test_setup(test_the_smallest_node_decides, reset),
         cmocka_unit_test_setup(test_nodes_share_their_host_and_their_cgroup, reset),
         cmocka_unit_test_setup(test_an_explicit_value_leaves_the_rest_of_the_budget, reset),
+        cmocka_unit_test_setup(test_keys_get_half_of_the_disk, reset),
         cmocka_unit_test(test_the_lowest_limit_names_the_cgroup),
         cmocka_unit_test_setup(test_alarms_name_the_worst_queue, reset),
         cmocka_unit_test_setup(test_alarms_rise_early_and_for_parked_calls, reset),

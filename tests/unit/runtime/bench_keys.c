@@ -1,5 +1,5 @@
-/* The memory that an idempotency key with a 142-byte result takes, and the longest epoch while keys are
- * added and expire. usage: bench_keys SCRIPT.SET CALLS WORKFLOWS */
+/* What an idempotency key with a 142-byte result takes, the longest epoch while keys are added and expire,
+ * and the time to index their files at a start. usage: bench_keys SCRIPT.SET CALLS WORKFLOWS */
 #include <stdio.h>
 #include <time.h>
 
@@ -9,9 +9,8 @@
 
 #define RESULT_BYTES 142
 #define EPOCH_CALLS 200
-#define SPAN_S 600
-#define STORE_BYTES (UINT64_C(3) << 30) /* the default with 16 GiB of memory */
-#define DAY_S 86400
+#define SPAN_S 3600
+#define STORE_BYTES UINT64_C(180000000000)
 
 static double resident_bytes(void) {
     unsigned long pages = 0;
@@ -27,6 +26,8 @@ static double cpu_ms(void) {
 }
 
 static void run_epoch(struct feed *feed, double *longest_ms) {
+    if (key_files_are_backlogged(feed->runtime->key_files))
+        assert_int_equal(key_files_flush(feed->runtime->key_files), 0);
     const double start_ms = cpu_ms();
     assert_int_equal(feed_try(feed), 0);
     const double spent_ms = cpu_ms() - start_ms;
@@ -43,8 +44,12 @@ static void measure(const char *name, uint64_t count, bool durable) {
     struct runtime *runtime = c.feed->runtime;
     struct runtime_capacity usage;
     double longest_ms = 0;
+    char directory[] = "/tmp/bench-keys-XXXXXX";
+    const struct key_files_config files = {.directory = mkdtemp(directory), .is_server = true};
+    key_files_close(runtime->key_files);
+    assert_int_equal(key_files_open(&files, &runtime->key_files), 0);
     orders_raise_level(c.feed, wire_level_newest);
-    assert_int_equal(runtime_setting(runtime, WIRE_SETTING_idempotency_keys, KEY_STORE_UNCAPPED),
+    assert_int_equal(runtime_setting(runtime, WIRE_SETTING_idempotency_keys, WIRE_KEYS_UNCAPPED),
                      0);
     assert_int_equal(runtime_setting(runtime, WIRE_SETTING_idempotency_bytes, STORE_BYTES), 0);
     assert_int_equal(runtime_setting(runtime, WIRE_SETTING_idempotency_span_s, SPAN_S), 0);
@@ -62,14 +67,20 @@ static void measure(const char *name, uint64_t count, bool durable) {
     assert_int_equal(usage.keys, count);
     const double resident = (resident_bytes() - before_bytes) / (double)count;
     const double charged = (double)usage.keys_bytes / (double)count;
+    assert_int_equal(key_files_flush(runtime->key_files), 0);
+    const double stored = (double)key_files_stats(runtime->key_files).disk_bytes / (double)count;
+    const double start_ms = cpu_ms();
+    assert_int_equal(runtime_sealed_keys_load(runtime), 0);
+    const double load_us = (cpu_ms() - start_ms) * 1000 / (double)count;
+
     while (runtime_idempotency_keys(runtime) > 0) {
         c.feed->time_us += 20 * SECOND;
         run_epoch(c.feed, &longest_ms);
     }
     printf(
-        "%s: %.0f bytes counted and %.0f resident per key; %.1f a second for a day fit in 3 GiB; "
+        "%s: per key, %.0f bytes counted, %.0f on disk and %.1f resident, and %.2f us at a start; "
         "longest epoch %.1f ms\n",
-        name, charged, resident, (double)STORE_BYTES / charged / DAY_S, longest_ms);
+        name, charged, stored, resident, load_us, longest_ms);
     cluster_end(&c);
 }
 

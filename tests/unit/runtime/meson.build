@@ -125,6 +125,7 @@ restart_test_lib = static_library('restart_test', 'restart.c', dependencies: run
 # By hand: build/tests/unit/runtime/bench_tasks build/tests/unit/runtime/script.set
 bench_tasks = executable('bench_tasks', 'bench_tasks.c', 'rows_bench.c', rows_bench, dependencies: runtime_test_dep,
   link_with: [steps_test_lib, deployed_test_lib, restart_test_lib])
+test('runtime_bench_locator', executable('bench_locator', 'bench_locator.c', dependencies: runtime_dep), args: ['864', '1024', '1'], suite: 'unit', timeout: 120)
 test('runtime_bench_keys', executable('bench_keys', 'bench_keys.c', dependencies: runtime_test_dep, link_with: [steps_test_lib, deployed_test_lib]),
   args: [script_set, '2000', '2000'], suite: 'unit')
 bench_waits = executable('bench_waits', 'bench_waits.c', dependencies: runtime_test_dep, link_with: [agency_test_lib, deployed_test_lib])

@@ -51,7 +51,7 @@ static void test_limits_change_at_any_time(void **state) {
         assert_int_equal(deposit(feed, 1, 1000), limit);
         assert_int_equal(feed_ask_balance(feed, 1), limit);
     }
-    set(feed, WIRE_SETTING_idempotency_keys, KEY_STORE_UNCAPPED);
+    set(feed, WIRE_SETTING_idempotency_keys, WIRE_KEYS_UNCAPPED);
     assert_int_equal(deposit(feed, 1, 1000), 65536 / 72);
     assert_int_equal(reason_number(feed->results[999].bytes, feed->results[999].length_bytes),
                      REASON_NO_ROOM_FOR_KEY);
@@ -88,7 +88,7 @@ static void test_keys_of_level_8_expire_in_place(void **state) {
 static void test_expired_keys_make_epochs_due(void **state) {
     struct feed *feed = begin(level_of(FEATURE_KEY_LOGS));
     (void)state;
-    set(feed, WIRE_SETTING_idempotency_keys, KEY_STORE_UNCAPPED);
+    set(feed, WIRE_SETTING_idempotency_keys, WIRE_KEYS_UNCAPPED);
     set(feed, WIRE_SETTING_idempotency_bytes, 1 << 24);
     for (uint32_t i = 0; i < 10; i++)
         assert_int_equal(deposit(feed, 1 + 4000 * i, 4000), 4000);
@@ -214,7 +214,7 @@ static void test_a_caller_leaves_room_for_others(void **state) {
     (void)state;
     (void)take_share(feed->runtime, 1, KEY_SHARE_FULL);
     assert_int_equal(runtime_idempotency_keys(feed->runtime), 88); /* of a cap of 100 */
-    set(feed, WIRE_SETTING_idempotency_keys, KEY_STORE_UNCAPPED);
+    set(feed, WIRE_SETTING_idempotency_keys, WIRE_KEYS_UNCAPPED);
     assert_int_equal(take_share(feed->runtime, 1, KEY_SHARE_FULL), 88);
     assert_int_equal(take_share(feed->runtime, 2, KEY_SHARE_FULL), 9);
     assert_int_equal(runtime_key_store_room(feed->runtime, 3, true, 0), KEY_FITS);

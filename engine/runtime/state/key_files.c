@@ -1,0 +1,589 @@
+#include "runtime/state/key_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <maroon/error.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/mutant.h"
+
+#define LIVE UINT64_MAX
+#define REPAIR_INTERVAL_MS 10000
+#define DELETE_INTERVAL_MS 1000
+#define THREAD_NICENESS 10
+
+struct known_file {
+    struct key_file_name name;
+    uint64_t released_seq, released_ms; /* LIVE: the state names it */
+    bool is_damaged;
+};
+
+struct pending_file {
+    struct pending_file *next;
+    struct key_file_name name;
+    uint8_t *payload;
+};
+
+struct key_files {
+    struct key_files_config config;
+    char directory[KEY_FILE_PATH_BYTES - KEY_FILE_TEXT_BYTES - 8];
+    char failure[KEY_FILE_PATH_BYTES + 64];
+    pthread_t threads[2];
+    uint32_t thread_count;
+    _Atomic uint32_t pending_count;
+    _Atomic int error;
+
+    pthread_mutex_t lock; /* for all below */
+    pthread_cond_t changed;
+    bool stops;
+    bool is_busy;                 /* the writer is writing or deleting a file */
+    struct pending_file *pending; /* oldest first */
+    uint64_t put_count, written_count;
+    struct known_file *known; /* oldest first */
+    uint32_t known_count, known_room;
+    uint64_t collected_seq;
+    struct key_files_stats stats;
+};
+
+/* ---- known files; these need the lock ---- */
+
+static struct known_file *find_known(struct key_files *files, const struct key_file_name *name) {
+    for (uint32_t i = 0; i < files->known_count; i++)
+        if (key_file_name_equals(&files->known[i].name, name))
+            return &files->known[i];
+    return NULL;
+}
+
+/* Without memory, the file is neither scrubbed nor deleted until the next start. */
+static void add_known(struct key_files *files, const struct key_file_name *name,
+                      uint64_t released_seq) {
+    if (files->known_count == files->known_room) {
+        const uint32_t room = 2 * files->known_room + 64;
+        struct known_file *grown = realloc(files->known, room * sizeof *grown);
+        if (grown == NULL)
+            return;
+        files->known = grown;
+        files->known_room = room;
+    }
+    files->known[files->known_count++] =
+        (struct known_file){*name, released_seq, clock_now_ms(), false};
+}
+
+static void count_known(struct key_files *files, uint64_t *ret_surplus_bytes) {
+    struct key_files_stats *stats = &files->stats;
+    uint64_t live_bytes = 0, held_bytes = 0, collected_bytes = 0;
+    stats->live_count = stats->damaged_count = 0;
+    for (const struct known_file *file = files->known; file < files->known + files->known_count;
+         file++) {
+        const bool is_live = file->released_seq == LIVE;
+        *(is_live                                     ? &live_bytes
+          : file->released_seq > files->collected_seq ? &held_bytes
+                                                      : &collected_bytes) +=
+            key_file_image_bytes(&file->name);
+        stats->live_count += is_live;
+        stats->damaged_count += is_live && file->is_damaged;
+    }
+
+    const uint64_t spare_bytes = MAX(live_bytes / 8, files->config.spare_bytes);
+    stats->disk_bytes = live_bytes + held_bytes + collected_bytes;
+    stats->wants_collection = held_bytes > spare_bytes;
+    *ret_surplus_bytes = collected_bytes > spare_bytes ? collected_bytes - spare_bytes : 0;
+}
+
+static void note_change(struct key_files *files) {
+    count_known(files, &(uint64_t){0});
+    pthread_cond_broadcast(&files->changed);
+}
+
+static void mark_live(struct key_files *files, const struct key_file_name *name) {
+    if (!files->config.is_server)
+        return;
+    struct known_file *file = find_known(files, name);
+    if (file != NULL)
+        file->released_seq = LIVE;
+    else
+        add_known(files, name, LIVE);
+    note_change(files);
+}
+
+static const uint8_t *find_pending(const struct key_files *files,
+                                   const struct key_file_name *name) {
+    for (const struct pending_file *file = files->pending; file != NULL; file = file->next)
+        if (key_file_name_equals(&file->name, name))
+            return file->payload;
+    return NULL;
+}
+
+static struct pending_file *take_pending(struct key_files *files) {
+    struct pending_file *file = files->pending;
+    files->pending = file->next;
+    files->pending_count--;
+    files->written_count++;
+    return file;
+}
+
+static void free_pending(struct pending_file *file) {
+    free(file->payload);
+    free(file);
+}
+
+static void wait_ms(struct key_files *files, uint64_t duration_ms) {
+    const struct timespec deadline = clock_deadline(duration_ms * 1000);
+    (void)pthread_cond_clockwait(&files->changed, &files->lock, CLOCK_MONOTONIC, &deadline);
+}
+
+/* Sorting a directory takes a tenth of a second, which calls should not wait for. */
+static void begin_thread(const char *name) {
+    pthread_setname_np(pthread_self(), name);
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), THREAD_NICENESS);
+}
+
+/* ---- repair ---- */
+
+static void note_failure(struct key_files *files, const struct key_file_name *name,
+                         const char *problem) {
+    char path[KEY_FILE_PATH_BYTES];
+    key_file_path(files->directory, name, path);
+    pthread_mutex_lock(&files->lock);
+    if (!files->error) /* its message must not change any more */
+        snprintf(files->failure, sizeof files->failure, "key file %s: %.50s", path, problem);
+    pthread_mutex_unlock(&files->lock);
+}
+
+/* Returns whether this is news. */
+static bool set_damaged(struct key_files *files, const struct key_file_name *name,
+                        bool is_damaged) {
+    pthread_mutex_lock(&files->lock);
+    struct known_file *file = find_known(files, name);
+    const bool changes = file != NULL && file->is_damaged != is_damaged;
+    if (changes) {
+        file->is_damaged = is_damaged;
+        files->stats.damage_count += is_damaged;
+        files->stats.repair_count += !is_damaged;
+        note_change(files);
+    }
+    pthread_mutex_unlock(&files->lock);
+    return changes;
+}
+
+static int repair(struct key_files *files, const struct key_file_name *name, bool needs_records) {
+    const struct key_files_config *config = &files->config;
+    char path[KEY_FILE_PATH_BYTES];
+    uint8_t *payload = NULL;
+    if (config->directory == NULL)
+        return MRN_ERR_CORRUPT;
+    key_file_path(files->directory, name, path);
+    if (set_damaged(files, name, true))
+        mrn_log_warning("key_file_damaged", "path=%s do=\"check the disk of data-dir\"",
+                        mrn_log_quote(path));
+
+    int error = key_file_load(files->directory, name, &payload);
+    if (!error)
+        error = key_file_write(files->directory, name, payload, config->is_durable);
+    else if (config->fetch != NULL)
+        error = config->fetch(config->context, name, needs_records, files->directory);
+    free(payload);
+    if (!error && set_damaged(files, name, false))
+        mrn_log_info("key_file_repaired", "path=%s", mrn_log_quote(path));
+    return error;
+}
+
+/* Whether an operation that ended with `result` should be repeated. It may first need the file's
+ * directory, and then its records. */
+static bool retries(struct key_files *files, const struct key_file_name *name, int result,
+                    uint32_t attempt, bool needs_records) {
+    if (result != MRN_ERR_CORRUPT)
+        return false;
+    const int error = attempt < 2 ? repair(files, name, needs_records || attempt > 0) : result;
+    if (error)
+        note_failure(files, name,
+                     error == MRN_ERR_NO_SPACE ? "the disk has no room for a copy"
+                                               : "missing or damaged, and no copy is available");
+    return !error;
+}
+
+/* ---- reading ---- */
+
+/* The payload of a pending file comes with the lock, which keeps it from being freed. */
+static const uint8_t *lock_pending(struct key_files *files, const struct key_file_name *name) {
+    pthread_mutex_lock(&files->lock);
+    const uint8_t *payload = find_pending(files, name);
+    files->stats.read_count += payload == NULL;
+    if (payload == NULL)
+        pthread_mutex_unlock(&files->lock);
+    return payload;
+}
+
+int key_files_find(struct key_files *files, const struct key_file_name *name,
+                   const struct key_query *query, struct stored_key *ret_key) {
+    const uint8_t *payload = lock_pending(files, name);
+    int result = 0;
+    if (payload != NULL) {
+        for (uint32_t offset = sizeof(struct key_file_header);
+             !result && key_file_next(name, payload, &offset, ret_key);)
+            result = key_record_matches(ret_key, query);
+        pthread_mutex_unlock(&files->lock);
+        return result;
+    }
+
+    uint32_t attempt = 0;
+    do
+        result = key_file_find(files->directory, name, query, ret_key);
+    while (retries(files, name, result, attempt++, false));
+    return result;
+}
+
+int key_files_read(struct key_files *files, const struct key_file_name *name, uint32_t offset_bytes,
+                   void *ret_bytes, uint32_t length_bytes) {
+    const uint8_t *payload = lock_pending(files, name);
+    if (payload != NULL) {
+        memcpy(ret_bytes, payload + offset_bytes, length_bytes);
+        pthread_mutex_unlock(&files->lock);
+        return 0;
+    }
+
+    uint32_t attempt = 0;
+    int error;
+    do
+        error = key_file_read(files->directory, name, offset_bytes, ret_bytes, length_bytes);
+    while (retries(files, name, error, attempt++, true));
+    return error;
+}
+
+int key_files_hashes(struct key_files *files, const struct key_file_name *name,
+                     key_file_visit *visit, void *user) {
+    pthread_mutex_lock(&files->lock);
+    mark_live(files, name);
+    const uint8_t *payload = find_pending(files, name);
+    int error = payload != NULL ? key_file_payload_hashes(name, payload, visit, user) : 0;
+    pthread_mutex_unlock(&files->lock);
+    if (payload != NULL)
+        return error;
+
+    uint32_t attempt = 0;
+    do
+        error = key_file_hashes(files->directory, name, visit, user);
+    while (retries(files, name, error, attempt++, false));
+    return error;
+}
+
+int key_files_copy(struct key_files *files, const struct key_file_name *name,
+                   const char *to_directory) {
+    uint32_t attempt = 0;
+    int error;
+    do
+        error = key_file_copy(files->directory, name, to_directory);
+    while (retries(files, name, error, attempt++, true));
+    if (error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE)
+        note_failure(files, name, strerror(errno));
+    return error;
+}
+
+const char *key_files_failure(struct key_files *files) {
+    return files->error || *files->failure ? files->failure : NULL;
+}
+
+/* ---- writing ---- */
+
+static int write_file(struct key_files *files, const struct key_file_name *name,
+                      const uint8_t *payload) {
+    const int error = key_file_write(files->directory, name, payload, files->config.is_durable);
+    if (error) {
+        note_failure(files, name,
+                     error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno)
+                                                                      : mrn_error_text(error));
+        files->error = error;
+    }
+    return error;
+}
+
+int key_files_put(struct key_files *files, const struct key_file_name *name, uint8_t *payload) {
+    const bool blocks = files->config.directory != NULL && !files->config.is_server;
+    struct pending_file *file = blocks ? NULL : malloc(sizeof *file);
+    if (file == NULL) {
+        const int error = blocks ? write_file(files, name, payload) : MRN_ERR_NO_MEMORY;
+        free(payload);
+        return error;
+    }
+
+    *file = (struct pending_file){.name = *name, .payload = payload};
+    pthread_mutex_lock(&files->lock);
+    struct pending_file **end = &files->pending;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = file;
+    files->pending_count++;
+    files->put_count++;
+    mark_live(files, name);
+    pthread_mutex_unlock(&files->lock);
+    return 0;
+}
+
+bool key_files_are_backlogged(const struct key_files *files) {
+    return atomic_load_explicit(&files->pending_count, memory_order_relaxed) >=
+               KEY_FILES_PENDING_MAX ||
+           atomic_load_explicit(&files->error, memory_order_relaxed);
+}
+
+int key_files_error(const struct key_files *files) {
+    return files->error;
+}
+
+int key_files_flush(struct key_files *files) {
+    pthread_mutex_lock(&files->lock);
+    const uint64_t count = files->put_count;
+    while (files->config.is_server && files->written_count < count && !files->error &&
+           !MUTANT(key_files_unflushed))
+        pthread_cond_wait(&files->changed, &files->lock);
+    pthread_mutex_unlock(&files->lock);
+    return files->error;
+}
+
+/* This and the next hold the lock, except while they use the disk. */
+static void write_oldest(struct key_files *files) {
+    struct pending_file *file = files->pending;
+    pthread_mutex_unlock(&files->lock);
+    const int error = write_file(files, &file->name, file->payload);
+    pthread_mutex_lock(&files->lock);
+    if (error)
+        return;
+
+    (void)take_pending(files);
+    pthread_mutex_unlock(&files->lock);
+    free_pending(file);
+    pthread_mutex_lock(&files->lock);
+}
+
+static bool delete_oldest(struct key_files *files) {
+    char path[KEY_FILE_PATH_BYTES];
+    uint64_t surplus_bytes;
+    struct known_file *oldest = NULL, *end = files->known + files->known_count;
+    count_known(files, &surplus_bytes);
+    for (struct known_file *file = files->known; file < end; file++)
+        if ((file->released_seq <= files->collected_seq ||
+             (MUTANT(key_files_deleted_early) && file->released_seq != LIVE)) &&
+            (oldest == NULL || file->released_ms < oldest->released_ms))
+            oldest = file;
+    if (oldest == NULL ||
+        (!surplus_bytes && clock_now_ms() < oldest->released_ms + files->config.grace_ms))
+        return false;
+
+    key_file_path(files->directory, &oldest->name, path);
+    memmove(oldest, oldest + 1, (size_t)(end - oldest - 1) * sizeof *oldest);
+    files->known_count--;
+    pthread_mutex_unlock(&files->lock);
+    (void)unlink(path);
+    pthread_mutex_lock(&files->lock);
+    return true;
+}
+
+/* One thread does both, so a file that is put again cannot be deleted afterwards. */
+static void *write_and_delete(void *context) {
+    struct key_files *files = context;
+    begin_thread("key-files");
+    pthread_mutex_lock(&files->lock);
+    while (!files->stops) {
+        const bool writes = files->pending != NULL && !files->error;
+        files->is_busy = true;
+        if (writes)
+            write_oldest(files);
+        const bool has_deleted = delete_oldest(files);
+        files->is_busy = false;
+
+        if (writes || has_deleted)
+            note_change(files);
+        else if (files->stats.live_count < files->known_count)
+            wait_ms(files, MIN(DELETE_INTERVAL_MS, files->config.grace_ms));
+        else
+            pthread_cond_wait(&files->changed, &files->lock);
+    }
+    pthread_mutex_unlock(&files->lock);
+    return NULL;
+}
+
+/* ---- scrubbing ---- */
+
+/* Returns the next live file on disk, in a circle. */
+static const struct known_file *next_live(const struct key_files *files, uint32_t *position,
+                                          bool only_damaged) {
+    for (uint32_t i = 0; i < files->known_count; i++) {
+        const struct known_file *file = &files->known[++*position % files->known_count];
+        if (file->released_seq == LIVE && (file->is_damaged || !only_damaged) &&
+            find_pending(files, &file->name) == NULL)
+            return file;
+    }
+    return NULL;
+}
+
+static void scrub_file(struct key_files *files, const struct known_file *file) {
+    if (file == NULL)
+        return;
+    const struct key_file_name name = file->name;
+    pthread_mutex_unlock(&files->lock);
+    if (key_file_verify(files->directory, &name))
+        (void)repair(files, &name, true);
+    else
+        (void)set_damaged(files, &name, false); /* an operator has replaced it */
+    pthread_mutex_lock(&files->lock);
+}
+
+/* It starts at an arbitrary file, so that a node that restarts often does not always check the same. */
+static void *scrub(void *context) {
+    struct key_files *files = context;
+    const uint64_t interval_ms = files->config.scrub_interval_ms;
+    uint64_t scrubbed_ms = clock_now_ms(), repaired_ms = scrubbed_ms;
+    uint32_t position = (uint32_t)scrubbed_ms, damaged_position = 0;
+    begin_thread("key-scrub");
+    pthread_mutex_lock(&files->lock);
+    while (!files->stops) {
+        const uint64_t now_ms = clock_now_ms();
+        const uint64_t scrub_ms = scrubbed_ms + 1 + interval_ms / MAX(files->stats.live_count, 1);
+        const uint64_t repair_ms =
+            files->stats.damaged_count
+                ? repaired_ms + 1 +
+                      MIN(REPAIR_INTERVAL_MS, interval_ms) / files->stats.damaged_count
+                : UINT64_MAX;
+        if (now_ms >= repair_ms) {
+            scrub_file(files, next_live(files, &damaged_position, true));
+            repaired_ms = clock_now_ms();
+        } else if (now_ms >= scrub_ms) {
+            scrub_file(files, next_live(files, &position, false));
+            scrubbed_ms = now_ms;
+        } else {
+            wait_ms(files, MIN(scrub_ms, repair_ms) - now_ms);
+        }
+    }
+    pthread_mutex_unlock(&files->lock);
+    return NULL;
+}
+
+/* ---- expiry ---- */
+
+void key_files_release(struct key_files *files, const struct key_file_name *name, uint64_t seq) {
+    pthread_mutex_lock(&files->lock);
+    struct known_file *file = find_known(files, name);
+    if (file != NULL) {
+        file->released_seq = seq;
+        file->released_ms = clock_now_ms();
+        note_change(files);
+    }
+    pthread_mutex_unlock(&files->lock);
+}
+
+void key_files_collect(struct key_files *files, uint64_t seq) {
+    pthread_mutex_lock(&files->lock);
+    files->collected_seq = seq;
+    if (files->stats.wants_collection)
+        note_change(files);
+    pthread_mutex_unlock(&files->lock);
+}
+
+void key_files_begin_state(struct key_files *files, uint64_t seq) {
+    struct key_file_name name;
+    if (!files->config.is_server)
+        return;
+    (void)key_files_flush(files);
+    pthread_mutex_lock(&files->lock);
+    files->collected_seq = 0;
+    while (files->is_busy)
+        pthread_cond_wait(&files->changed, &files->lock);
+    while (files->pending != NULL)
+        free_pending(take_pending(files));
+    files->error = 0;
+    files->failure[0] = '\0';
+
+    files->known_count = 0;
+    DIR *list = opendir(files->directory);
+    for (const struct dirent *entry; list != NULL && (entry = readdir(list)) != NULL;)
+        if (key_file_name_parse(entry->d_name, &name))
+            add_known(files, &name, seq + 1);
+    if (list != NULL)
+        (void)closedir(list);
+    note_change(files);
+    pthread_mutex_unlock(&files->lock);
+}
+
+struct key_files_stats key_files_stats(struct key_files *files) {
+    pthread_mutex_lock(&files->lock);
+    const struct key_files_stats stats = files->stats;
+    pthread_mutex_unlock(&files->lock);
+    return stats;
+}
+
+/* ---- opening and closing ---- */
+
+/* Deletes partial files, and all others unless they are durable. */
+static void clean(const struct key_files *files) {
+    struct key_file_name name;
+    DIR *list = opendir(files->directory);
+    if (list == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(list)) != NULL;)
+        if (strncmp(entry->d_name, "new-", 4) == 0 ||
+            (!files->config.is_durable && key_file_name_parse(entry->d_name, &name)))
+            (void)unlinkat(dirfd(list), entry->d_name, 0);
+    if (files->config.is_durable) /* a killed process may have named the newest file */
+        (void)fsync(dirfd(list));
+    else
+        (void)rmdir(files->directory);
+    (void)closedir(list);
+}
+
+int key_files_open(const struct key_files_config *config, struct key_files **ret_files) {
+    void *(*const threads[])(void *) = {write_and_delete, scrub};
+    assert(config->directory != NULL || !config->is_server);
+    struct key_files *files = calloc(1, sizeof *files);
+    if (files == NULL)
+        return MRN_ERR_NO_MEMORY;
+    files->config = *config;
+    if (!config->scrub_interval_ms)
+        files->config.scrub_interval_ms = KEY_FILES_SCRUB_INTERVAL_MS;
+    if (!config->grace_ms)
+        files->config.grace_ms = KEY_FILES_GRACE_MS;
+    if (!config->spare_bytes)
+        files->config.spare_bytes = KEY_FILES_SPARE_BYTES;
+    if (config->directory != NULL) {
+        snprintf(files->directory, sizeof files->directory, "%s", config->directory);
+        files->config.directory = files->directory;
+        clean(files);
+    }
+
+    pthread_mutex_init(&files->lock, NULL);
+    pthread_cond_init(&files->changed, NULL);
+    for (; config->is_server && files->thread_count < 2; files->thread_count++)
+        if (pthread_create(&files->threads[files->thread_count], NULL, threads[files->thread_count],
+                           files)) {
+            key_files_close(files);
+            return MRN_ERR_NO_MEMORY;
+        }
+    *ret_files = files;
+    return 0;
+}
+
+void key_files_close(struct key_files *files) {
+    if (files == NULL)
+        return;
+    pthread_mutex_lock(&files->lock);
+    files->stops = true;
+    pthread_cond_broadcast(&files->changed);
+    pthread_mutex_unlock(&files->lock);
+    for (uint32_t i = 0; i < files->thread_count; i++)
+        pthread_join(files->threads[i], NULL);
+
+    while (files->pending != NULL)
+        free_pending(take_pending(files));
+    if (files->config.directory != NULL && !files->config.is_durable)
+        clean(files);
+    pthread_cond_destroy(&files->changed);
+    pthread_mutex_destroy(&files->lock);
+    free(files->known);
+    free(files);
+}

@@ -1,0 +1,86 @@
+/* key_files: the key files of one process (key_file.h). It writes, reads, repairs and deletes them.
+ *
+ *   put --> pending, read from memory --> on disk --release--> expired --collect--> deleted
+ *
+ * A read that meets damage first repairs the file, from its own records or through `fetch`. It never
+ * reports a key as absent instead. A file that the state has released stays for KEY_FILES_GRACE_MS,
+ * because a dump or a peer may still be copying it, unless expired files exceed their spare room. That
+ * is an eighth of the live files, and at least KEY_FILES_SPARE_BYTES.
+ *
+ * Threads: put, release, begin_state and the reads belong to the runtime's thread, and the reads block
+ * it. The rest may be called from any thread.
+ * Errors: those of key_file.h. After a failed write, nothing is written until key_files_begin_state. */
+#ifndef MAROON_RUNTIME_KEY_FILES_H
+#define MAROON_RUNTIME_KEY_FILES_H
+
+#include "runtime/state/key_file.h"
+
+#define KEY_FILES_PENDING_MAX 4
+#define KEY_FILES_GRACE_MS UINT64_C(600000)
+#define KEY_FILES_SPARE_BYTES (UINT64_C(256) << 20)
+#define KEY_FILES_SCRUB_INTERVAL_MS (UINT64_C(24) * 3600 * 1000)
+
+/* Writes the file into `directory`. If `needs_records` is false, the start of the image with the file's
+ * directory is enough. It may be called from two threads at once. */
+typedef int key_files_fetch(void *context, const struct key_file_name *name, bool needs_records,
+                            const char *directory);
+
+struct key_files_config {
+    const char *directory; /* created with the first file; NULL: all files stay in memory */
+    /* Otherwise files are not synced, and the directory is deleted at both open and close. */
+    bool is_durable;
+    /* A server has threads that write, delete and scrub, and it logs. Otherwise a put blocks, no file
+     * is deleted, and a missing file is no damage. */
+    bool is_server;
+    uint64_t scrub_interval_ms, grace_ms, spare_bytes; /* 0: the constants above */
+    key_files_fetch *fetch;                            /* NULL: there is no other copy */
+    void *context;
+};
+
+struct key_files_stats {
+    uint64_t live_count, disk_bytes, read_count;
+    uint64_t damage_count, repair_count; /* incidents */
+    uint32_t damaged_count;              /* live files that could not be repaired yet */
+    bool wants_collection; /* files that only an old snapshot needs have filled their spare room */
+};
+
+struct key_files;
+
+int key_files_open(const struct key_files_config *config, struct key_files **ret_files);
+void key_files_close(struct key_files *files); /* accepts NULL; discards pending files */
+
+/* Starts over with the state of epoch `seq`. Every file counts as released after that epoch, until
+ * key_files_hashes or key_files_put names it. */
+void key_files_begin_state(struct key_files *files, uint64_t seq);
+
+/* Takes the payload, which came from malloc. In a server it never blocks. */
+int key_files_put(struct key_files *files, const struct key_file_name *name, uint8_t *payload);
+/* Whether a server should execute no more epochs, because its disk is slow or has failed. */
+bool key_files_are_backlogged(const struct key_files *files);
+/* Of the write that failed, or 0. */
+int key_files_error(const struct key_files *files);
+/* Waits for the files that have been put so far. Returns key_files_error. */
+int key_files_flush(struct key_files *files);
+
+/* As their counterparts in key_file.h. */
+int key_files_find(struct key_files *files, const struct key_file_name *name,
+                   const struct key_query *query, struct stored_key *ret_key);
+int key_files_read(struct key_files *files, const struct key_file_name *name, uint32_t offset_bytes,
+                   void *ret_bytes, uint32_t length_bytes);
+int key_files_hashes(struct key_files *files, const struct key_file_name *name,
+                     key_file_visit *visit, void *user);
+/* The file must not be pending. */
+int key_files_copy(struct key_files *files, const struct key_file_name *name,
+                   const char *to_directory);
+
+/* Describes the last read or write that failed, for the runtime's thread. NULL: none has. */
+const char *key_files_failure(struct key_files *files);
+
+/* The states from epoch `seq` on don't name the file. */
+void key_files_release(struct key_files *files, const struct key_file_name *name, uint64_t seq);
+/* No state before epoch `seq` is kept any more. */
+void key_files_collect(struct key_files *files, uint64_t seq);
+
+struct key_files_stats key_files_stats(struct key_files *files);
+
+#endif

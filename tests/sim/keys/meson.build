@@ -1,0 +1,5 @@
+sim_keys_wraps = ['-Wl,--wrap=fdatasync', '-Wl,--wrap=fsync']
+sim_keys = executable('sim-keys', 'sim_keys.c', dependencies: runtime_test_dep, link_with: deployed_test_lib, link_args: sim_keys_wraps)
+executable('sim-keys-mutant', 'sim_keys.c', key_files_sources, c_args: '-DMAROON_MUTANTS', build_by_default: false,
+  dependencies: runtime_test_dep, link_with: deployed_test_lib, link_args: sim_keys_wraps)
+test('sim_keys', sim_keys, suite: 'sim', timeout: 400, env: {'MALLOC_PERTURB_': '0'})
