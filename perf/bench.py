@@ -425,6 +425,7 @@ def main():
     parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 3, with --quick 1), "
                                                     "profile user (default 4, with --quick 0.3), profile sustained (default 300)")
     parser.add_argument("--rate", type=int, default=5000, help="profile sustained: calls a second")
+    parser.add_argument("--span", type=int, default=86400, help="profile sustained: idempotency-span-s")
     parser.add_argument("--mib", type=int, nargs="+", default=[1024, 10], help="profile sustained: MiB of rows, one run for each")
     parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
     parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")

@@ -1,6 +1,6 @@
 """Profile `sustained`: keyed TypeScript transfers between random rows, at a fixed rate, for long enough to include snapshots.
 
-Three nodes on disk, three etcd members and a gateway have default settings, except for the sizes of the state and the key store. Each
+Three nodes on disk, three etcd members and a gateway have default settings, except for the size of the state and `--span`. Each
 run starts a new cluster, so the small state is a control for the large one. Latency counts from the time at which a call was due. A
 call is *quiet* if no node wrote a snapshot within a second of that time. The final state must match the responses. Needs root."""
 import argparse
@@ -21,7 +21,7 @@ from lib.typescript import prepare
 from site_setup import Failed, Site
 from user_path import SERVICE, TRANSFER
 
-NOTE_BYTES, ROW_BYTES, KEY_BYTES = 160, 236, 256
+NOTE_BYTES, ROW_BYTES = 160, 236
 BATCH = 100  # accounts that a call in TypeScript has the fuel for
 CONNECTIONS = 256
 WARM_UP_S = 2
@@ -40,6 +40,8 @@ class Run:
     pass_s: float
     housekeeping_s: float
     stolen: float
+    resident_bytes: int  # of the largest node, at its peak
+    key_files_bytes: int
 
 
 def build_module() -> pathlib.Path:
@@ -74,6 +76,10 @@ def written_bytes(node: Process) -> int:
     return int(pathlib.Path(f"/proc/{node.pid}/io").read_text().partition("\nwrite_bytes:")[2].split()[0])
 
 
+def peak_resident_bytes(node: Process) -> int:
+    return int(pathlib.Path(f"/proc/{node.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) << 10
+
+
 def elections(site: Site) -> int:
     return sum(node.log_path.read_text().count(" campaign_won ") for node in site.nodes)
 
@@ -89,7 +95,7 @@ class Watcher(threading.Thread):
         self.snapshots = [0] * len(self.files)
         self.pass_s = 0.0
 
-    def longest_s(self, name: str) -> float:
+    def highest(self, name: str) -> float:
         return max((value for index in range(len(self.files)) for key, value in self.site.metrics(index).items() if key.startswith(name)),
                    default=0.0)
 
@@ -103,14 +109,14 @@ class Watcher(threading.Thread):
             if any(now):
                 self.busy_s.append(time.monotonic())
             if time.monotonic() > sample_at_s:
-                self.pass_s = max(self.pass_s, self.longest_s("maroon_lcore_pass_max_seconds"))
+                self.pass_s = max(self.pass_s, self.highest("maroon_lcore_pass_max_seconds"))
                 sample_at_s += 30
 
 
-def measure(module: pathlib.Path, mib: int, rate: int, seconds: int) -> Run:
+def measure(module: pathlib.Path, mib: int, rate: int, seconds: int, span_s: int) -> Run:
     accounts = (mib << 20) // ROW_BYTES // BATCH * BATCH
     with Site() as site:
-        site.start_maroon({"state-bytes": (2 * mib + 64) << 20, "idempotency-bytes": (64 << 20) + KEY_BYTES * rate * seconds})
+        site.start_maroon({"state-bytes": (2 * mib + 64) << 20, "idempotency-span-s": span_s})
         site.deploy_optimized(module, SERVICE)
         add_up(site, "Create", accounts, "accounts")
         row_bytes = int(site.metrics(0)['maroon_state_used_bytes{kind="rows"}'])
@@ -124,7 +130,9 @@ def measure(module: pathlib.Path, mib: int, rate: int, seconds: int) -> Run:
         watcher.join()
         stolen_after, ticks_after = machine.steal()
         most_written = max(written_bytes(node) - before for node, before in zip(site.nodes, written, strict=True))
-        elected, housekeeping_s = elections(site) - elected, watcher.longest_s("maroon_housekeeping_max_seconds")
+        elected, housekeeping_s = elections(site) - elected, watcher.highest("maroon_housekeeping_max_seconds")
+
+        resident_bytes, key_files_bytes = max(map(peak_resident_bytes, site.nodes)), int(watcher.highest("maroon_key_files_bytes"))
 
         transfers = add_up(site, "Audit", accounts, "transfers")
         if not result["answered"] - result["refused"] <= transfers <= result["answered"]:
@@ -136,7 +144,8 @@ def measure(module: pathlib.Path, mib: int, rate: int, seconds: int) -> Run:
     quiet_us = [took for second in range(WARM_UP_S, seconds) if second not in busy
                 for took in latencies_us[second * rate:(second + 1) * rate]]
     return Run(row_bytes, sorted(latencies_us[WARM_UP_S * rate:]), sorted(quiet_us), result["refused"], elected, min(watcher.snapshots),
-               most_written / result["answered"], watcher.pass_s, housekeeping_s, (stolen_after - stolen) / max(1, ticks_after - ticks))
+               most_written / result["answered"], watcher.pass_s, housekeeping_s, (stolen_after - stolen) / max(1, ticks_after - ticks),
+               resident_bytes, key_files_bytes)
 
 
 def at(latencies_us: list[int], share: float) -> int:
@@ -152,6 +161,7 @@ def column(run: Run) -> dict[str, str]:
             "snapshots of each node, at least": str(run.snapshots),
             "errors; elections": f"{run.errors}; {run.elections}",
             "bytes written per call and node": f"{run.written_bytes:,.0f}",
+            "peak memory; key files of a node, in MiB": f"{run.resident_bytes >> 20:,}; {run.key_files_bytes >> 20:,}",
             "longest housekeeping step, in ms of CPU time": f"{run.housekeeping_s * 1000:.1f}",
             "longest loop pass after two minutes, in ms": f"{run.pass_s * 1000:.1f}",
             "CPU time stolen by the host": f"{run.stolen:.0%}"}
@@ -164,7 +174,7 @@ def sustained(options: argparse.Namespace) -> None:
         return
     module = build_module()
     try:
-        runs = [measure(module, mib, options.rate, seconds) for mib in options.mib]
+        runs = [measure(module, mib, options.rate, seconds, options.span) for mib in options.mib]
     except Failed as error:
         bench.not_measured("sustained", str(error))
         return
