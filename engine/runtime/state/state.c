@@ -127,7 +127,7 @@ void runtime_state_page_hashes(const void *const *pages, uint32_t count,
         ret_hashes[places[i]] = hashes[i];
 }
 
-/* Of `count` pages that are to be hashed anew. */
+/* For `count` pages that must be rehashed. */
 static void leaves_fill(struct state *state, const uint32_t *pages, uint32_t count) {
     const void *inputs[STATE_HASH_PAGES] = {NULL};
     struct wire_hash hashes[STATE_HASH_PAGES];
