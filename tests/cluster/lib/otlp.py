@@ -54,8 +54,9 @@ class Collector(mock.Server):
 
     def paths(self, trace):
         """Returns each span's name behind those of its ancestors, sorted, without packages and services."""
-        spans = {span.id: span for span in self.of(trace)}
-        assert len(spans) == len(self.of(trace)), f"duplicate spans: {self.of(trace)}"
+        received = self.of(trace)
+        spans = {span.id: span for span in received}
+        assert len(spans) == len(received), f"duplicate spans: {received}"
 
         def path(span):
             name = span.name.replace(span.attributes["maroon.method"].split("/")[0] + "/", "") + "!" * span.failed
