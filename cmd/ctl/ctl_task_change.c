@@ -74,7 +74,7 @@ static bool reconcile(const struct ctl_options *options, const char *query) {
 }
 
 struct marks {
-    uint64_t count, without_hold;
+    uint64_t count, without_hold, failed;
 };
 
 static bool count_mark(void *user, const json_t *page, const json_t *task) {
@@ -83,6 +83,7 @@ static bool count_mark(void *user, const json_t *page, const json_t *task) {
     if (json_is_true(json_object_get(task, "restored"))) {
         marks->count++;
         marks->without_hold += !strstr(ctl_said(task, "waitsFor"), "(held)");
+        marks->failed += !strcmp(ctl_said(task, "stage"), "undoing");
     }
     return true;
 }
@@ -100,6 +101,10 @@ static bool print_marks(const struct ctl_options *options, const char *method, c
         printf("restored calls: %" PRIu64 ", of which %" PRIu64 " wait for no held request yet; "
                "their later writes will be sent unchecked\n",
                marks.count, marks.without_hold);
+    if (marks.failed > 0)
+        printf("restored calls that have failed: %" PRIu64 "; reverse by hand any work that only "
+               "the old cluster has done for them (`maroonctl task list --stage undoing`)\n",
+               marks.failed);
     return true;
 }
 

@@ -49,6 +49,8 @@ static void durable_call_alarms(const struct mailbox_status *status, uint32_t le
         ALARM_RAISE(alarms, durable_call_blocked, atomic_load(&status->calls.blocked_id));
     if (atomic_load(&status->calls.held))
         ALARM_RAISE(alarms, external_calls_held);
+    if (atomic_load(&status->calls.has_held_failure))
+        ALARM_RAISE(alarms, restored_call_failed, atomic_load(&status->calls.held_failure_id));
     if (atomic_load(&status->calls.tables_short) && level_has(level, FEATURE_SYSTEM_TABLES))
         ALARM_RAISE(alarms, system_tables_missing);
 

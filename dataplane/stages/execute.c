@@ -70,6 +70,10 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.has_blocked, calls.blocked[0] != '\0',
                           memory_order_release);
+    atomic_store_explicit(&s->status->calls.held_failure_id, calls.held_failure_id,
+                          memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.has_held_failure, calls.has_held_failure,
+                          memory_order_release);
 }
 
 /* Without a journal, no old snapshot needs a file. */

@@ -279,6 +279,12 @@ groups:
         annotations:
           summary: External calls wait for an operator
           runbook: docs/how-to/manage-durable-calls.md#release-a-held-external-call
+      - alert: MaroonRestoredCallFailed
+        expr: maroon_alarm{alarm="restored_call_failed"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A restored call has failed, and waits for an operator
+          runbook: docs/how-to/manage-durable-calls.md#after-an-outage-or-a-restore
       - alert: MaroonLinkDown
         expr: maroon_alarm{alarm="link_down"} == 1
         labels: {severity: critical}

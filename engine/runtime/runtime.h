@@ -250,6 +250,8 @@ struct runtime_calls_facts { /* durable calls */
     /* The first call that is paused because of a deployment, and its stored reason; "": none. */
     uint64_t blocked_id;
     char blocked[RUNTIME_BLOCKED_BYTES];
+    bool has_held_failure; /* a restored call has failed, and waits to be reconciled */
+    uint64_t held_failure_id;
 };
 /* O(log calls). */
 void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_facts *ret_facts);

@@ -422,6 +422,8 @@ struct mailbox_status {
         /* The first call that is paused by a bug or a deployment. */
         _Atomic uint64_t blocked_id;
         _Atomic bool has_blocked; /* 0 is a valid id */
+        _Atomic bool has_held_failure;
+        _Atomic uint64_t held_failure_id;
         struct mailbox_wait waits[MAILBOX_WAITS];
     } calls;
     _Atomic uint64_t rx_packets[WIRE_STAGE_COUNT], tx_packets[WIRE_STAGE_COUNT];

@@ -210,6 +210,26 @@ def canceled(shop, call):
     wait_until(lambda: shop.stage(call) == "ended", 120, "it drops the payment")
 
 
+def canceled_early(shop):
+    """Only the old cluster has paid, so the call cannot compensate. Its client is not told "canceled" until an operator has looked."""
+    call = shop.begin("Renew", 95)
+    wait_until(lambda: "Renew" in shop.task("list").stdout, 120, "the call waits")
+    shop.ctl("dump", "now")
+    shop.set(95)
+    shop.done(95)
+    shop.go_back()
+    shop.task("resume", "--all", "--yes")
+    shop.task("cancel", call)
+    wait_until(lambda: f"task resume {call} --reconciled" in shop.ctl("status", check=False).stdout, 120, "an alarm names the call")
+    shop.task("retry", call)
+    shop.restart()
+    assert "reconciliation (held)" in shop.task("list", "--stage", "undoing").stdout
+    shop.task("resume", call, "--reconciled")
+    wait_until(lambda: shop.stage(call) == "ended", 120, "the call ends")
+    wait_until(lambda: "--reconciled" not in shop.ctl("status", check=False).stdout, 120, "the alarm clears")
+    assert shop.provider.work[95] == 1
+
+
 def late_response(shop):
     """The gateway outlives the restore, and gets the response to a lost call's payment. No new call may take it for its own."""
     shop.ctl("dump", "now")
@@ -288,6 +308,7 @@ def reconcile(cluster):
     shop.held()
     assert shop.provider.work == dict.fromkeys((11, 12, 13, 21, 22, 23, 24, 31, 32, 33, 34, 50, 51, 52, 60, 70), 1), shop.provider.work
     older_holds(shop)
+    canceled_early(shop)
     late_response(shop)
 
 

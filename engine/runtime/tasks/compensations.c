@@ -16,6 +16,7 @@
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/tasks/traces.h"
 
@@ -183,7 +184,10 @@ static void done(struct runtime *runtime, struct maroon_task *task) {
 
 static void end(void *user) {
     struct compensating *u = user;
-    call_end(u->runtime, &u->task, u->task.result);
+    if (tasks_holds_failure(u->runtime, &u->task, u->task.result))
+        call_hold_failure(u->runtime, &u->task);
+    else
+        call_end(u->runtime, &u->task, u->task.result);
 }
 
 static void schedule_retry(struct runtime *runtime, struct maroon_task *task, const char *message) {

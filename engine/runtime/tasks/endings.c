@@ -115,7 +115,7 @@ static void store_failure(void *user) {
         tasks_externals_end(task, e->code);
         waits = task->undos > 0 || (waits && task->asks > 0);
     }
-    if (waits || tasks_awaits_descendants(task))
+    if (waits || tasks_awaits_descendants(task) || tasks_holds_failure(e->runtime, task, e->code))
         call_compensate(e->runtime, task, e->code);
     else
         call_end(e->runtime, task, e->code);

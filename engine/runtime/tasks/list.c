@@ -84,6 +84,10 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
         snprintf(text, 200, "room (parked)");
         return;
     }
+    if (call_has_held_failure(runtime, task)) {
+        snprintf(text, 200, "reconciliation (held)");
+        return;
+    }
     if (turn != TURN_NEVER && kind == TURN_TIME)
         time_text(turn_at(turn), until);
     if (turn != TURN_NEVER && kind == TURN_SERVICE)

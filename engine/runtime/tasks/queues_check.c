@@ -39,7 +39,8 @@ static const char *check_call(const struct runtime *runtime, const struct maroon
         !tasks_queue_row(runtime, TASKS_TABLE_QUEUE, call->method, &queue) ||
         key.method != call->method)
         return "queues: a call has no key or no queue";
-    if (call->state != QUEUE_RUNNING && task.saved_bytes > 0)
+    /* A restored call that is canceled in line keeps its error until it is reconciled. */
+    if (call->state != QUEUE_RUNNING && task.saved_bytes > 0 && task.result == MRN_CODE_OK)
         return "queues: a call has started without a slot";
     if (call->state == QUEUE_ASIDE && task.stage == MAROON_STAGE_WAITING && task.turn == TURN_NEVER)
         return "queues: a call is not in line, and has no turn";

@@ -65,6 +65,7 @@ static inline void call_set(struct maroon_task *task, enum call_field field, uin
 /* Values that stand for a state. */
 #define RECORD_STAGE_SCHEDULE 100
 #define RECORD_TURN_BLOCKED (TURN_NEVER - 1)
+#define RECORD_TURN_UNRECONCILED (TURN_NEVER - 2) /* its failure is held (restored.h) */
 #define RECORD_WOKEN_CANCELED_BY_CODE 0xfffffffeU
 
 /* A pseudo result code: after its compensations, the call restarts in the active version. */

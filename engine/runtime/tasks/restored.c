@@ -68,6 +68,15 @@ bool tasks_holds_writes(const struct runtime *runtime, const struct maroon_task 
     return tasks_is_unreconciled(task) || (marks_all(runtime) && tasks_origin(runtime, task) != 0);
 }
 
+bool tasks_holds_failure(const struct runtime *runtime, const struct maroon_task *task,
+                         uint32_t code) {
+    if (code == MRN_CODE_OK || code == TASKS_MOVED || !runtime_has(runtime, FEATURE_MARKED_CALLS) ||
+        !tasks_holds_writes(runtime, task) || MUTANT(saga_restore_fails_unchecked))
+        return false;
+    const struct schema *schema = tasks_schema_of(runtime, task);
+    return schema == NULL || schema->outside_count > 0;
+}
+
 void tasks_origin_store(struct maroon_task *task, uint64_t origin) {
     origin = origin == ORIGIN_SELF ? task->id : origin;
     pieces_write(task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
@@ -132,7 +141,10 @@ static uint32_t reconcile_call(struct runtime *runtime, struct maroon_task *task
     }
     tasks_origin_delete(task);
     call_set(task, CALL_ERA, tasks_era(runtime));
-    tasks_store(runtime, task);
+    if (call_has_held_failure(runtime, task))
+        call_wake(runtime, task, 0);
+    else
+        tasks_store(runtime, task);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
                                                   .call = task->id,
                                                   .number = MAROON_CHANGE_RECONCILE});

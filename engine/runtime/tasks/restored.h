@@ -5,6 +5,9 @@
  * reconciles the call, which clears the mark. A request that was open at the restore point keeps its key and is in
  * doubt, so gateways resend it only if that is safe.
  *
+ * A marked call that fails may never reach a write that the old cluster has made for it, and then cannot compensate
+ * that write. So its failure is held too, after its compensations.
+ *
  * A restore visits no rows. It starts a new *era*, and calls, schedules and requests record the era in which they
  * were created or reconciled. A call that inherits the mark stores its *origin* in a piece of the kind
  * PIECE_ORIGIN: the restored call or scheduled run from which it descends. Reconciling a call also reconciles the
@@ -41,6 +44,9 @@ uint32_t tasks_era(const struct runtime *runtime);
 uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task);
 /* Whether the call's new writes are held. */
 bool tasks_holds_writes(const struct runtime *runtime, const struct maroon_task *task);
+/* Whether the call must be reconciled before it ends with this result. */
+bool tasks_holds_failure(const struct runtime *runtime, const struct maroon_task *task,
+                         uint32_t code);
 
 /* Whether the old cluster may have sent this request, with the same key. */
 bool tasks_external_is_restored(const struct runtime *runtime, const struct maroon_outside *ask);

@@ -321,6 +321,7 @@ void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_fac
     ret_facts->restored = head->resumed_us == UINT64_MAX;
     (void)tasks_untaken_first(runtime, ret_facts->untaken);
     (void)tasks_first_blocked(runtime, &ret_facts->blocked_id, ret_facts->blocked);
+    ret_facts->has_held_failure = call_first_held_failure(runtime, &ret_facts->held_failure_id);
     if (first_due(runtime, &turn) && turn.at <= now_us)
         ret_facts->due_since_us = turn.at;
     else if (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn))

@@ -245,14 +245,18 @@ void call_set_aside(struct runtime *runtime, struct maroon_task *task) {
     call_pause(runtime, task, NULL, call_turn_now(runtime));
 }
 
-bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id) {
-    const uint64_t from[2] = {RECORD_TURN_BLOCKED, 0};
+static bool first_with_turn(const struct runtime *runtime, uint64_t turn, uint64_t *ret_id) {
+    const uint64_t from[2] = {turn, 0};
     const uint32_t by_turn = tasks_table(runtime, TASKS_TABLE_TASK)->first_index;
     const uint64_t *found = runtime_btree_above(&runtime->rows.btrees[by_turn], from, true);
-    if (found == NULL || found[0] != RECORD_TURN_BLOCKED)
+    if (found == NULL || found[0] != turn)
         return false;
     *ret_id = found[1];
     return true;
+}
+
+bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id) {
+    return first_with_turn(runtime, RECORD_TURN_BLOCKED, ret_id);
 }
 
 /* ---- ending ---- */
@@ -289,6 +293,19 @@ void call_compensate(struct runtime *runtime, struct maroon_task *task, uint32_t
     task->stage = MAROON_STAGE_UNDOING;
     task->result = code;
     call_suspend(runtime, task, 0, call_turn_now(runtime), pieces_room(TASKS_MESSAGE_MAX_BYTES));
+}
+
+void call_hold_failure(struct runtime *runtime, struct maroon_task *task) {
+    assert(call_state_of(task) == CALL_COMPENSATING);
+    call_set_turn(runtime, task, RECORD_TURN_UNRECONCILED);
+}
+
+bool call_has_held_failure(const struct runtime *runtime, const struct maroon_task *task) {
+    return call_unpaused(runtime, task).turn == RECORD_TURN_UNRECONCILED;
+}
+
+bool call_first_held_failure(const struct runtime *runtime, uint64_t *ret_id) {
+    return first_with_turn(runtime, RECORD_TURN_UNRECONCILED, ret_id);
 }
 
 static void restart_in_active_version(struct runtime *runtime, struct maroon_task *task) {

@@ -79,6 +79,10 @@ void call_blame_code(struct runtime *runtime, struct maroon_task *task);
  * tasks_compensate. The second delivers it, or restarts the call for TASKS_MOVED. */
 void call_compensate(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 void call_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);
+/* Keeps a failed call from ending until call_wake. The other two work anywhere, and the last skips paused calls. */
+void call_hold_failure(struct runtime *runtime, struct maroon_task *task);
+bool call_has_held_failure(const struct runtime *runtime, const struct maroon_task *task);
+bool call_first_held_failure(const struct runtime *runtime, uint64_t *ret_id);
 /* Deletes the row of an ended call or a schedule. */
 void call_delete(struct runtime *runtime, uint64_t id);
 

@@ -215,6 +215,55 @@ static bool is_matched(int root) {
     return true;
 }
 
+static bool has_held_failure(const struct call_history *call) {
+    Maroon__V1__ListRequest request = MAROON__V1__LIST_REQUEST__INIT;
+    if (!call->id || call->ends)
+        return false;
+    request.after = call->id - 1;
+    const Maroon__V1__ListResponse *response =
+        node_query(TASKS, "List", &request, &maroon__v1__list_response__descriptor);
+    return response->n_tasks > 0 && response->tasks[0]->id == call->id &&
+           !strcmp(response->tasks[0]->waits_for, "reconciliation (held)");
+}
+
+/* Whether this routine will make no more requests. */
+static bool is_over(int routine) {
+    const struct call_history *call = &history.calls[routine];
+    const int origin = scenario.routines[routine].origin;
+    if (!call->id)
+        return origin < 0 || is_over(origin / STRIDE);
+    return call->ends || has_held_failure(call);
+}
+
+static bool descends_from(int routine, int ancestor) {
+    const int origin = scenario.routines[routine].origin;
+    return routine == ancestor || (origin >= 0 && descends_from(origin / STRIDE, ancestor));
+}
+
+/* Reverses by hand the work that a failed call will never reach. The calls that it has started lose their mark
+ * with it, so they must have nothing left to repeat. */
+static void release_failure(int routine) {
+    struct hold holds[OPS_MAX];
+    for (size_t i = 0, count = list_holds(holds); i < count; i++)
+        if (descends_from((int)holds[i].op / STRIDE, routine))
+            return;
+
+    bool is_safe = true;
+    for (int n = 0; n < (int)scenario.routine_count * STRIDE; n++) {
+        struct entry *request = &history.ops[n].request, *undo = &history.ops[n].compensation;
+        const bool is_write = TARGETS[scenario.ops[n].target].writes;
+        if (!descends_from(n / STRIDE, routine) ||
+            !((request->is_unmatched && is_write) || undo->is_unmatched))
+            continue;
+        if (!request->running && !undo->running && is_over(n / STRIDE))
+            request->is_unmatched = undo->is_unmatched = false;
+        else
+            is_safe = false;
+    }
+    if (is_safe)
+        (void)change(CHANGE(RECONCILE), history.calls[routine].id);
+}
+
 void operator_reconcile(const struct action *action) {
     struct hold holds[OPS_MAX];
     const uint32_t choice = action ? action->object : scenario_draw(now_ms, 1000);
@@ -229,6 +278,9 @@ void operator_reconcile(const struct action *action) {
                  !change(CHANGE(RECONCILE), history.calls[root].id))
             retry(&holds[i]);
     }
+    for (int routine = 0; routine < (int)scenario.routine_count; routine++)
+        if (has_held_failure(&history.calls[routine]))
+            release_failure(routine);
     if (choice % 2 && is_matched(-1))
         (void)change(CHANGE(RECONCILE), 0);
 }

@@ -446,6 +446,8 @@ static void check_restored(int n) {
         report(UNFINISHED, n);
     if ((is_write(n) && op->request.landings > 1) || op->compensation.landings > 1)
         report(RESTORE_REPEATS, n);
+    if (is_write(n) && op->request.landings && op->request.is_unmatched && has_failed(n / STRIDE))
+        report_since(call->accepted_ms, RESTORE_STRANDS, n);
     if (is_dropped(n))
         report(WRITE_DROPPED, n);
     if (is_write(n) && op->received_ms && !call->miscounted_ms &&

@@ -40,6 +40,7 @@ enum frequency { NEVER, RARELY, OFTEN };
     X(WRITE_DROPPED, NEVER, "6: a successful call's write is never sent")                 \
     X(HELD_WITHOUT_DOUBT, RARELY, "6: a request is held although no attempt is in doubt") \
     X(RESTORE_REPEATS, NEVER, "6: a restored call's payment is repeated")                 \
+    X(RESTORE_STRANDS, NEVER, "6: a restored call fails, and its payment stands")         \
     X(KEY_REUSED, NEVER, "6: a key accompanies two different requests")
 
 enum violation {
