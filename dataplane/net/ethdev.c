@@ -208,6 +208,8 @@ void net_ethdev_announce(struct net *net) {
 static enum wire_drop parse(struct net *net, const struct net_port *port, struct rte_mbuf *m,
                             struct net_packet *ret_packet, struct net_endpoint **ret_to) {
     const struct rte_ether_hdr *ether = rte_pktmbuf_mtod(m, void *);
+    if (m->nb_segs != 1) /* some cards use only a power of two of a long buffer */
+        (void)rte_pktmbuf_linearize(m);
     if (rte_pktmbuf_data_len(m) < HEADERS_BYTES || ether->ether_type != htons(RTE_ETHER_TYPE_IPV4))
         return WIRE_DROP_NOT_OURS;
     if (!port->peer_ipv4 && rte_is_same_ether_addr(&ether->src_addr, &port->mac))

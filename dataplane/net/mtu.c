@@ -19,7 +19,7 @@ bool net_interface_ask(const char *name, unsigned long request, struct ifreq *as
 
 bool net_takes_long_packets(enum net_fabric fabric) {
     return fabric == NET_FABRIC_UDP || fabric == NET_FABRIC_AF_PACKET ||
-           fabric == NET_FABRIC_RING || fabric == NET_FABRIC_MEMIF;
+           fabric == NET_FABRIC_RING || fabric == NET_FABRIC_MEMIF || fabric == NET_FABRIC_PCI;
 }
 
 uint16_t net_links_mtu(const struct net_config *c) {

@@ -204,6 +204,15 @@ static int check_xdp(const char *name, char *ret_error) {
     return error ? error : check_queues(name, ret_error);
 }
 
+/* Some drivers report only the length of a frame. */
+static uint16_t card_mtu_max(const struct net_port *p) {
+    struct rte_eth_dev_info info;
+    if (rte_eth_dev_info_get(p->id, &info))
+        return NET_MTU_BYTES;
+    const uint32_t mtu = info.max_rx_pktlen - RTE_ETHER_HDR_LEN - RTE_ETHER_CRC_LEN;
+    return mtu < info.max_mtu ? (uint16_t)mtu : info.max_mtu;
+}
+
 /* The least of all ports is the net's; the config, or what the buffers were made for, is the most. */
 static int read_mtu(struct net *net, const struct net_port *p, const char *device,
                     char *ret_error) {
@@ -212,8 +221,11 @@ static int read_mtu(struct net *net, const struct net_port *p, const char *devic
     if (net_on_kernel_interface(net)) {
         if (net_interface_ask(device, SIOCGIFMTU, &ask) && ask.ifr_mtu < mtu)
             mtu = (uint16_t)ask.ifr_mtu;
-    } else if (!net_takes_long_packets(net->config.fabric)) /* else its buffers say it */
-        (void)rte_eth_dev_get_mtu(p->id, &mtu);
+    } else if (net->config.fabric == NET_FABRIC_PCI && mtu > NET_MTU_BYTES) {
+        const uint16_t most = card_mtu_max(p);
+        mtu = most < mtu ? most : mtu;
+    } else if (net->config.fabric == NET_FABRIC_PCI || !net_takes_long_packets(net->config.fabric))
+        (void)rte_eth_dev_get_mtu(p->id, &mtu); /* for the others, their buffers say it */
     if (mtu < NET_MTU_LEAST_BYTES) {
         net_text(ret_error,
                  "%s takes IP packets of %u bytes at most, and %d are needed: raise its MTU (ip "
@@ -265,6 +277,8 @@ static void offloads(const struct net *net, struct net_port *p, const struct rte
     p->checksums = (info->tx_offload_capa & tx) == tx;
     conf->txmode.offloads = p->checksums ? tx : 0;
     conf->rxmode.offloads = info->rx_offload_capa & rx;
+    if (net->config.mtu_bytes > NET_MTU_BYTES)
+        conf->rxmode.mtu = net->config.mtu_bytes;
 }
 
 /* The port spreads senders over its receive queues by their addresses and UDP ports. */

@@ -13,6 +13,7 @@ try() {
 }
 sh emulator.sh || echo "no newer QEMU can be had"
 try cards.py virtio e1000 e1000e vmxnet3 e1000e
+try cards.py --jumbo virtio e1000e e1000
 try cards.py --uio virtio-plain e1000 e1000
 try cards.py --far --queues 2 virtio igb igb
 try cards.py --queues 2 virtio vmxnet3 vmxnet3

@@ -52,6 +52,17 @@ grep -q " hugepages=on " /tmp/gateway.log || end "a gateway with hugepages = aut
 for i in 1 2 3 4 5; do deposit "${i}00"; done
 say "deposits are answered"
 
+has_jumbo_paths() {
+    [ "$(curl -s http://127.0.0.1:5000/metrics | grep -c '^maroon_.*path_bytes.* 9000$')" = "$count" ]
+}
+if grep -q mtu-bytes /etc/gateway.conf; then
+    until_true 200 has_jumbo_paths || end "no jumbo frame reaches a node: $(curl -s http://127.0.0.1:5000/metrics | grep path_bytes)"
+    payload=$(head -c 30000 /dev/urandom | base64 | tr -d '\n')
+    curl -s --max-time 20 127.0.0.1:5000/echo.v1.Echo/Echo -H 'content-type: application/json' -d "{\"payload\":\"$payload\"}" |
+        grep -qF "$payload" || end "a long echo differs"
+    say "jumbo frames arrive"
+fi
+
 link_lost() { # whether node 1 says so: 0 or 1
     curl -s http://127.0.0.1:9101/metrics | grep -q "^maroon_link_lost $1" && grep -q " link_$2 " /tmp/node1.log
 }

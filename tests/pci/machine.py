@@ -141,8 +141,8 @@ class Root:
 
     def product(self, tree, build):
         """What is installed on a machine with cards, and what its tools call."""
-        self.tools("awk", "cat", "cut", "curl", "dmesg", "grep", "head", "id", "ip", "mkdir", "modprobe", "mount", "readlink", "rm", "sed",
-                   "seq", "sleep", "tail", "tr")
+        self.tools("awk", "base64", "cat", "cut", "curl", "dmesg", "grep", "head", "id", "ip", "mkdir", "modprobe", "mount", "readlink",
+                   "rm", "sed", "seq", "sleep", "tail", "tr")
         self.drivers("bus_pci", "bus_vdev", "mempool_ring", "net_ring", "net_virtio", "net_e1000", "net_vmxnet3", "net_af_xdp")
         self.take(*LIBRARIES.glob("bpf/xsk_*.o"), LIBRARIES / "bpf/xdp-dispatcher.o")  # libxdp loads them
         self.program("/usr/bin/maroon-node", build / "maroon-node")
