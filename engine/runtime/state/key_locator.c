@@ -1,5 +1,6 @@
 #include "runtime/state/key_locator.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "runtime/state/state.h"
@@ -48,9 +49,12 @@ static bool resize(struct key_bucket **bucket) {
     return true;
 }
 
+/* glibc's fast bins would collect millions of freed buckets, which some later call then merges at once. */
 static bool has_table(struct key_locator *locator) {
-    if (locator->buckets == NULL)
-        locator->buckets = runtime_state_reserve(BUCKETS_BYTES);
+    if (locator->buckets != NULL)
+        return true;
+    (void)mallopt(M_MXFAST, 0);
+    locator->buckets = runtime_state_reserve(BUCKETS_BYTES);
     return locator->buckets != NULL;
 }
 

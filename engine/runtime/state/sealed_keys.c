@@ -200,9 +200,11 @@ void runtime_sealed_keys_count(struct runtime *runtime, const struct stored_key 
                                uint64_t cost_bytes) {
     struct sealed_head *head = head_change(runtime);
     struct key_descriptor *file = file_change(runtime, head->sealing_file);
-    head->count++;
+    const uint32_t entries =
+        1 + (key->call.id != 0); /* of the locator, whose memory the limit bounds */
+    head->count += entries;
     head->used_bytes += cost_bytes;
-    file->count++;
+    file->count += entries;
     file->used_bytes += (uint32_t)cost_bytes;
     file->first_us = MIN(file->first_us, key->time_us);
     file->last_us = MAX(file->last_us, key->time_us);

@@ -2,7 +2,7 @@
  *
  * The state has a descriptor for each file, and those of one log form a queue. The log alone decides
  * which files exist, what they count against the limits, and when they expire. Expiry reads no file.
- * A file stops counting when its first record expires, so whatever fits in memory also fits here.
+ * A file stops counting when its first record expires, so the bytes that fit in memory also fit here.
  *
  * The locator is derived from the files' directories, at the latest by the first lookup. So a tool that
  * only reads rows needs no file.
@@ -25,7 +25,8 @@ struct key_descriptor { /* in the state; all zero: this number is free */
     struct key_file_name name;
     uint64_t first_us, last_us; /* of its records */
     uint64_t live_from_us;      /* older records have expired; 0: none has, and the file counts */
-    uint32_t count, used_bytes;
+    uint32_t count,
+        used_bytes; /* a durable call counts twice, because it is also found by its id */
     /* The largest callers, each up to a sixteenth of the file too low. */
     uint64_t callers[SEALED_CALLERS];
     uint32_t caller_bytes[SEALED_CALLERS];
