@@ -522,7 +522,7 @@ static bool hash_state(struct stage *s) {
     uint64_t at = stage_part_begin(), begun_ns = stage_clock_ns();
     struct done done = {.kind = DONE_HASH, .seq = exec_seq, .hash = runtime_state_hash(x->runtime)};
     (void)stage_part_end(STAGE_PART_HASH, at);
-    stage_housekeeping_end(s, began_cpu_ns);
+    stage_housekeeping_end(s, began_cpu_ns, "state_hash");
     x->hash_seq = exec_seq;
     x->hash_ns += stage_clock_ns() - begun_ns;
     hash_rests(x);
@@ -537,7 +537,7 @@ static bool reclaim_memory(struct stage *s) {
         return false;
     const uint64_t began_cpu_ns = stage_housekeeping_begin();
     const bool continues = snapshot_plan_free_some(&x->plan) || runtime_reclaim(x->runtime);
-    stage_housekeeping_end(s, began_cpu_ns);
+    stage_housekeeping_end(s, began_cpu_ns, "reclaim");
     if (!continues)
         x->reclaim_at_ns = x->worker->now_ns + RUNTIME_RECLAIM_INTERVAL_NS;
     return continues;

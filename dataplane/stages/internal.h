@@ -460,7 +460,7 @@ uint64_t stage_clock_ns(void);
 
 /* Around each step of housekeeping on the execution thread. Each makes a system call. */
 uint64_t stage_housekeeping_begin(void);
-void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns);
+void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns, const char *step);
 
 /* Before its thread runs: its clocks have a value from the start. */
 void stage_worker_begin(struct worker *worker);

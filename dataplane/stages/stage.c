@@ -6,12 +6,14 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/log.h"
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
 #include "runtime/exec/module.h"
 #include <rte_cycles.h>
 #include <sodium.h>
 
+#define HOUSEKEEPING_SLOW_NS 5000000
 #define IDLE_PASSES_BEFORE_YIELD 1
 #define IDLE_PASSES_BEFORE_SLEEP 256
 #define IDLE_PASSES_AT_REST 1
@@ -46,10 +48,14 @@ uint64_t stage_housekeeping_begin(void) {
     return clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
-void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns) {
+void stage_housekeeping_end(struct stage *s, uint64_t began_cpu_ns, const char *step) {
     const uint64_t took_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - began_cpu_ns;
-    if (took_ns > atomic_load_explicit(&s->status->housekeeping_max_ns, memory_order_relaxed))
-        atomic_store_explicit(&s->status->housekeeping_max_ns, took_ns, memory_order_relaxed);
+    if (took_ns <= atomic_load_explicit(&s->status->housekeeping_max_ns, memory_order_relaxed))
+        return;
+    atomic_store_explicit(&s->status->housekeeping_max_ns, took_ns, memory_order_relaxed);
+    if (took_ns > HOUSEKEEPING_SLOW_NS)
+        mrn_log_info("housekeeping_slow", "step=%s cpu_us=%llu", step,
+                     (unsigned long long)took_ns / 1000);
 }
 
 static uint64_t wall_us(void) {

@@ -160,7 +160,7 @@ static void begin(struct stage *s) {
             .truncates) /* gossip notes what a replay needs, before it hears of the next epoch */
         stage_done(s, &(struct done){.kind = DONE_SNAPSHOT_BEGUN, .seq = seq});
     int error = is_current ? 0 : begin_file(s, local ? NULL : x->snapshot.path.text, indexed);
-    stage_housekeeping_end(s, began_cpu_ns);
+    stage_housekeeping_end(s, began_cpu_ns, "snapshot_begin");
     if (!x->snapshot_on)
         answer_orders(s, error, seq, "");
 }
@@ -175,7 +175,7 @@ static uint32_t write_some(struct stage *s) {
     const uint64_t began_cpu_ns = stage_housekeeping_begin();
     int more = runtime_snapshot_step_since(x->runtime, plan->parent, plan->next, pages,
                                            snapshots_write, x->snapshots, &info);
-    stage_housekeeping_end(s, began_cpu_ns);
+    stage_housekeeping_end(s, began_cpu_ns, more > 0 ? "snapshot_step" : "snapshot_end");
     atomic_fetch_add_explicit(&s->status->snapshot_progress, 1, memory_order_relaxed);
     if (more > 0)
         return pages;
