@@ -406,7 +406,7 @@ def main():
                 "members": imported("member_changes", "members_profile")}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
-    parser.add_argument("--repeat", type=int, help="rounds (default 3; for peers with --quick, 1)")
+    parser.add_argument("--repeat", type=int, help="rounds (default 3; for peers and page 5, with --quick 1)")
     parser.add_argument("--quick", action="store_true", help="fewer transactions")
     parser.add_argument("--no-cluster", dest="cluster", action="store_false",
                         help="only what runs in one process: no namespaces, no etcd (also when not root)")
@@ -416,13 +416,13 @@ def main():
     parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover; "
                                         "profile languages: of instructions,throughput,quickjs,waiting,edit")
     parser.add_argument("--rows", help="profile targets: names or codes of rows, e.g. idle-cpu,L3; "
-                                       "peers: of counter,tpcc,workflow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders; "
+                                       "peers: of counter,tpcc,workflow,slow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders; "
                                        "page: the sections to measure again, while the others keep their results, "
-                                       "of memory,disk,counter,tpcc,workflow,stages,failover,idle,secured")
+                                       "of memory,disk,memif,counter,tpcc,workflow,slow,stages,failover,idle,secured")
     parser.add_argument("--fabric", choices=("udp", "af_packet"), default="udp", help="profile peers: the fabric of maroon's applications")
     parser.add_argument("--security", choices=("off", "on", "both"), default="both", help="profile peers: which variants to run")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
-    parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 3, with --quick 1), "
+    parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 10, with --quick 1), "
                                                     "profile user (default 4, with --quick 0.3), profile sustained (default 300)")
     parser.add_argument("--rate", type=int, default=5000, help="profile sustained: calls a second")
     parser.add_argument("--span", type=int, default=86400, help="profile sustained: idempotency-span-s")
@@ -441,7 +441,7 @@ def main():
         print(*map(target_rows.describe, target_rows.ROWS), sep="\n")
         return 0
     OUT = options.out
-    options.repeat = options.repeat or (1 if options.quick and options.profiles == ["peers"] else 3)
+    options.repeat = options.repeat or (3 if options.profiles not in (["peers"], ["page"]) else 1 if options.quick else 5)
     unknown = [name for name in options.profiles if name not in profiles]
     if unknown:
         parser.error(f"no profile {unknown[0]}: {', '.join(profiles)}")

@@ -11,7 +11,8 @@ from peers_report import TEXT_COLOR, svg_document, svg_text
 from site_setup import Failed, Result, checked
 
 RATES = (3000, 10000, 30000, 100000, 300000)  # about evenly spaced on a logarithmic axis
-SAMPLES_MIN = 1000  # for p99.9
+SAMPLES_MIN = 1000  # of a stage, for p99.9
+TOTAL_SAMPLES_MIN = 100000
 LOAD = "open loop"
 TOTAL = "Total"
 STAGES = ("Receive", "Propose", "Acknowledge", "Commit", "Execute", "Respond")  # each ends at the next mark of marks.h
@@ -27,7 +28,8 @@ def measure(seconds: float, secure: bool, quick: bool) -> Iterator[tuple[str, Re
         running.leader()
         host = running.host()
         for rate in RATES:
-            result = checked(running.client(host, flight=4096, rate=rate, warm_up=rate // 2, seconds=seconds))
+            duration_s = seconds if quick else max(seconds, math.ceil(TOTAL_SAMPLES_MIN / rate))
+            result = checked(running.client(host, flight=4096, rate=rate, warm_up=rate // 2, seconds=duration_s))
             if len(result["hops"]) != len(STAGES):
                 raise Failed(f"at {rate} per second, the client saw {len(result['hops'])} stages instead of {len(STAGES)}")
             if not quick and (samples := result["hops"][0]["count"]) < SAMPLES_MIN:
@@ -53,7 +55,8 @@ def table(results: list[Result]) -> str:
         return "; ".join(f"{value:,.{0 if value >= 10 else 1}f}" for value in values)
 
     return str(bench.markdown([f"µs: {'; '.join(PERCENTILES.values())}", *(f"{rate_text(result)}/s" for result in shown)],
-                              [[stage, *(cell(result, stage) for result in shown)] for stage in COLORS]))
+                              [*([stage, *(cell(result, stage) for result in shown)] for stage in COLORS),
+                               ["Longest stall of the client", *(f"{result['stalls']['longest_ns'] / 1000:,.0f}" for result in shown)]]))
 
 
 def chart(results: list[Result]) -> str:

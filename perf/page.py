@@ -1,6 +1,6 @@
 """Profile `page`: measures every figure of docs/concepts/performance.md and README.md, and rewrites their marked blocks. Needs root.
 
-The results and the pages are written after each step, so an interrupted run leaves pages that show only its own figures and name the
+The results and the pages are written after each system's last round, so an interrupted run leaves pages that show only its own figures and name the
 missing steps. --resume then runs those steps. --rows measures whole sections again, so that their ratios still come from one run, and
 keeps the saved results of the others. With --quick, the pages go to the output directory and the manual stays as it is."""
 import argparse
@@ -34,36 +34,59 @@ from site_setup import AF_PACKET, Failed, Site, checked
 PAGES = ("docs/concepts/performance.md", "README.md")
 PEERS_CHART, STAGES_CHART = "docs/images/peers.svg", "docs/images/stages.svg"
 BLOCK = re.compile(r"(<!-- figures:(\w+) -->\n).*?(<!-- /figures -->)", re.DOTALL)
-APPLICATIONS = ("counter", "tpcc", "workflow")
+APPLICATIONS = ("counter", "tpcc", "workflow", "slow")
 DURABILITIES = {"memory": "In memory", "disk": "On disk"}
+MEMIF = "memif"  # in memory, and Redis on the loopback interface
+ENGINES = {**DURABILITIES, MEMIF: "Over memif"}
+TAIL_SAMPLES_MIN = 100000
 SECURED = "secured"  # the counter with encryption
+ALTERNATING = (*ENGINES, "counter", "workflow", "slow", SECURED)
 DPDK = f"over {AF_PACKET}"
 ALONE, POLLING, WRITES = "one in flight", "one in flight, polling", "writes"
 P50, P99 = (Measure(f"{name} latency", f"latency.{name}", 1e-3, "{:,.0f} µs") for name in ("p50", "p99"))
-HEAD = ["workload", "maroon", "compared with", "ratio"]
+HEAD = ["workload", "maroon", "compared with", "ratio", "range"]
 
 Setup = dict[str, Any]  # the conditions of a run
 
 
-def engine(durability: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
-    with engine_peers.start(engine_peers.NETWORK) as running:
+def start_engine(section: str) -> tuple[cluster.Bench, str]:
+    """Also returns the durability."""
+    return (engine_peers.start(engine_peers.LOCAL), "memory") if section == MEMIF else (engine_peers.start(engine_peers.NETWORK), section)
+
+
+@functools.cache
+def store_application() -> pathlib.Path:
+    return apps.build("perf/store", apps.scratch())
+
+
+def engine(section: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    running, durability = start_engine(section)
+    with running:
         running.start_network()
         client = functools.partial(running.client, running.host(), seconds=seconds)
-        engine_peers.start_nodes(running, durability=durability, applications=f"bank,{apps.build('perf/store', running.workdir)}")
+        engine_peers.start_nodes(running, durability=durability, applications=f"bank,{store_application()}")
         for _ in range(repeat):
             yield ALONE, checked(client(flight=1, warm_up=500))
         for _ in range(repeat):
             yield WRITES, checked(client(app="store", size=64, flight=1024, warm_up=10000))
 
 
-def redis(durability: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
-    with engine_peers.start(engine_peers.NETWORK) as running:
+def redis(section: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    running, durability = start_engine(section)
+    with running:
         running.start_network()
-        client = functools.partial(peer_systems.Redis(running, durability).measure, seconds=seconds, warm_up=500)
+        client = functools.partial(peer_systems.Redis(running, durability, local=section == MEMIF).measure, seconds=seconds, warm_up=500)
         for load in [ALONE, POLLING] * repeat:
             yield load, checked(client(spin=int(load == POLLING)))
         for _ in range(repeat):
             yield WRITES, checked(client(size=64, batch=16, connections=64))
+
+
+def two_round_trips(seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    with engine_peers.start(engine_peers.LOCAL) as running:
+        running.start_network()
+        result = checked(running.echo(running.host(), [running.host() for _ in range(3)], count=20000))
+        yield ALONE, {"latency": {"p50": 2 * result["latency"]["p50"]}}
 
 
 def failover(seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
@@ -93,14 +116,16 @@ def steps(shrink: int) -> dict[str, peers.System]:
     def both_fabrics(section: str, system: peers.System) -> dict[str, peers.System]:
         return {f"{section}, maroon": system, f"{section}, maroon {DPDK}": functools.partial(system, fabric=AF_PACKET)}
 
+    def group(section: str) -> dict[str, peers.System]:
+        return {f"{section}, {name}": system for name, system in peers.GROUPS[section].systems.items()}
+
     return {
-        **{f"{durability}, {name}": functools.partial(run, durability)
-           for durability in DURABILITIES for name, run in (("maroon", engine), ("Redis", redis))},
-        **both_fabrics("counter", counter_peers.in_typescript),
-        "counter, Redis": counter_peers.redis, f"counter, {peers.IN_C}": counter_peers.in_c,
+        **{f"{section}, {name}": functools.partial(run, section)
+           for section in ENGINES for name, run in (("maroon", engine), ("Redis", redis))},
+        f"{MEMIF}, floor": two_round_trips,
+        **both_fabrics("counter", counter_peers.in_typescript), **group("counter"),
         **both_fabrics("tpcc", tpcc(tpcc_peers.Maroon)), "tpcc, PostgreSQL": tpcc(tpcc_peers.Postgres),
-        **both_fabrics("workflow", peers.in_one_round(durable_peers.maroon)),
-        "workflow, Restate": peers.in_one_round(durable_peers.restate), "workflow, DBOS": peers.in_one_round(durable_peers.dbos),
+        **both_fabrics("workflow", durable_peers.maroon), **group("workflow"), **group("slow"),
         "stages, maroon": peers.in_one_round(epoch_stages.measure), "failover, maroon": failover, "idle, maroon": idle,
         f"{SECURED}, maroon": counter_peers.in_typescript, f"{SECURED}, Redis": counter_peers.redis,
     }
@@ -137,8 +162,8 @@ def setup_block(setup: Setup, runs: bench.Rows) -> str:
     seconds, repeat, shrink = setup["seconds"], setup["repeat"], setup["shrink"]
     commit_count = len({result["commit"] for results in runs.results.values() for result in results})
     facts = {"Machine": setup["machine"], "Build": setup["build"] + f", at {commit_count} different commits" * (commit_count > 1),
-             "Rounds": f"medians of {repeat} × {seconds} s. TPC-C, workflows, stages and idle nodes have one round of "
-                       f"{repeat * seconds} s, and workflows on one connection {repeat * seconds / 2:g} s",
+             "Rounds": f"medians of {repeat} × {seconds} s, in which the systems take turns. TPC-C, stages and idle nodes have one round "
+                       f"of at least {repeat * seconds} s",
              "TPC-C size": f"{tpcc_peers.FULL.warehouses} warehouses"
                            + (f", with 1/{shrink} of the specified items, customers and orders" if shrink > 1 else ""),
              "Command": f"`maroon-perf page --seconds {seconds} --repeat {repeat} --shrink {shrink}{' --quick' * setup['quick']}`",
@@ -161,15 +186,22 @@ def application_rows(runs: bench.Rows) -> list[tuple[Row, float | None]]:
 
 
 def engine_rows(runs: bench.Rows) -> list[Row]:
+    """Leaves out a tail that has too few samples."""
+    def has_tail(section: str) -> bool:
+        return all(sum(result["latency"].get("count", 0) for result in runs.results.get(f"{section}, {system}, {ALONE}", []))
+                   >= TAIL_SAMPLES_MIN for system in ("maroon", "Redis"))
+
     measures = (("one transfer in flight", P50, [ALONE, POLLING]), ("one transfer in flight", P99, [ALONE, POLLING]),
                 ("writes of 64 B", RATE, [WRITES]))
-    return [row for durability, title in DURABILITIES.items() for row in compared(runs, durability, [
-        Target(f"{title}, {what}", measure, side("maroon", *loads), side("Redis", *loads), 1) for what, measure, loads in measures])]
+    floor = Target("Over memif, one transfer in flight", P50, side("maroon", ALONE), side("floor", ALONE, label="two round trips"), 1)
+    return [row for section, title in ENGINES.items() for row in compared(runs, section, [
+        Target(f"{title}, {what}", measure, side("maroon", *loads), side("Redis", *loads), 1) for what, measure, loads in measures
+        if measure is not P99 or has_tail(section)])] + compared(runs, MEMIF, [floor])
 
 
 def cells(row: Row) -> list[str]:
     return [row.target.title + (", encrypted" if row.security == "on" else ""), row.target.measure.text(row.ours), row.peer_text,
-            f"{row.ratio:#.3g}"]
+            f"{row.ratio:#.3g}", row.range_text]
 
 
 def applications_block(runs: bench.Rows) -> str:
@@ -198,15 +230,13 @@ def operations_block(runs: bench.Rows) -> str:
 
 
 def headline_block(setup: Setup, runs: bench.Rows) -> str:
-    titles = {"counter": "TypeScript counter with idempotency keys: HTTP/1.1; HTTP/2",
-              "workflow": "TypeScript workflow with three external calls",
-              "tpcc": f"TPC-C in C ({'scaled down, ' * (setup['shrink'] > 1)}not audited): C client; HTTP"}
+    titles = {"counter": "TypeScript counter with idempotency keys", "workflow": "TypeScript workflow with three external calls",
+              "tpcc": f"TPC-C in C ({'scaled down, ' * (setup['shrink'] > 1)}not audited)"}
     table = []
     for name, title in titles.items():
-        targets = [target for target in peers.GROUPS[name].targets if target.measure is RATE and target.ours.system != peers.IN_C]
-        if rows := compared(runs, name, targets):
-            table.append([title, "; ".join({row.target.ours: RATE.text(row.ours) for row in rows}.values()),
-                          "; ".join(dict.fromkeys(row.peer_text for row in rows))])
+        first = peers.GROUPS[name].targets[0].ours
+        if rows := compared(runs, name, [target for target in peers.GROUPS[name].targets if target.ours == first]):
+            table.append([title, RATE.text(rows[0].ours), "; ".join(row.peer_text for row in rows)])
     memory, disk = (P50.text(runs.median(f"{durability}, maroon, {ALONE}", P50.path)) for durability in DURABILITIES)
     return (f"{bench.markdown(HEAD[:3], table)}\n"
             f"Median epoch latency, from submitting one transaction to its result, is {memory} in memory and {disk} on disk.\n")
@@ -246,7 +276,7 @@ def page(options: argparse.Namespace) -> None:
     if not options.cluster:
         bench.not_measured("page", "this profile needs root, and cannot run with --no-cluster")
         return
-    setup, runs, started = describe_setup(options), bench.Rows(options.repeat), time.monotonic()
+    setup, runs = describe_setup(options), bench.Rows(options.repeat)
     root = bench.OUT if options.quick else bench.ROOT
     commit = machine.commit(ignoring=(*PAGES, PEERS_CHART, STAGES_CHART))
     known = list(dict.fromkeys(map(section_of, steps(setup["shrink"]))))
@@ -255,16 +285,14 @@ def page(options: argparse.Namespace) -> None:
         sys.exit(f"--rows {options.rows}: the profile `page` has {','.join(known)}")
     if options.resume or again:
         runs.results = {name: results for name, results in saved_results(setup).items() if section_of(name) not in again}
-    for step in pending(setup, runs):
-        if again and section_of(step) not in again and not options.resume:
-            continue
-        with peers.progress(f"[{time.monotonic() - started:.0f} s] {step}"):
-            results = peers.run_system(step, steps(setup["shrink"])[step], step.startswith(SECURED), options)
-        for load, result in results:
-            runs.results.setdefault(f"{step}, {load}", []).append({**result, "commit": commit})
-        if results:
-            bench.save("page", runs, {"setup": setup})
-            write_pages(setup, runs, root)
+    for section in [section for section in known if section in again or options.resume or not again]:
+        systems = {step: steps(setup["shrink"])[step] for step in pending(setup, runs) if section_of(step) == section}
+        for step, results in peers.run_systems(systems, section in ALTERNATING, section == SECURED, options):
+            for load, result in results:
+                runs.results.setdefault(f"{step}, {load}", []).append({**result, "commit": commit})
+            if results:
+                bench.save("page", runs, {"setup": setup})
+                write_pages(setup, runs, root)
     if options.resume and runs.results:  # also if no step was left
         write_pages(setup, runs, root)
     print("", *page_blocks(setup, runs).values(), sep="\n")

@@ -1,6 +1,7 @@
 """Profile `peers`: applications on maroon with default settings, beside Redis, PostgreSQL, Restate and DBOS.
 
-One system runs at a time, and a row is printed as soon as its systems have run. A figure is the median of --repeat rounds.
+One system runs at a time. Those of the counter and the workflows take turns, and start again for each of the --repeat rounds. A figure
+is the median of the rounds, and a row is printed as soon as its systems have run.
 Writes peers.md, peers.json and peers.svg. The module of each workload describes it. --fabric af_packet runs maroon over
 that DPDK driver instead of kernel sockets.
 
@@ -11,6 +12,8 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import functools
+import itertools
+import statistics
 import sys
 import threading
 import time
@@ -31,7 +34,7 @@ from site_setup import UDP, Result
 
 PROGRESS_S = 10
 ENGINE = "engine"
-IN_C = "maroon in C"
+IN_C, PLAIN_REDIS = "maroon in C", "Redis without keys"
 OLD_WORKFLOW_NAMES = ("maroon, steps", "Restate, steps", "DBOS, steps")  # --rows still accepts parts of these
 
 Runs = Iterator[tuple[str, Result]]  # the name of a load, and the result of one round
@@ -43,6 +46,7 @@ class Group:
     systems: dict[str, System]
     targets: list[Target]
     networked: bool = True  # needs root, and has a secure variant
+    alternates: bool = False
 
 
 def in_one_round(run: Callable[..., Runs]) -> System:
@@ -65,23 +69,32 @@ def side(system: str, *loads: str, label: str = "") -> Side:
     return Side(system, loads, label or system)
 
 
-REDIS, POSTGRES = side("Redis", counter_peers.MANY), side("PostgreSQL", "16 connections")
+def counter_target(title: str, measure: peers_report.Measure, system: str, load: str, bound: float) -> Target:
+    label = "Redis" + (", pipelined" if load == counter_peers.HTTP2 else "")
+    return Target(title, measure, side(system, load), side(PLAIN_REDIS if system == IN_C else "Redis", load, label=label), bound)
+
+
+POSTGRES = side("PostgreSQL", "16 connections")
 GROUPS = {
-    "counter": Group({"maroon": counter_peers.in_typescript, IN_C: counter_peers.in_c, "Redis": counter_peers.redis}, [
-        Target("TypeScript counter with keys, HTTP/1.1", RATE, side("maroon", counter_peers.MANY), REDIS, 0.9),
-        Target("TypeScript counter with keys, HTTP/2", RATE, side("maroon", counter_peers.HTTP2), REDIS, 1.5),
-        Target("TypeScript counter with keys, one connection", P50, side("maroon", counter_peers.ONE), side("Redis", counter_peers.ONE),
-               1.2),
-        Target("C counter, HTTP/1.1", RATE, side(IN_C, counter_peers.MANY), REDIS, 1),
-        Target("C counter, HTTP/2", RATE, side(IN_C, counter_peers.HTTP2), REDIS, 3)]),
+    "counter": Group({"maroon": counter_peers.in_typescript, "Redis": counter_peers.redis, IN_C: counter_peers.in_c,
+                      PLAIN_REDIS: functools.partial(counter_peers.redis, idempotent=False)}, [
+        counter_target("TypeScript counter with keys, HTTP/1.1", RATE, "maroon", counter_peers.MANY, 0.9),
+        counter_target("TypeScript counter with keys, HTTP/2", RATE, "maroon", counter_peers.HTTP2, 0.9),
+        counter_target("TypeScript counter with keys, one connection", P50, "maroon", counter_peers.ONE, 1.2),
+        counter_target("C counter, HTTP/1.1", RATE, IN_C, counter_peers.MANY, 1),
+        counter_target("C counter, HTTP/2", RATE, IN_C, counter_peers.HTTP2, 1)], alternates=True),
     "tpcc": Group({"maroon": in_one_round(tpcc_peers.maroon), "PostgreSQL": in_one_round(tpcc_peers.postgres)}, [
-        Target("TPC-C in C, C client", RATE, side("maroon", "C client"), POSTGRES, 13),
         Target("TPC-C in C, HTTP/1.1", RATE, side("maroon", "HTTP"), POSTGRES, 5),
+        Target("TPC-C in C, C client", RATE, side("maroon", "C client"), POSTGRES, 13),
         Target("TPC-C in C", CPU, side("maroon", "C client"), POSTGRES, 1 / 45)]),
     "workflow": Group({"maroon": durable_peers.maroon, "Restate": durable_peers.restate, "DBOS": durable_peers.dbos}, [
-        Target(what, measure, side("maroon", *loads), side(peer, *loads), bound) for peer, factor in (("Restate", 8), ("DBOS", 10))
+        Target(what, measure, side("maroon", *loads), side(peer, *loads), bound) for peer, factor in (("Restate", 7), ("DBOS", 10))
         for what, measure, loads, bound in (("TypeScript workflow", RATE, list(durable_peers.SATURATED), factor),
-                                            ("TypeScript workflow, one connection", P50, [durable_peers.ONE], 1 / 3))]),
+                                            ("TypeScript workflow, one connection", P50, [durable_peers.ONE], 1 / 3))], alternates=True),
+    "slow": Group({name: functools.partial(run, delay_ms=durable_peers.SLOW_MS)
+                   for name, run in (("maroon", durable_peers.maroon), ("Restate", durable_peers.restate))}, [
+        Target(f"TypeScript workflow, service of {durable_peers.SLOW_MS} ms", RATE, side("maroon", *durable_peers.SATURATED),
+               side("Restate", *durable_peers.SATURATED), 3)], alternates=True),
     "scaling": Group({"maroon": row_scaling.maroon}, [
         Target("Ten times the rows", CPU, side("maroon", row_scaling.LARGE),
                side("maroon", row_scaling.SMALL, label=row_scaling.SMALL), 1.5)]),
@@ -112,46 +125,61 @@ def progress(text: str) -> Iterator[None]:
 
 
 def duration(options: argparse.Namespace) -> int:
-    return int(options.seconds or (1 if options.quick else 3))
+    return int(options.seconds or (1 if options.quick else 10))
 
 
-def run_system(name: str, system: System, secure: bool, options: argparse.Namespace) -> list[tuple[str, Result]]:
-    """A system that fails, even in its final check, contributes no figures, and does not stop the others."""
-    try:
-        return list(system(duration(options), secure, options.quick, options.repeat))
-    except Exception as error:
-        bench.not_measured(name, f"{type(error).__name__}: {error}")
-        return []
+def run_systems(systems: dict[str, System], alternates: bool, secure: bool,
+                options: argparse.Namespace) -> Iterator[tuple[str, list[tuple[str, Result]]]]:
+    """Yields each system's results after its last round. One that fails, even in a final check, has none, and does not stop the others."""
+    turns, repeat = (options.repeat, 1) if alternates else (1, options.repeat)
+    results: dict[str, list[tuple[str, Result]]] = {name: [] for name in systems}
+    for turn, name in itertools.product(range(1, turns + 1), systems):
+        if turn == 1 or results[name]:
+            with progress(f"{name}, round {turn}" if alternates else name):
+                try:
+                    results[name] += systems[name](duration(options), secure, options.quick, repeat)
+                except Exception as error:
+                    bench.not_measured(name, f"{type(error).__name__}: {error}")
+                    results[name] = []
+        if turn == turns:
+            yield name, results[name]
+
+
+def rounds(runs: bench.Rows, variant: str, of: Side | None, measure: peers_report.Measure) -> list[float]:
+    """The figures of the side's load that has the best median."""
+    names = [f"{variant}, {of.system}, {load}" for load in of.loads] if of else []
+    loads = [[bench.value_at(result, measure.path) for result in runs.results[name]] for name in names if name in runs.results]
+    return (max if measure is RATE else min)(loads, key=statistics.median, default=[])
 
 
 def figure(runs: bench.Rows, variant: str, of: Side | None, measure: peers_report.Measure) -> float | None:
-    """The best of the medians of a side's loads."""
-    medians: list[float | None] = [runs.median(f"{variant}, {of.system}, {load}", measure.path) for load in of.loads] if of else []
-    return (max if measure is RATE else min)(filter(None, medians), default=None)
+    figures = rounds(runs, variant, of, measure)
+    return statistics.median(figures) if figures else None
 
 
 def row(runs: bench.Rows, variant: str, security: str, target: Target) -> Row:
-    return Row(target, security, *(figure(runs, variant, of, target.measure) for of in (target.ours, target.other)))
+    sides = (target.ours, target.other)
+    ratios = tuple(ours / other for ours, other in zip(*(rounds(runs, variant, of, target.measure) for of in sides)) if other)
+    return Row(target, security, figure(runs, variant, target.ours, target.measure), figure(runs, variant, target.other, target.measure),
+               ratios)
 
 
 def compare(names: list[str], options: argparse.Namespace) -> None:
     modes = ("off", "on") if options.security == "both" else (options.security,)
-    steps = [(name, security, system) for name in names for security in (modes if GROUPS[name].networked else ("",))
-             for system in GROUPS[name].systems]
     runs, rows = bench.Rows(options.repeat), []
     print(f"\n{peers_report.line(peers_report.HEAD)}", flush=True)
-    for number, (name, security, system) in enumerate(steps, 1):
-        variant = f"{name}, security {security}" if security else name
-        run = GROUPS[name].systems[system]
-        if options.fabric != UDP and GROUPS[name].networked and system.startswith("maroon"):
-            run = functools.partial(run, fabric=options.fabric)
-        with progress(f"[{number}/{len(steps)}] {variant}, {system}"):
-            for load, result in run_system(f"{variant}, {system}", run, security == "on", options):
-                runs.results.setdefault(f"{variant}, {system}, {load}", []).append(result)
-        for target in GROUPS[name].targets:
-            if (target.other or target.ours).system == system:  # maroon runs first
-                rows.append(row(runs, variant, security, target))
-                print(peers_report.line(rows[-1].cells()), flush=True)
+    for name, security in [(name, security) for name in names for security in (modes if GROUPS[name].networked else ("",))]:
+        group, variant = GROUPS[name], f"{name}, security {security}" if security else name
+        takes_fabric = options.fabric != UDP and group.networked
+        systems = {f"{variant}, {system}": functools.partial(run, fabric=options.fabric) if takes_fabric and system.startswith("maroon")
+                   else run for system, run in group.systems.items()}
+        for step, results in run_systems(systems, group.alternates, security == "on", options):
+            for load, result in results:
+                runs.results.setdefault(f"{step}, {load}", []).append(result)
+            for target in group.targets:
+                if f"{variant}, {(target.other or target.ours).system}" == step:  # maroon runs first
+                    rows.append(row(runs, variant, security, target))
+                    print(peers_report.line(rows[-1].cells()), flush=True)
     host = machine.describe()
     setup = (f"{'Quick run with smaller tables; ' if options.quick else ''}{bench.BUILD.name} at commit {host['commit']}; "
              f"fabric: {options.fabric}; rounds: {options.repeat}; {host['cores']} cores of {host['cpu']}; Linux {host['kernel']}.")

@@ -5,8 +5,8 @@ import math
 
 import bench
 
-HEAD = ["workload", "security", "maroon", "compared with", "ratio", "target", "result"]
-WIDTHS = [57, 8, 10, 22, 6, 8, 0]
+HEAD = ["workload", "security", "maroon", "compared with", "ratio", "target", "result", "ratios of the rounds"]
+WIDTHS = [57, 8, 10, 28, 6, 8, 12, 0]
 
 # The chart has no background, and its colors are legible on white and on black.
 TEXT_COLOR = "#768390"
@@ -57,6 +57,11 @@ class Row:
     security: str  # "off", "on", or "" where it does not apply
     ours: float | None
     other: float | None
+    ratios: tuple[float, ...] = ()  # of each round
+
+    @property
+    def range_text(self) -> str:
+        return f"{min(self.ratios):#.3g}–{max(self.ratios):#.3g}" if len(self.ratios) > 1 else "-"
 
     @property
     def ratio(self) -> float | None:
@@ -84,7 +89,7 @@ class Row:
             ratio = f"1/{1 / self.ratio:.3g}" if inverted and self.ratio < 1 else f"{self.ratio:.2f}"
         bound = f"1/{1 / target.bound:g}" if inverted else f"{target.bound:,g}"
         return [target.title, self.security, target.measure.text(self.ours), self.peer_text, ratio,
-                f"{'>=' if target.measure is RATE else '<='} {bound}", self.verdict]
+                f"{'>=' if target.measure is RATE else '<='} {bound}", self.verdict, self.range_text]
 
     def record(self) -> dict[str, object]:
         return {"what": self.target.title, "security": self.security, "maroon": self.ours, "peer": self.peer, "peer_figure": self.other,

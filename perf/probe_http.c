@@ -41,6 +41,8 @@
 
 /* ---- server ---- */
 
+static uint32_t delay_us; /* --delay-ms, for which each connection gets a thread */
+
 static enum MHD_Result report_calls(struct MHD_Connection *connection, uint64_t calls) {
     char text[24];
     int length = snprintf(text, sizeof text, "%" PRIu64, calls);
@@ -55,7 +57,7 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
                               const char *method, const char *version, const char *upload,
                               size_t *upload_bytes, void **state) {
     static char began;
-    static uint64_t calls;
+    static _Atomic uint64_t calls;
     (void)method, (void)version, (void)upload;
     if (!*state) {
         *state = &began;
@@ -68,6 +70,8 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
     if (!strcmp(url, "/calls"))
         return report_calls(connection, calls);
     calls++;
+    if (delay_us)
+        usleep(delay_us);
     return MHD_queue_response(connection, MHD_HTTP_OK, context);
 }
 
@@ -85,6 +89,8 @@ int probe_http_floor(void) {
     uint16_t port = (uint16_t)probe_number("port", 5900);
     uint64_t seconds = probe_number("seconds", 60);
     unsigned poller = probe_number("epoll", 0) ? MHD_USE_EPOLL : MHD_USE_POLL;
+    delay_us = (uint32_t)probe_number("delay-ms", 0) * 1000;
+    poller |= delay_us ? MHD_USE_THREAD_PER_CONNECTION : 0;
     void *certificate = read_pem("certificate"), *key = read_pem("key");
     struct MHD_OptionItem tls[] = {
         {certificate ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0, certificate},

@@ -2,7 +2,8 @@
  * answers are lines to count. Each connection has one batch under way: so many writes, and one WAIT
  * that the replicas must have answered.
  *
- * With --keys=N each request is instead one INCRBY of a random one of N keys, without WAIT.
+ * With --keys=N a batch is instead a pipeline of INCRBY of random ones of N keys, without WAIT. With
+ * --idempotent=1 each is a call of the function of counter.lua, with a new idempotency key.
  * --ca=FILE selects TLS. */
 #include "perf/probe.h"
 
@@ -47,7 +48,8 @@ static struct run {
     struct connection connections[CONNECTIONS_MAX];
     struct request requests[REQUESTS];
     uint32_t next, lines_wanted, replicas;
-    uint64_t batches, warm_up, keys, random;
+    uint64_t batches, warm_up, keys, random, seed, sent;
+    bool idempotent;
     uint32_t waiting; /* batches in flight */
     bool draining;    /* the time is over: responses are checked, but not timed */
     struct perf_histogram latency;
@@ -109,13 +111,30 @@ static void requests_make(uint32_t batch, uint32_t size, bool orders) {
     run.lines_wanted = batch * (size || orders ? 1 : TRANSFER_LINES) + 1;
 }
 
-static void send_increment(struct perf_stream *stream) {
-    char command[] = "*3\r\n$6\r\nINCRBY\r\n$24\r\nuser-0000000@example.com\r\n$1\r\n1\r\n";
-    run.random = run.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    uint64_t key = (run.random >> 33) % run.keys;
-    for (char *digit = strchr(command, '@') - 1; *digit == '0'; digit--, key /= 10)
-        *digit = (char)('0' + key % 10);
-    perf_stream_send(stream, command, sizeof command - 1);
+/* Replaces the zeros in front of `end` with the number's digits. */
+static void write_digits(char *end, uint64_t number, uint32_t base) {
+    for (char *digit = end - 1; *digit == '0'; digit--, number /= base)
+        *digit = "0123456789abcdef"[number % base];
+}
+
+static void send_increments(struct perf_stream *stream) {
+    static const char PLAIN[] =
+        "*3\r\n$6\r\nINCRBY\r\n$24\r\nuser-0000000@example.com\r\n$1\r\n1\r\n";
+    static const char KEYED[] =
+        "*6\r\n$5\r\nFCALL\r\n$3\r\nadd\r\n$1\r\n2\r\n$24\r\nuser-0000000@example.com\r\n"
+        "$36\r\nk0000000000000000:0000000000000000;k\r\n$1\r\n1\r\n";
+    char commands[BATCH_MAX * sizeof KEYED], *at = commands;
+    for (uint32_t i = 0; i < run.lines_wanted; i++) {
+        char *command = at;
+        at = stpcpy(at, run.idempotent ? KEYED : PLAIN);
+        run.random = run.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+        write_digits(strchr(command, '@'), (run.random >> 33) % run.keys, 10);
+        if (!run.idempotent)
+            continue;
+        write_digits(strchr(command, ':'), run.seed, 16);
+        write_digits(strchr(command, ';'), run.sent++, 16);
+    }
+    perf_stream_send(stream, commands, (size_t)(at - commands));
 }
 
 static void ask(struct connection *c) {
@@ -124,7 +143,7 @@ static void ask(struct connection *c) {
     c->lines = 0;
     c->sent_ns = perf_clock_ns();
     if (run.keys)
-        send_increment(&c->stream);
+        send_increments(&c->stream);
     else
         perf_stream_send(&c->stream, request->bytes, request->length_bytes);
 }
@@ -188,16 +207,17 @@ int probe_redis(void) {
     run.replicas = (uint32_t)probe_number("replicas", 1);
     run.warm_up = probe_number("warm-up", 500);
     run.keys = probe_number("keys", 0);
-    run.random = probe_number("seed", 1);
+    run.random = run.seed = probe_number("seed", 1);
+    run.idempotent = probe_number("idempotent", 0) != 0;
     to.sin_port = htons((uint16_t)probe_number("port", 6379));
     if (inet_pton(AF_INET, probe_text("address", "127.0.0.1"), &to.sin_addr) != 1)
         probe_die("--address=A.B.C.D is wanted");
     probe_options_end();
     if (!connections || connections > CONNECTIONS_MAX || !batch || batch > BATCH_MAX ||
-        size > SIZE_MAX_BYTES || (run.keys && batch > 1))
+        size > SIZE_MAX_BYTES)
         probe_die("connections, batch or size is out of range");
     if (run.keys)
-        run.lines_wanted = 1;
+        run.lines_wanted = batch;
     else
         requests_make(batch, size, orders);
     int poller = epoll_create1(EPOLL_CLOEXEC);

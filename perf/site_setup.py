@@ -15,6 +15,7 @@ from typing import Any
 
 import bench
 from lib import cluster, http, network, tls
+from lib.apps import share_code
 from lib.process import Process, wait_until
 
 Result = dict[str, Any]  # the output of a probe
@@ -51,10 +52,11 @@ def compiling(nodes: list[Process]) -> bool:
 
 
 class Site(cluster.Cluster):
-    def __init__(self, secure: bool = False, bridged: bool = True, fabric: str = UDP) -> None:
-        """A site that is not `bridged` has only the loopback interface, and its caller starts the servers."""
+    def __init__(self, secure: bool = False, bridged: bool = True, fabric: str = UDP, shares_code: bool = False) -> None:
+        """A site that is not `bridged` has only the loopback interface, and its caller starts the servers. With `shares_code`, nodes
+        keep their machine code for later sites."""
         super().__init__(secure=secure)
-        self.bridged, self.fabric = bridged, fabric
+        self.bridged, self.fabric, self.shares_code = bridged, fabric, shares_code
         self.mock_count = 0
         self.tls: tuple[pathlib.Path, pathlib.Path] | None = None  # a certificate for every host, and its key
         self.ca = ""  # the file that clients trust, if the site is secure
@@ -86,6 +88,8 @@ class Site(cluster.Cluster):
         node: Process = super()._node(index, keys)
         node.command = [word for word in node.command if not word.startswith("--durability=")]  # the test library sets it
         node.own_session = False
+        if self.shares_code:
+            share_code(self.workdir / f"{node.name}.data")
         return node
 
     def start_server(self, name: str, host: str | None, command: list[Any], environment: dict[str, str] | None = None) -> Process:
@@ -95,12 +99,13 @@ class Site(cluster.Cluster):
         self.others.append(server.start())
         return server
 
-    def start_mock(self, name: str) -> str:
+    def start_mock(self, name: str, delay_ms: int = 0) -> str:
         """Starts the HTTP library with a constant response on a new host, and returns HOST:PORT. GET /calls counts its calls."""
         self.mock_count += 1
         address = f"{self.network.add_host(name, HOSTS_MAX - self.mock_count)}:{MOCK_PORT}"
         files = [f"--certificate={self.tls[0]}", f"--key={self.tls[1]}"] if self.tls else []
-        server = self.start_server(name, name, [bench.PROBE, "http-floor", f"--port={MOCK_PORT}", "--seconds=86400", *files])
+        server = self.start_server(name, name, [bench.PROBE, "http-floor", f"--port={MOCK_PORT}", "--seconds=86400",
+                                                f"--delay-ms={delay_ms}", *files])
         self.trust(address)
         wait_until(lambda: http.request(address, "/calls").status == 200, 60, f"{name} responds", alive=[server])
         return address
@@ -130,9 +135,10 @@ class Site(cluster.Cluster):
                     **({"identity-file": self.make_identities().gateway} if self.secure else {})}
         return [f"{key}={value}" for key, value in settings.items()]
 
-    def start_maroon(self, node_keys: dict[str, object] | None = None, gateway_keys: dict[str, object] | None = None) -> None:
+    def start_maroon(self, node_keys: dict[str, object] | None = None, gateway_keys: dict[str, object] | None = None,
+                     nodes: int = 3) -> None:
         """The keys are for what a workload cannot run without, such as state-bytes or outside-file."""
-        self.start_rest(nodes=3, gateways=0, node_keys=node_keys)
+        self.start_rest(nodes=nodes, gateways=0, node_keys=node_keys)
         address = self.network.add_host("g0", 40)
         keys = {"node-urls": self.node_urls, "http-address": address, **self._fabric(address), **(gateway_keys or {})}
         if self.tls:
@@ -157,8 +163,8 @@ class Site(cluster.Cluster):
         return [cpu_ns(node.pid) for node in self.nodes]
 
     def http_load(self, address: str, **options: object) -> Result:
-        """Runs the HTTP probe against HOST:PORT with a new seed. probe_http.c describes the options."""
+        """Runs the HTTP probe against HOST:PORT with a new seed, unless one is given. probe_http.c describes the options."""
         host, port = address.split(":")
         self.seed += 1
-        return checked(bench.probe(bench.PROBE, "http", address=host, port=port, seed=self.seed,
-                                   ca=self.ca if address in http.SECURED else "", **options))
+        return checked(bench.probe(bench.PROBE, "http", address=host, port=port, ca=self.ca if address in http.SECURED else "",
+                                   **{"seed": self.seed, **options}))

@@ -310,14 +310,14 @@ class Peers(unittest.TestCase):
         self.assertEqual([(row["peer_ratio"], row["verdict"]) for row in rows],
                          [(10, "met"), (0.25, "met"), (0.5, "missed"), (0.5, "missed")] * 2)
         self.assertEqual([(row["security"], row["maroon"]) for row in rows[::4]], [("off", 1000), ("on", 500)])
-        self.assertIn("| TypeScript workflow: throughput | on | 500/s | Restate 50/s | 10.00 | >= 8 | met |",
+        self.assertIn("| TypeScript workflow: throughput | on | 500/s | Restate 50/s | 10.00 | >= 7 | met | 10.0–10.0 |",
                       (bench.OUT / "peers.md").read_text())
 
     def test_the_fabric_applies_only_to_maroon(self):
         def maroon(*arguments, fabric):
-            return self.system({"af_packet": 700}[fabric], 10)(*arguments)
+            return self.system({"af_packet": 600}[fabric], 10)(*arguments)
         row = self.measure(security="off", fabric="af_packet", maroon=maroon)[0]
-        self.assertEqual((row["maroon"], row["peer_figure"], row["verdict"]), (700, 100, "missed"))
+        self.assertEqual((row["maroon"], row["peer_figure"], row["verdict"]), (600, 100, "missed"))
 
     def test_an_absolute_target(self):
         for count, verdict in ((4000, "met"), (4001, "missed")):
@@ -326,8 +326,8 @@ class Peers(unittest.TestCase):
 
     def test_a_row_is_printed_before_the_next_system_starts(self):
         seen = []
-        self.measure(security="off", DBOS=lambda *_: seen.append(self.printed.getvalue()) or [])
-        self.assertIn("Restate 100/s", seen[0])
+        self.measure(security="off", DBOS=lambda *arguments: seen.append(self.printed.getvalue()) or self.system(1, 1)(*arguments))
+        self.assertEqual(["Restate 100/s" in text for text in seen], [False, False, True], "the systems take turns")
 
     def test_a_failed_final_check_discards_the_figures(self):
         def loses_a_write(*arguments):
@@ -377,7 +377,7 @@ class Page(unittest.TestCase):
     def stages(*_):
         for number, rate in enumerate(epoch_stages.RATES, 1):
             yield epoch_stages.LOAD, {
-                "per_s": rate, "latency": {"p50": 1e5, "p99": 2e5, "p999": 3e6},
+                "per_s": rate, "latency": {"p50": 1e5, "p99": 2e5, "p999": 3e6}, "stalls": {"longest_ns": 1e6},
                 "hops": [{"p50_ns": 500 * number, "p99_ns": 1e4 * stage, "p999_ns": 1e5 * stage} for stage in range(1, 7)]}
 
     def pages(self):
@@ -391,13 +391,14 @@ class Page(unittest.TestCase):
     def test_both_pages_get_the_figures_and_keep_their_prose(self):
         before, after = self.pages(), self.measure()
         self.assertEqual(*([page.BLOCK.sub("", text) for text in texts] for texts in (before, after)))
-        for text in ("| 7,777/s | DBOS 1,111/s | 7.00 | 5,555/s |", "| C counter, HTTP/2: throughput | 3,333/s | Redis 1,111/s | 3.00 | - |",
+        for text in ("| 7,777/s | DBOS 1,111/s | 7.00 | 7.00–7.00 | 5,555/s |", "| two round trips 1,111 µs | 7.00 |",
+                     "| C counter, HTTP/2: throughput | 3,333/s | Redis, pipelined 1,111/s | 3.00 | 3.00–3.00 | - |",
                      "| Propose | 0.5; 20; 200 | 1.5; 20; 200 | 2.5; 20; 200 |", "3 × 2 s", "1/5 of"):
             self.assertIn(text, after[0])
         self.assertNotIn("Not measured", after[0])
         self.assertIn("7,777 µs in memory", after[1])
-        self.assertIn("| --- |\n| TypeScript counter with idempotency keys: HTTP/1.1; HTTP/2 | 7,777/s; 7,777/s | Redis 1,111/s |", after[1])
-        self.assertLessEqual(len(after[0].split()), 1450)
+        self.assertIn("| --- |\n| TypeScript counter with idempotency keys | 7,777/s | Redis 1,111/s |", after[1])
+        self.assertLessEqual(len(after[0].split()), 1650)
         self.assertLessEqual(len(after[1].split()), 700)
 
     def test_the_chart_has_a_line_for_each_stage_and_percentile(self):
@@ -420,7 +421,7 @@ class Page(unittest.TestCase):
             text = self.measure(rows="counter")[0]
         for part in ("Redis 2,222/s", "DBOS 1,111/s", "at 2 different commits"):
             self.assertIn(part, text)
-        self.assertRaisesRegex(SystemExit, "has memory,disk,counter", self.measure, rows="countre")
+        self.assertRaisesRegex(SystemExit, "has memory,disk,memif,counter", self.measure, rows="countre")
 
     def test_the_readme_quotes_the_page(self):
         for texts in (self.pages(), self.measure()):
@@ -432,7 +433,7 @@ class Page(unittest.TestCase):
         whole = self.measure()
         with mock.patch.dict(self.steps, {"workflow, DBOS": lambda *_: sys.exit(143)}):
             self.assertRaises(SystemExit, self.measure)
-        self.assertIn("**Not measured:** workflow, DBOS;", self.pages()[0])
+        self.assertIn("**Not measured:** workflow, maroon;", self.pages()[0])
         self.assertNotIn("DBOS 1,111", "".join(self.pages()))
         self.assertRaisesRegex(SystemExit, "seconds 2, not 1", self.measure, resume=True, seconds=1)
         self.steps["counter, maroon"] = self.system(1)  # it has finished, and must not run again

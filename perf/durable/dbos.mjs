@@ -13,7 +13,7 @@ await DBOS.launch();
 transport
   .createServer(tls || {}, async (request, response) => {
     const [status, body] = await readJson(request)
-      .then((order) => run(order))
+      .then((order) => DBOS.withNextWorkflowID(request.headers["idempotency-key"], () => run(order)))
       .then((summary) => [200, JSON.stringify(summary)], (error) => [500, String(error)]);
     response.writeHead(status, { "content-type": "application/json", "content-length": Buffer.byteLength(body) }).end(body);
   })
