@@ -28,6 +28,7 @@ enum wire_order_kind {
     WIRE_ORDER_CALL = 5,      /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
     WIRE_ORDER_REMOVE = 6,    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
     WIRE_ORDER_CONFIGURE = 9, /* FEATURE_ABI_3: changes an application's configuration */
+    WIRE_ORDER_ARCHIVE = 11,  /* FEATURE_ARCHIVES: confirms expired rows; it has no outcome */
     /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
     WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
     WIRE_ORDER_REWIND = 8,       /* back */
@@ -86,6 +87,12 @@ struct wire_order_secret {
     uint8_t key[32];
 };
 
+/* A sink has stored the entries of this archive up to an epoch (runtime/stored_archive.h). */
+struct wire_order_archive {
+    struct wire_order_head head;
+    uint64_t id, seq;
+};
+
 #pragma pack(pop)
 
 static_assert(sizeof(struct wire_order_head) == 10, "on the wire");
@@ -96,6 +103,7 @@ static_assert(sizeof(struct wire_order_prune) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_call) == 18, "on the wire");
 static_assert(sizeof(struct wire_order_configure) == 44, "on the wire");
 static_assert(sizeof(struct wire_order_secret) == 42, "on the wire");
+static_assert(sizeof(struct wire_order_archive) == 26, "on the wire");
 
 /* Whether the bytes are a command of a known kind and a valid length. */
 static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
@@ -112,6 +120,7 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_CALL: return length_bytes >= sizeof(struct wire_order_call);
     case WIRE_ORDER_CONFIGURE: return length_bytes >= sizeof(struct wire_order_configure);
     case WIRE_ORDER_SECRET: return length_bytes == sizeof(struct wire_order_secret);
+    case WIRE_ORDER_ARCHIVE: return length_bytes == sizeof(struct wire_order_archive);
     case WIRE_ORDER_CONFIRM_JUMP:
     case WIRE_ORDER_REWIND: return length_bytes == sizeof head;
     }
@@ -138,6 +147,7 @@ static inline bool wire_order_sets_time(uint16_t kind) {
 /* Returns the feature that a cluster needs before its log may have a command of this kind. */
 static inline enum level_feature wire_order_feature(uint16_t kind) {
     return kind == WIRE_ORDER_SECRET      ? FEATURE_SECURE_RANDOM
+           : kind == WIRE_ORDER_ARCHIVE   ? FEATURE_ARCHIVES
            : kind == WIRE_ORDER_CONFIGURE ? FEATURE_ABI_3
            : wire_order_sets_time(kind)   ? FEATURE_GUARDED_TIME
                                           : FEATURE_DEPLOYMENTS;

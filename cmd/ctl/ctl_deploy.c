@@ -82,6 +82,11 @@ static enum ctl_admin_state upload_state(const struct file *file, const json_t *
         app_wasm_explain_abi(file->bytes, file->count);
         return CTL_ADMIN_FAILED;
     }
+    const char *advice = wasm_archive_advice(file->bytes, file->count, level);
+    if (advice) {
+        fprintf(stderr, "maroonctl: %s\n", advice);
+        return CTL_ADMIN_FAILED;
+    }
     const json_t *version = ctl_list_code(node, file->code);
     bool complete = ctl_list_complete(version);
     ctl_progress("Uploading", complete ? file->count : ctl_number(version, "receivedBytes"),

@@ -95,6 +95,7 @@ bool executor_prepare(struct executor *executor) {
         executor->prepares = runtime_prepare(reader->runtime, PREPARED_ROWS) > 0;
     }
     if (now_ms >= executor->reclaim_due_ms) {
+        reader->key_files_bytes = key_files_stats(reader->key_files).disk_bytes;
         if (runtime_reclaim(reader->runtime))
             executor->prepares = true;
         else

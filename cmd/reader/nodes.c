@@ -21,6 +21,7 @@
 #include "reader/reader_private.h"
 #include "security/security.h"
 
+#define COMMAND_TIMEOUT_MS 3000
 #define INTERVAL_MS 1000
 #define RETRY_MS 500
 #define TLS_SPACING_MS 25 /* each request costs the node a handshake */
@@ -312,6 +313,53 @@ int nodes_request(const struct nodes *nodes, const char *address, struct http_cl
                   const char *path, const struct http_options *options,
                   struct peer_request *ret_request) {
     return peer_request_start(ret_request, http, &nodes->credentials, address, path, options);
+}
+
+struct command {
+    bool is_done, is_accepted;
+    char *error;
+};
+
+static bool ignore_body(void *context, const char *bytes, size_t count) {
+    (void)context, (void)bytes, (void)count;
+    return true;
+}
+
+static void on_command_done(void *context, const struct http_answer *answer) {
+    struct command *command = context;
+    command->is_done = true;
+    command->is_accepted = !answer->error && answer->status == 202;
+    if (!command->is_accepted)
+        nodes_describe_failure(answer, command->error, READER_ERROR_BYTES);
+}
+
+bool nodes_command(struct reader *reader, const char *path, char ret_error[READER_ERROR_BYTES]) {
+    struct command command = {.error = ret_error};
+    const struct http_options options = {.body = "",
+                                         .timeout_ms = COMMAND_TIMEOUT_MS,
+                                         .data = ignore_body,
+                                         .done = on_command_done,
+                                         .context = &command};
+    struct peer_request request = {0};
+    struct nodes_view view;
+    uint32_t slot = 0;
+    nodes_view(reader->nodes, &view);
+    while (slot < view.count &&
+           !(nodes_view_is_usable(&view, slot) && !strcmp(view.node[slot].role, "leader")))
+        slot++;
+    snprintf(ret_error, READER_ERROR_BYTES, "the reader cannot reach a leader");
+
+    struct loop *loop = slot < view.count ? loop_create() : NULL;
+    struct http_client *http = loop ? http_client_create(loop) : NULL;
+    if (http &&
+        !nodes_request(reader->nodes, view.slot[slot].address, http, path, &options, &request))
+        while (!command.is_done && !reader_is_stopping(reader))
+            loop_run_once(loop, 100);
+    peer_request_cancel(&request);
+    http_client_destroy(http);
+    if (loop)
+        loop_destroy(loop);
+    return command.is_accepted;
 }
 
 int nodes_fetch_key_file(void *context, const struct key_file_name *name, bool needs_records,

@@ -37,6 +37,9 @@ int nodes_request(const struct nodes *nodes, const char *address, struct http_cl
                   const char *path, const struct http_options *options,
                   struct peer_request *ret_request);
 
+/* Sends a POST to the leader, and waits for its response. Returns whether that was 202. Not for the main thread. */
+bool nodes_command(struct reader *reader, const char *path, char ret_error[READER_ERROR_BYTES]);
+
 /* A key_files_fetch from any node. Its context is the struct reader. */
 key_files_fetch nodes_fetch_key_file;
 

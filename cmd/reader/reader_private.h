@@ -33,6 +33,7 @@ struct reader {
     struct recorder *recorder;
     struct nodes *nodes;
     struct key_files *key_files; /* the executor's */
+    _Atomic uint64_t key_files_bytes;
     struct server *_Atomic server;
     _Atomic bool stopping;
     struct alarm_board alarms;

@@ -29,6 +29,7 @@ static const struct route routes[] = {
     {"GET", "/metrics", ROUTE_READ, status_metrics},
     {"GET", "/v1/status", ROUTE_READ, status_get},
     {"GET", "/v1/changes", ROUTE_DATA, feed_changes},
+    {"POST", "/v1/changes/confirm", ROUTE_DATA, feed_confirm},
     {"GET", "/v1/calls", ROUTE_DATA, feed_calls},
     {"GET", "/v1/calls/*", ROUTE_DATA, feed_history},
     {"GET", "/v1/logs", ROUTE_DATA, feed_logs},

@@ -10,6 +10,7 @@
 #include "reader/feed/routes.h"
 #include "reader/nodes.h"
 #include "reader/reader_private.h"
+#include "reader/room.h"
 #include "reader/server.h"
 #include "security/security.h"
 #include "security/summary.h"
@@ -55,6 +56,7 @@ static void collect_alarms(struct reader *reader, const struct reader_status *st
     if (status->phase == READER_STOPPED)
         ALARM_RAISE(alarms, reader_stopped, status->reason);
     alarms_add_board(alarms, &reader->alarms);
+    room_alarms(reader, alarms);
     if (server)
         server_audit_alarms(server, alarms);
     security_identity_alarms(reader->security, alarms);

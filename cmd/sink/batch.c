@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "sink/catalog.h"
 #include "sink/memory.h"
 #include "sink/status.h"
 #include "sink/values.h"
@@ -19,13 +20,16 @@ struct column {
     struct token *value; /* in the record that is being added */
 };
 
-/* The temporary table has the columns seq, op, and c0, c1, ... for the fields. */
+/* The temporary table has the columns seq, op, and c0, c1, ... for the fields. The seq of an entry of an archive
+ * is its epoch. */
 struct table {
     const json_t *json;
     const char *name;
     struct column *columns;
     size_t column_count;
-    bool keeps_expired;
+    bool infers_expired; /* from deletes and missing rows */
+    bool stores_archive;
+    uint64_t confirmed_epoch;
     json_t *pending; /* COPY lines by key */
     char stage[48];
     bool stage_exists, stage_has_rows;
@@ -53,7 +57,10 @@ struct batch *batch_create(struct database *database, const char *schema, json_t
         struct table *table = &batch->tables[i];
         table->json = json_array_get(tables, i);
         table->name = member_text(table->json, "name");
-        table->keeps_expired = json_object_get(table->json, "expiredName") != NULL;
+        table->stores_archive = member_flag(table->json, "storesArchive");
+        table->infers_expired =
+            json_object_get(table->json, "expiredName") != NULL && !table->stores_archive;
+        table->confirmed_epoch = INT64_MAX;
         table->pending = json_object();
         snprintf(table->stage, sizeof table->stage, "pg_temp.maroon_batch_%zu", i);
         if (member_find(tables, "name", json_object_get(table->json, "name")) != table->json)
@@ -136,18 +143,28 @@ static bool find_values(struct table *table, struct token *values) {
     return true;
 }
 
-bool batch_add(struct batch *batch, enum change_kind kind, struct token *name,
-               struct token *values) {
+bool batch_set_confirmed(struct batch *batch, struct token *name, uint64_t epoch) {
+    struct table *table = find_table(batch, name);
+    if (table != NULL)
+        table->confirmed_epoch = epoch;
+    return table != NULL;
+}
+
+bool batch_add(struct batch *batch, enum change_kind kind, struct token *name, struct token *values,
+               uint64_t epoch) {
     struct table *table = find_table(batch, name);
     if (table == NULL || !find_values(table, values))
         return false;
+    if (kind == CHANGE_ARCHIVE && !table->stores_archive)
+        return true;
     struct buffer *line = &batch->line, *key = &batch->key;
+    const uint64_t sequence = batch->sequence++;
     key->length_bytes = line->length_bytes = 0;
     line->length_bytes = (size_t)snprintf(buffer_reserve(line, 32), 32, "%" PRIu64 "\t%c",
-                                          batch->sequence++, (char)kind);
+                                          kind == CHANGE_ARCHIVE ? epoch : sequence, (char)kind);
     /* A row that expires needs its last value, so no change replaces another in such a table. */
-    if (table->keeps_expired)
-        buffer_add(key, line->text, line->length_bytes);
+    if (table->infers_expired || kind == CHANGE_ARCHIVE)
+        buffer_printf(key, "%" PRIu64, sequence);
     for (size_t c = 0; c < table->column_count; c++) {
         const struct column *column = &table->columns[c];
         size_t start = line->length_bytes;
@@ -226,6 +243,7 @@ enum part {
     SAME_KEY,
     TARGET_TIME, /* of expiry; both are empty if the feed names no such field */
     STAGED_TIME,
+    INFERRED, /* the expired row t is not from the table's archive */
     PART_COUNT
 };
 
@@ -234,6 +252,11 @@ static void build_parts(const struct batch *batch, const struct table *table,
     sql_add(&parts[TARGET], "%I.%I", batch->schema, member_text(table->json, "sqlName"));
     sql_add(&parts[EXPIRED], "%I.%I", batch->schema, member_text(table->json, "expiredName"));
     sql_add(&parts[UNDONE], "%I.%I", batch->schema, member_text(table->json, "undoneName"));
+    if (table->stores_archive)
+        sql_add(&parts[INFERRED], "t." CATALOG_ARCHIVE_COLUMN " IS DISTINCT FROM %L",
+                member_text(table->json, "archive"));
+    else
+        sql_add(&parts[INFERRED], "true");
     for (size_t c = 0; c < table->column_count; c++) {
         const char *name = member_text(field_at(table, c), "sqlName"), *comma = c > 0 ? ", " : "";
         char staged[32];
@@ -286,7 +309,8 @@ static void add_returned_rows(struct buffer *sql, const char *stage, const char 
     sql_add(&same, "ROW(%s) IS NOT DISTINCT FROM ROW(%s)", part[TARGET_VALUES],
             part[STAGED_VALUES]);
     sql_add(sql,
-            "WITH back AS (SELECT * FROM %s s WHERE NOT EXISTS (SELECT FROM %s t WHERE %s AND %s)),"
+            "WITH back AS (SELECT * FROM %s s WHERE op = 'p'"
+            " AND NOT EXISTS (SELECT FROM %s t WHERE %s AND %s)),"
             " found AS (SELECT t.tableoid AS part, t.ctid AS place, %s AS same, ",
             stage, part[TARGET], part[SAME_KEY], buffer_text(&same), buffer_text(&same));
     if (kept[0] != '\0')
@@ -298,22 +322,30 @@ static void add_returned_rows(struct buffer *sql, const char *stage, const char 
                 " AND NOT EXISTS (SELECT FROM %s t WHERE %s)",
                 part[STAGED_KEY], kept, part[TARGET], part[SAME_KEY]);
     sql_add(sql,
-            ") AS leaves FROM %s t JOIN back s ON %s),"
+            ") AS leaves FROM %s t JOIN back s ON %s WHERE %s),"
             " gone AS (DELETE FROM %s t USING found f WHERE (t.tableoid, t.ctid) = (f.part, "
             "f.place) AND f.leaves)"
             " INSERT INTO %s SELECT t.* FROM %s t JOIN found f ON (t.tableoid, t.ctid) = (f.part, "
             "f.place)"
             " WHERE f.leaves AND NOT f.same;",
-            part[EXPIRED], part[SAME_KEY], part[EXPIRED], part[UNDONE], part[EXPIRED]);
+            part[EXPIRED], part[SAME_KEY], part[INFERRED], part[EXPIRED], part[UNDONE],
+            part[EXPIRED]);
     buffer_free(&same);
 }
 
 /* A row that vanished while the sink was away may have expired, so it is kept as if it had. If another
- * cluster lacks a row that is not due yet, a restore has lost it, and a client may create it again. */
-static void add_vanished_rows(struct buffer *sql, const char *stage, const char *const *part,
-                              const struct batch_snapshot *snapshot) {
+ * cluster lacks a row that is not due yet, a restore has lost it, and a client may create it again. If the table had
+ * an archive all along, no row has expired without an entry. */
+static void add_vanished_rows(struct buffer *sql, const struct table *table,
+                              const char *const *part, const struct batch_snapshot *snapshot) {
+    const char *stage = table->stage;
+    const bool had_archive = table->stores_archive && member_flag(table->json, "hadArchive");
     struct buffer due = {0};
-    if (snapshot->is_other_cluster && part[TARGET_TIME][0] != '\0')
+    if (had_archive && !snapshot->is_other_cluster)
+        return;
+    if (had_archive)
+        buffer_add_text(&due, "false");
+    else if (snapshot->is_other_cluster && part[TARGET_TIME][0] != '\0')
         buffer_printf(&due, "%s <= timestamptz 'epoch' + interval '%" PRIu64 " us'",
                       part[TARGET_TIME], snapshot->time_us);
     else
@@ -327,14 +359,41 @@ static void add_vanished_rows(struct buffer *sql, const char *stage, const char 
     buffer_free(&due);
 }
 
+/* The cluster deletes an entry once it is confirmed, so the commit must be durable. */
+static void add_entries(struct buffer *sql, const struct table *table, const char *const *part) {
+    sql_add(sql,
+            "INSERT INTO %s (%s, " CATALOG_ARCHIVE_COLUMN ", " CATALOG_EPOCH_COLUMN ")"
+            " SELECT %s, %L, seq FROM %s s WHERE op = 'a';"
+            "SELECT set_config('synchronous_commit', 'on', true)"
+            " WHERE current_setting('synchronous_commit') = 'off';",
+            part[EXPIRED], part[NAMES], part[STAGED_VALUES], member_text(table->json, "archive"),
+            table->stage);
+}
+
+/* The snapshot replaces the entries that are not confirmed. After a restore, it may lack some of them. */
+static void add_replaced_entries(struct buffer *sql, const struct table *table,
+                                 const char *const *part, const struct batch_snapshot *snapshot) {
+    char epoch[24];
+    snprintf(epoch, sizeof epoch, "%" PRIu64, table->confirmed_epoch);
+    sql_add(sql,
+            "WITH gone AS (DELETE FROM %s t WHERE NOT (%s) AND t." CATALOG_EPOCH_COLUMN " > %s"
+            " RETURNING t.*) INSERT INTO %s SELECT * FROM gone t WHERE %s AND NOT EXISTS"
+            " (SELECT FROM %s s WHERE %s AND ROW(%s) IS NOT DISTINCT FROM ROW(%s));",
+            part[EXPIRED], part[INFERRED], epoch, part[UNDONE],
+            snapshot->is_other_cluster ? "true" : "false", table->stage, part[SAME_KEY],
+            part[TARGET_VALUES], part[STAGED_VALUES]);
+}
+
 /* Makes the expired rows agree with a snapshot. Values that only the sink has are set aside, never deleted. */
 static void reconcile_expired(struct batch *batch, const struct table *table,
                               const char *const *part, const struct batch_snapshot *snapshot) {
     struct buffer sql = {0};
     sql_add(&sql, "CREATE TABLE %s AS TABLE %s WITH NO DATA; ALTER TABLE %s REPLICA IDENTITY FULL;",
             part[UNDONE], part[EXPIRED], part[UNDONE]);
+    if (table->stores_archive)
+        add_replaced_entries(&sql, table, part, snapshot);
     add_returned_rows(&sql, table->stage, part, snapshot);
-    add_vanished_rows(&sql, table->stage, part, snapshot);
+    add_vanished_rows(&sql, table, part, snapshot);
     run(batch, &sql);
     sql_add(&sql, "SELECT FROM %s LIMIT 1", part[UNDONE]);
     bool has_rows = database_has_row(batch->database, buffer_text(&sql), (const char *[]){NULL});
@@ -359,16 +418,19 @@ static void apply_table(struct batch *batch, struct table *table,
     if (snapshot != NULL) {
         sql_add(&sql, "ANALYZE %s", table->stage);
         run(batch, &sql);
-        if (table->keeps_expired)
+        if (table->infers_expired || table->stores_archive)
             reconcile_expired(batch, table, part, snapshot);
         /* TRUNCATE would block queries, and show an empty table to older snapshots. */
-        sql_add(&sql, "DELETE FROM %s t WHERE NOT EXISTS (SELECT FROM %s s WHERE %s);",
+        sql_add(&sql, "DELETE FROM %s t WHERE NOT EXISTS (SELECT FROM %s s WHERE op = 'p' AND %s);",
                 part[TARGET], table->stage, part[SAME_KEY]);
-    } else if (table->keeps_expired) {
+    } else if (table->infers_expired) {
         add_expired_rows(&sql, table->stage, part);
     }
+    if (table->stores_archive)
+        add_entries(&sql, table, part);
     sql_add(&sql,
-            "WITH latest AS (SELECT DISTINCT ON (%s) * FROM %s s ORDER BY %s, seq DESC),"
+            "WITH latest AS (SELECT DISTINCT ON (%s) * FROM %s s WHERE op <> 'a'"
+            " ORDER BY %s, seq DESC),"
             " gone AS (DELETE FROM %s t USING latest s WHERE s.op <> 'p' AND %s)"
             " INSERT INTO %s (%s) SELECT %s FROM latest s WHERE op = 'p'"
             " ON CONFLICT (%s) DO UPDATE SET (%s) = ROW(%s)",

@@ -12,7 +12,12 @@
 #include "sink/database.h"
 #include "transcode/json_tokens.h"
 
-enum change_kind { CHANGE_PUT = 'p', CHANGE_DELETE = 'd', CHANGE_EXPIRE = 'x' };
+enum change_kind {
+    CHANGE_PUT = 'p',
+    CHANGE_DELETE = 'd',
+    CHANGE_EXPIRE = 'x',
+    CHANGE_ARCHIVE = 'a'
+};
 
 struct batch;
 
@@ -22,9 +27,12 @@ struct batch *batch_create(struct database *database, const char *schema, json_t
 /* Also drops the temporary tables. Accepts NULL. */
 void batch_destroy(struct batch *batch);
 
-/* `values` is the record's row or key. Returns false if the record does not fit the catalog. */
+/* `values` is the record's row or key. Only an entry of an archive needs `epoch`. Both functions return false if the
+ * record does not fit the catalog. */
 bool batch_add(struct batch *batch, enum change_kind kind, struct token *table,
-               struct token *values);
+               struct token *values, uint64_t epoch);
+/* The snapshot has all entries of the table's archive after this epoch. */
+bool batch_set_confirmed(struct batch *batch, struct token *table, uint64_t epoch);
 
 size_t batch_memory_bytes(const struct batch *batch);
 

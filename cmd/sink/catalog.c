@@ -226,6 +226,12 @@ static void plan_table(const struct plan *plan, struct pair table, const json_t 
             sql_add(plan->ddl, "ALTER TABLE %s REPLICA IDENTITY FULL;", buffer_text(&quoted));
         if (json_object_get(plan->commented, had) == NULL)
             sql_add(plan->ddl, "COMMENT ON TABLE %s IS %L;", buffer_text(&quoted), TABLE_COMMENT);
+        if (is_archive && member_flag(table.after, "storesArchive") &&
+            !(exists && member_flag(table.before, "storesArchive")))
+            sql_add(plan->ddl,
+                    "ALTER TABLE %s ADD IF NOT EXISTS " CATALOG_ARCHIVE_COLUMN " bigint,"
+                    " ADD IF NOT EXISTS " CATALOG_EPOCH_COLUMN " bigint;",
+                    buffer_text(&quoted));
         if (exists)
             alter_table(plan, buffer_text(&quoted), table, pairs, taken, is_archive);
         buffer_free(&quoted);
@@ -280,6 +286,14 @@ static void choose_expired_name(const struct plan *plan, struct pair table, cons
         json_object_set_new(table.after, "expiredName", name_claim(taken, had, ""));
     else if (exists || name_is_listed(plan->change->keep_expired, table.after))
         json_object_set_new(table.after, "expiredName", name_claim(taken, name, "_expired"));
+    else
+        return;
+
+    const json_t *archive = json_object_get(table.after, "archive");
+    if (archive != NULL)
+        json_object_set_new(table.after, "storesArchive", json_true());
+    if (plan->change->is_snapshot && json_equal(archive, json_object_get(table.before, "archive")))
+        json_object_set_new(table.after, "hadArchive", json_true());
 }
 
 static void rename_tables(const struct plan *plan, const struct pair *pairs, size_t count,
@@ -389,4 +403,17 @@ json_t *catalog_plan(struct database *database, const struct catalog_change *cha
     json_decref(plan.identified);
     return json_pack("{s:o*, s:O*}", "tables", tables, "messages",
                      json_object_get(change->record, "messages"));
+}
+
+const char *catalog_find_skipped_archive(const json_t *before, const json_t *after) {
+    const json_t *tables = json_object_get(after, "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
+        const json_t *had = member_find(json_object_get(before, "tables"), "archive",
+                                        json_object_get(table, "archive"));
+        if (member_flag(table, "storesArchive") && had != NULL &&
+            !member_flag(had, "storesArchive"))
+            return member_text(table, "name");
+    }
+    return NULL;
 }

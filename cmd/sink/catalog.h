@@ -2,6 +2,8 @@
  *
  * A catalog is a schema record with more members. Each table has `sqlName`, and `expiredName` if its expired
  * rows are kept; in a snapshot also `undoneName`, a free name for the rows that a restore has undone.
+ * `storesArchive` says that the expired rows come from its archive, and `hadArchive`, in a snapshot, that the
+ * previous catalog had that archive too.
  * Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
  * so it changes in the same transaction as the tables.
  * Threads: the database's. Errors are recorded in the database. */
@@ -11,6 +13,10 @@
 #include <jansson.h>
 
 #include "sink/database.h"
+
+/* The source of an expired row that comes from an archive. No field can have such a name. */
+#define CATALOG_ARCHIVE_COLUMN "maroon$archive"
+#define CATALOG_EPOCH_COLUMN "maroon$epoch"
 
 struct catalog_change {
     const char *schema;       /* in PostgreSQL */
@@ -23,5 +29,8 @@ struct catalog_change {
 /* Appends the statements to `ddl`, and returns the new catalog, which the caller owns. It only reads the database. */
 json_t *catalog_plan(struct database *database, const struct catalog_change *change,
                      struct buffer *ddl);
+
+/* Returns the name of a table whose archive `after` stores, although `before` has skipped its entries; or NULL. */
+const char *catalog_find_skipped_archive(const json_t *before, const json_t *after);
 
 #endif

@@ -16,6 +16,7 @@
 #define CONNECT_TIMEOUT_MS 5000L
 #define RECEIVE_BYTES (256L << 10)
 #define WAIT_MAX_MS 1000
+#define CONFIRM_TIMEOUT_MS 5000L
 
 struct credentials {
     char token[TOKEN_MAX_BYTES + 1];
@@ -124,31 +125,39 @@ static void describe_refusal(struct transfer *transfer, long status) {
     json_decref(body);
 }
 
+static CURLcode prepare(struct http_handle *http, const struct credentials *credentials,
+                        const char *reader, struct buffer *path) {
+    struct buffer url = {0};
+    CURLcode code = CURLE_OK;
+    buffer_printf(&url, "%s://%s%s", credentials->identity != NULL ? "https" : "http", reader,
+                  buffer_text(path));
+    curl_easy_setopt(http->easy, CURLOPT_URL, buffer_text(&url));
+    buffer_free(&url);
+    curl_easy_setopt(http->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    if (credentials->token[0] != '\0')
+        code = http_handle_use_token(http, credentials->token);
+    if (code == CURLE_OK && credentials->identity != NULL) {
+        const struct identity_facts *facts = identity_facts(credentials->identity);
+        struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, reader};
+        code = http_handle_use_identity(http, &tls);
+    }
+    return code;
+}
+
 static long perform(struct transfer *transfer, const struct credentials *credentials,
                     CURLM *multi) {
     const struct feed_request *request = transfer->request;
     const struct sink_options *options = request->options;
     CURL *easy = transfer->http.easy;
-    struct buffer url = {0};
-    CURLcode code = CURLE_OK;
-    buffer_printf(&url, "%s://%s/v1/changes?after=%s%s%s%s",
-                  credentials->identity != NULL ? "https" : "http", request->reader, request->after,
+    struct buffer path = {0};
+    buffer_printf(&path, "/v1/changes?after=%s%s%s%s", request->after,
                   options->tables[0] != '\0' ? "&tables=" : "", options->tables,
                   options->once ? "&follow=0" : "");
-    curl_easy_setopt(easy, CURLOPT_URL, buffer_text(&url));
-    buffer_free(&url);
-    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    CURLcode code = prepare(&transfer->http, credentials, request->reader, &path);
+    buffer_free(&path);
     curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, RECEIVE_BYTES);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
-    if (credentials->token[0] != '\0')
-        code = http_handle_use_token(&transfer->http, credentials->token);
-    if (code == CURLE_OK && credentials->identity != NULL) {
-        const struct identity_facts *facts = identity_facts(credentials->identity);
-        struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem,
-                                    request->reader};
-        code = http_handle_use_identity(&transfer->http, &tls);
-    }
     if (code == CURLE_OK) {
         curl_multi_add_handle(multi, easy);
         code = run(transfer, multi);
@@ -181,5 +190,31 @@ long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYT
     curl_multi_cleanup(multi);
     identity_release(credentials.identity);
     buffer_free(&transfer.partial);
+    return status;
+}
+
+long feed_confirm(const struct sink_options *options, const char *reader, const char *cursor,
+                  uint64_t table_id, char ret_error[FEED_ERROR_BYTES]) {
+    struct credentials credentials = {0};
+    struct transfer transfer = {.error = ret_error};
+    struct buffer path = {0};
+    long status = 0;
+    buffer_printf(&path, "/v1/changes/confirm?cursor=%s&id=%" PRIu64, cursor, table_id);
+    if (http_handle_open(&transfer.http, REFUSAL_MAX_BYTES) != CURLE_OK) {
+        snprintf(ret_error, FEED_ERROR_BYTES, "libcurl is out of memory or file descriptors");
+    } else if (load_credentials(options, &credentials, ret_error)) {
+        curl_easy_setopt(transfer.http.easy, CURLOPT_POSTFIELDS, "");
+        curl_easy_setopt(transfer.http.easy, CURLOPT_TIMEOUT_MS, CONFIRM_TIMEOUT_MS);
+        CURLcode code = prepare(&transfer.http, &credentials, reader, &path);
+        code = code == CURLE_OK ? curl_easy_perform(transfer.http.easy) : code;
+        status = code == CURLE_OK ? http_handle_status(&transfer.http) : 0;
+        if (status == 0)
+            snprintf(ret_error, FEED_ERROR_BYTES, "%s", http_handle_error(&transfer.http, code));
+        else if (status != 200 && status != 202)
+            describe_refusal(&transfer, status);
+    }
+    http_handle_close(&transfer.http);
+    identity_release(credentials.identity);
+    buffer_free(&path);
     return status;
 }

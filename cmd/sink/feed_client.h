@@ -1,4 +1,4 @@
-/* feed_client: reads the lines of one request for /v1/changes from one reader.
+/* feed_client: reads the lines of one request for /v1/changes from one reader, and confirms archives.
  *
  * Threads: one; the call blocks. While a callback runs nothing is read, which slows the reader down. */
 #ifndef MAROON_SINK_FEED_CLIENT_H
@@ -22,6 +22,11 @@ struct feed_request {
 /* Returns the HTTP status, or 0 without a response. `ret_error` is empty if the response ended properly or a
  * callback ended it. The token and identity are read for each request, so they can be replaced. */
 long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYTES]);
+
+/* Tells the cluster that a table's archive is stored up to the cursor. Returns the HTTP status, or 0 without a
+ * response: 200 once the cluster has those entries no more, 202 before that, and otherwise sets `ret_error`. */
+long feed_confirm(const struct sink_options *options, const char *reader, const char *cursor,
+                  uint64_t table_id, char ret_error[FEED_ERROR_BYTES]);
 
 /* Returns whether the token and identity files can be used. */
 bool feed_check_credentials(const struct sink_options *options, char ret_error[FEED_ERROR_BYTES]);

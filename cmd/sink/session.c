@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/log.h"
@@ -20,6 +21,9 @@
 #define SNAPSHOT_SILENCE_MAX_MS 120000
 #define SNAPSHOT_IDLE_TIMEOUT "SET LOCAL idle_in_transaction_session_timeout = '180s'"
 #define STANDSTILL_MAX_MS 15000
+#define CONFIRM_INTERVAL_MS 1000
+#define CONFIRM_BACKOFF_MS 10000 /* an attempt that times out stops the feed meanwhile */
+#define CONFIRM_ATTEMPTS_MAX 30  /* with --once */
 #define RECORD_DEPTH_MAX 4096 /* a reader nests up to 1,024 messages, and a list or map in each */
 
 struct session {
@@ -41,12 +45,18 @@ struct session {
     bool has_unsaved_commit;
     enum name_verdict names; /* for the last schema record */
     uint64_t change_count, saved_ms, moved_ms;
+
+    uint64_t archived_epoch;  /* of the last entry that has arrived */
+    uint64_t confirmed_epoch; /* up to which the cluster has no entries; 0: unknown */
+    uint64_t confirm_due_ms;
+    bool confirm_fails;
 };
 
 struct record {
     const char *line;
     size_t line_bytes;
-    struct token *op, *table, *values, *tx, *n, *cursor, *time_us, *behind_us; /* NULL if absent */
+    struct token *op, *table, *values, *tx, *n, *epoch, *cursor, *time_us,
+        *behind_us; /* NULL if absent */
 };
 
 static __attribute__((format(printf, 3, 4))) bool end(struct session *session, enum session_end why,
@@ -125,8 +135,42 @@ static bool save(struct session *session) {
     return true;
 }
 
+/* The cluster may lose a confirmation, so this repeats it until the entries are gone. Returns whether they are. */
+static bool confirm_archives(struct session *session) {
+    const json_t *tables = json_object_get(session->row.catalog, "tables");
+    const struct feed_position *saved = &session->row.position;
+    char error[FEED_ERROR_BYTES];
+    bool are_gone = true, fails = false;
+    for (size_t i = 0; i < json_array_size(tables) && !fails; i++) {
+        const json_t *table = json_array_get(tables, i);
+        if (!member_flag(table, "storesArchive"))
+            continue;
+        const long status = feed_confirm(session->options, session->request.reader, saved->cursor,
+                                         (uint64_t)member_number(table, "id"), error);
+        fails = status != 200 && status != 202;
+        if (fails && !session->confirm_fails)
+            mrn_log_warning("confirm_failed", "table=%s why=%s",
+                            mrn_log_quote(member_text(table, "name")), mrn_log_quote(error));
+        are_gone &= status == 200;
+    }
+    session->confirm_fails = fails;
+    session->confirm_due_ms = clock_now_ms() + (fails ? CONFIRM_BACKOFF_MS : CONFIRM_INTERVAL_MS);
+    if (are_gone)
+        session->confirmed_epoch = saved->epoch;
+    return are_gone;
+}
+
+/* An open transaction may have a catalog that the stored cursor does not go with. */
+static bool is_confirmation_due(const struct session *session) {
+    return !session->wants_snapshot && !session->in_transaction && session->batch != NULL &&
+           (session->confirmed_epoch == 0 || session->confirmed_epoch < session->archived_epoch) &&
+           clock_now_ms() >= session->confirm_due_ms;
+}
+
 static bool on_pause(void *context, uint64_t *wait_ms) {
     struct session *session = context;
+    if (is_confirmation_due(session))
+        (void)confirm_archives(session);
     if (session->in_epoch || session->wants_snapshot)
         return true;
     if (session->has_unsaved_commit) {
@@ -159,8 +203,12 @@ static uint64_t number_of(const struct token *value) {
 }
 
 static bool on_change(struct session *session, const struct record *record, enum change_kind kind) {
-    if (session->batch == NULL || !batch_add(session->batch, kind, record->table, record->values))
-        return malformed(session, kind == CHANGE_PUT ? "put" : "delete");
+    const uint64_t epoch = number_of(record->epoch);
+    if (session->batch == NULL ||
+        !batch_add(session->batch, kind, record->table, record->values, epoch))
+        return malformed(session, record->op->text);
+    if (kind == CHANGE_ARCHIVE)
+        session->archived_epoch = epoch;
     session->in_epoch = true;
     session->change_count++;
     if (batch_memory_bytes(session->batch) < session->options->buffer_bytes)
@@ -195,7 +243,13 @@ static bool on_commit(struct session *session, const struct record *record) {
     session->in_epoch = false;
     session->has_unsaved_commit = true;
     bool is_due = clock_now_ms() >= session->saved_ms + session->options->batch_ms;
-    return (!session->in_snapshot && !is_due) || save(session);
+    if (!session->in_snapshot && !is_due)
+        return true;
+    if (!save(session))
+        return false;
+    if (is_confirmation_due(session)) /* a busy feed may never pause between transactions */
+        (void)confirm_archives(session);
+    return true;
 }
 
 static bool wrong_names(struct session *session) {
@@ -230,9 +284,14 @@ static bool on_schema(struct session *session, const struct record *record, cons
     json_t *catalog = catalog_plan(&session->database, &change, &ddl);
     if (!session->in_transaction)
         database_run(&session->database, "COMMIT");
+    const char *skipped = catalog_find_skipped_archive(session->row.catalog, catalog);
+    if (skipped != NULL && !session->in_snapshot)
+        end(session, SESSION_OTHER_TABLES,
+            "--keep-expired now lists %s, but this sink has skipped its expired rows so far",
+            skipped);
     bool differs =
         session->in_snapshot || ddl.length_bytes > 0 || !json_equal(catalog, session->row.catalog);
-    if (differs && begin(session)) {
+    if (differs && !session->ended && begin(session)) {
         database_run_ddl(&session->database, buffer_text(&ddl));
         cursor_row_set_catalog(&session->database, options->schema, options->tables, catalog);
         if (ddl.length_bytes > 0 && is_healthy(session))
@@ -276,10 +335,16 @@ static bool on_record(struct session *session, struct token *object, const char 
     const struct {
         const char *name;
         struct token **value;
-    } wanted[] = {
-        {"op", &record.op},         {"table", &record.table},    {"n", &record.n},
-        {"tx", &record.tx},         {"row", &record.values},     {"key", &record.values},
-        {"cursor", &record.cursor}, {"timeUs", &record.time_us}, {"behindUs", &record.behind_us}};
+    } wanted[] = {{"op", &record.op},
+                  {"table", &record.table},
+                  {"n", &record.n},
+                  {"tx", &record.tx},
+                  {"row", &record.values},
+                  {"key", &record.values},
+                  {"epoch", &record.epoch},
+                  {"cursor", &record.cursor},
+                  {"timeUs", &record.time_us},
+                  {"behindUs", &record.behind_us}};
     for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
         for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
             if (key->text[0] == wanted[i].name[0] && value_is(key, wanted[i].name)) {
@@ -292,6 +357,12 @@ static bool on_record(struct session *session, struct token *object, const char 
         return on_change(session, &record, CHANGE_PUT);
     if (value_is(record.op, "delete"))
         return on_change(session, &record, record.tx != NULL ? CHANGE_DELETE : CHANGE_EXPIRE);
+    if (value_is(record.op, "archive"))
+        return on_change(session, &record, CHANGE_ARCHIVE);
+    if (value_is(record.op, "confirmed"))
+        return (session->batch != NULL &&
+                batch_set_confirmed(session->batch, record.table, number_of(record.epoch))) ||
+               malformed(session, "confirmed");
     if (value_is(record.op, "commit"))
         return on_commit(session, &record);
     return on_other(session, &record);
@@ -334,6 +405,11 @@ static void follow(struct session *session, const char *reader) {
         wrong_names(session);
     else
         end(session, SESSION_CAUGHT_UP, "caught up");
+
+    if (session->result->end != SESSION_CAUGHT_UP)
+        return;
+    for (int attempt = 1; !confirm_archives(session) && attempt < CONFIRM_ATTEMPTS_MAX; attempt++)
+        usleep(CONFIRM_INTERVAL_MS * 1000 / 4);
 }
 
 void session_run(const struct sink_options *options, const char *reader, bool resync,

@@ -15,7 +15,7 @@ enum session_end {
     SESSION_FEED_FAILED,
     SESSION_CURSOR_GONE, /* the reader returned 410 */
     SESSION_POSTGRES_FAILED,
-    SESSION_OTHER_TABLES, /* --tables differs from the stored filter */
+    SESSION_OTHER_TABLES, /* --tables or --keep-expired has changed, and needs --resync */
     SESSION_WRONG_NAMES,  /* an item of --tables or --keep-expired has no effect */
 };
 

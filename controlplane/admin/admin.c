@@ -163,7 +163,8 @@ static enum MHD_Result dispatch(struct admin *admin, struct admin_request *reque
     request->route = route;
     if (route->role != ADMIN_ROLE_NONE)
         admin_callers_busy(request->connection);
-    if (route->method == ADMIN_POST && admin->setup.audit) {
+    /* A sink confirms every second, so that is recorded like its other accesses. */
+    if (route->method == ADMIN_POST && route->role != IDENTITY_ROLE_DATA && admin->setup.audit) {
         admin_callers_connection(request->connection)->changing = true;
         request->audit_position =
             admin_audit_start(admin->setup.audit, request, method, route->path);

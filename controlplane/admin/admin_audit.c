@@ -215,7 +215,9 @@ static char *access_key(const json_t *record, const char *path, const char *host
     set(copy, "address", admin_text(host));
     if (strcmp(path, "/v1/logs") == 0 || strcmp(path, "/v1/reader") == 0)
         (void)json_object_del(json_object_get(copy, "arguments"), "after");
-    if (strcmp(path, "/v1/archive") == 0) /* a replay reads thousands of objects */
+    /* A replay reads thousands of objects, and a sink confirms a new epoch every second. */
+    if (strcmp(path, "/v1/archive") == 0 || strcmp(path, "/v1/expired/confirm") == 0 ||
+        strcmp(path, "/v1/changes/confirm") == 0)
         (void)json_object_del(copy, "arguments");
     char *key = json_dumps(copy, JSON_COMPACT);
     json_decref(copy);

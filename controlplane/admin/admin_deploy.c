@@ -203,6 +203,8 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
         why = wasm_upgrade_advice(file, file_bytes);
         status = MHD_HTTP_CONFLICT;
     }
+    if (!why && (why = wasm_archive_advice(file, file_bytes, facts.level)) != NULL)
+        status = MHD_HTTP_CONFLICT;
     if (why) {
         free(file);
         return admin_say(status, why, ret_body);

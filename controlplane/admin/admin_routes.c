@@ -18,6 +18,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_clock.h"
+#include "controlplane/admin/admin_confirm.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_loss.h"
@@ -491,6 +492,7 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/loss", IDENTITY_ROLE_OPERATE, admin_loss_step},
     {ADMIN_GET, "/v1/loss/state", IDENTITY_ROLE_DATA, admin_loss_state},
     {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
+    {ADMIN_POST, "/v1/expired/confirm", IDENTITY_ROLE_DATA, admin_confirm_archive},
     {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, admin_handover},
     {ADMIN_GET, "/v1/members", IDENTITY_ROLE_READ, admin_members_get},
     {ADMIN_POST, "/v1/members", IDENTITY_ROLE_OPERATE, admin_members_change},

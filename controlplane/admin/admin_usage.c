@@ -1,6 +1,7 @@
 #include "controlplane/admin/admin_usage.h"
 
 #include <inttypes.h>
+#include <sys/statvfs.h>
 
 #include "common/clock.h"
 #include "common/forecast.h"
@@ -10,6 +11,9 @@
 
 #define ALARM_PERCENT 80
 #define PARKED_ALARM_MS 10000
+#define ARCHIVE_LATE_S 3600
+#define LARGE_ARCHIVE_LATE_S 10
+#define LARGE_ARCHIVE_PERCENT 2 /* of state-bytes */
 
 struct limit {
     const char *name;
@@ -65,7 +69,11 @@ uint64_t admin_usage_memory_bytes(const struct admin_setup *setup) {
 bool admin_usage_disk_refuses(const struct admin_setup *setup, uint64_t key_bytes,
                               char ret_why[CONTROL_WHY_BYTES]) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
-    const uint64_t free_bytes = atomic_load(&status->storage.free_bytes);
+    uint64_t free_bytes = atomic_load(&status->storage.free_bytes);
+    struct statvfs disk;
+    /* Without a journal, no other thread watches the disk. */
+    if (!free_bytes && !statvfs(setup->config->data_dir, &disk))
+        free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     const uint64_t room_bytes = free_bytes + atomic_load(&status->key_files.bytes);
     const uint64_t needed_bytes = key_bytes / 4 * 5; /* with expired files */
     if (!free_bytes || room_bytes >= needed_bytes || !level_has(status->level, FEATURE_KEY_FILES))
@@ -167,6 +175,15 @@ static void parked_alarm(const struct mailbox_status *status, struct alarms *ala
                          : "delete rows, cancel calls, or raise state-bytes with maroonctl set");
 }
 
+static void archive_alarm(const struct mailbox_status *status, struct alarms *alarms) {
+    const bool is_large =
+        atomic_load(&status->calls.archive_bytes) >
+        limit_of(status, WIRE_SETTING_state_bytes).max / 100 * LARGE_ARCHIVE_PERCENT;
+    if (atomic_load(&status->calls.archive_age_s) >=
+        (is_large ? LARGE_ARCHIVE_LATE_S : ARCHIVE_LATE_S))
+        ALARM_RAISE(alarms, archive_late);
+}
+
 static void memory_alarm(const struct admin_setup *setup, struct alarms *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     const uint64_t key_count = limit_of(status, WIRE_SETTING_idempotency_keys).max;
@@ -185,6 +202,7 @@ void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms) 
     limit_alarms(status, alarms);
     table_alarm(status, alarms);
     parked_alarm(status, alarms);
+    archive_alarm(status, alarms);
     memory_alarm(setup, alarms);
 
     char cause[CONTROL_WHY_BYTES];

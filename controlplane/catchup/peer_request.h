@@ -1,4 +1,4 @@
-/* peer_request: a GET from another node's admin port, in the way that the security mode demands.
+/* peer_request: a request to another node's admin port, in the way that the security mode demands.
  *
  *   off          plain HTTP, with the token if there is one
  *   required     TLS with the current identity, on a connection of its own

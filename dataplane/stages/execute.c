@@ -51,6 +51,10 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.held, calls.held, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.tables_short, calls.tables_short, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.late_us, late_us, memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.archive_bytes, calls.archive_bytes,
+                          memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.archive_age_s, calls.archive_age_s,
+                          memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.paused, calls.paused, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.restored, calls.restored, memory_order_relaxed);
     if (facts.late_answers >

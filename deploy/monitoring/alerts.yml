@@ -143,6 +143,12 @@ groups:
         annotations:
           summary: The state is 80% full, or will be full within a day
           runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonArchiveLate
+        expr: maroon_alarm{alarm="archive_late"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Expired rows wait too long for a sink
+          runbook: docs/how-to/analytics.md#keep-history-that-outgrows-memory
       - alert: MaroonTableLow
         expr: maroon_alarm{alarm="table_low"} == 1
         for: 5m
@@ -424,6 +430,13 @@ groups:
         annotations:
           summary: The reader cannot write checkpoints
           runbook: docs/how-to/monitor.md#readers-and-sinks
+      - alert: MaroonReaderSpaceLow
+        expr: maroon_alarm{alarm="reader_space_low"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The reader is running out of memory or disk space
+          runbook: docs/reference/alarms.md#reader-alarms
       - alert: MaroonReaderCompilerFails
         expr: maroon_alarm{alarm="reader_compiler_fails"} == 1
         for: 1m

@@ -233,6 +233,15 @@ static void on_row(void *user, uint32_t lasting_id, const void *key, uint32_t ke
     }
 }
 
+static void on_archived(void *user, uint32_t lasting_id, const uint8_t *row, size_t length_bytes) {
+    struct capture *capture = user;
+    emit(capture, (struct capture_frame){.kind = CAPTURE_ARCHIVE,
+                                         .other = lasting_id,
+                                         .number = capture->change_count++,
+                                         .payload = row,
+                                         .payload_bytes = length_bytes});
+}
+
 /* Adds written row `index` to the hash set. False: the set has its key already. */
 static bool is_first_write(const struct capture *capture, size_t index) {
     const struct written *all = (const void *)capture->written.bytes, *one = &all[index];
@@ -596,6 +605,7 @@ struct capture *capture_open(struct runtime *runtime, capture_callback callback,
                                                   .kept = on_kept,
                                                   .controlled = on_controls,
                                                   .request = on_request,
+                                                  .archived = on_archived,
                                                   .user = capture};
     capture->schema = load_catalog(capture, &capture->schema_bytes);
     (void)extend(capture, &capture->payloads, 0); /* so that no payload is NULL */

@@ -151,10 +151,11 @@ static void write_flag(struct buffer *out, const char *before, bool value) {
 
 static void write_operation(struct buffer *out, const struct capture_frame *frame,
                             const struct decoder_table *table) {
-    write_member(out,
-                 frame->kind == CAPTURE_PUT ? "\"op\":\"put\",\"table\":"
-                                            : "\"op\":\"delete\",\"table\":",
-                 table->name);
+    static const char *const starts[] = {[CAPTURE_PUT] = "\"op\":\"put\",\"table\":",
+                                         [CAPTURE_DELETE] = "\"op\":\"delete\",\"table\":",
+                                         [CAPTURE_ARCHIVE] = "\"op\":\"archive\",\"table\":",
+                                         [CAPTURE_CONFIRMED] = "\"op\":\"confirmed\",\"table\":"};
+    write_member(out, starts[frame->kind], table->name);
 }
 
 static bool write_row(struct buffer *out, const struct capture_frame *frame,
@@ -176,7 +177,8 @@ bool decoder_write_change(const struct decoder *decoder, const struct capture_fr
         value_write_number(out, ",\"n\":", frame->number, false);
     if (frame->call != 0)
         value_write_number(out, ",\"tx\":", frame->call, true);
-    bool good = write_row(out, frame, table, frame->kind == CAPTURE_DELETE, VALUE_MASK_NOTHING);
+    bool good = frame->kind == CAPTURE_CONFIRMED ||
+                write_row(out, frame, table, frame->kind == CAPTURE_DELETE, VALUE_MASK_NOTHING);
     buffer_add_text(out, "}");
     return good;
 }
@@ -366,6 +368,8 @@ bool decoder_write_event(const struct decoder *decoder, const struct capture_fra
     switch (frame->kind) {
     case CAPTURE_SEGMENT:
     case CAPTURE_COMMIT:
+    case CAPTURE_ARCHIVE:
+    case CAPTURE_CONFIRMED:
     case CAPTURE_SCHEMA: return false;
     case CAPTURE_PUT:
     case CAPTURE_DELETE: good = write_row_event(decoder, frame, out); break;

@@ -8,6 +8,7 @@
 
 #include "capture/note.h"
 #include "runtime/observer.h"
+#include "runtime/stored_archive.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/join.h"
 #include "schema/stored.h"
@@ -201,12 +202,16 @@ static json_t *describe_table(struct describing *d, const struct stored_table *t
     for (uint32_t i = 0; i < table->stored->key_count; i++)
         push(d, key, json_integer(table->stored->key[i]->number));
     const struct schema_field *expires = table->active ? table->active->expires : NULL;
-    return json_pack(
-        "{s:I,s:o,s:s,s:o,s:b,s:b,s:o*,s:o,s:o,s:o}", "id", (json_int_t)table->lasting_id, "name",
-        json_sprintf("%s.%s", table->application, table->name), "application", table->application,
-        "version", json_sprintf("%" PRIu64, table->version), "hidden", table->hidden, "expires",
-        expires != NULL, "expiryField", expires ? json_integer(expires->number) : NULL, "was", was,
-        "key", key, "fields", describe_fields(d, &type));
+    struct stored_archive archive;
+    const bool archives = stored_archive_of(table->runtime, table->lasting_id, &archive);
+    return json_pack("{s:I,s:o,s:s,s:o,s:b,s:b,s:o*,s:o*,s:o,s:o,s:o}", "id",
+                     (json_int_t)table->lasting_id, "name",
+                     json_sprintf("%s.%s", table->application, table->name), "application",
+                     table->application, "version", json_sprintf("%" PRIu64, table->version),
+                     "hidden", table->hidden, "expires", expires != NULL, "expiryField",
+                     expires ? json_integer(expires->number) : NULL, "archive",
+                     archives ? json_sprintf("%" PRIu64, archive.id) : NULL, "was", was, "key", key,
+                     "fields", describe_fields(d, &type));
 }
 
 static void describe_method(void *user, const char *service, const char *method,

@@ -22,9 +22,11 @@ enum capture_kind {
     CAPTURE_JOINED,  /* other: the durable call that has the idempotency key */
     CAPTURE_CREATED, /* payload: method; other: the parent, or 0 */
     CAPTURE_STARTED, /* payload: method; other: the call that this one created */
-    CAPTURE_EVENT    /* a struct runtime_event. Payload: name, text; state: its kind */
+    CAPTURE_EVENT,   /* a struct runtime_event. Payload: name, text; state: its kind */
+    CAPTURE_ARCHIVE, /* as CAPTURE_PUT, for an entry of an archive. `epoch` is that of its expiry */
+    CAPTURE_CONFIRMED /* only in a snapshot. other: a table; epoch: its archive's confirmed_seq */
 };
-#define CAPTURE_KIND_COUNT (CAPTURE_EVENT + 1)
+#define CAPTURE_KIND_COUNT (CAPTURE_CONFIRMED + 1)
 
 /* The payload of a CAPTURE_STEP ends with a note (capture/note.h), unless an older reader stored it.
  * This `code` of a CAPTURE_SCHEMA means that the frames after it have notes. */

@@ -28,6 +28,8 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
         runtime_versions_begin(runtime);
     if (level == level_of(FEATURE_LINES))
         tasks_queues_fit(runtime);
+    if (level == level_of(FEATURE_ARCHIVES))
+        tasks_archives_fit(runtime);
     if (level == level_of(FEATURE_SIGNED_IDS))
         tasks_ids_raise(runtime, region(runtime)->logical_time_us);
     if (level == level_of(FEATURE_MARKED_CALLS))

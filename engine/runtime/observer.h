@@ -108,6 +108,8 @@ struct runtime_observer {
     void (*controlled)(void *user);
     /* May be NULL. Unlike the other callbacks, it changes what the runtime does (runtime/replay.h). */
     uint64_t (*choose)(void *user, const struct runtime_choice *choice);
+    /* May be NULL. A row is about to expire, and its protobuf encoding has joined an archive. */
+    void (*archived)(void *user, uint32_t lasting_id, const uint8_t *row, size_t length_bytes);
     /* These two may be NULL, and only cover applications with a schema. `read` slows execution down. */
     void (*read)(void *user, const struct runtime_read *read);
     void (*request)(void *user, const struct runtime_request *request);

@@ -252,6 +252,7 @@ struct runtime_calls_facts { /* durable calls */
     char blocked[RUNTIME_BLOCKED_BYTES];
     bool has_held_failure; /* a restored call has failed, and waits to be reconciled */
     uint64_t held_failure_id;
+    uint64_t archive_bytes, archive_age_s; /* of the expired rows that wait for a sink */
 };
 /* O(log calls). */
 void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_facts *ret_facts);

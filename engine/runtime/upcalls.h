@@ -50,6 +50,8 @@ void tasks_offers_hear(struct runtime *runtime, uint64_t range, uint64_t owner);
 void tasks_offers_serve(struct runtime *runtime);
 /* Deletes an epoch's share of the expired rows. Requires deployment->expiring_count > 0. NO_MEMORY. */
 int tasks_expire(struct runtime *runtime, uint32_t transaction_count);
+/* Executes WIRE_ORDER_ARCHIVE. It ignores an unknown id, and an epoch that has not been executed. */
+void tasks_archive_confirm(struct runtime *runtime, const struct wire_order_archive *order);
 /* Executes an admin command of kind CALL: Tasks/Change. */
 void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                  struct runtime_order_outcome *outcome);
@@ -103,6 +105,11 @@ void tasks_wake(struct runtime *runtime, const struct row_table *table, const vo
 void tasks_schedules_fit(struct runtime *runtime);
 /* The same for queues. */
 void tasks_queues_fit(struct runtime *runtime);
+/* The same for archives. Those that no active version declares lose their entries. */
+void tasks_archives_fit(struct runtime *runtime);
+/* Refuses a prune or a removal, and returns true, if it would damage entries that wait in an archive. */
+bool tasks_archives_refuse(const struct runtime *runtime, uint32_t application, bool is_prune,
+                           struct runtime_order_outcome *outcome);
 /* Returns false, and writes a stored reason, if the version would rekey or reorder occupied queues. */
 bool tasks_queues_allow(const struct runtime *runtime, const struct schema *next,
                         char ret_reason[REASON_STORED_BYTES]);

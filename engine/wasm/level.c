@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/levels.h"
+#include "schema/schema.h"
 #include "wasm/imports.h"
 #include "wasm/limits.h"
 #include "wasm/reader.h"
@@ -110,4 +111,17 @@ const char *wasm_upgrade_advice(const void *file, size_t file_bytes) {
                "this release, run `maroonctl upgrade`";
     return "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: "
            "once all nodes run this release, run `maroonctl upgrade`";
+}
+
+const char *wasm_archive_advice(const void *file, size_t file_bytes, uint32_t level) {
+    struct schema_error error;
+    struct schema *schema =
+        level_has(level, FEATURE_ARCHIVES) ? NULL : wasm_schema_open(file, file_bytes, &error);
+    bool archives = false;
+    for (uint32_t i = 0; schema != NULL && i < schema->table_count; i++)
+        archives |= schema->tables[i].archives;
+    schema_close(schema);
+    return archives ? "the application needs cluster level 10, because a table has `archive`: once "
+                      "all nodes run this release, run `maroonctl upgrade`"
+                    : NULL;
 }

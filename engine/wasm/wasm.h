@@ -51,6 +51,9 @@ struct wasm_extent wasm_code_section(const void *file, size_t file_bytes);
  * section. */
 uint32_t wasm_abi(const void *file, size_t file_bytes);
 
+/* Returns why a cluster at this level would ignore the option `archive` of the file's schema, or NULL. */
+const char *wasm_archive_advice(const void *file, size_t file_bytes, uint32_t level);
+
 /* Opens the file's schema by the rules of its ABI. The caller closes it. NULL on failure. */
 struct schema *wasm_schema_open(const void *file, size_t file_bytes,
                                 struct schema_error *ret_error);

@@ -424,6 +424,7 @@ struct mailbox_status {
         _Atomic bool has_blocked; /* 0 is a valid id */
         _Atomic bool has_held_failure;
         _Atomic uint64_t held_failure_id;
+        _Atomic uint64_t archive_bytes, archive_age_s; /* expired rows that wait for a sink */
         struct mailbox_wait waits[MAILBOX_WAITS];
     } calls;
     _Atomic uint64_t rx_packets[WIRE_STAGE_COUNT], tx_packets[WIRE_STAGE_COUNT];

@@ -141,11 +141,12 @@ const Schema__Table *build_table_of(const Schema__Message *declared);
 void build_tables(struct build *build);
 /* Options of a Table, and of an Index in a stored schema: a byte for each field, 1 if the part is
  * optional. Only ABI 2 reads them. */
-enum { OPTION_ORDERED = 5, OPTION_EXPIRES = 6, OPTION_OPTIONAL_PARTS = 50701 };
+enum { OPTION_ORDERED = 5, OPTION_EXPIRES = 6, OPTION_ARCHIVE = 7, OPTION_OPTIONAL_PARTS = 50701 };
 /* Of an Index in a stored schema: a uint16_t for each field, with the bytes that it keeps of a slot. */
 enum { OPTION_SLOT_BOUNDS = 50702 };
 #define BUILD_BY_KEY "by_key" /* the index that `ordered` stands for */
 bool build_is_ordered(const Schema__Table *declared);
+bool build_archives(const Schema__Table *declared);
 /* The field name in `expires`, which is not terminated; NULL without the option. */
 const char *build_expires(const Schema__Table *declared, size_t *ret_bytes);
 

@@ -10,10 +10,18 @@ const Schema__Table *build_table_of(const Schema__Message *declared) {
     return declared->options != NULL ? declared->options->table : NULL;
 }
 
-bool build_is_ordered(const Schema__Table *declared) {
+static bool has_flag(const Schema__Table *declared, uint32_t number) {
     const ProtobufCMessageUnknownField *option =
-        build_option(declared, OPTION_ORDERED, PROTOBUF_C_WIRE_TYPE_VARINT);
+        build_option(declared, number, PROTOBUF_C_WIRE_TYPE_VARINT);
     return option != NULL && option->data[0] != 0;
+}
+
+bool build_is_ordered(const Schema__Table *declared) {
+    return has_flag(declared, OPTION_ORDERED);
+}
+
+bool build_archives(const Schema__Table *declared) {
+    return has_flag(declared, OPTION_ARCHIVE);
 }
 
 const uint8_t *build_option_bytes(const void *options, uint32_t number, size_t *ret_bytes) {
@@ -377,6 +385,7 @@ static void read_table_options(struct build *build, const struct build_message *
         find_by_key(table);
     if (expires != NULL)
         find_expiry(build, from, table, expires, name_bytes);
+    table->archives = table->expires != NULL && build_archives(declared);
 }
 
 static void build_table(struct build *build, struct build_message *from) {

@@ -119,6 +119,19 @@ static void compare_expiry(struct changes *c, const struct changes_table *t) {
                     active->name, next->name);
 }
 
+static void compare_archive(struct changes *c, const struct changes_table *t) {
+    const bool has = t->active != NULL && t->active->archives;
+    const bool gets = t->next != NULL && t->next->archives;
+    if (has && !gets)
+        changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name,
+                    "expired rows that maroon-sink has not stored yet are lost", "- archive");
+    if (gets && !has)
+        changes_add(
+            c, 0, t->name,
+            "expired rows stay in the state until `maroon-sink --keep-expired` has stored them",
+            "+ archive");
+}
+
 void changes_tables(struct changes *c, const struct changes_table *t) {
     if (t->active != NULL && t->next != NULL)
         compare_table(c, t);
@@ -128,6 +141,7 @@ void changes_tables(struct changes *c, const struct changes_table *t) {
         changes_add(c, 0, t->name, "hidden until it is pruned", "- table");
     if (t->before != NULL && t->next != NULL)
         compare_expiry(c, t);
+    compare_archive(c, t);
     if (t->before != NULL && !schema_message_same(t->before->message, t->after->message))
         set_rows(changes_add(c, 0, t->name, "in the background", "rows move"), t);
 }

@@ -221,6 +221,7 @@ struct schema_table {
     const struct schema_index *by_key;  /* `ordered`: its fields are those of the key */
     const struct schema_index *expiry;  /* `expires`: its only named field is that Timestamp */
     const struct schema_field *expires; /* that field, or NULL */
+    bool archives;                      /* it has both `expires` and `archive` */
 };
 
 #define SCHEMA_IDEMPOTENCY_SPAN_MAX_S 31536000

@@ -112,7 +112,11 @@ static void expand_messages(struct plugin_report *report, uint32_t abi, const ch
         const Schema__Table *table = build_table_of(messages[i]);
         char name[2 * PLUGIN_NAME_BYTES];
         snprintf(name, sizeof name, "%s%s%s", scope, *scope != '\0' ? "." : "", messages[i]->name);
-        if (table != NULL && abi == 2)
+        size_t expires_bytes;
+        if (build_archives(table) && build_expires(table, &expires_bytes) == NULL)
+            plugin_diagnose(report, PLUGIN_ERROR, name,
+                            "%s: `archive` keeps expired rows, so it needs `expires`", name);
+        else if (table != NULL && abi == 2)
             expand_table(report, name, messages[i]);
         else if (new_option(table) != NULL)
             plugin_diagnose(report, PLUGIN_ERROR, name,

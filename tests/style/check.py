@@ -21,6 +21,7 @@ RUNTIME_LAYERS = ("state", "tables", "watch", "deploy", "exec", "tasks", "", "sn
 RUNTIME_LAYER_OF = {"legacy.c": "tables", "legacy.h": "tables", "runtime.h": "state", "deployed.h": "state", "reporting.h": "state",
                     "observer.h": "state", "choice.h": "state", "replay.h": "state", "tracing.h": "state",
                     "crash.h": "exec", "crash.c": "exec", "names.h": "exec",
+                    "stored_rows.h": "exec", "stored_rows.c": "exec", "stored_archive.h": "tasks",
                     "internal.h": "exec", "upcalls.h": "tasks", "watch/tracked_read.c": "exec"}
 # Headers that lower layers may include as well, and the lowest such layer.
 RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy", "watch/hooks.h": "tables", "tasks/record.h": "deploy"}

@@ -149,7 +149,7 @@ static void produce_snapshot(struct stream *s) {
             error = load_schema(s, &frame);
             if (!error)
                 write_schema(s, NULL);
-        } else if (frame.kind == CAPTURE_PUT) {
+        } else if (frame.kind != CAPTURE_COMMIT) {
             error = write_change(s, &frame);
         } else {
             write_commit(s, NULL);
@@ -183,7 +183,8 @@ static int take_frame(struct stream *s, const struct capture_frame *frame) {
         if (s->uncommitted)
             write_commit(s, NULL);
     }
-    bool is_row = frame->kind == CAPTURE_PUT || frame->kind == CAPTURE_DELETE;
+    bool is_row = frame->kind == CAPTURE_PUT || frame->kind == CAPTURE_DELETE ||
+                  frame->kind == CAPTURE_ARCHIVE;
     return is_new && is_row && decoder_selects(s->decoder, frame->other) ? write_change(s, frame)
                                                                          : 0;
 }
@@ -292,11 +293,11 @@ static void stream_close(void *context) {
 
 /* ---- the request ---- */
 
-static bool parse_cursor(const char *text, struct stream *s) {
+bool feed_parse_cursor(const char *text, uint64_t *ret_cluster_id, uint64_t *ret_epoch) {
     if (strspn(text, "0123456789abcdef") != CLUSTER_DIGITS || text[CLUSTER_DIGITS] != '-')
         return false;
-    s->cluster_id = strtoull(text, NULL, 16);
-    return decimal_read(text + CLUSTER_DIGITS + 1, &s->cursor);
+    *ret_cluster_id = strtoull(text, NULL, 16);
+    return decimal_read(text + CLUSTER_DIGITS + 1, ret_epoch);
 }
 
 static unsigned begin_snapshot(struct stream *s, char ret_error[READER_ERROR_BYTES]) {
@@ -323,7 +324,7 @@ static unsigned begin(struct stream *s, const struct request *request,
     bool from_snapshot = after && strcmp(after, "snapshot") == 0;
     struct reader_position position;
     struct store_view view;
-    if (!from_now && !from_snapshot && !parse_cursor(after, s))
+    if (!from_now && !from_snapshot && !feed_parse_cursor(after, &s->cluster_id, &s->cursor))
         problem = "after must be snapshot, now, or the cursor of a commit record";
     if (filter && (!*filter || strlen(filter) > FILTER_MAX_BYTES))
         problem = "tables must list tables or applications, such as shop.Item,bank, in at most "

@@ -9,7 +9,10 @@
 
 #include "reader/request.h"
 
-request_handler feed_calls, feed_changes, feed_history, feed_logs;
+request_handler feed_calls, feed_changes, feed_confirm, feed_history, feed_logs;
+
+/* Returns false unless `text` is a cursor. */
+bool feed_parse_cursor(const char *text, uint64_t *ret_cluster_id, uint64_t *ret_epoch);
 
 void feed_write_metrics(struct reader *reader, FILE *out);
 

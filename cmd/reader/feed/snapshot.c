@@ -8,6 +8,7 @@
 
 #include "capture/decoder.h"
 #include "common/io.h"
+#include "runtime/stored_archive.h"
 
 #define CHUNK_BYTES (256 << 10)
 #define POLL_US 2000
@@ -26,10 +27,12 @@ struct writer {
     int fd;
     const struct reader_position *position;
     struct buffer buffer;
+    uint32_t table_id; /* of the archive that is being written */
 };
 
 static void write_frame(struct writer *writer, struct capture_frame frame) {
-    frame.epoch = writer->position->epoch;
+    if (frame.kind != CAPTURE_ARCHIVE && frame.kind != CAPTURE_CONFIRMED)
+        frame.epoch = writer->position->epoch;
     frame.time_us = writer->position->time_us;
     if (frame_encode(&writer->buffer, &frame) == 0)
         _exit(ENOMEM);
@@ -38,6 +41,27 @@ static void write_frame(struct writer *writer, struct capture_frame frame) {
     if (!io_write_all(writer->fd, writer->buffer.bytes, writer->buffer.length_bytes))
         _exit(errno);
     writer->buffer.length_bytes = 0;
+}
+
+static void write_entry(void *user, uint64_t seq, const uint8_t *row, size_t length_bytes) {
+    struct writer *writer = user;
+    write_frame(writer, (struct capture_frame){.kind = CAPTURE_ARCHIVE,
+                                               .epoch = seq,
+                                               .other = writer->table_id,
+                                               .payload = row,
+                                               .payload_bytes = length_bytes});
+}
+
+static void write_archive(struct writer *writer, const struct stored_table *table) {
+    struct stored_archive archive;
+    if (!stored_archive_of(table->runtime, table->lasting_id, &archive))
+        return;
+    writer->table_id = table->lasting_id;
+    write_frame(writer, (struct capture_frame){.kind = CAPTURE_CONFIRMED,
+                                               .epoch = archive.confirmed_seq,
+                                               .other = table->lasting_id});
+    if (!stored_archive_visit(table->runtime, &archive, write_entry, writer))
+        _exit(ENOMEM);
 }
 
 static void write_table(struct writer *writer, const struct stored_table *table,
@@ -51,6 +75,7 @@ static void write_table(struct writer *writer, const struct stored_table *table,
             _exit(ENOMEM);
         write_frame(writer, frame);
     }
+    write_archive(writer, table);
 }
 
 _Noreturn static void run_child(struct writer *writer, const struct capture *capture,

@@ -2,7 +2,7 @@
  *
  * A forked child writes them to a temporary file as fast as it can, and exits. The client reads the file
  * at its own pace, so it holds neither the state lock nor an old copy of the state. The frames are a
- * CAPTURE_SCHEMA, a CAPTURE_PUT for each row, and a CAPTURE_COMMIT.
+ * CAPTURE_SCHEMA, a CAPTURE_PUT for each row, the frames of archives, and a CAPTURE_COMMIT.
  *
  * Threads: one for each snapshot, which must outlive it: the child dies with that thread. */
 #ifndef MAROON_READER_FEED_SNAPSHOT_H

@@ -293,6 +293,7 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
     runtime_layouts_trim(runtime, number);
     tasks_schedules_fit(runtime);
     tasks_queues_fit(runtime);
+    tasks_archives_fit(runtime);
     return 0;
 }
 
@@ -444,7 +445,8 @@ int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
     }
     if (incremental)
         drop_versions(runtime, place);
-    if (calls_go_on(runtime, place, outcome))
+    if (calls_go_on(runtime, place, outcome) ||
+        tasks_archives_refuse(runtime, place, true, outcome))
         return 0;
     if (incremental && runtime_prune_job_start(runtime, place, outcome->nonce)) {
         outcome->seq = 0;

@@ -89,6 +89,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         struct wire_order_offer offer;
         struct wire_order_activate activate;
         struct wire_order_prune prune;
+        struct wire_order_archive archive;
     } order = {0};
     if (wire_order_sets_time(kind))
         return 0; /* the epoch's time is its effect */
@@ -106,6 +107,11 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
     }
     memcpy(&order, epoch->order, epoch->order_bytes);
+    if (kind == WIRE_ORDER_ARCHIVE) {
+        tasks_archive_confirm(runtime, &order.archive);
+        outcome->seq = 0;
+        return 0;
+    }
     if (kind == WIRE_ORDER_ACTIVATE)
         return runtime_activate(runtime, &order.activate, epoch->logical_time_us, outcome);
     if (kind == WIRE_ORDER_PRUNE)

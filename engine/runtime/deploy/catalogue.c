@@ -8,8 +8,9 @@
 #define CATALOGUE_ORDER 3 /* pages, as an order */
 #define VERSIONS_HEAD_OFFSET ((STATE_PAGE_BYTES << CATALOGUE_ORDER) - sizeof(struct versions_head))
 #define OFFERS_OFFSET (VERSIONS_HEAD_OFFSET - sizeof(struct offers))
+#define ARCHIVES_HEAD_OFFSET (OFFERS_OFFSET - sizeof(struct archives_head))
 #define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
-static_assert(sizeof(struct catalogue) <= OFFERS_OFFSET, "all three fit their pages");
+static_assert(sizeof(struct catalogue) <= ARCHIVES_HEAD_OFFSET, "all four fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
 static const struct deployed_head *head_of(const struct runtime *runtime) {
@@ -42,6 +43,19 @@ const struct versions_head *runtime_versions_head(const struct runtime *runtime)
 struct versions_head *runtime_versions_head_change(struct runtime *runtime) {
     return runtime_state_change(&runtime->state, versions_head_offset(runtime),
                                 sizeof(struct versions_head));
+}
+
+static uint64_t archives_head_offset(const struct runtime *runtime) {
+    return ((uint64_t)head_of(runtime)->page << STATE_PAGE_SHIFT) + ARCHIVES_HEAD_OFFSET;
+}
+
+const struct archives_head *runtime_archives_head(const struct runtime *runtime) {
+    return runtime_state_at(&runtime->state, archives_head_offset(runtime));
+}
+
+struct archives_head *runtime_archives_head_change(struct runtime *runtime) {
+    return runtime_state_change(&runtime->state, archives_head_offset(runtime),
+                                sizeof(struct archives_head));
 }
 
 uint64_t runtime_offers_offset(const struct runtime *runtime) {

@@ -158,15 +158,23 @@ struct offers {
     struct offer list[CATALOGUE_OFFERS_MAX]; /* the most recently heard first */
 };
 
+/* Level 10 (runtime/tasks/archive.h). It is not in tasks_head, whose size counts against a transaction's writes. */
+struct archives_head {
+    uint32_t count; /* of the tables that have ever had one */
+    uint32_t has_garbage;
+};
+
 struct runtime;
 
 /* Returns NULL if the cluster's level has no catalogue. */
 const struct catalogue *runtime_catalogue(const struct runtime *runtime);
 struct catalogue *runtime_catalogue_change(struct runtime *runtime);
 
-/* Both require a catalogue. */
+/* All four require a catalogue. */
 const struct versions_head *runtime_versions_head(const struct runtime *runtime);
 struct versions_head *runtime_versions_head_change(struct runtime *runtime);
+const struct archives_head *runtime_archives_head(const struct runtime *runtime);
+struct archives_head *runtime_archives_head_change(struct runtime *runtime);
 
 /* Returns where the state has struct offers. Requires a catalogue. */
 uint64_t runtime_offers_offset(const struct runtime *runtime);

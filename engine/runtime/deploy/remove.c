@@ -123,7 +123,8 @@ static void drop_tables(struct runtime *runtime, uint32_t application) {
 int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
                    struct runtime_order_outcome *outcome) {
     const uint32_t application = runtime_application_find(runtime, order->name, outcome);
-    if (application == RUNTIME_CODES_MAX || refuses(runtime, application, outcome))
+    if (application == RUNTIME_CODES_MAX || refuses(runtime, application, outcome) ||
+        tasks_archives_refuse(runtime, application, false, outcome))
         return 0;
     runtime_prune_job_cancel(runtime, application);
     drop_tables(runtime, application);
@@ -135,5 +136,6 @@ int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order
             runtime_code_drop(runtime, i); /* the last one takes the name with it */
     tasks_schedules_fit(runtime);
     tasks_queues_fit(runtime);
+    tasks_archives_fit(runtime);
     return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
 }

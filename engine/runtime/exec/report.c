@@ -107,6 +107,7 @@ const char *runtime_order_name(const void *order) {
     case WIRE_ORDER_REMOVE: return "remove";
     case WIRE_ORDER_CONFIGURE: return "configure";
     case WIRE_ORDER_SECRET: return "secret";
+    case WIRE_ORDER_ARCHIVE: return "archive";
     case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
     case WIRE_ORDER_REWIND: return "rewind";
     }

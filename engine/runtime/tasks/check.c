@@ -1,4 +1,5 @@
 /* What must hold of the rows of durable calls. */
+#include "runtime/tasks/archive.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/checkpoints.h"
@@ -185,6 +186,9 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.traces != count_pieces(runtime, PIECE_TRACE) ||
         sums.ask_traces != count_pieces(runtime, PIECE_ASK_TRACE))
         return "tasks: a trace context has no owner";
+    if (tasks_archives_pieces(runtime) !=
+        count_pieces(runtime, PIECE_ARCHIVE) + count_pieces(runtime, PIECE_ARCHIVE_BLOCK))
+        return "tasks: archives and their pieces do not match";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);

@@ -1,24 +1,30 @@
 /* Deletes rows whose `expires` time has come. The index of that field is the queue, so expiry has no
  * state of its own. */
+#include <stdlib.h>
+
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/archive.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/index_extended.h"
 
 /* An epoch deletes this many rows, and one more for each of its transactions, so that expiry keeps
  * up under load. The rest is due immediately, in the next epoch. */
 #define EXPIRED_ROWS_MAX 1000
+#define ARCHIVED_MAX_BYTES (1 << 20) /* for each table and turn */
 #define SECOND_US 1000000
 #define NANOS_MAX 999999999
 
-/* The entry with the earliest time, or NULL. The active version's indexes come first in a stored
- * table. */
+/* The entry with the earliest time, or NULL if no row can expire. The active version's indexes come first
+ * in a stored table. */
 static const uint64_t *first_entry(const struct runtime *runtime, const struct row_table *table,
                                    const struct schema_index **ret_index) {
     static const uint64_t FIRST_SET[BTREE_KEY_WORDS_MAX] = {INDEX_FIRST_SET_WORD};
     static const uint64_t FIRST[BTREE_KEY_WORDS_MAX];
     uint32_t place = (uint32_t)(table->code->expiry - table->code->indexes);
     *ret_index = &table->schema->indexes[place];
+    if (tasks_archive_is_stalled(runtime, table))
+        return NULL;
     return runtime_btree_above(&runtime->rows.btrees[table->first_index + place],
                                MUTANT(expiry_of_unset) ? FIRST : FIRST_SET, true);
 }
@@ -69,18 +75,23 @@ static void delete_row(void *user) {
 static uint32_t expire_table(struct runtime *runtime, const struct expiring_table *expiring,
                              uint32_t rows_max) {
     struct deletion deletion = {.application = *expiring->application, .table = *expiring->table};
+    struct stored_buffer encoded = {0};
+    size_t archived_bytes = 0;
     uint32_t count = 0;
     deletion.application.tables = &deletion.table;
     deletion.table.code = deletion.table.schema;
     deletion.table.to_code = deletion.table.to_rows = NULL;
-    for (; count < rows_max && !runtime->state.failed; count++) {
+    for (; count < rows_max && archived_bytes < ARCHIVED_MAX_BYTES && !runtime->state.failed;
+         count++) {
         const struct schema_index *index;
         const uint64_t *entry = first_entry(runtime, expiring->table, &index);
         if (entry == NULL || entry_time_us(entry) > region(runtime)->logical_time_us)
             break;
         schema_index_row(index, entry, deletion.key);
+        archived_bytes += tasks_archive_add(runtime, expiring->table, deletion.key, &encoded);
         tasks_transact(runtime, delete_row, &deletion);
     }
+    free(encoded.memory);
     return count;
 }
 

@@ -7,6 +7,7 @@
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/state/key_sealing.h"
+#include "runtime/tasks/archive.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/finished.h"
@@ -247,7 +248,8 @@ void tasks_found(struct runtime *runtime) {
     const struct generations *outside = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     tasks_offers_clear(runtime);
     if (tasks_head(runtime)->living > 0 || runtime_generations_count(outside) > 0 ||
-        first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX)
+        first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX ||
+        runtime_archives_head(runtime)->count > 0)
         runtime_catalogue_change(runtime)->tasks.paused = 1;
     if (tasks_head(runtime)->paused)
         tasks_mark_all(runtime);
@@ -265,7 +267,8 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     bool paused = head->paused != 0;
     if (!paused && (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn)))
         return now_us;
-    if (tasks_externals_discarded(runtime) || tasks_rewind_is_due(head) || head->refit_key != 0)
+    if (tasks_externals_discarded(runtime) || tasks_rewind_is_due(head) || head->refit_key != 0 ||
+        runtime_archives_head(runtime)->has_garbage)
         return now_us;
     if (runtime->admits && (runtime_key_store_has_expired(runtime, tasks_service_us(runtime)) ||
                             tasks_forget_is_due(runtime)))
@@ -295,9 +298,10 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
         due_us = free_us + tasks_head(runtime)->leaped_us; /* gateways poll for it with reads */
     const uint64_t sealing_us = runtime_key_sealing_due_us(runtime);
     due_us = sealing_us < due_us ? sealing_us : due_us;
-    bool counts_service = runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
-                          first_of(runtime, TURN_SERVICE, &turn) ||
-                          first_of(runtime, TURN_FORGET, &turn) || tasks_queues_count_time(runtime);
+    bool counts_service =
+        runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
+        first_of(runtime, TURN_SERVICE, &turn) || first_of(runtime, TURN_FORGET, &turn) ||
+        tasks_queues_count_time(runtime) || runtime_archives_head(runtime)->count > 0;
     return counts_service && now_us + TICK_US < due_us ? now_us + TICK_US : due_us;
 }
 
@@ -322,6 +326,7 @@ void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_fac
     (void)tasks_untaken_first(runtime, ret_facts->untaken);
     (void)tasks_first_blocked(runtime, &ret_facts->blocked_id, ret_facts->blocked);
     ret_facts->has_held_failure = call_first_held_failure(runtime, &ret_facts->held_failure_id);
+    tasks_archives_facts(runtime, ret_facts);
     if (first_due(runtime, &turn) && turn.at <= now_us)
         ret_facts->due_since_us = turn.at;
     else if (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn))
@@ -368,6 +373,8 @@ int tasks_run_due(struct execution *execution) {
         tasks_rewind_continue(runtime);
     if (tasks_head(runtime)->refit_key != 0)
         tasks_queues_refit(runtime);
+    if (runtime_archives_head(runtime)->has_garbage)
+        tasks_archives_trim(runtime);
     return 0;
 }
 

@@ -178,7 +178,9 @@ enum piece_kind {
     PIECE_PIN,        /* checkpoints.h */
     PIECE_TRACE,      /* traces.h */
     PIECE_ASK_TRACE,  /* traces.h */
-    PIECE_ATTACHMENT  /* attachments.h */
+    PIECE_ATTACHMENT, /* attachments.h */
+    PIECE_ARCHIVE,    /* archive.h */
+    PIECE_ARCHIVE_BLOCK
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is

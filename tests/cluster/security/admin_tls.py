@@ -30,7 +30,9 @@ def read_routes():
     rows = re.findall(r'\{ADMIN_(GET|POST),\s*"([^"]+)",\s*\w+_ROLE_(\w+),', table)
     assert len(rows) == table.count("{") > 20, "a row of the table was not understood"
     for method, path, role in rows:
-        if method == "GET" and path != "/v1/applications/config/schema":  # which is part of `app config set`
+        if path == "/v1/expired/confirm":  # which readers send
+            assert role == "DATA"
+        elif method == "GET" and path != "/v1/applications/config/schema":  # which is part of `app config set`
             assert role == ("NONE" if path in HEALTH else "READ" if path in READ else "DATA"), (path, role)
         else:
             assert role == ("ADMIN" if path == "/v1/revoke" else "DEPLOY" if "/applications/" in path else "OPERATE"), (path, role)

@@ -1,11 +1,13 @@
 """The disk of one node fills up: it stops, and says why; the others go on; nothing acknowledged is missing. With room again
-the node starts from what it had and catches up."""
+the node starts from what it had and catches up. A reader warns before its disk is full."""
 import re
+import shutil
 import subprocess
 
 from lib import cluster as c
 from lib import scenario
 from lib.process import wait_until
+from lib.reader import Reader
 
 SEGMENT = 1 << 20
 DISK_MIB = 8
@@ -13,6 +15,20 @@ DISK_MIB = 8
 
 def mount(path, *options):
     subprocess.run(["mount", "-t", "tmpfs", "-o", ",".join(options), "maroon-test", str(path)], check=True)
+
+
+def reader_warns(cluster):
+    disk = cluster.workdir / "reader.data"
+    disk.mkdir()
+    mount(disk, "size=128m")
+    try:
+        reader = Reader(cluster)
+        assert not reader.status()["alarms"]
+        (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
+        assert any("of disk space" in alarm for alarm in reader.status()["alarms"])
+        reader.process.kill()
+    finally:
+        subprocess.run(["umount", "--lazy", str(disk)], check=False)
 
 
 def disk_full(cluster):
@@ -39,6 +55,7 @@ def disk_full(cluster):
         subprocess.run(["mount", "-o", f"remount,size={16 * DISK_MIB}m", str(disk)], check=True)
         cluster.nodes[2].start()
         cluster.wait_equal(60)
+        reader_warns(cluster)
     finally:
         for node in cluster.nodes:
             node.kill()

@@ -1,0 +1,30 @@
+#include "controlplane/admin/admin_confirm.h"
+
+#include "common/decimal.h"
+#include "controlplane/admin/admin_deploy.h"
+
+static bool read_number(struct admin_request *request, const char *name, uint64_t *ret_number) {
+    const char *text = admin_request_argument(request, name);
+    return text && decimal_read(text, ret_number);
+}
+
+enum MHD_Result admin_confirm_archive(struct admin *admin, struct admin_request *request) {
+    uint64_t cluster_id, id, seq;
+    unsigned status;
+    char *body;
+    if (!read_number(request, "cluster", &cluster_id) || !read_number(request, "id", &id) ||
+        !read_number(request, "epoch", &seq))
+        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
+                                   "cluster, id and epoch must be numbers");
+    /* After a restore, the same epochs have other entries. */
+    if (cluster_id != admin->setup.identity->cluster_id)
+        return admin_reply_message(request->connection, MHD_HTTP_GONE,
+                                   "this node belongs to another cluster");
+    const char *why = admin_orders_refused(&admin->setup, &status);
+    if (why)
+        return admin_reply_message(request->connection, status, why);
+
+    const struct wire_order_archive order = {{.kind = WIRE_ORDER_ARCHIVE}, id, seq};
+    status = admin_orders_give(&admin->setup, &order, sizeof order, &body);
+    return admin_reply(request->connection, status, "application/json", body);
+}
