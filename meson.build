@@ -77,7 +77,7 @@ components = [
   ['gateway', ['proto', 'lib', 'engine/applications', 'engine/runtime', 'dataplane/net', 'dataplane/port', 'hugepages']],
   ['controlplane', ['proto', 'lib', 'engine/wasm', 'engine/applications', 'engine/runtime', 'dataplane/journal', 'dataplane/stages', 'hugepages']],
   ['cmd/ctl', ['proto', 'lib', 'engine', 'dataplane/journal', 'hugepages', 'gateway', 'controlplane']],
-  ['cmd/reader', ['proto', 'lib', 'engine', 'dataplane/stages', 'controlplane']],
+  ['cmd/reader', ['proto', 'lib', 'engine', 'dataplane/stages', 'hugepages', 'controlplane']],
   ['cmd/sink', ['lib/common', 'lib/common/http', 'lib/security', 'lib/transcode']],
   ['cmd/node', ['lib/common', 'lib/config', 'lib/security', 'engine/applications', 'engine/runtime', 'dataplane/net', 'dataplane/stages',
     'hugepages', 'controlplane']],
