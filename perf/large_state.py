@@ -8,20 +8,22 @@ import time
 
 import bench
 import sustained
-from lib import members
+from lib import http, members
 from lib.process import wait_until
 from site_setup import Site
 from user_path import SERVICE
 
-NOTE_BYTES, RATE = 960, 2000
-LOG_BYTES = 128 << 20  # between two snapshots, and retained for the non-voter
+NOTE_BYTES, RATE = 960, 5000
+LOG_BYTES = 256 << 20  # between two snapshots
+ECHO_BYTES = 768 << 10
 
 
 def measure(mib: int) -> dict[str, str]:
     row_bytes = sustained.ROW_BYTES - sustained.NOTE_BYTES + NOTE_BYTES
     accounts = (mib << 20) // row_bytes // sustained.BATCH * sustained.BATCH
     module = sustained.build_module(NOTE_BYTES)
-    keys: dict[str, object] = {"state-bytes": (mib + mib // 16 + 64) << 20, "snapshot-bytes": LOG_BYTES, "retain-bytes": LOG_BYTES // 2}
+    keys: dict[str, object] = {"state-bytes": (mib + mib // 16 + 64) << 20, "durability": "disk", "snapshot-bytes": LOG_BYTES,
+                               "retain-bytes": LOG_BYTES // 4, "applications": "echo"}
     with Site(shares_code=True) as site, concurrent.futures.ThreadPoolExecutor() as pool:
         site.start_maroon(keys, nodes=1)
         follower = members.joiner(site, 1, keys).start()
@@ -31,16 +33,21 @@ def measure(mib: int) -> dict[str, str]:
         site.wait_equal(1200)
         results = []
 
+        def newest_snapshot() -> str:
+            return max((path.name.partition("-")[2] for path in site.workdir.glob("n0.data/snapshots/*-*")), default="")
+
         def write_until_snapshots(count: int) -> None:
-            watcher = sustained.Watcher(site, 1 << 30)
-            watcher.start()
-            while watcher.snapshots[0] < count:
-                results.append(sustained.transfer(site, accounts, RATE, 10))
-            watcher.stop.set()
+            for _ in range(count):
+                before = newest_snapshot()
+                while newest_snapshot() == before and not (site.workdir / "n0.data/snapshots/snapshot.new").exists():
+                    http.call(site.gateway, "echo.v1.Echo", "Echo", {"payload": "AAAA" * (ECHO_BYTES // 3)})  # fills the journal
+                while newest_snapshot() == before:
+                    results.append(sustained.transfer(site, accounts, RATE, 5))
 
         write_until_snapshots(1)
+        transfers = site.metric(1, "maroon_bootstraps_from_peers_total")
         follower.pause()
-        write_until_snapshots(2)
+        write_until_snapshots(3)
         follower.resume()
         began_s, epoch = time.monotonic(), int(site.status(0)["commitSeq"])
         waiting = pool.submit(wait_until, lambda: int(site.status(1)["execSeq"]) >= epoch, 1800, "it has caught up", 1)
@@ -49,7 +56,7 @@ def measure(mib: int) -> dict[str, str]:
         waiting.result()
         took_s = time.monotonic() - began_s
         site.wait_equal(1200)
-        if not site.metric(1, "maroon_bootstraps_from_peers_total"):
+        if site.metric(1, "maroon_bootstraps_from_peers_total") == transfers:
             sys.exit("the non-voter has caught up without a snapshot")
         return {"rows, in MiB": f"""{int(site.metrics(0)['maroon_state_used_bytes{kind="rows"}']) >> 20:,}""",
                 "peak memory of each node, in MiB": "; ".join(f"{sustained.resident_bytes(node, 'VmHWM') >> 20:,}" for node in site.nodes),
@@ -60,4 +67,5 @@ def measure(mib: int) -> dict[str, str]:
 
 
 if __name__ == "__main__":
-    print(bench.markdown(["measure", "result"], list(map(list, measure(int(sys.argv[1]) if sys.argv[1:] else 7168).items()))))
+    figures = measure(int(sys.argv[1]) if sys.argv[1:] else 7168)
+    print(bench.markdown(["measure", "result"], [[name, text] for name, text in figures.items()]))

@@ -1,6 +1,6 @@
 """Profile `page`: measures every figure of docs/concepts/performance.md and README.md, and rewrites their marked blocks. Needs root.
 
-The results and the pages are written after each system's last round, so an interrupted run leaves pages that show only its own figures and name the
+The results and the pages are written after each step, so an interrupted run leaves pages that show only its own figures and name the
 missing steps. --resume then runs those steps. --rows measures whole sections again, so that their ratios still come from one run, and
 keeps the saved results of the others. With --quick, the pages go to the output directory and the manual stays as it is."""
 import argparse
@@ -56,7 +56,7 @@ def start_engine(section: str) -> tuple[cluster.Bench, str]:
 
 @functools.cache
 def store_application() -> pathlib.Path:
-    return apps.build("perf/store", apps.scratch())
+    return pathlib.Path(apps.build("perf/store", apps.scratch()))
 
 
 def engine(section: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:

@@ -56,7 +56,7 @@ def in_one_round(run: Callable[..., Runs]) -> System:
 
 def json_instructions(*_: object) -> Runs:
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        counts = dict(zip(json_types.SCALARS, pool.map(lambda name: json_types.count(str(bench.PROBE), name), json_types.SCALARS)))
+        counts = dict(zip(json_types.SCALARS, pool.map(functools.partial(json_types.count, str(bench.PROBE)), json_types.SCALARS)))
     yield "worst", {"instructions": max(counts.values()), "by_type": counts}
 
 
@@ -91,8 +91,8 @@ GROUPS = {
         Target(what, measure, side("maroon", *loads), side(peer, *loads), bound) for peer, factor in (("Restate", 7), ("DBOS", 10))
         for what, measure, loads, bound in (("TypeScript workflow", RATE, list(durable_peers.SATURATED), factor),
                                             ("TypeScript workflow, one connection", P50, [durable_peers.ONE], 1 / 3))], alternates=True),
-    "slow": Group({name: functools.partial(run, delay_ms=durable_peers.SLOW_MS)
-                   for name, run in (("maroon", durable_peers.maroon), ("Restate", durable_peers.restate))}, [
+    "slow": Group({"maroon": functools.partial(durable_peers.maroon, delay_ms=durable_peers.SLOW_MS),
+                   "Restate": functools.partial(durable_peers.restate, delay_ms=durable_peers.SLOW_MS)}, [
         Target(f"TypeScript workflow, service of {durable_peers.SLOW_MS} ms", RATE, side("maroon", *durable_peers.SATURATED),
                side("Restate", *durable_peers.SATURATED), 3)], alternates=True),
     "scaling": Group({"maroon": row_scaling.maroon}, [
@@ -171,8 +171,9 @@ def compare(names: list[str], options: argparse.Namespace) -> None:
     for name, security in [(name, security) for name in names for security in (modes if GROUPS[name].networked else ("",))]:
         group, variant = GROUPS[name], f"{name}, security {security}" if security else name
         takes_fabric = options.fabric != UDP and group.networked
-        systems = {f"{variant}, {system}": functools.partial(run, fabric=options.fabric) if takes_fabric and system.startswith("maroon")
-                   else run for system, run in group.systems.items()}
+        systems = {f"{variant}, {system}": run for system, run in group.systems.items()}
+        for step in [step for step in systems if takes_fabric and step.startswith(f"{variant}, maroon")]:
+            systems[step] = functools.partial(systems[step], fabric=options.fabric)
         for step, results in run_systems(systems, group.alternates, security == "on", options):
             for load, result in results:
                 runs.results.setdefault(f"{step}, {load}", []).append(result)

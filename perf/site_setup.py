@@ -86,7 +86,8 @@ class Site(cluster.Cluster):
 
     def _node(self, index: int, keys: dict[str, object]) -> Process:
         node: Process = super()._node(index, keys)
-        node.command = [word for word in node.command if not word.startswith("--durability=")]  # the test library sets it
+        if "durability" not in keys:  # the test library sets it
+            node.command = [word for word in node.command if not word.startswith("--durability=")]
         node.own_session = False
         if self.shares_code:
             share_code(self.workdir / f"{node.name}.data")
@@ -166,5 +167,5 @@ class Site(cluster.Cluster):
         """Runs the HTTP probe against HOST:PORT with a new seed, unless one is given. probe_http.c describes the options."""
         host, port = address.split(":")
         self.seed += 1
-        return checked(bench.probe(bench.PROBE, "http", address=host, port=port, ca=self.ca if address in http.SECURED else "",
-                                   **{"seed": self.seed, **options}))
+        options.setdefault("seed", self.seed)
+        return checked(bench.probe(bench.PROBE, "http", address=host, port=port, ca=self.ca if address in http.SECURED else "", **options))

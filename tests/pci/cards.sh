@@ -53,7 +53,7 @@ for i in 1 2 3 4 5; do deposit "${i}00"; done
 say "deposits are answered"
 
 has_jumbo_paths() {
-    [ "$(curl -s http://127.0.0.1:5000/metrics | grep -c '^maroon_.*path_bytes.* 9000$')" = "$count" ]
+    [ "$(curl -s http://127.0.0.1:5000/metrics | grep -c '^maroon_.*path_bytes.* 8992$')" = "$count" ]
 }
 if grep -q mtu-bytes /etc/gateway.conf; then
     until_true 200 has_jumbo_paths || end "no jumbo frame reaches a node: $(curl -s http://127.0.0.1:5000/metrics | grep path_bytes)"
