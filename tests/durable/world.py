@@ -292,6 +292,22 @@ class World:
             elif not any(other and other.call == request.call and self.provider.ledger[other.program, other.op]
                          for other in (self.fetch(held[1]) for held in items(self.runtime.read(TASKS, "Holds", {})))):
                 self.change(RETRY, request.call)
+        self.reconcile_failures()
+
+    def reconcile_failures(self):
+        """Reconciling a call also releases the calls that it started, so the operator waits while one of those could repeat lost work."""
+        lines = items(self.runtime.read(TASKS, "List", {}))
+        held = [line[1] for line in lines if line[4] == b"reconciliation (held)"]
+        if not held:
+            return
+        starts = {record.call: record for record in reversed(self.history) if record.what == "started"}
+        running = [starts.get(line[1]) for line in lines if line[1] not in held]
+        for call in held:
+            start = starts.get(call)
+            if not (start and self.lost_work(start.program)
+                    and any(not other or other.program == start.program and other.op > start.op for other in running)):
+                self.seen["held failure"] += 1
+                self.change(RECONCILE, call)
 
     def lost_work(self, number):
         """Whether the provider has done work for this program that the cluster does not know about."""
