@@ -16,10 +16,10 @@ JOBS, PROVIDER, TASKS = "queued.v1.Jobs", "queued.v1.Provider", "maroon.v1.Tasks
 SECOND = 1_000_000
 CARRY_US = SECOND // 10
 OK, EXHAUSTED, CODES = 0, 8, 17
-CANCEL, PAUSE, RESUME, MOVE, REPAIR = 1, 3, 4, 5, 9  # enum Change
+CANCEL, PAUSE, RESUME, MOVE, RECONCILE, REPAIR = 1, 3, 4, 5, 8, 9  # enum Change
 ANSWERED = 1  # enum Outcome
 STATE_BYTES = 1  # the number of the setting
-PAUSED = 3  # enum Stage
+UNDOING, PAUSED = 2, 3  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
 OUTER, PLAIN, INNER, PACED, SHARED = range(5)
 Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 1 << 32))
@@ -73,6 +73,7 @@ class World:
         for _ in range(100):
             for call in [call for call, state in self.calls.items() if state.paused]:
                 self.random.choice((self.resume, self.repair, self.cancel))(call)
+            self.reconcile_failures()
             self.advance(20 * SECOND)
             if not self.calls and not self.runtime.command("rows")[0][0]:
                 return
@@ -215,6 +216,12 @@ class World:
     def repair(self, call=0):
         if call := call or self.any_call(lambda call: call.paused or self.random.random() < 0.2):
             self.change(REPAIR, call, self.random.choice((0, name_id(JOBS) << 32 | name_id("Plain"))))
+
+    def reconcile_failures(self):
+        for line in items(self.runtime.read(TASKS, "List", {3: UNDOING})):
+            if line[4] == b"reconciliation (held)":
+                self.seen["held failure"] += 1
+                self.change(RECONCILE, line[1])
 
     def pause_all(self):
         self.all_paused = not self.all_paused
