@@ -141,17 +141,24 @@ def p99_ms(result: Result) -> str:
     return f"{result['latency']['p99'] / 1e6:.1f}" + (f" ({result['refused']} errors)" if result["refused"] else "")
 
 
-def retry_old_keys(site: Site, accounts: int, rate: int, span_s: int) -> dict[str, str]:
-    """The same seed gives the same keys. Other calls first push them into files, which then leave the page cache."""
-    seconds, seed = min(30, span_s / 8), 1 << 30
-    before = add_up(site, "Audit", accounts, "transfers")
-    results = [transfer(site, accounts, RETRIES_PER_S, seconds, seed=seed), transfer(site, accounts, rate, 2 * seconds)]
+def evict_key_files(site: Site) -> None:
     for path in site.workdir.glob("*.data/snapshots/keys/*"):
         with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def retry_old_keys(site: Site, accounts: int, rate: int, span_s: int) -> dict[str, str]:
+    """The same seed gives the same keys. Other calls first push them into files, which are kept out of the page cache."""
+    seconds, seed = min(30, span_s / 8), 1 << 30
+    before = add_up(site, "Audit", accounts, "transfers")
+    results = [transfer(site, accounts, RETRIES_PER_S, seconds, seed=seed), transfer(site, accounts, rate, 2 * seconds)]
     with concurrent.futures.ThreadPoolExecutor() as pool:
+        evict_key_files(site)
         retries = pool.submit(transfer, site, accounts, RETRIES_PER_S, seconds, seed=seed)
-        results.append(transfer(site, accounts, rate, seconds))
+        others = pool.submit(transfer, site, accounts, rate, seconds)
+        while concurrent.futures.wait((retries, others), WATCH_INTERVAL_S).not_done:
+            evict_key_files(site)
+        results.append(others.result())
     if add_up(site, "Audit", accounts, "transfers") - before > sum(result["answered"] for result in results):
         raise Failed("a retry has executed again")
     return {f"p99 at half the rate; beside {RETRIES_PER_S:,} old retries a second; of those, in ms":

@@ -154,6 +154,7 @@ struct execute_progress {
     uint64_t spent;      /* the work that they took */
     uint32_t body_count;
     uint32_t prefetched_count; /* bodies that the lookahead has seen */
+    uint32_t keys_read_count;  /* the same for runtime_lookahead_read_keys */
     uint64_t transaction_count;
     struct wire_digest digest; /* of their results */
 };

@@ -397,6 +397,10 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
         cache_fetch(bodies[BODIES_AHEAD].bytes, bodies[BODIES_AHEAD].length_bytes);
     if (count > 1)
         runtime_lookahead_prefetch_key(runtime, &bodies[1]);
+    const uint32_t at = (uint32_t)(bodies - execution->epoch->bodies);
+    if (execution->progress.keys_read_count <= at && count > 1)
+        execution->progress.keys_read_count =
+            at + runtime_lookahead_read_keys(runtime, bodies, count);
     request_make(runtime, bodies, count, flags_known(runtime), &request);
     crash_note_method(CRASH_TRANSACTION, request.header.service, request.header.method);
     if (request.malformed == NULL && request.header.low_water > interval->range->low_water)

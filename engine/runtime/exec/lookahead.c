@@ -14,6 +14,7 @@ enum {
     GROUP_BODIES = 32,
     GROUP_KEYS = 48, /* a group with this many keys takes no further request */
     KEYS_MAX = 96,
+    READ_BODIES = 256,
     SCORE_GAIN = 3, /* a rule survives if it holds for a quarter of the calls */
     SCORE_TRUSTED = 4,
     SCORE_MAX = 16
@@ -297,4 +298,38 @@ void runtime_lookahead_prefetch_key(const struct runtime *runtime,
         runtime_key_store_prefetch(runtime,
                                    (const uint8_t *)body->bytes + sizeof header +
                                        offsetof(struct wire_body_extension, idempotency_key));
+}
+
+static void read_key(const struct runtime *runtime, const struct runtime_body *body,
+                     enum key_read_ahead part) {
+    struct wire_body_header header;
+    const uint8_t *bytes = body->bytes;
+    if (body->length_bytes < sizeof header + sizeof(struct wire_body_extension))
+        return;
+    memcpy(&header, bytes, sizeof header);
+    if (!(header.flags & WIRE_BODY_EXTENDED))
+        return;
+
+    const uint8_t *key =
+        bytes + sizeof header + offsetof(struct wire_body_extension, idempotency_key);
+    const uint32_t at = wire_body_caller_at(bytes, body->length_bytes, header.flags);
+    const char *caller;
+    uint32_t caller_bytes;
+    if ((header.flags & WIRE_BODY_CALLER) && at < body->length_bytes &&
+        caller_read_prefix(bytes + at, body->length_bytes - at, &caller, &caller_bytes) != 0)
+        runtime_sealed_keys_read_ahead(runtime, runtime_callers_key(key, caller).bytes, part);
+    else
+        runtime_sealed_keys_read_ahead(runtime, key, part);
+}
+
+uint32_t runtime_lookahead_read_keys(const struct runtime *runtime,
+                                     const struct runtime_body *bodies, uint32_t count) {
+    if (!runtime_sealed_keys_are_in_demand(runtime))
+        return count;
+    count = count < READ_BODIES ? count : READ_BODIES;
+    for (uint32_t i = 0; i < count; i++)
+        read_key(runtime, &bodies[i], KEY_READ_AHEAD_DIRECTORY);
+    for (uint32_t i = 0; i < count; i++)
+        read_key(runtime, &bodies[i], KEY_READ_AHEAD_RECORD);
+    return count;
 }

@@ -73,4 +73,9 @@ uint32_t runtime_lookahead_prefetch(struct runtime *runtime, const struct runtim
 /* Prefetches the slot of the body's idempotency key, if it has one. */
 void runtime_lookahead_prefetch_key(const struct runtime *runtime, const struct runtime_body *body);
 
+/* While old calls are being retried, starts the disk reads for the keys of these bodies, so that they
+ * overlap. Returns the number of bodies that it has covered: at least one. */
+uint32_t runtime_lookahead_read_keys(const struct runtime *runtime,
+                                     const struct runtime_body *bodies, uint32_t count);
+
 #endif

@@ -17,6 +17,8 @@
 #define BLOCK_BYTES 4096
 #define BLOCK_ROOM (BLOCK_BYTES - (uint32_t)sizeof(uint64_t))
 #define BLOCK_ENTRIES (BLOCK_ROOM / (uint32_t)sizeof(struct entry))
+#define NEAR_BLOCKS \
+    2                /* in a file of 64 MiB, almost every entry is this close to its likely block */
 #define HASH_PAGES 8 /* at once */
 #define HASH_GROUP_BYTES (HASH_PAGES * BLOCK_BYTES)
 #define SYNC_STEP_BYTES ((size_t)2 << 20) /* the journal's syncs wait behind a large one */
@@ -452,11 +454,21 @@ int key_file_hashes(const char *directory, const struct key_file_name *name, key
     return error;
 }
 
-/* Hashes are uniform, so the search starts in the right block or in its neighbor. */
+/* Hashes are uniform, so the entry is in this block or near it. */
+static uint32_t likely_block(const struct key_file_name *name, uint64_t hash) {
+    return (uint32_t)((hash >> 32) * name->entry_count >> 32) / BLOCK_ENTRIES;
+}
+
+static void request_blocks(int fd, uint32_t first, uint32_t count) {
+    (void)posix_fadvise(fd, (off_t)first * BLOCK_BYTES, (off_t)count * BLOCK_BYTES,
+                        POSIX_FADV_WILLNEED);
+}
+
+/* Without ret_key, it only requests the records, with the next block for those that cross into it. */
 static int find(int fd, const struct key_file_name *name, const struct key_query *query,
                 struct stored_key *ret_key) {
     struct block block;
-    uint32_t number = (uint32_t)((query->hash >> 32) * name->entry_count >> 32) / BLOCK_ENTRIES;
+    uint32_t number = likely_block(name, query->hash);
     int error = read_blocks(fd, name, number, 1, &block);
     while (!error && number > 0 && block.entries[0].hash >= query->hash)
         error = read_blocks(fd, name, --number, 1, &block);
@@ -468,9 +480,11 @@ static int find(int fd, const struct key_file_name *name, const struct key_query
                 return 0;
             if (entry.hash < query->hash)
                 continue;
-            if (!read_record(fd, name, entry.offset_bytes, ret_key))
+            if (ret_key == NULL)
+                request_blocks(fd, directory_blocks(name) + entry.offset_bytes / BLOCK_ROOM, 2);
+            else if (!read_record(fd, name, entry.offset_bytes, ret_key))
                 return MRN_ERR_CORRUPT;
-            if (key_record_matches(ret_key, query))
+            else if (key_record_matches(ret_key, query))
                 return 1;
         }
         if (++number == directory_blocks(name))
@@ -489,6 +503,18 @@ int key_file_find(const char *directory, const struct key_file_name *name,
     const int result = find(fd, name, query, ret_key);
     close_file(fd);
     return result;
+}
+
+void key_file_read_ahead(const char *directory, const struct key_file_name *name, uint64_t hash,
+                         enum key_read_ahead part) {
+    if (part == KEY_READ_AHEAD_RECORD) {
+        (void)key_file_find(directory, name, &(struct key_query){.hash = hash}, NULL);
+        return;
+    }
+    const int fd = open_file(directory, name);
+    const uint32_t number = likely_block(name, hash);
+    request_blocks(fd, number - MIN(number, NEAR_BLOCKS), 2 * NEAR_BLOCKS + 1);
+    close_file(fd);
 }
 
 /* ---- salvage ---- */

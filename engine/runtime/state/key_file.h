@@ -99,6 +99,11 @@ int key_file_find(const char *directory, const struct key_file_name *name,
                   const struct key_query *query, struct stored_key *ret_key);
 int key_file_read(const char *directory, const struct key_file_name *name, uint32_t offset_bytes,
                   void *ret_bytes, uint32_t length_bytes);
+/* Starts reading what key_file_find will need, without waiting for it: first the directory block, and
+ * in a second call the record, for which it does wait for that block. Ignores errors. */
+enum key_read_ahead { KEY_READ_AHEAD_DIRECTORY, KEY_READ_AHEAD_RECORD };
+void key_file_read_ahead(const char *directory, const struct key_file_name *name, uint64_t hash,
+                         enum key_read_ahead part);
 /* Reads only the file's directory. It visits nothing unless that is intact. */
 int key_file_hashes(const char *directory, const struct key_file_name *name, key_file_visit *visit,
                     void *user);

@@ -258,6 +258,13 @@ int key_files_read(struct key_files *files, const struct key_file_name *name, ui
     return error;
 }
 
+/* A pending file does not exist yet, so its read-ahead fails quickly. */
+void key_files_read_ahead(struct key_files *files, const struct key_file_name *name, uint64_t hash,
+                          enum key_read_ahead part) {
+    if (files->config.directory != NULL)
+        key_file_read_ahead(files->directory, name, hash, part);
+}
+
 int key_files_hashes(struct key_files *files, const struct key_file_name *name,
                      key_file_visit *visit, void *user) {
     pthread_mutex_lock(&files->lock);

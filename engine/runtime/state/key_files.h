@@ -67,6 +67,8 @@ int key_files_find(struct key_files *files, const struct key_file_name *name,
                    const struct key_query *query, struct stored_key *ret_key);
 int key_files_read(struct key_files *files, const struct key_file_name *name, uint32_t offset_bytes,
                    void *ret_bytes, uint32_t length_bytes);
+void key_files_read_ahead(struct key_files *files, const struct key_file_name *name, uint64_t hash,
+                          enum key_read_ahead part);
 int key_files_hashes(struct key_files *files, const struct key_file_name *name,
                      key_file_visit *visit, void *user);
 /* The file must not be pending. */

@@ -20,6 +20,7 @@ struct key_indexes {
     struct key_index by_caller;       /* to bytes / 8 */
     uint64_t log_bytes[KEY_STORE_LOGS];
     uint64_t appended_bytes, elapsed_us; /* in this epoch */
+    uint64_t found_us;                   /* when a lookup last found its key in a file */
     struct key_file_draft draft;
     int error;
     bool has_locator;

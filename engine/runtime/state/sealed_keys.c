@@ -8,6 +8,7 @@
 #include "runtime/state/key_indexes.h"
 
 #define DROPPED_MAX 16 /* files of one log per epoch; the rest makes another epoch due */
+#define DEMAND_US 1000000
 
 static const struct sealed_head *head_of(const struct runtime *runtime) {
     return &region_growth(runtime)->sealed_keys;
@@ -121,6 +122,8 @@ bool runtime_sealed_keys_find(const struct runtime *runtime, const struct key_qu
                       (ret_key->code >= MRN_CODE_COUNT && ret_key->code != KEY_CODE_LOST)))
         found = MRN_ERR_CORRUPT;
 
+    if (found > 0)
+        runtime->key_indexes->found_us = region(runtime)->logical_time_us;
     if (!runtime->state.failed)
         runtime->key_indexes->error = 0;
     if (found < 0) {
@@ -138,6 +141,20 @@ void runtime_sealed_keys_read(const struct runtime *runtime, const struct stored
         return;
     memset(ret_bytes, 0, length_bytes);
     fail(runtime, error);
+}
+
+bool runtime_sealed_keys_are_in_demand(const struct runtime *runtime) {
+    return runtime->key_indexes->found_us != 0 &&
+           region(runtime)->logical_time_us - runtime->key_indexes->found_us < DEMAND_US;
+}
+
+void runtime_sealed_keys_read_ahead(const struct runtime *runtime, const uint8_t key[16],
+                                    enum key_read_ahead part) {
+    const uint64_t hash = key_record_hash(&runtime->digest_key, key, 16);
+    uint32_t position = 0, number;
+    while ((number = runtime_key_locator_next(&runtime->key_indexes->locator,
+                                              locator_hash(runtime, hash), &position)) != 0)
+        key_files_read_ahead(runtime->key_files, &file_at(runtime, number)->name, hash, part);
 }
 
 /* ---- new files ---- */

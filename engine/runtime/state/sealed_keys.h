@@ -61,6 +61,11 @@ bool runtime_sealed_keys_find(const struct runtime *runtime, const struct key_qu
                               struct stored_key *ret_key);
 void runtime_sealed_keys_read(const struct runtime *runtime, const struct stored_key *key,
                               uint32_t from_bytes, void *ret_bytes, uint32_t length_bytes);
+/* Whether a lookup has found its key in a file within the last second, so that more probably will. */
+bool runtime_sealed_keys_are_in_demand(const struct runtime *runtime);
+/* key_files_read_ahead for each file that may have the key. */
+void runtime_sealed_keys_read_ahead(const struct runtime *runtime, const uint8_t key[16],
+                                    enum key_read_ahead part);
 /* Of the last lookup and the reads after it: 0, or an error of key_files.h. */
 int runtime_sealed_keys_error(const struct runtime *runtime);
 
