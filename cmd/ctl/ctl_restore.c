@@ -238,7 +238,7 @@ static int reach(struct restoring *r, uint64_t *to, char file[600]) {
             memcpy(c->text, why, sizeof why);
             return error;
         }
-        (void)unlink(file);
+        restore_code_discard(file);
         fprintf(stderr,
                 "maroonctl: cannot use the dump of epoch %" PRIu64
                 ": %s; falling back to the previous dump, up to epoch "
@@ -337,7 +337,7 @@ static int make(struct restoring *r) {
         !isatty(STDIN_FILENO) || ctl_agreed(c->options, "Create the new cluster?");
     error = is_agreed ? create_cluster(r) : 1;
     if (error >= 0)
-        (void)unlink(file);
+        restore_code_discard(file);
     return error;
 }
 

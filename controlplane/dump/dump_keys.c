@@ -1,9 +1,12 @@
 #include "controlplane/dump/dump_keys.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <zstd.h>
 
 #include "maroon/error.h"
@@ -180,6 +183,25 @@ int dump_keys_fetch(struct dump_store *store, const struct dump_key *key,
     return error;
 }
 
+static int check_room(const struct dump_manifest *base, const char *directory, char *text) {
+    uint64_t missing_bytes = 0;
+    struct statvfs disk;
+    for (uint32_t i = 0; i < base->key_file_count; i++)
+        if (!key_file_exists(directory, &base->key_files[i].name))
+            missing_bytes += key_file_image_bytes(&base->key_files[i].name);
+    if (missing_bytes == 0)
+        return 0;
+
+    (void)mkdir(directory, 0700);
+    if (statvfs(directory, &disk) != 0 || disk.f_bavail * disk.f_frsize >= missing_bytes)
+        return 0;
+    snprintf(text, DUMP_TEXT_BYTES,
+             "the idempotency keys need %" PRIu64 " KiB in %.200s, whose disk has %" PRIu64
+             " KiB free",
+             missing_bytes >> 10, directory, (uint64_t)disk.f_bavail * disk.f_frsize >> 10);
+    return MRN_ERR_NO_SPACE;
+}
+
 int dump_keys_fetch_all(struct dump_store *store, const struct dump_key *key,
                         const struct dump_manifest *base, const char *directory,
                         void (*tell)(uint64_t done_bytes, uint64_t total_bytes), char *text) {
@@ -187,7 +209,7 @@ int dump_keys_fetch_all(struct dump_store *store, const struct dump_key *key,
     for (uint32_t i = 0; i < base->key_file_count; i++)
         total_bytes += base->key_files[i].name.length_bytes;
 
-    int error = 0;
+    int error = directory != NULL ? check_room(base, directory, text) : 0;
     for (uint32_t i = 0; !error && i < base->key_file_count; i++) {
         const struct key_file_name *name = &base->key_files[i].name;
         if (directory == NULL || key_file_verify(directory, name))

@@ -20,7 +20,8 @@ int dump_keys_fetch(struct dump_store *store, const struct dump_key *key,
                     const struct dump_manifest *base, const struct key_file_name *name,
                     bool needs_records, const char *directory, char *text);
 
-/* The same for all files of the base, with their records. `tell` may be NULL. */
+/* The same for all files of the base, with their records. It keeps intact files that are already there,
+ * and returns NO_SPACE at once if the others cannot fit. `tell` may be NULL. */
 int dump_keys_fetch_all(struct dump_store *store, const struct dump_key *key,
                         const struct dump_manifest *base, const char *directory,
                         void (*tell)(uint64_t done_bytes, uint64_t total_bytes), char *text);

@@ -43,6 +43,13 @@ void restore_code_close(struct restore_code *code) {
     memset(code, 0, sizeof *code);
 }
 
+void restore_code_discard(const char *beside) {
+    struct restore_code code;
+    restore_code_open(&code, beside);
+    (void)nftw(code.keys_directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    (void)remove(beside);
+}
+
 static void *find(void *user, const struct wire_hash *hash) {
     const struct restore_code *code = user;
     for (uint32_t i = 0; i < code->count; i++)
@@ -74,6 +81,7 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
     config.applications = applications_list(&config.application_count);
     config.machine = runtime_wasm_machine(find, refused, code);
     const struct key_files_config files = {.directory = code->keys_directory,
+                                           .is_durable = code->keeps_key_files,
                                            .fetch = code->fetch_key_file,
                                            .context = code->fetch_context};
     int error = code->key_files ? 0 : key_files_open(&files, &code->key_files);

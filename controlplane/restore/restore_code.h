@@ -18,11 +18,15 @@ struct restore_code {
     /* Set these after restore_code_open. NULL: no lookup needs a file that is not there. */
     key_files_fetch *fetch_key_file;
     void *fetch_context;
+    bool keeps_key_files; /* for another attempt, until restore_code_discard */
 };
 
 /* The temporary directories are placed next to the file `beside`. */
 void restore_code_open(struct restore_code *code, const char *beside);
 void restore_code_close(struct restore_code *code); /* accepts a zeroed struct */
+
+/* Deletes the file `beside`, and the key files that were kept next to it. */
+void restore_code_discard(const char *beside);
 
 /* Opens an empty runtime that can load this snapshot, with this program's built-in applications.
  * Returns 0, MRN_ERR_NO_MEMORY, or MRN_ERR_UNSUPPORTED if the snapshot needs other applications.

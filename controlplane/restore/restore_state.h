@@ -25,7 +25,8 @@ struct restore_hooks { /* each may be NULL */
     void (*executed)(void *context, uint64_t seq);
     /* For each epoch of a directory's journal that follows the requested one. */
     void (*dropped)(void *context, const struct wire_record *record);
-    /* If it is set, all key files of the base are fetched before any epoch is executed. */
+    /* If it is set, all key files of the base are fetched before any epoch is executed. They stay, like
+     * the dump's file, until restore_code_discard. */
     void (*key_progress)(uint64_t done_bytes, uint64_t total_bytes);
     /* A directory's key file, with keys of this period of logical time, was damaged. */
     void (*keys_lost)(const struct key_file_salvage *salvage, uint64_t first_us, uint64_t last_us);

@@ -64,6 +64,7 @@ foreach name, scenario : {
   'key_files_nodes': ['storage/key_files.py', 600, ['nodes']],
   'key_files_memory': ['storage/key_files.py', 300, ['memory']],
   'key_files_backups': ['storage/key_files.py', 400, ['backups']],
+  'key_files_small_disk': ['storage/key_files.py', 300, ['small_disk']],
   'key_files_accept_loss': ['storage/key_files.py', 400, ['accept_loss']],
   'key_files_lost': ['storage/key_files.py', 300, ['lost']],
   'key_files_upgrade': ['storage/key_files.py', 1200, ['upgrade']],

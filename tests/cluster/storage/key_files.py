@@ -4,12 +4,14 @@ key_files.py PART
   nodes        restarts, damage, a replaced node, a reader, and expiry
   memory       a restarted node without a journal fetches the files
   backups      dumps share files, and restores and replays bring them along
-  accept_loss  so does a restore in place
+  small_disk   a restore checks its room, and keeps what it has downloaded
+  accept_loss  a restore in place brings them along too
   lost         a single node loses the only copy of a block
   upgrade      a full store of level 9 is sealed under load, while nodes are killed"""
 import concurrent.futures
 import os
 import shutil
+import subprocess
 import sys
 import threading
 
@@ -238,6 +240,34 @@ def backups(cluster):
     client.check()
 
 
+def small_disk(cluster):
+    (store := cluster.workdir / "store").mkdir()
+    flags = ("--store-url", f"dir:{store}", "--applications", "bank,echo")
+    solo = Solo(cluster, free_port(), *flags, *c.flags(LIMIT), "--dump-interval-s", 0)
+    Client(solo.address).add(150)
+    solo.ctl("dump", "now")
+    solo.ctl("dump", "fetch", *flags, fetched := cluster.workdir / "fetched")
+    (disk := cluster.workdir / "disk").mkdir()
+
+    def restore(size_bytes, options="remount,", status=1):
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"{options}size={size_bytes}", "maroon-test", disk], check=True)
+        return maroonctl.output("restore", *flags, "--cluster", "main", "--yes", disk / "data", status=status)
+
+    try:
+        print("a restore refuses to download key files that cannot fit", flush=True)
+        assert "the idempotency keys need" in restore(fetched.stat().st_size + (512 << 10), options="")
+        assert not list(disk.glob("*-keys/*"))
+
+        print("a restore that fails later does not download them again", flush=True)
+        restore(fetched.stat().st_size + (8 << 20))
+        shutil.rmtree(store / "keys")
+        restore(1 << 30, status=0)
+        assert [path.name for path in disk.iterdir()] == ["data"]
+        assert [path.name for path in key_files(disk / "data/snapshots")] == [path.name for path in key_files(cluster.workdir)] != []
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=False)
+
+
 def accept_loss(cluster):
     site = loss.Site(cluster, 3)
     site.ctl("set", "idempotency-bytes", "4M")
@@ -316,5 +346,5 @@ def upgrade(cluster):
 
 
 if __name__ == "__main__":
-    part = {part.__name__: part for part in (nodes, memory, backups, accept_loss, lost, upgrade)}[sys.argv[1]]
+    part = {part.__name__: part for part in (nodes, memory, backups, small_disk, accept_loss, lost, upgrade)}[sys.argv[1]]
     scenario.main(part, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=part not in (backups, lost), production=True)
