@@ -283,6 +283,35 @@ static void test_copies_are_released_as_they_are_written(void **state) {
     feed_free(feed);
 }
 
+/* A node executes no epoch while the snapshot is behind, which bounds the memory of the copies. */
+static void test_many_copies_put_the_snapshot_behind(void **state) {
+    (void)state;
+    struct runtime_config config = small_config();
+    struct feed *feed = feed_new(&config);
+    struct state *region = &feed->runtime->state;
+    const uint64_t allowed = runtime_headroom_bytes(config.state_bytes) >> STATE_PAGE_SHIFT;
+    const uint64_t first = region->page_count, end = first + allowed + 1;
+    assert_int_equal(runtime_state_extend(region, (uint32_t)end), 0);
+    for (uint64_t page = first; page < end; page++)
+        memset(runtime_state_change(region, page << STATE_PAGE_SHIFT, 8), 1, 8);
+
+    assert_int_equal(runtime_snapshot_begin(feed->runtime), 0);
+    for (uint64_t page = first; page < end; page++) {
+        assert_false(runtime_snapshot_is_behind(feed->runtime));
+        memset(runtime_state_change(region, page << STATE_PAGE_SHIFT, 8), 2, 8);
+        memset(runtime_state_change(region, page << STATE_PAGE_SHIFT, 8), 3, 8);
+    }
+    assert_true(runtime_snapshot_is_behind(feed->runtime));
+
+    struct file file = {0};
+    struct runtime_snapshot_info info;
+    while (runtime_snapshot_is_behind(feed->runtime))
+        assert_int_equal(runtime_snapshot_step(feed->runtime, 1, file_write, &file, &info), 1);
+    assert_int_equal(feed->runtime->snapshot.next_page, first + 1);
+    free(file.bytes);
+    feed_free(feed);
+}
+
 static void test_failed_write_abandons(void **state) {
     (void)state;
     struct runtime_config config = small_config();
@@ -671,6 +700,7 @@ int main(void) {
         cmocka_unit_test(test_restore_gives_the_same_future),
         cmocka_unit_test(test_copy_on_write),
         cmocka_unit_test(test_copies_are_released_as_they_are_written),
+        cmocka_unit_test(test_many_copies_put_the_snapshot_behind),
         cmocka_unit_test(test_failed_write_abandons),
         cmocka_unit_test(test_damage_is_refused),
         cmocka_unit_test(test_a_crew_restores),
