@@ -277,8 +277,12 @@ class Cluster:
         return http.metric_sum(self.metrics(index), name)
 
     def wait_node_ready(self, index, seconds=60):
-        wait_until(lambda: http.request(self.admin(index), "/readyz", timeout=2).status == 200, seconds,
-                   f"n{index} is ready", alive=[self.nodes[index]])
+        def is_ready():
+            answer = http.request(self.admin(index), "/readyz", timeout=2)
+            if answer.status != 200:
+                raise ValueError(answer.body, self.nodes[index].tail(8))  # wait_until shows the last one
+            return True
+        wait_until(is_ready, seconds, f"n{index} is ready", alive=[self.nodes[index]])
 
     def wait_executed(self, index, seconds=120):
         """Waits until the node is ready and has executed everything committed. Use it after a restart."""
