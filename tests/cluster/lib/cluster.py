@@ -277,12 +277,19 @@ class Cluster:
         return http.metric_sum(self.metrics(index), name)
 
     def wait_node_ready(self, index, seconds=60):
-        def is_ready():
-            answer = http.request(self.admin(index), "/readyz", timeout=2)
-            if answer.status != 200:
-                raise ValueError(answer.body, self.nodes[index].tail(8))  # wait_until shows the last one
+        """Fails after `seconds` without progress, because the time to catch up depends on the history and on the node's share of the CPU."""
+        state = {"execSeq": 0}
+
+        def advances():
+            state["answer"] = http.request(self.admin(index), "/readyz", timeout=2)
+            if state["answer"].status == 200:
+                return True
+            before, state["execSeq"] = state["execSeq"], int(http.request(self.admin(index), "/v1/status", timeout=2).json()["execSeq"])
+            if state["execSeq"] == before:
+                raise ValueError(state["answer"].body, self.nodes[index].tail(8))  # wait_until shows the last one
             return True
-        wait_until(is_ready, seconds, f"n{index} is ready", alive=[self.nodes[index]])
+        while wait_until(advances, seconds, f"n{index} is ready", alive=[self.nodes[index]]) and state["answer"].status != 200:
+            time.sleep(0.05)
 
     def wait_executed(self, index, seconds=120):
         """Waits until the node is ready and has executed everything committed. Use it after a restart."""
