@@ -1,6 +1,14 @@
 #include "runtime/capacity.h"
 
+#include "runtime/tasks/archive.h"
 #include "runtime/tasks/tasks.h"
+
+/* Archives share the table of pieces with the calls. */
+static uint64_t archives_bytes(const struct runtime *runtime) {
+    const struct table *pieces = tasks_table(runtime, TASKS_TABLE_PIECE)->rows.list[0].rows;
+    const uint32_t count = runtime_table_count(pieces);
+    return count ? runtime_table_owned_bytes(pieces) / count * tasks_archives_pieces(runtime) : 0;
+}
 
 static void add_calls(const struct runtime *runtime, struct runtime_capacity *capacity) {
     const struct tasks_head *head = tasks_head(runtime);
@@ -10,7 +18,8 @@ static void add_calls(const struct runtime *runtime, struct runtime_capacity *ca
             capacity->calls_bytes +=
                 runtime_table_owned_bytes(tasks_table(runtime, i)->rows.list[0].rows);
     capacity->rows_bytes -= capacity->calls_bytes;
-    capacity->calls_bytes -= head->finished_bytes;
+    capacity->archives_bytes = archives_bytes(runtime);
+    capacity->calls_bytes -= head->finished_bytes + capacity->archives_bytes;
     capacity->finished_bytes = head->finished_bytes;
     capacity->reserved_bytes = head->reserved_bytes;
     capacity->state_used_bytes += head->reserved_bytes;

@@ -10,9 +10,10 @@ struct runtime;
 
 struct runtime_capacity {
     uint64_t service_time_us;  /* the clock by which keys expire */
-    uint64_t state_used_bytes; /* the sum of the next six; it can exceed the limit */
+    uint64_t state_used_bytes; /* the sum of the next seven; it can exceed the limit */
     uint64_t rows_bytes, indexes_bytes, modules_bytes;
     uint64_t calls_bytes;    /* durable calls, with their external calls and compensations */
+    uint64_t archives_bytes; /* expired rows that wait for a sink */
     uint64_t reserved_bytes; /* for their results and responses */
     uint64_t finished_bytes; /* finished calls, which are deleted once the state is half full */
     uint64_t parked_calls;   /* wait for room */

@@ -194,6 +194,8 @@ def full_state(shop):
 
     wall_clock.set_clocks(shop.cluster, 60)
     wait_until(shop.is_late, 300, "an alarm is raised")
+    metrics = http.metrics(shop.admin)
+    assert metrics['maroon_state_used_bytes{kind="archives"}'] > 100 * metrics['maroon_state_used_bytes{kind="calls"}'], metrics
     sink = shop.follow()
     shop.check()
     assert shop.add(200, note="n" * 500)
