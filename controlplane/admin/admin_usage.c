@@ -1,6 +1,7 @@
 #include "controlplane/admin/admin_usage.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 #include <sys/statvfs.h>
 
 #include "common/clock.h"
@@ -8,6 +9,7 @@
 #include "common/metrics.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/arbiter/budget.h"
+#include "runtime/state/key_files.h"
 
 #define ALARM_PERCENT 80
 #define PARKED_ALARM_MS 10000
@@ -66,22 +68,38 @@ uint64_t admin_usage_memory_bytes(const struct admin_setup *setup) {
                                limit_of(status, WIRE_SETTING_idempotency_keys).used});
 }
 
+/* Expired files have spare room twice: while a snapshot needs them, and afterwards (key_files.h). */
+static uint64_t key_files_most_bytes(const struct mailbox_status *status, uint64_t key_bytes) {
+    return level_has(status->level, FEATURE_KEY_FILES)
+               ? key_bytes + 2 * MAX(key_bytes / 8, KEY_FILES_SPARE_BYTES)
+               : 0;
+}
+
+/* Snapshots count by the state's usage, because `auto` sizes its limit for the memory. */
 bool admin_usage_disk_refuses(const struct admin_setup *setup, uint64_t key_bytes,
                               char ret_why[CONTROL_WHY_BYTES]) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     uint64_t free_bytes = atomic_load(&status->storage.free_bytes);
     struct statvfs disk;
     /* Without a journal, no other thread watches the disk. */
-    if (!free_bytes && !statvfs(setup->config->data_dir, &disk))
+    if (!free_bytes && statvfs(setup->config->data_dir, &disk) != 0)
+        return false;
+    if (!free_bytes)
         free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-    const uint64_t room_bytes = free_bytes + atomic_load(&status->key_files.bytes);
-    const uint64_t needed_bytes = key_bytes / 4 * 5; /* with expired files */
-    if (!free_bytes || room_bytes >= needed_bytes || !level_has(status->level, FEATURE_KEY_FILES))
+
+    const uint64_t room_bytes = free_bytes + atomic_load(&status->key_files.bytes) +
+                                atomic_load(&status->log_reserved_bytes) +
+                                atomic_load(&status->storage.snapshot_bytes);
+    const uint64_t keys_bytes = key_files_most_bytes(status, key_bytes);
+    const uint64_t journal_bytes = atomic_load(&status->storage.journal_needed_bytes);
+    const uint64_t snapshots_bytes =
+        journal_bytes ? limit_of(status, WIRE_SETTING_state_bytes).used / 2 * 5 : 0;
+    if (room_bytes >= keys_bytes + journal_bytes + snapshots_bytes)
         return false;
     snprintf(ret_why, CONTROL_WHY_BYTES,
-             "idempotency-bytes needs %" PRIu64 " MiB of disk, and data-dir has %" PRIu64
-             " MiB for key files",
-             needed_bytes >> 20, room_bytes >> 20);
+             "data-dir has %" PRIu64 " MiB, but needs %" PRIu64 " for idempotency-bytes, %" PRIu64
+             " for snapshots and %" PRIu64 " for the journal",
+             room_bytes >> 20, keys_bytes >> 20, snapshots_bytes >> 20, journal_bytes >> 20);
     return true;
 }
 

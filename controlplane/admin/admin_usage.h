@@ -14,7 +14,7 @@ void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms);
 /* The memory that a node needs for the current state and idempotency keys. */
 uint64_t admin_usage_memory_bytes(const struct admin_setup *setup);
 
-/* Whether this node's disk is too small for this idempotency-bytes, and why. */
+/* Whether this node's disk is too small for its journal, its snapshots and this idempotency-bytes, and why. */
 bool admin_usage_disk_refuses(const struct admin_setup *setup, uint64_t key_bytes,
                               char ret_why[CONTROL_WHY_BYTES]);
 

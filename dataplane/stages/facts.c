@@ -70,6 +70,7 @@ static void drops(struct stage *s) {
 
 /* The journal's buckets are bounds in us, the page's are powers of two in ns. */
 static void journal(struct stage *s) {
+    const struct config *config = s->setup.config;
     struct journal_counters c;
     if (!s->gossip.storage)
         return;
@@ -78,6 +79,9 @@ static void journal(struct stage *s) {
         storage_adapt(s->gossip.storage, atomic_load(&s->snapshot_bytes.truncating),
                       atomic_load(&s->snapshot_bytes.full), c.room_bytes);
     atomic_store(&s->status->storage.free_bytes, c.free_bytes);
+    store(&s->status->storage.journal_needed_bytes,
+          config->retain_bytes + config->snapshot_bytes + 6 * config->segment_bytes);
+    store(&s->status->storage.snapshot_bytes, atomic_load(&s->snapshot_bytes.full));
     struct mailbox_histogram *h = &s->status->log_sync;
     store(&s->status->log_bytes, c.retained_bytes);
     store(&s->status->log_reserved_bytes, c.reserved_bytes);

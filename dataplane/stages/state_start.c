@@ -134,7 +134,9 @@ static int replay_step(void *context, struct replica_event *event) {
         if (s->execute.waits) /* the thread that makes machine code needs the core */
             (void)usleep(CODE_WAIT_US);
     }
-    return atomic_load(&s->failed) ? MRN_ERR_MISMATCH : 0;
+    if (!atomic_load(&s->failed))
+        return 0;
+    return s->failed_error == MRN_ERR_NO_SPACE ? MRN_ERR_NO_SPACE : MRN_ERR_MISMATCH;
 }
 
 struct covering {

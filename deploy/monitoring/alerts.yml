@@ -186,10 +186,10 @@ groups:
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonDiskTooSmall
         expr: maroon_alarm{alarm="disk_too_small"} == 1
-        for: 15m
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The node's disk would fill before the store of idempotency keys
+          summary: The node's disk can fill before a limit is reached
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonIdempotencyKeysLow
         expr: maroon_alarm{alarm="idempotency_keys_low"} == 1

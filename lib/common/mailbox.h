@@ -466,7 +466,9 @@ struct mailbox_status {
     _Atomic uint64_t snapshot_history_seq;
     struct {
         struct mailbox_damage journal, snapshots, keys;
-        _Atomic uint64_t free_bytes; /* of the disk; 0: unknown */
+        _Atomic uint64_t free_bytes;           /* of the disk; 0: unknown */
+        _Atomic uint64_t journal_needed_bytes; /* on a disk without spare room; 0: no journal */
+        _Atomic uint64_t snapshot_bytes;       /* of the newest full file */
         _Atomic uint64_t scrub_passes;
         _Atomic bool under_repair;
         _Atomic bool

@@ -1,13 +1,15 @@
 """The disk of one node fills up: it stops, and says why; the others go on; nothing acknowledged is missing. With room again
-the node starts from what it had and catches up. A reader warns before its disk is full."""
+the node starts from what it had and catches up. A reader and a node warn before their disks are full."""
 import re
 import shutil
 import subprocess
 
 from lib import cluster as c
-from lib import scenario
+from lib import http, scenario
+from lib.local import free_port
 from lib.process import wait_until
 from lib.reader import Reader
+from lib.solo import Solo
 
 SEGMENT = 1 << 20
 DISK_MIB = 8
@@ -27,6 +29,26 @@ def reader_warns(cluster):
         (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
         assert any("of disk space" in alarm for alarm in reader.status()["alarms"])
         reader.process.kill()
+    finally:
+        subprocess.run(["umount", "--lazy", str(disk)], check=False)
+
+
+def node_warns(cluster):
+    """The alarm counts the journal and expired key files, even if the limit of the keys is small."""
+    def alarm():
+        return next((text for text in http.request(solo.admin, "/v1/status").json()["alarms"] if "disk is too small" in text), None)
+
+    (disk := cluster.workdir / "data").mkdir()
+    mount(disk, "size=500m")
+    try:
+        solo = Solo(cluster, free_port(), *c.flags({"segment-bytes": SEGMENT, "snapshot-bytes": 4 << 20, "retain-bytes": 6 << 20,
+                                                    "idempotency-bytes": 8 << 20}))
+        assert re.search("needs 520 for idempotency-bytes, [0-9]+ for snapshots and 16 for the journal", wait_until(alarm, 60, "the alarm"))
+        mount(disk, "remount", "size=560m")
+        wait_until(lambda: not alarm(), 60, "the alarm ends")
+        assert "needs 576 for idempotency-bytes" in solo.ctl("set", "idempotency-bytes", "64M", check=False).stderr
+        solo.node.kill()
+        solo.gateway.kill()
     finally:
         subprocess.run(["umount", "--lazy", str(disk)], check=False)
 
@@ -56,6 +78,7 @@ def disk_full(cluster):
         cluster.nodes[2].start()
         cluster.wait_equal(60)
         reader_warns(cluster)
+        node_warns(cluster)
     finally:
         for node in cluster.nodes:
             node.kill()
@@ -64,4 +87,4 @@ def disk_full(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(disk_full, programs=(c.NODE, c.GATEWAY, c.LOAD))
+    scenario.main(disk_full, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))

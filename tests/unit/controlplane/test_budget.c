@@ -189,6 +189,24 @@ static void test_alarms_rise_early_and_for_parked_calls(void **state) {
     mailbox_destroy(mailbox);
 }
 
+static void test_the_disk_must_fit_the_next_snapshots(void **state) {
+    (void)state;
+    struct mailbox *mailbox = mailbox_create(64);
+    struct mailbox_status *status = mailbox_status(mailbox);
+    struct mailbox_usage *usage = &status->usage[wire_setting_index(WIRE_SETTING_state_bytes)];
+    *usage =
+        (struct mailbox_usage){.limit = 1 << 30, .used = 100 << 20, .full_in_s = FORECAST_NEVER};
+    status->storage.journal_needed_bytes = 50 << 20;
+    status->log_reserved_bytes = 20 << 20;
+    status->storage.snapshot_bytes = 80 << 20;
+    status->storage.free_bytes = 200 << 20;
+    expect_alarm(mailbox, NULL);
+    usage->used = 102 << 20;
+    expect_alarm(mailbox,
+                 "has 300 MiB, but needs 0 for idempotency-bytes, 255 for snapshots and 50");
+    mailbox_destroy(mailbox);
+}
+
 static void test_alarms_name_the_worst_queue(void **state) {
     static const char NAMES[2][MAILBOX_SERVICE_BYTES] = {"Mail/Send", "Mail/Bulk"};
     (void)state;
@@ -225,6 +243,7 @@ int main(void) {
         cmocka_unit_test_setup(test_an_explicit_value_leaves_the_rest_of_the_budget, reset),
         cmocka_unit_test_setup(test_keys_get_half_of_the_disk, reset),
         cmocka_unit_test(test_the_lowest_limit_names_the_cgroup),
+        cmocka_unit_test_setup(test_the_disk_must_fit_the_next_snapshots, reset),
         cmocka_unit_test_setup(test_alarms_name_the_worst_queue, reset),
         cmocka_unit_test_setup(test_alarms_rise_early_and_for_parked_calls, reset),
         cmocka_unit_test_setup(test_dumps_are_overdue_only_with_an_interval, reset),
