@@ -17,11 +17,12 @@
 #define BLOCK_BYTES 4096
 #define BLOCK_ROOM (BLOCK_BYTES - (uint32_t)sizeof(uint64_t))
 #define BLOCK_ENTRIES (BLOCK_ROOM / (uint32_t)sizeof(struct entry))
-#define NEAR_BLOCKS \
-    2                /* in a file of 64 MiB, almost every entry is this close to its likely block */
 #define HASH_PAGES 8 /* at once */
 #define HASH_GROUP_BYTES (HASH_PAGES * BLOCK_BYTES)
 #define SYNC_STEP_BYTES ((size_t)2 << 20) /* the journal's syncs wait behind a large one */
+
+/* Most entries are this close to their likely block. Reading more ahead saturates the disk. */
+#define NEAR_BLOCKS 1
 
 struct __attribute__((packed)) entry {
     uint64_t hash;
