@@ -141,6 +141,7 @@ bool admin_setting_refused(const struct admin_setup *setup, const char *name, ui
     fact.most = wire_setting_most(spec->setting, status->level);
     return wire_setting_refused(spec, &fact, value, ret_why) ||
            (value > fact.value && spec->setting == WIRE_SETTING_idempotency_bytes &&
+            level_has(status->level, FEATURE_KEY_FILES) &&
             admin_usage_disk_refuses(setup, value, ret_why)) ||
            (value > fact.value && config->setting_fits &&
             !config->setting_fits(config->setting_context, spec->setting, value, ret_why)) ||

@@ -105,7 +105,7 @@ foreach name, scenario : {
   'lost': ['consensus/lost.py', 180, []],
   'bodies_gone': ['consensus/bodies_gone.py', 120, []],
   'bodies_gone_memory': ['consensus/bodies_gone.py', 120, ['--durability', 'memory']],
-  'disk_full': ['storage/disk_full.py', 180, []],
+  'disk_full': ['storage/disk_full.py', 600, []],
   'threads': ['consensus/threads.py', 180, []],
   'idle': ['operations/idle.py', 120, []],
   'drills': ['consensus/drills.py', 180, []],

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, released, scenario
 from lib.local import free_port
 from lib.process import wait_until
 from lib.reader import Reader
@@ -47,6 +47,15 @@ def node_warns(cluster):
         mount(disk, "remount", "size=560m")
         wait_until(lambda: not alarm(), 60, "the alarm ends")
         assert "needs 576 for idempotency-bytes" in solo.ctl("set", "idempotency-bytes", "64M", check=False).stderr
+        solo.node.kill()
+        solo.gateway.kill()
+
+        print("a cluster of level 9 has no key files, so it can still raise the limit", flush=True)
+        solo = Solo(cluster, free_port(), "--idempotency-bytes", "64M", node=released.programs("4dc02d02")[0], folder="data/old")
+        solo.node.command[0] = str(c.absolute(c.NODE))
+        solo.restart()
+        solo.ctl("set", "idempotency-bytes", "100M")
+        wait_until(alarm, 60, "the alarm for the journal")
         solo.node.kill()
         solo.gateway.kill()
     finally:
