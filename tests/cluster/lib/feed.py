@@ -23,8 +23,11 @@ def notes_version(cluster, version):
 
 def fetch(reader, query):
     """The lines of a stream that ends, without heartbeats."""
+    deadlocked = reader.deadlocked_snapshots
     answer = reader.request(f"/v1/changes?follow=0&{query}")
     assert answer.status == 200, answer
+    if reader.deadlocked_snapshots > deadlocked and answer.body.endswith(b'Killed"}\n'):
+        return fetch(reader, query)  # its process inherited a lock of ASan (asan.py)
     return [line for line in answer.body.splitlines() if b'"heartbeat":true' not in line]
 
 
