@@ -7,6 +7,7 @@ import shutil
 
 from lib import apps, http, maroonctl, scenario, secrets
 from lib import cluster as c
+from lib.feed import fetch
 from lib.process import wait_until
 from lib.reader import READER, Reader
 
@@ -73,7 +74,7 @@ def check_draws(cluster, reader):
     call(cluster, "Peek").expect(500)
     cluster.wait_equal()
     reader.wait_current()
-    feed = reader.request("/v1/changes?follow=0&after=snapshot").body.decode()
+    feed = b"\n".join(fetch(reader, "after=snapshot")).decode()
     assert len(set(re.findall(r'"hex": ?"(\w{16})"', feed))) == 2 + 3 * 5 and values[0] in feed and values[-1] in feed, feed
 
 

@@ -63,7 +63,7 @@ def check_token(cluster, solo):
     assert http.request(reader.address, DATA).status == 401 and http.request(reader.address, "/metrics").status == 200
     assert reader.request(DATA, headers={"authorization": f"Bearer {TOKEN}x"}).status == 401
     assert reader.request(DATA, headers={"Host": "reader.example"}).status == 200
-    with reader.open("/v1/changes?after=snapshot") as stream:
+    with reader.open("/v1/changes?after=now") as stream:
         assert stream.status == 200 and stream.readline()
         path.write_text(TOKEN[::-1])
         with contextlib.suppress(http_client.IncompleteRead):
