@@ -31,8 +31,8 @@ struct ctl_options {
     uint32_t word_count;
     const char *nodes[CTL_NODES_MAX]; /* admin addresses "host:port" */
     int node_count;
-    bool json, handover, follow, raise, reconciled, replace, all, check, wasm, native, yes, history,
-        markdown;
+    bool json, handover, follow, raise, reconciled, dry_run, replace, all, check, wasm, native, yes,
+        history, markdown;
     bool force, allow_stale, any_zone;
     bool given_nodes;                 /* `nodes` is not the default */
     uint64_t to_node;                 /* a node index; UINT64_MAX: not given */

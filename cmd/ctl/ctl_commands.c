@@ -156,7 +156,7 @@ const struct ctl_command ctl_commands[] = {
                {.name = "--allow"},
                {.name = "--quorum"},
                {"--replay", "Show `app replay --since TIME` with the plan. With `--yes`, deploy "
-                            "only if no call differs."},
+                            "only if all calls were compared, and none differs."},
                {.name = "--ignore"}},
      .sets = CTL_SET_NODES | CTL_SET_STORE,
      .takes_paths = true,
@@ -167,13 +167,13 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Report which recorded calls a new version would change",
      .description =
          "Runs recorded calls in both versions, in this process, and sends nothing. It compares "
-         "result codes, responses, written rows and outgoing requests, but not logs, error "
-         "messages or new fields. Causes come first; consequences have read something that "
-         "already differed. An external call without a recorded response keeps waiting. "
-         "Exits with 1 if calls differ, and 2 if nothing could be compared.",
+         "result codes, responses, written rows, outgoing requests, compensations and waits, but "
+         "not logs, error messages or new fields. Causes come first; consequences have read "
+         "something that already differed. An external call without a recorded response keeps "
+         "waiting. Exits with 1 if calls differ, and 2 if there were none, or some could not be "
+         "compared.",
      .examples = {"app replay shop --since 1h", "app replay shop --ignore shop.Order.cents --json"},
-     .flags = {{"--since", "Start this long ago (`1h`), or at this UTC time, but after the last "
-                           "deployment or prune."},
+     .flags = {{"--since", "Start this long ago (`1h`), or at this UTC time."},
                {"--epoch", "Start at epoch N."},
                {.name = "--ignore"},
                {.name = "--json"},
@@ -405,11 +405,15 @@ const struct ctl_command ctl_commands[] = {
     {.name = "task repair",
      .summary = "Continue durable calls in fixed code",
      .description =
-         "Restarts each call from its last checkpoint in the active version, without running its "
-         "compensations. It skips and lists the calls that have committed work or waited for a row "
-         "since then. A call that an operator paused stays paused." SELECTION,
-     .examples = {"task repair --stage paused", "task repair 4711 --at Shop/Recover"},
+         "Moves each call to the active version, if that version reproduces what the call has "
+         "done. "
+         "Otherwise it restarts a call that has committed no work, and skips any other with the "
+         "first "
+         "difference. No compensation runs. A call that an operator paused stays paused." SELECTION,
+     .examples = {"task repair --all --dry-run", "task repair --stage paused",
+                  "task repair 4711 --at Shop/Recover"},
      TASK_CHANGE(
+         {"--dry-run", "Only show what would happen, with the calls grouped by outcome."},
          {"--at",
           "Continue paused calls with this durable method instead, whatever they have done."},
          {"--request", "The request for that method. The default is each call's stored request."})},

@@ -53,6 +53,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--raise", raise, SWITCH)},
     {OWN("--reader", reader, TEXT), .value = "HOST:PORT"},
     {OWN("--reconciled", reconciled, SWITCH)},
+    {OWN("--dry-run", dry_run, SWITCH)},
     {OWN("--refused", refused, TEXT), .value = "CODE"},
     {OWN("--replace", replace, SWITCH)},
     {OWN("--replay", replay, TEXT), .value = "TIME"},

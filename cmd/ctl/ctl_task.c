@@ -99,6 +99,12 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
     return NULL;
 }
 
+/* Whether `task repair` may work without --at, once a fix is deployed. */
+static bool needs_no_target(const char *verdict) {
+    return !strcmp(verdict, "possible") || !strcmp(verdict, "recorded") ||
+           !strcmp(verdict, "unfixed");
+}
+
 /* The same rule as in runtime/tasks/select.c: the selector ends where a part of the name does. */
 static bool selects(const char *selector, const char *name) {
     size_t length = strlen(selector);
@@ -221,7 +227,7 @@ static const char *waits_for(const json_t *task, char ret_text[WAITS_BYTES]) {
 
     const char *remedy = ctl_said(task, "waitsFor");
     if (!strcmp(remedy, "an operator"))
-        remedy = strcmp(ctl_said(task, "repair"), "possible") ? "repair --at" : "repair";
+        remedy = needs_no_target(ctl_said(task, "repair")) ? "repair" : "repair --at";
     snprintf(ret_text, WAITS_BYTES, "%s: %.*s", remedy, (int)strcspn(message, "\n"), message);
     return ret_text;
 }
@@ -439,7 +445,7 @@ static void print_choices(const json_t *answer, const json_t *externals) {
     snprintf(id, sizeof id, "%s", ctl_text(answer, "id"));
     const char *repair = ctl_said(answer, "repair");
     snprintf(resolve, sizeof resolve, "%s --at METHOD", id);
-    if (!strcmp(repair, "possible"))
+    if (needs_no_target(repair))
         print_choice(&first, "repair", id, "once the fix is deployed");
     else if (paused && *repair && strcmp(repair, "ending") != 0)
         print_choice(&first, "repair", resolve, "it continues with that method");
@@ -510,6 +516,9 @@ static void print_call(const struct ctl_options *options, const json_t *answer,
         printf("restored    not reconciled yet, so its new writes are held\n");
     if (*ctl_said(answer, "waitsFor"))
         printf("waits for   %s\n", ctl_said(answer, "waitsFor"));
+    if (json_is_true(json_object_get(answer, "historyDropped")))
+        printf(
+            "history     dropped until its next checkpoint; `maroonctl app logs` has the cause\n");
     if (*ctl_said(answer, "repair") && strcmp(ctl_said(answer, "repair"), "current") != 0)
         printf("repair      %s\n", ctl_said(answer, "repairNote"));
     json_array_foreach(externals, place, external) {

@@ -61,6 +61,9 @@ int ctl_task_change(const struct ctl_options *options);
 int ctl_task_skip(const struct ctl_options *options);
 int ctl_task_resolve(const struct ctl_options *options);
 
+/* Returns the options with only the node that has executed the most, and so also the last command. */
+struct ctl_options ctl_task_newest_node(const struct ctl_options *options);
+
 struct schema;
 /* Sends a change with these arguments in batches, and adds the changed calls to *count. False: reported. */
 bool ctl_task_send(const struct ctl_options *options, const char *change, const char *query,

@@ -307,9 +307,7 @@ static const char *blocked_reason(const json_t *call) {
     return strcmp(ctl_said(call, "stage"), "paused") ? "" : ctl_said(call, "message");
 }
 
-/* Reads the call from the node that has executed the most, which has also executed the last command. */
-static json_t *fetch_newest(const struct ctl_options *options, uint64_t id) {
-    char path[64];
+struct ctl_options ctl_task_newest_node(const struct ctl_options *options) {
     struct ctl_listed listed;
     struct ctl_options one = *options;
     int newest = 0;
@@ -320,6 +318,12 @@ static json_t *fetch_newest(const struct ctl_options *options, uint64_t id) {
     ctl_list_free(&listed);
     one.nodes[0] = listed.addresses[newest];
     one.node_count = 1;
+    return one;
+}
+
+static json_t *fetch_newest(const struct ctl_options *options, uint64_t id) {
+    char path[64];
+    const struct ctl_options one = ctl_task_newest_node(options);
     snprintf(path, sizeof path, "/v1/tasks/show?id=%" PRIu64, id);
     return ctl_task_ask(&one, path, false);
 }
@@ -478,6 +482,9 @@ int ctl_task_change(const struct ctl_options *options) {
     if ((options->at && strcmp(change, "repair") != 0) || (options->request && !options->at))
         return ctl_command_misused(
             options->command, "--at applies only to `task repair`, and --request only with --at");
+    if (options->dry_run && (strcmp(change, "repair") != 0 || options->at))
+        return ctl_command_misused(options->command,
+                                   "--dry-run applies only to `task repair` without --at");
     if (options->key &&
         (strcmp(change, "retry") != 0 || options->word_count != 3 || !is_key(options->key)))
         return ctl_command_misused(

@@ -1,4 +1,5 @@
-/* maroonctl task repair. It first reads the selected calls, to list those that the nodes will skip. */
+/* maroonctl task repair. It starts with a dry run on a single node, so that a crash in a playback cannot stop the
+ * others. */
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 #include "common/text.h"
 #include "controlplane/admin/admin_tasks.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_dry_run.h"
 #include "ctl/ctl_task.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
@@ -18,10 +20,12 @@
 
 struct repair {
     const struct ctl_options *options;
+    struct ctl_options one_node; /* for the dry run */
     bool by_id;
-    json_t *first; /* of the calls to repair */
+    json_t *first;  /* of the calls to repair */
+    json_t *groups; /* ctl_dry_run.h */
     uint64_t ids[CTL_WORDS_MAX];
-    uint64_t count, skipped;
+    uint64_t count, restarts, skipped; /* the first includes the second */
     bool has_operator_pause;
     char target[NAME_BYTES + HEX_BYTES + 16]; /* "&at=...&request=..." */
 };
@@ -34,39 +38,71 @@ static const char *obstacle(const struct ctl_options *options, const json_t *cal
     if (!*repair)
         return strcmp(stage, "ended") && strcmp(stage, "unknown") ? "repair needs cluster level 9"
                                                                   : "it has ended";
-    if (!options->at || !strcmp(repair, "ending"))
-        return strcmp(repair, "possible") ? ctl_said(call, "repairNote") : NULL;
-    return strcmp(stage, "paused") ? "--at applies only to paused calls" : NULL;
+    if (options->at && strcmp(repair, "ending") != 0)
+        return strcmp(stage, "paused") ? "--at applies only to paused calls" : NULL;
+    if (!strcmp(repair, "possible") || !strcmp(repair, "moves"))
+        return NULL;
+    return *ctl_said(call, "difference") ? ctl_said(call, "difference")
+                                         : ctl_said(call, "repairNote");
 }
 
 static bool visit(void *user, const json_t *page, const json_t *call) {
     struct repair *repair = user;
-    const char *why = obstacle(repair->options, call);
+    const char *why = obstacle(repair->options, call), *verdict = ctl_said(call, "repair");
     (void)page;
-    repair->has_operator_pause |=
-        !why && !strcmp(ctl_said(call, "stage"), "paused") && !*ctl_said(call, "message");
+    if (!repair->by_id && !strcmp(verdict, "current") && why)
+        return true;
+
+    ctl_dry_run_add(repair->groups,
+                    &(struct ctl_dry_run_call){ctl_number(call, "id"), ctl_number(call, "version"),
+                                               ctl_said(call, "method"), why ? "" : verdict,
+                                               why ? why : "", ctl_said(call, "difference")});
+    repair->has_operator_pause |= !why && !strcmp(ctl_said(call, "stage"), "paused") &&
+                                  !*ctl_said(call, "message") &&
+                                  !json_is_true(json_object_get(call, "blocked"));
     if (!why && repair->by_id)
         repair->ids[repair->count] = ctl_number(call, "id");
     if (!why && repair->count++ == 0)
         repair->first = json_deep_copy(call);
-    if (!why || (!repair->by_id && !strcmp(ctl_said(call, "repair"), "current")))
-        return true;
-    printf("skipped %s %s: %s\n", ctl_text(call, "id"), ctl_said(call, "method"), why);
-    repair->skipped++;
+
+    repair->restarts += !why && !strcmp(verdict, "possible");
+    repair->skipped += why != NULL;
+    if (why && !repair->options->dry_run)
+        printf("skipped %s %s: %s\n", ctl_text(call, "id"), ctl_said(call, "method"), why);
     return true;
 }
 
-static bool visit_ids(struct repair *repair) {
-    for (uint32_t i = 2; i < repair->options->word_count; i++) {
-        char path[64];
-        snprintf(path, sizeof path, "/v1/tasks/show?id=%.24s", repair->options->words[i]);
-        json_t *call = ctl_task_ask(repair->options, path, true);
-        if (!call)
+/* Older nodes ignore `single` and `dry_run`, and their verdict is final. */
+static bool visit_id(struct repair *repair, const char *word) {
+    char path[96];
+    snprintf(path, sizeof path, "/v1/tasks/show?id=%.24s", word);
+    json_t *call = ctl_task_ask(&repair->one_node, path, true);
+    if (!call)
+        return false;
+
+    const uint64_t id = ctl_number(call, "id");
+    const bool plays = !repair->options->at && ctl_number(call, "historyBytes") > 0;
+    snprintf(path, sizeof path, "/v1/tasks?after=%" PRIu64 "&single=1&ended=1&dry_run=1", id - 1);
+    json_t *page = plays ? ctl_task_ask(&repair->one_node, path, true) : NULL;
+    const json_t *tried = json_array_get(json_object_get(page, "tasks"), 0);
+    const bool done = !plays || page;
+    if (done)
+        (void)visit(repair, NULL, tried ? tried : call);
+    json_decref(page);
+    json_decref(call);
+    return done;
+}
+
+static bool visit_calls(struct repair *repair, const char *method, const char *filter) {
+    char query[CTL_TASK_PATH_BYTES + 16];
+    for (uint32_t i = 2; repair->by_id && i < repair->options->word_count; i++)
+        if (!visit_id(repair, repair->options->words[i]))
             return false;
-        (void)visit(repair, NULL, call);
-        json_decref(call);
-    }
-    return true;
+
+    snprintf(query, sizeof query, "%s%s", filter, repair->options->at ? "" : "&dry_run=1");
+    struct ctl_task_walk walk = {
+        .query = query, .method = method, .loud = true, .visit = visit, .user = repair};
+    return repair->by_id || ctl_task_walk(&repair->one_node, &walk) == CTL_WALKED_ALL;
 }
 
 /* ---- --at and --request ---- */
@@ -135,9 +171,15 @@ static bool read_target(struct repair *repair) {
 static bool confirm(const struct repair *repair) {
     char question[400];
     const char *at = repair->options->at;
-    snprintf(question, sizeof question, "%s %" PRIu64 " call%s %s%.200s?",
-             at ? "Drop the variables of" : "Restart", repair->count, repair->count == 1 ? "" : "s",
-             at ? "and continue with " : "in the active version", at ? at : "");
+    const uint64_t restarts = repair->restarts;
+    if (at)
+        snprintf(question, sizeof question,
+                 "Drop the variables of %" PRIu64 " call%s and continue with %.200s?",
+                 repair->count, repair->count == 1 ? "" : "s", at);
+    else
+        snprintf(question, sizeof question,
+                 "Move %" PRIu64 " call%s to the active version, and restart %" PRIu64 " there?",
+                 repair->count - restarts, repair->count - restarts == 1 ? "" : "s", restarts);
     return (repair->by_id && !at) || ctl_agreed(repair->options, question);
 }
 
@@ -154,21 +196,35 @@ static bool send(const struct repair *repair, const char *filter, uint64_t *ret_
     return done;
 }
 
+static void print_dry_run(const struct repair *repair) {
+    const uint64_t restarts = repair->restarts;
+    json_t *list = ctl_dry_run_list(repair->groups);
+    ctl_dry_run_print(list, stdout);
+    json_decref(list);
+    printf("dry run: would move %" PRIu64 ", restart %" PRIu64 " and skip %" PRIu64 "\n",
+           repair->count - restarts, restarts, repair->skipped);
+}
+
 int ctl_task_repair(const struct ctl_options *options) {
     char filter[CTL_TASK_PATH_BYTES] = "";
     const char *word = options->word_count > 2 ? options->words[2] : NULL;
     struct repair repair = {.options = options,
-                            .by_id = word && strspn(word, "0123456789") == strlen(word)};
-    struct ctl_task_walk walk = {
-        .query = filter, .method = word, .loud = true, .visit = visit, .user = &repair};
+                            .one_node = ctl_task_newest_node(options),
+                            .by_id = word && strspn(word, "0123456789") == strlen(word),
+                            .groups = ctl_must(json_object())};
     uint64_t repaired = 0;
-    bool done = repair.by_id ? visit_ids(&repair)
-                             : ctl_task_filter(options, word, filter) &&
-                                   ctl_task_walk(options, &walk) == CTL_WALKED_ALL;
-    if (done && repair.count > 0)
+    bool done = (repair.by_id || ctl_task_filter(options, word, filter)) &&
+                visit_calls(&repair, word, filter);
+    if (done && options->dry_run)
+        print_dry_run(&repair);
+    else if (done && repair.count > 0)
         done = (!options->at || read_target(&repair)) && confirm(&repair) &&
                send(&repair, filter, &repaired);
     json_decref(repair.first);
+    json_decref(repair.groups);
+    if (options->dry_run)
+        return !done;
+
     if (done || repaired > 0)
         printf("repaired: %" PRIu64 " call%s, skipped: %" PRIu64 "\n", repaired,
                repaired == 1 ? "" : "s",

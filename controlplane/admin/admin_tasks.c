@@ -15,6 +15,7 @@
 #include "maroon/application.h"
 #include "maroon/error.h"
 #include "proto/reasons.h"
+#include "proto/repairs.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
 #include "schema/schema.h"
@@ -31,19 +32,6 @@ static_assert(sizeof(struct wire_order_call) + KEY_BYTES + ADMIN_TASKS_RESPONSE_
 static const char *const stages[] = {"unknown", "waiting", "undoing", "paused", "ended"};
 static const char *const changes[] = {"",     "cancel", "retry",   "pause",     "resume",
                                       "move", "skip",   "resolve", "reconcile", "repair"};
-/* By enum Repair. */
-static const struct {
-    const char *name, *note;
-} REPAIRS[] = {
-    {NULL, NULL},
-    {"possible", "it can restart from its last checkpoint in the active version"},
-    {"current", "it already runs in the active version"},
-    {"committed", "it has committed work since its last checkpoint, so it needs a recovery method"},
-    {"legacy", "its version lacks (maroon.semantics) = 2, so it needs a recovery method"},
-    {"ending", "it is canceled or compensating"},
-    {"missing", "the active version lacks its method, so it needs a recovery method"},
-    {"watched",
-     "a restart could miss a change of the row that it waited for, so it needs a recovery method"}};
 
 /* Its place in `words`; 0: it is none of them. */
 static uint32_t place_of(const char *word, const char *const *words, size_t count) {
@@ -58,6 +46,10 @@ static const char *stage_name(uint32_t stage) {
 }
 
 /* ---- what the request says ---- */
+
+static bool is_set(const char *value) {
+    return value && strcmp(value, "0") != 0 && strcmp(value, "false") != 0;
+}
 
 /* False, with a sentence: an argument is wrong. Texts stay the request's. */
 static bool which(admin_argument argument, void *context, Maroon__V1__ListRequest *ret_list,
@@ -85,8 +77,7 @@ static bool which(admin_argument argument, void *context, Maroon__V1__ListReques
         ret_list->stage =
             (Maroon__V1__Stage)place_of(stage, stages, sizeof stages / sizeof *stages);
     ret_list->older_us = older_s * 1000000;
-    const char *ended = argument(context, "ended");
-    ret_list->ended = ended && strcmp(ended, "0") != 0 && strcmp(ended, "false") != 0;
+    ret_list->ended = is_set(argument(context, "ended"));
     return true;
 }
 
@@ -135,10 +126,11 @@ static uint64_t usual_us(const struct mailbox_status *status, const char *name) 
 }
 
 static void set_repair(json_t *object, const Maroon__V1__TaskLine *line) {
-    if (line->repair == 0 || (size_t)line->repair >= sizeof REPAIRS / sizeof *REPAIRS)
+    const struct repair_text text = repair_text_of((uint32_t)line->repair);
+    if (!text.name)
         return;
-    set_text(object, "repair", REPAIRS[line->repair].name);
-    set_text(object, "repairNote", REPAIRS[line->repair].note);
+    set_text(object, "repair", text.name);
+    set_text(object, "repairNote", text.note);
     if (!line->blocked)
         return;
     set_text(object, "waitsFor", line->retried ? "an automatic retry" : "an operator");
@@ -177,6 +169,23 @@ static json_t *list_json(const struct admin_setup *setup, const struct question 
     (void)json_object_set_new(root, "unknownMethod", json_boolean(list->unknown_method));
     (void)json_object_set_new(root, "ambiguous", json_boolean(list->ambiguous));
     maroon__v1__list_response__free_unpacked(list, NULL);
+    return root;
+}
+
+/* Its lines have a difference in place of what the calls wait for. */
+static json_t *dry_run_json(const struct admin_setup *setup, const struct question *answer) {
+    Maroon__V1__ListResponse *list =
+        maroon__v1__list_response__unpack(NULL, answer->answer_bytes, answer->answer);
+    json_t *root = list ? list_json(setup, answer) : NULL;
+    for (size_t i = 0; root && i < list->n_tasks; i++) {
+        json_t *line = json_array_get(json_object_get(root, "tasks"), i);
+        (void)json_object_del(line, "waitsFor");
+        (void)json_object_del(line, "message");
+        set_text(line, "difference", list->tasks[i]->waits_for);
+        (void)json_object_set_new(line, "blocked", json_boolean(list->tasks[i]->blocked));
+    }
+    if (list)
+        maroon__v1__list_response__free_unpacked(list, NULL);
     return root;
 }
 
@@ -231,6 +240,8 @@ static json_t *show_json(const struct admin_setup *setup, const struct question 
     }
     json_t *root = line_json(setup, facts->line), *undo = json_array();
     admin_number(root, "savedBytes", facts->saved_bytes);
+    admin_number(root, "historyBytes", facts->history_bytes);
+    (void)json_object_set_new(root, "historyDropped", json_boolean(facts->history_dropped));
     set_message(root, facts->line->code ? facts->line->code : MRN_CODE_UNKNOWN, facts->message);
     admin_number(root, "lateAnswers", facts->late);
     admin_number(root, "skipped", facts->skipped);
@@ -371,8 +382,12 @@ void admin_tasks_list(const struct admin_setup *setup, struct admin_reads *reads
         refuse(done, context, MHD_HTTP_BAD_REQUEST, why);
         return;
     }
+
+    list.single = is_set(argument(context, "single"));
+    list.dry_run = is_set(argument(context, "dry_run"));
     size_t count = maroon__v1__list_request__pack(&list, bytes);
-    ask(reads, "List", bytes, count, &(struct asked){done, context, setup, list_json, NULL});
+    ask(reads, "List", bytes, count,
+        &(struct asked){done, context, setup, list.dry_run ? dry_run_json : list_json, NULL});
 }
 
 /* TaskKey and AskKey are alike. */

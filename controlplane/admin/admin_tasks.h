@@ -1,6 +1,7 @@
 /* admin_tasks: the routes under /v1/tasks, which expose maroon.v1.Tasks.
  *
  *   GET   /v1/tasks?method=M&stage=S&older_s=N&after=ID  a page of durable calls
+ *         /v1/tasks?...&dry_run=1                        the same, with what a repair would do
  *         /v1/tasks/show?id=N                            one, with its compensations and external calls
  *         /v1/tasks/outside?id=N                         an external call that has no answer yet
  *         /v1/tasks/held?after=N                         a page of held external calls

@@ -135,4 +135,6 @@ void usage_publish(struct usage *usage, const struct runtime *runtime, uint64_t 
 #include "common/state_kinds.def"
     publish_queues(runtime, status);
     publish_parked(capacity.parked_calls, now_ns, status);
+    atomic_store(&status->calls.histories_bytes, capacity.histories_bytes);
+    atomic_store(&status->calls.dropped_histories, capacity.dropped_histories);
 }

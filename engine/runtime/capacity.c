@@ -24,6 +24,8 @@ static void add_calls(const struct runtime *runtime, struct runtime_capacity *ca
     capacity->reserved_bytes = head->reserved_bytes;
     capacity->state_used_bytes += head->reserved_bytes;
     capacity->parked_calls = head->parked;
+    capacity->histories_bytes = runtime_histories_head(runtime)->bytes;
+    capacity->dropped_histories = runtime_histories_head(runtime)->dropped_count;
 }
 
 void runtime_capacity(const struct runtime *runtime, struct runtime_capacity *ret_capacity) {

@@ -124,9 +124,10 @@ struct mrn_context {
     bool counts_work; /* it is a step of a durable call */
     uint32_t
         returned; /* the code that a method last returned, as opposed to being stopped with it */
-    uint32_t marked_code;   /* of the failure whose message was last given a mark */
-    struct task_step *step; /* of a durable method (runtime/tasks/); NULL: it may not wait */
-    uint64_t spent;         /* the work of that */
+    uint32_t marked_code;      /* of the failure whose message was last given a mark */
+    struct task_step *step;    /* of a durable method (runtime/tasks/); NULL: it may not wait */
+    uint64_t spent;            /* the work of that */
+    struct playback *playback; /* the method runs against a history (runtime/tasks/playback.h) */
     uint64_t id, logical_time_us, random;
     ProtobufCAllocator allocator;
     const ProtobufCMessageDescriptor *flat_request, *flat_response; /* the last that were flat */

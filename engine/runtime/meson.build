@@ -44,6 +44,7 @@ runtime_lib = static_library('runtime',
   'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c', 'tasks/destinations.c',
   'tasks/answers.c', 'tasks/archive.c', 'tasks/attachments.c', 'tasks/endings.c', 'tasks/transitions.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
+  'tasks/adoption.c', 'tasks/history.c', 'tasks/history_values.c', 'tasks/playback.c', 'tasks/playback_rows.c', 'tasks/recording.c',
   'tasks/lines.c', 'tasks/queues.c', 'tasks/queues_check.c', 'tasks/queues_deploy.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
   task_legacy,
@@ -54,7 +55,7 @@ runtime_lib = static_library('runtime',
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 repair_sources = files('tasks/blocked.c', 'tasks/checkpoints.c', 'tasks/children.c', 'tasks/external_calls.c', 'tasks/repair.c')
-rules_sources = repair_sources + files('tasks/attachments.c', 'tasks/cleanup.c', 'tasks/keys.c', 'tasks/orphans.c', 'tasks/restored.c')
+rules_sources = repair_sources + files('tasks/adoption.c', 'tasks/attachments.c', 'tasks/cleanup.c', 'tasks/keys.c', 'tasks/orphans.c', 'tasks/restored.c')
 offers_sources = files('tasks/offers.c')
 traces_sources = files('tasks/traces.c')
 destinations_sources = files('tasks/destinations.c')

@@ -51,6 +51,9 @@ struct runtime_event {
      * EXTERNAL_REQUESTED and COMPENSATION_REGISTERED, or the response of an EXTERNAL_RESPONDED whose code is OK. */
     const void *message;
     size_t message_bytes;
+    uint64_t delay_us; /* the time limit of a WAIT, or the delay of CREATED; 0: none */
+    /* A hash of the rows of a WAIT, or of when COMPENSATION_REGISTERED runs and what it copies; 0: nothing special. */
+    uint64_t detail;
 };
 
 struct schema;

@@ -48,6 +48,19 @@ bool import_is(uint32_t import, const struct module_type *type) {
 
 #define RUN struct code_run *run, int32_t room
 
+#define BIT(name) +(UINT64_C(1) << IMPORT_mrn_##name) /* NOLINT(bugprone-macro-parentheses) */
+static_assert(0 WASM_HOST_IMPORTS(BIT) WASM_LOCAL_IMPORTS(BIT) == (UINT64_C(1) << IMPORT_COUNT) - 1,
+              "host.h says for each import whether a history records it");
+
+#define MEMBER(name) .name = mrn_##name,
+const struct wasm_host WASM_DIRECT_HOST = {.task_wait = module_task_wait,
+                                           .task_response = module_task_response,
+                                           WASM_HOST_IMPORTS(MEMBER)};
+
+static inline const struct wasm_host *host_of(const struct code_run *run) {
+    return ((const struct wasm_machine *)run->machine)->host;
+}
+
 static uint64_t call_abi(RUN) {
     (void)room;
     machine_pay(run, WASM_FACT_FUEL);
@@ -69,14 +82,14 @@ static uint64_t call_time_us(RUN) {
 static uint64_t call_random(RUN) {
     (void)room;
     machine_pay(run, WASM_FACT_FUEL);
-    return mrn_call_random();
+    return host_of(run)->call_random();
 }
 
 static void call_secure_random(RUN, uint32_t ret_bytes, uint32_t length_bytes) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
     machine_pay(run, length_bytes);
-    mrn_call_secure_random(machine_write(run, ret_bytes, length_bytes), length_bytes);
+    host_of(run)->call_secure_random(machine_write(run, ret_bytes, length_bytes), length_bytes);
 }
 
 /* What it gives is as each call finds it: zeros. */
@@ -160,7 +173,7 @@ static void call_stop(RUN, uint32_t code, uint32_t at) {
 static void call_log(RUN, uint32_t level, uint32_t at, uint32_t text_bytes) {
     (void)room;
     work_log(run, text_bytes);
-    mrn_call_log(level, machine_read(run, at, text_bytes), text_bytes);
+    host_of(run)->call_log(level, machine_read(run, at, text_bytes), text_bytes);
 }
 
 /* ---- rows ---- */
@@ -204,9 +217,9 @@ static const void *key_at(struct code_run *run, uint32_t table, uint32_t at) {
     return machine_read(run, at, table_at(run, table)->key_bytes);
 }
 
-/* Whether the row passes every check of row_of and needs no mark. */
+/* Whether the row passes every check of row_of and needs no mark, and the host is the direct one. */
 static inline bool row_is_ready(const struct wasm_machine *machine, uint32_t table, uint32_t at) {
-    if (table >= machine->table_count)
+    if (table >= machine->direct_table_count)
         return false;
     const struct machine_table *t = &machine->tables[table];
     return (at & (t->align_bytes - 1)) == 0 && at < t->short_below &&
@@ -219,7 +232,7 @@ __attribute__((noinline)) static uint32_t row_get_checked(struct code_run *run, 
     machine_pay(run, 0);
     const struct machine_table *t = table_at(run, table);
     const void *from = machine_read(run, key, t->key_bytes);
-    return mrn_row_get(table, from, row_of(run, t, ret_row));
+    return host_of(run)->row_get(table, from, row_of(run, t, ret_row));
 }
 
 /* The two most frequent imports make only tail calls, so they need no stack frame. */
@@ -235,7 +248,7 @@ static uint32_t row_get(RUN, uint32_t table, uint32_t key, uint32_t ret_row) {
 __attribute__((noinline)) static void row_save_checked(struct code_run *run, uint32_t table,
                                                        uint32_t row) {
     machine_pay(run, 0);
-    mrn_row_save(table, row_at(run, table, row));
+    host_of(run)->row_save(table, row_at(run, table, row));
 }
 
 static void row_save(RUN, uint32_t table, uint32_t row) {
@@ -250,20 +263,20 @@ static void row_save(RUN, uint32_t table, uint32_t row) {
 static void row_insert(RUN, uint32_t table, uint32_t row) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    mrn_row_insert(table, row_at(run, table, row));
+    host_of(run)->row_insert(table, row_at(run, table, row));
 }
 
 static uint32_t row_delete(RUN, uint32_t table, uint32_t key) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    return mrn_row_delete(table, key_at(run, table, key));
+    return host_of(run)->row_delete(table, key_at(run, table, key));
 }
 
 static uint64_t row_count(RUN, uint32_t table) {
     (void)room;
     machine_pay(run, WASM_FACT_FUEL);
     (void)table_at(run, table);
-    return mrn_row_count(table);
+    return host_of(run)->row_count(table);
 }
 
 static uint32_t scan_bytes(const struct schema_index *index) {
@@ -282,7 +295,7 @@ static void scan_begin(RUN, uint32_t table, uint32_t index, uint32_t given, uint
     void *scan = scan_at(run, index_at(run, table, index), ret_scan);
     check_aligned(run, given == 0 ? 0 : row, table_at(run, table)->align_bytes);
     const void *like = given == 0 ? NULL : machine_read(run, row, table_at(run, table)->row_bytes);
-    mrn_scan_begin(table, index, given, fixed, flags, like, scan);
+    host_of(run)->scan_begin(table, index, given, fixed, flags, like, scan);
 }
 
 /* A skip searches the index for both of its ends, so it costs a second read. */
@@ -295,7 +308,7 @@ __attribute__((noinline)) static uint32_t scan_skip(struct code_run *run, struct
         (void)machine_read(run, at,
                            (uint32_t)sizeof *request +
                                scan_bytes(index_at(run, scan->table, scan->index)));
-    const uint32_t count = mrn_scan_next(scan, row_at(run, scan->table, at));
+    const uint32_t count = host_of(run)->scan_next(scan, row_at(run, scan->table, at));
     machine_pay(run, count * WASM_SKIP_FUEL);
     return count;
 }
@@ -308,7 +321,7 @@ static uint32_t scan_next(RUN, uint32_t scan, uint32_t ret_row) {
     void *whole = scan_at(run, index_at(run, head.table, head.index), scan);
     if ((head.flags & MRN_SCAN_SKIP) && module_scans_skip())
         return scan_skip(run, whole, ret_row);
-    return mrn_scan_next(whole, row_at(run, head.table, ret_row));
+    return host_of(run)->scan_next(whole, row_at(run, head.table, ret_row));
 }
 
 /* ---- durable calls ---- */
@@ -332,13 +345,13 @@ static uint32_t task_watch(RUN, uint32_t table, uint32_t row) {
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
     check_aligned(run, row, table_at(run, table)->align_bytes);
-    return mrn_task_watch(table, machine_read(run, row, table_at(run, table)->row_bytes));
+    return host_of(run)->task_watch(table, machine_read(run, row, table_at(run, table)->row_bytes));
 }
 
 static uint32_t task_ask(RUN, uint32_t method, uint32_t request) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    return mrn_task_ask(method, request_at(run, method | MRN_OUTSIDE, request));
+    return host_of(run)->task_ask(method, request_at(run, method | MRN_OUTSIDE, request));
 }
 
 static uint32_t task_call(RUN, uint32_t method, uint32_t request) {
@@ -346,7 +359,7 @@ static uint32_t task_call(RUN, uint32_t method, uint32_t request) {
     machine_pay(run, WASM_WRITE_FUEL);
     if ((method & MRN_OUTSIDE) != 0)
         machine_stop(run, CODE_STOP_METHOD);
-    return mrn_task_call(method, request_at(run, method, request));
+    return host_of(run)->task_call(method, request_at(run, method, request));
 }
 
 static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
@@ -363,7 +376,7 @@ static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
         return 0;
     }
     machine_pay(run, WASM_WRITE_FUEL);
-    if (!module_task_wait(limit_us, flags, &place))
+    if (!host_of(run)->task_wait(limit_us, flags, &place))
         run->move = CODE_LEAVES;
     else if (limit_us == 0 && (flags & MRN_WAIT_SLEEP))
         work_next_step(machine);
@@ -371,7 +384,7 @@ static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
 }
 
 static void *response_at(struct code_run *run, uint32_t place, uint32_t at) {
-    const struct schema_message *response = module_task_response(place);
+    const struct schema_message *response = host_of(run)->task_response(place);
     check_aligned(run, at, response->align);
     machine_pay(run, response->bytes * WASM_MESSAGE_FUEL);
     return machine_write(run, at, response->bytes);
@@ -380,7 +393,7 @@ static void *response_at(struct code_run *run, uint32_t place, uint32_t at) {
 static uint32_t task_answer(RUN, uint32_t place, uint32_t ret_response) {
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
-    return mrn_task_answer(place, response_at(run, place, ret_response));
+    return host_of(run)->task_answer(place, response_at(run, place, ret_response));
 }
 
 static uint64_t task_begin(RUN, uint32_t method, uint32_t request, uint64_t delay_us) {
@@ -388,31 +401,31 @@ static uint64_t task_begin(RUN, uint32_t method, uint32_t request, uint64_t dela
     machine_pay(run, WASM_WRITE_FUEL);
     if ((method & MRN_OUTSIDE) != 0)
         machine_stop(run, CODE_STOP_METHOD);
-    return mrn_task_begin(method, request_at(run, method, request), delay_us);
+    return host_of(run)->task_begin(method, request_at(run, method, request), delay_us);
 }
 
 static void task_on_failure(RUN, uint32_t method, uint32_t request) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    mrn_task_on_failure(method, request_at(run, method, request));
+    host_of(run)->task_on_failure(method, request_at(run, method, request));
 }
 
 static void task_on_end(RUN, uint32_t method, uint32_t request) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    mrn_task_on_end(method, request_at(run, method, request));
+    host_of(run)->task_on_end(method, request_at(run, method, request));
 }
 
 static uint32_t task_cancel(RUN, uint64_t id) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    return mrn_task_cancel(id);
+    return host_of(run)->task_cancel(id);
 }
 
 static void task_expire(RUN, uint32_t place) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    mrn_task_expire(place);
+    host_of(run)->task_expire(place);
 }
 
 static void task_continue(RUN, uint32_t method, uint32_t request) {
@@ -422,36 +435,36 @@ static void task_continue(RUN, uint32_t method, uint32_t request) {
         machine_stop(run, CODE_STOP_METHOD);
     const void *from = request_at(run, method, request);
     work_end_step(run->machine);
-    mrn_task_continue(method, from);
+    host_of(run)->task_continue(method, from);
 }
 
 static uint32_t task_inherited(RUN, uint32_t method, uint32_t place) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    return mrn_task_inherited(method, place);
+    return host_of(run)->task_inherited(method, place);
 }
 
 static uint32_t task_peek(RUN, uint32_t place, uint32_t ret_response) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
-    const uint32_t code = mrn_task_peek(place, NULL);
+    const uint32_t code = host_of(run)->task_peek(place, NULL);
     if (ret_response == 0 || code == MRN_WAIT_OVER)
         return code;
-    return mrn_task_peek(place, response_at(run, place, ret_response));
+    return host_of(run)->task_peek(place, response_at(run, place, ret_response));
 }
 
 static void task_collect(RUN, uint32_t place) {
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
-    if (mrn_task_peek(place, NULL) != MRN_WAIT_OVER)
-        (void)mrn_task_answer(place, NULL);
+    if (host_of(run)->task_peek(place, NULL) != MRN_WAIT_OVER)
+        (void)host_of(run)->task_answer(place, NULL);
 }
 
 static void task_attach(RUN, uint32_t place, uint32_t fields, uint32_t fields_bytes) {
     (void)room;
     machine_pay(run, WASM_WRITE_FUEL);
     machine_pay(run, fields_bytes);
-    mrn_task_attach(place, machine_read(run, fields, fields_bytes), fields_bytes);
+    host_of(run)->task_attach(place, machine_read(run, fields, fields_bytes), fields_bytes);
 }
 
 typedef void (*function)(void);

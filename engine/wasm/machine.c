@@ -196,11 +196,18 @@ static uint32_t aligned(uint32_t bytes) {
     return (bytes + 15) & ~15U;
 }
 
+__attribute__((noinline)) static void choose_host(struct wasm_machine *machine, bool is_durable) {
+    machine->host = is_durable ? module_host() : &WASM_DIRECT_HOST;
+    machine->direct_table_count = machine->host == &WASM_DIRECT_HOST ? machine->table_count : 0;
+}
+
 /* Until it ends or waits. */
 static inline __attribute__((always_inline)) uint32_t run(struct wasm_machine *machine,
                                                           uint32_t method, void *response) {
     const struct machine_method *called = &machine->methods[method];
     machine->method = method;
+    if (called->durable || machine->host != &WASM_DIRECT_HOST)
+        choose_host(machine, called->durable);
     uint32_t code = stack_run(&machine->stack, machine->call, machine->run, method,
                               machine->heap_at, called->response_at);
     work_end_step(machine);
@@ -332,6 +339,7 @@ static bool make_methods(struct wasm_machine *machine, const struct schema *sche
         struct machine_method *method = &machine->methods[i];
         method->request_bytes = schema->methods[i].request->bytes;
         method->response_bytes = schema->methods[i].response->bytes;
+        method->durable = schema->methods[i].durable;
         method->response_at = aligned(machine->heap_at + method->request_bytes);
         method->free_at = aligned(method->response_at + method->response_bytes);
     }

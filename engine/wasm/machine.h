@@ -4,6 +4,7 @@
 
 #include "wasm/code.h"
 #include "wasm/compile.h"
+#include "wasm/host.h"
 #include "wasm/optimizer.h"
 #include "wasm/shared_code.h"
 #include "wasm/stack.h"
@@ -24,6 +25,7 @@ struct machine_table { /* the row sizes that imports check */
 struct machine_method { /* the offsets of its structs; the request is at heap_at */
     uint32_t request_bytes, response_at, response_bytes;
     uint32_t free_at; /* the first byte after them */
+    bool durable;
 };
 
 struct machine_locating {         /* a module that has run out of fuel is asked where it is */
@@ -50,6 +52,8 @@ struct wasm_machine {
     struct schema *schema;
     struct machine_table *tables;
     uint32_t table_count;
+    uint32_t direct_table_count; /* the same with WASM_DIRECT_HOST, and otherwise 0 */
+    const struct wasm_host *host;
     struct machine_method *methods;
     machine_call call;
     struct stack stack;                    /* on which `call` runs */

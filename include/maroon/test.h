@@ -85,6 +85,9 @@
  * repaired fails the test. */
 #define mrn_repair(task) mrn_test_repair(MRN_TEST_PLACE, task, (char *)0, (void *)0)
 
+/* Returns what a repair would do with all calls, as the lines of `maroonctl task repair --dry-run`. */
+#define mrn_repair_dry_run() mrn_test_repair_dry_run()
+
 /* mrn_repair_at(task, shop_recover, &request): the same with --at. A NULL request keeps the stored one. */
 #define mrn_repair_at(task, method, ...)        \
     ((void)sizeof(method##_begin(__VA_ARGS__)), \
@@ -184,6 +187,7 @@ void mrn_test_answer(const char *place, const char *method, enum mrn_code code, 
 uint32_t mrn_test_asked(const char *place, const char *method);
 void mrn_test_request(const char *place, const char *method, uint32_t number, void *ret_request);
 const char *mrn_test_paused(uint64_t task);
+const char *mrn_test_repair_dry_run(void);
 void mrn_test_repair(const char *place, uint64_t task, const char *method, const void *request);
 void mrn_test_seed(const char *place, const char *table, const void *row);
 void mrn_test_start_with(const char *place, const char *version);

@@ -198,6 +198,7 @@ const char *app_log_kind_name(enum app_log_kind kind) {
         [APP_LOG_SCHEDULED] = "scheduled", [APP_LOG_BACKGROUND] = "background",
         [APP_LOG_DURABLE] = "durable",     [APP_LOG_COMPENSATION] = "compensation",
         [APP_LOG_EXTERNAL] = "external",   [APP_LOG_BLOCKED] = "blocked",
-        [APP_LOG_WORK] = "work",           [APP_LOG_ERROR] = "error"};
+        [APP_LOG_WORK] = "work",           [APP_LOG_ERROR] = "error",
+        [APP_LOG_HISTORY] = "history"};
     return NAMES[kind];
 }

@@ -28,9 +28,10 @@ enum app_log_kind {
     APP_LOG_EXTERNAL,     /* an external call failed, and no method reads its response */
     APP_LOG_BLOCKED,      /* a durable call was paused because of a deployment */
     APP_LOG_WORK,         /* a call or step came close to its work limit */
-    APP_LOG_ERROR         /* a call failed with a message that its client does not get */
+    APP_LOG_ERROR,        /* a call failed with a message that its client does not get */
+    APP_LOG_HISTORY       /* a durable call has dropped its history */
 };
-#define APP_LOG_KIND_COUNT (APP_LOG_ERROR + 1)
+#define APP_LOG_KIND_COUNT (APP_LOG_HISTORY + 1)
 
 struct app_log_line {
     uint64_t sequence; /* set by app_log_append */

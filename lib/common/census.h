@@ -1,4 +1,5 @@
-/* census: the methods that unfinished calls have registered as compensations, for deployment plans.
+/* census: the methods that unfinished calls have registered as compensations, and the tables whose rows they wait
+ * for. Deployment plans use it.
  *
  * There may be millions of registrations, so runtime_census_advance (runtime/deploy/usage.h) reads them in
  * passes of many short steps. A method stays listed until a whole pass has not seen it. All zeros is a census
@@ -14,11 +15,11 @@
 #define CENSUS_METHODS_MAX 256
 
 struct census {
-    uint64_t rows_left; /* of this pass */
-    bool has_passed;    /* a pass has ended */
+    uint64_t rows_left, watches_left; /* of this pass */
+    bool has_passed;                  /* a pass has ended */
     uint32_t method_count;
     struct census_method {
-        uint32_t service, method; /* wire_name_id */
+        uint32_t service, method; /* wire_name_id; for a table, that of its message and 0 */
         bool seen;                /* in this pass */
     } methods[CENSUS_METHODS_MAX];
 };

@@ -410,6 +410,7 @@ struct mailbox_status {
         _Atomic bool restored;         /* and they have been since a restore */
         _Atomic uint64_t steps, undo_steps;
         _Atomic uint64_t parked, parked_since_ns; /* for lack of room; CLOCK_MONOTONIC */
+        _Atomic uint64_t histories_bytes, dropped_histories;
         /* Of services outside, since the start; CLOCK_MONOTONIC when the last was seen. */
         _Atomic uint64_t late_answers, late_answer_ns;
         _Atomic uint64_t missing_workers,

@@ -13,6 +13,7 @@ enum changes_use {
     CHANGES_CLIENT_REQUEST,
     CHANGES_CLIENT_RESPONSE,
     CHANGES_ROW,
+    CHANGES_OLDER_ROW,      /* as the waiting calls of an old version see it */
     CHANGES_STORED_REQUEST, /* written by an old version, read by the next one */
     CHANGES_EXTERNAL_REQUEST,
     CHANGES_EXTERNAL_RESPONSE, /* encoded by gateways as the next version says, read by an old one */

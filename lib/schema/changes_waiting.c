@@ -1,4 +1,4 @@
-/* Checks that waiting calls keep the indexes and the limits that their version relies on. */
+/* Checks that waiting calls keep the tables, fields, indexes and limits that their version relies on. */
 #include <inttypes.h>
 
 #include "schema/changes.h"
@@ -142,6 +142,65 @@ static void check_limits(struct changes *c, const struct changes_table *t,
                     "waiting calls fail if larger rows take a step over its limits", "rows move");
 }
 
+/* ---- tables and fields that go ---- */
+
+/* They stay in the state, hidden, but the next version no longer writes them. */
+static void add_removal(struct changes *c, const struct changes_table *t, bool is_watched,
+                        const char *text) {
+    if (is_watched)
+        changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, t->name,
+                    "calls wait for rows of this table, and would wait in vain for this", "%s",
+                    text);
+    else
+        changes_add(c, SCHEMA_WARNS, t->name, "older calls may still read or write it", "%s", text);
+}
+
+struct row_types {
+    const struct schema_message *old, *active, *next;
+};
+
+/* NOLINTNEXTLINE(misc-no-recursion): CHANGES_DEPTH_MAX */
+static void check_removed_fields(struct changes *c, const struct changes_table *t, bool is_watched,
+                                 struct row_types types, const char *path, bool in_span) {
+    char text[SCHEMA_WHAT_BYTES];
+    if (types.old == NULL || types.active == NULL || types.next == NULL ||
+        c->depth == CHANGES_DEPTH_MAX ||
+        (in_span && changes_seen(c, (struct changes_seen){types.old, types.active, types.next,
+                                                          CHANGES_OLDER_ROW})))
+        return;
+
+    c->depth++;
+    for (uint32_t i = 0; i < types.active->field_count; i++) {
+        const struct schema_field *active = &types.active->fields[i];
+        const struct schema_field *old = join_find(types.old, active->number);
+        const struct schema_field *next = join_find(types.next, active->number);
+        if (old != NULL && next == NULL && changes_field_text(path, active, NULL, text))
+            add_removal(c, t, is_watched, text);
+        if (next == NULL)
+            continue;
+
+        snprintf(text, sizeof text, "%.100s%.60s.", path, next->name);
+        check_removed_fields(c, t, is_watched,
+                             (struct row_types){changes_message(old), changes_message(active),
+                                                changes_message(next)},
+                             text, in_span || next->kind == SCHEMA_SPAN);
+    }
+    c->depth--;
+}
+
+static void check_removals(struct changes *c, const struct changes_table *t,
+                           const struct schema_table *old) {
+    const struct schema_plan_basis *basis = c->basis;
+    const bool is_watched = basis->is_watched != NULL &&
+                            (basis->census_is_partial || basis->is_watched(basis->census, old));
+    if (t->active != NULL && t->next == NULL)
+        add_removal(c, t, is_watched, "- table");
+    else if (t->active != NULL)
+        check_removed_fields(c, t, is_watched,
+                             (struct row_types){old->message, t->active->message, t->next->message},
+                             "", false);
+}
+
 void changes_waiting(struct changes *c, const struct changes_table *t) {
     list_kept_indexes(c, t);
     for (uint32_t i = 0; i < c->basis->version_count; i++) {
@@ -149,6 +208,7 @@ void changes_waiting(struct changes *c, const struct changes_table *t) {
         const struct schema_table *old = changes_table_in(c, c->old->schema, t->after);
         if (old == NULL || !changes_old_code_runs(c))
             continue;
+        check_removals(c, t, old);
         check_lost_indexes(c, t, old);
         check_limits(c, t, old);
     }

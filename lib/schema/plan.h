@@ -58,6 +58,8 @@ struct schema_plan_basis {
     /* Whether an unfinished call has registered the method as a compensation. NULL: none has. */
     const struct census *census;
     bool (*is_registered)(const struct census *census, const struct schema_method *method);
+    /* Whether one waits for a row of this table of its own version. NULL: none does. */
+    bool (*is_watched)(const struct census *census, const struct schema_table *table);
     bool census_is_partial;
 
     /* Returns what one row adds to the state. NULL: the plan has no sizes or row counts. */

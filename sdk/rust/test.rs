@@ -270,7 +270,13 @@ impl Sandbox {
         self.command(&format!(r#""op":"repair","call":"{}""#, call.id));
     }
 
-    /// The same for all paused calls, including background calls.
+    /// What a repair would do with all calls, as the lines of `maroonctl task repair --dry-run`.
+    #[track_caller]
+    pub fn repair_dry_run(&mut self) -> String {
+        self.command(r#""op":"dry_run""#).text("message").to_owned()
+    }
+
+    /// The same as `repair` for all paused calls, or else for all calls of older versions.
     #[track_caller]
     pub fn repair_all(&mut self) {
         self.command(r#""op":"repair","call":0"#);

@@ -12,6 +12,7 @@
 #include "ctl/app/app_admin.h"
 #include "ctl/app/app_epochs.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_dry_run.h"
 #include "proto/reasons.h"
 #include "runtime/runtime.h"
 #include "schema/plan.h"
@@ -314,6 +315,15 @@ const char *app_calls_paused(struct app_calls *calls, uint64_t id) {
     const bool paused = app_repair_describe(calls->epochs, id, text);
     (void)fclose(text);
     return paused ? calls->text : NULL;
+}
+
+const char *app_calls_dry_run(struct app_calls *calls) {
+    json_t *groups = ctl_dry_run_local(app_epochs_runtime(calls->epochs), "");
+    FILE *text = start_text(calls);
+    ctl_dry_run_print(groups, text);
+    (void)fclose(text);
+    json_decref(groups);
+    return calls->text;
 }
 
 const char *app_calls_repair(struct app_calls *calls, const struct app_repair *repair) {

@@ -76,6 +76,9 @@ const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_out
 /* Describes the first paused call that `id` selects (app_repair.h). Returns NULL if there is none. */
 const char *app_calls_paused(struct app_calls *calls, uint64_t id);
 
+/* Returns the lines of `task repair --all --dry-run`, without its total. */
+const char *app_calls_dry_run(struct app_calls *calls);
+
 /* Repairs calls, and runs them as far as they get without time passing. */
 const char *app_calls_repair(struct app_calls *calls, const struct app_repair *repair);
 

@@ -371,6 +371,10 @@ const char *mrn_test_paused(uint64_t task) {
     return paused ? ctl_must(strdup(paused)) : NULL;
 }
 
+const char *mrn_test_repair_dry_run(void) {
+    return ctl_must(strdup(app_calls_dry_run(all_calls)));
+}
+
 void mrn_test_repair(const char *place, uint64_t task, const char *method, const void *request) {
     struct app_bytes bytes;
     struct app_repair repair = {.id = task, .request = request ? &bytes : NULL};

@@ -307,9 +307,9 @@ static void find_failure(void *user, const struct app_log_line *line) {
     *failed |= line->kind == APP_LOG_SCHEDULED || line->kind == APP_LOG_BACKGROUND;
 }
 
-/* Whether the line reports an error that no code got, or a compensation that was dropped. */
+/* Whether the line reports an error that no code got, or a compensation or history that was dropped. */
 static bool reports_loss(const struct app_log_line *line) {
-    return line->kind == APP_LOG_EXTERNAL ||
+    return line->kind == APP_LOG_EXTERNAL || line->kind == APP_LOG_HISTORY ||
            strstr(line->text, "error was never received") != NULL ||
            (line->kind == APP_LOG_COMPENSATION && strstr(line->text, "does not run") != NULL);
 }

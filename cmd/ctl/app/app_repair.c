@@ -6,6 +6,7 @@
 
 #include "ctl/ctl.h"
 #include "proto/reasons.h"
+#include "proto/repairs.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/runtime.h"
 
@@ -66,28 +67,44 @@ bool app_repair_describe(struct app_epochs *epochs, uint64_t id, FILE *out) {
 static const char *obstacle(const Maroon__V1__TaskLine *line, bool has_target) {
     if (line->stage == MAROON__V1__STAGE__STAGE_ENDED)
         return "it has ended";
-    if (line->repair == MAROON__V1__REPAIR__REPAIR_ENDING)
-        return "it is canceled or compensating";
-    if (has_target)
+    if (has_target && line->repair != MAROON__V1__REPAIR__REPAIR_ENDING)
         return "only a paused call can continue at another method";
     if (line->repair == MAROON__V1__REPAIR__REPAIR_CURRENT)
         return "it is not paused, and already runs in the active version";
-    if (line->repair == MAROON__V1__REPAIR__REPAIR_COMMITTED)
-        return "it has committed work since its start or last checkpoint; repair it at a method "
-               "that finishes the work";
-    if (line->repair == MAROON__V1__REPAIR__REPAIR_WATCHED)
-        return "a restart could miss a change of the row that it waited for; repair it at a method "
-               "that reads the row";
-    if (line->repair == MAROON__V1__REPAIR__REPAIR_LEGACY)
-        return "its version lacks (maroon.semantics) = 2";
-    return "the active version lacks its method; repair it at another one";
+    const char *note = repair_text_of((uint32_t)line->repair).note;
+    return *line->waits_for ? line->waits_for : note ? note : "it is no durable call";
 }
 
 static void explain_skip(struct app_epochs *epochs, uint64_t id, bool has_target, FILE *out) {
-    Maroon__V1__TaskFacts *facts = ctl_must(show(epochs, id));
-    fprintf(out, "cannot repair call %" PRIu64 " of %s: %s", id, facts->line->method,
-            obstacle(facts->line, has_target));
-    free_facts(facts);
+    Maroon__V1__ListRequest request = MAROON__V1__LIST_REQUEST__INIT;
+    request.after = id - 1;
+    request.single = request.ended = request.dry_run = true;
+    Maroon__V1__ListResponse *page = ctl_must(
+        app_outside_read(epochs, "List", &request.base, &maroon__v1__list_response__descriptor));
+    if (page->n_tasks > 0)
+        fprintf(out, "cannot repair call %" PRIu64 " of %s: %s", id, page->tasks[0]->method,
+                obstacle(page->tasks[0], has_target));
+    else
+        fprintf(out, "cannot repair call %" PRIu64 ": it has ended", id);
+    maroon__v1__list_response__free_unpacked(page, NULL);
+}
+
+/* Returns the lowest id above `after` of a call that waits in an older version, or 0. */
+static uint64_t next_older(struct app_epochs *epochs, uint64_t after) {
+    Maroon__V1__ListRequest request = MAROON__V1__LIST_REQUEST__INIT;
+    uint64_t found = 0;
+    request.after = after;
+    do {
+        Maroon__V1__ListResponse *page = ctl_must(app_outside_read(
+            epochs, "List", &request.base, &maroon__v1__list_response__descriptor));
+        for (size_t i = 0; i < page->n_tasks && !found; i++)
+            if (page->tasks[i]->repair != MAROON__V1__REPAIR__REPAIR_CURRENT &&
+                page->tasks[i]->repair != MAROON__V1__REPAIR__REPAIR_ENDING)
+                found = page->tasks[i]->id;
+        request.after = page->after;
+        maroon__v1__list_response__free_unpacked(page, NULL);
+    } while (request.after != 0 && !found);
+    return found;
 }
 
 static int send_change(struct app_epochs *epochs, uint64_t id, const struct app_repair *repair,
@@ -143,11 +160,14 @@ static int repair_one(struct app_epochs *epochs, uint64_t id, const struct app_r
 
 int app_repair(struct app_epochs *epochs, const struct app_repair *repair, FILE *out) {
     const uint64_t first = next_paused(epochs, repair->id, 0);
-    uint64_t id = first ? first : repair->id;
+    const bool takes_older = !first && !repair->id && !repair->at;
+    uint64_t id = takes_older ? next_older(epochs, 0) : first ? first : repair->id;
     int status = 0;
     if (!id)
         fputs("cannot repair: no call is paused", out);
-    for (; id && status == 0; id = first ? next_paused(epochs, repair->id, id) : 0)
+    while (id && status == 0) {
         status = repair_one(epochs, id, repair, out);
+        id = takes_older ? next_older(epochs, id) : first ? next_paused(epochs, repair->id, id) : 0;
+    }
     return status < 0 ? status : 0;
 }

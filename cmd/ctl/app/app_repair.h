@@ -14,8 +14,9 @@
 bool app_repair_describe(struct app_epochs *epochs, uint64_t id, FILE *out);
 
 struct app_repair {
-    uint64_t id;                    /* if it selects no paused call, this call itself is repaired */
-    const struct schema_method *at; /* NULL: the call's last checkpoint */
+    uint64_t
+        id; /* if it selects no paused call: this call itself, or with 0 all in older versions */
+    const struct schema_method *at;  /* NULL: the call's last checkpoint */
     const struct app_bytes *request; /* for `at`; NULL: the stored one */
 };
 

@@ -277,6 +277,12 @@ static bool op_paused(struct sandbox *sandbox, const json_t *command, json_t *re
     return true;
 }
 
+static bool op_dry_run(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    (void)command;
+    set(reply, "message", text_value(app_calls_dry_run(sandbox->calls)));
+    return true;
+}
+
 static bool op_repair(struct sandbox *sandbox, const json_t *command, json_t *reply) {
     struct app_repair repair = {0};
     struct app_bytes request;
@@ -513,13 +519,13 @@ static operation find_operation(const json_t *command) {
         const char *name;
         operation run;
     } OPERATIONS[] = {
-        {"call", op_call},       {"begin", op_begin},   {"await", op_await},
-        {"waits", op_waits},     {"cancel", op_cancel}, {"skip", op_skip},
-        {"time", op_time},       {"mock", op_mock},     {"intercept", op_intercept},
-        {"respond", op_respond}, {"asked", op_asked},   {"request", op_request},
-        {"log", op_log},         {"reset", op_reset},   {"as", op_as},
-        {"deploy", op_deploy},   {"seed", op_seed},     {"paused", op_paused},
-        {"repair", op_repair},
+        {"call", op_call},       {"begin", op_begin},     {"await", op_await},
+        {"waits", op_waits},     {"cancel", op_cancel},   {"skip", op_skip},
+        {"time", op_time},       {"mock", op_mock},       {"intercept", op_intercept},
+        {"respond", op_respond}, {"asked", op_asked},     {"request", op_request},
+        {"log", op_log},         {"reset", op_reset},     {"as", op_as},
+        {"deploy", op_deploy},   {"seed", op_seed},       {"paused", op_paused},
+        {"repair", op_repair},   {"dry_run", op_dry_run},
     };
     for (size_t i = 0; i < sizeof OPERATIONS / sizeof *OPERATIONS; i++)
         if (is_op(command, OPERATIONS[i].name))

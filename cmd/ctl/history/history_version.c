@@ -41,21 +41,25 @@ void history_version_free(struct history_version *version) {
     *version = (struct history_version){0};
 }
 
-static bool order(struct history *history, struct runtime *runtime, const void *bytes,
-                  size_t length_bytes) {
+bool history_order(struct history *history, struct runtime *runtime, const void *bytes,
+                   size_t length_bytes, struct runtime_order_outcome *ret_outcome) {
     char text[DUMP_TEXT_BYTES];
-    struct runtime_order_outcome outcome;
-    struct reason_message reason;
     int error;
-    while ((error = runtime_order_now(runtime, bytes, (uint32_t)length_bytes, &outcome)) ==
+    while ((error = runtime_order_now(runtime, bytes, (uint32_t)length_bytes, ret_outcome)) ==
            MRN_ERR_AGAIN)
         if (restore_code_make(&history->code, runtime, text))
             return history_fail("%s", text);
-    if (error)
-        return history_fail("cannot activate the new version: %s", mrn_error_text(error));
-    return outcome.code == MRN_CODE_OK ||
-           history_fail("the cluster would refuse the new version: %s",
-                        reason_text(outcome.code, outcome.text, &reason));
+    return !error || history_fail("cannot activate the new version: %s", mrn_error_text(error));
+}
+
+static bool order(struct history *history, struct runtime *runtime, const void *bytes,
+                  size_t length_bytes) {
+    struct runtime_order_outcome outcome;
+    struct reason_message reason;
+    return history_order(history, runtime, bytes, length_bytes, &outcome) &&
+           (outcome.code == MRN_CODE_OK ||
+            history_fail("the cluster would refuse the new version: %s",
+                         reason_text(outcome.code, outcome.text, &reason)));
 }
 
 struct runtime_code history_active_version(const struct runtime *runtime, const char *application) {

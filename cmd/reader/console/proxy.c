@@ -33,8 +33,9 @@ static const char *const node_reads[] = {"/metrics",
                                          NULL};
 static const char *const node_changes[] = {"/v1/applications/prepare", "/v1/applications/activate",
                                            "/v1/tasks/change", NULL};
-static const char *const node_arguments[] = {"limit", "code",    "allow", "id",    "method",
-                                             "stage", "older_s", "after", "ended", NULL};
+static const char *const node_arguments[] = {"limit",  "code",   "allow",   "id",
+                                             "method", "stage",  "older_s", "after",
+                                             "ended",  "single", "dry_run", NULL};
 static const char *const gateway_reads[] = {"/metrics", "/v1/status", "/v1/services",
                                             "/v1/openapi.json", NULL};
 static const char *const gateway_arguments[] = {"encoding", "message", NULL};

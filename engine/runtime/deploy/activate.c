@@ -416,6 +416,8 @@ int runtime_prune_schema(struct runtime *runtime, uint32_t place,
     int error = stage_prune(runtime, place, application->rows.code - 1, outcome);
     if (error == 0 && outcome->code == MRN_CODE_OK)
         error = come(runtime, place, outcome);
+    if (error == 0 && outcome->code == MRN_CODE_OK && runtime_has(runtime, FEATURE_HISTORIES))
+        runtime_catalogue_change(runtime)->applications[place].prunes++;
     if (runtime_prune_job(runtime, place) != NULL)
         runtime_prune_job_end(runtime, place);
     return switch_or_unstage(runtime, place, error, outcome->code == MRN_CODE_OK);

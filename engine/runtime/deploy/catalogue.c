@@ -9,8 +9,9 @@
 #define VERSIONS_HEAD_OFFSET ((STATE_PAGE_BYTES << CATALOGUE_ORDER) - sizeof(struct versions_head))
 #define OFFERS_OFFSET (VERSIONS_HEAD_OFFSET - sizeof(struct offers))
 #define ARCHIVES_HEAD_OFFSET (OFFERS_OFFSET - sizeof(struct archives_head))
+#define HISTORIES_HEAD_OFFSET (ARCHIVES_HEAD_OFFSET - sizeof(struct histories_head))
 #define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
-static_assert(sizeof(struct catalogue) <= ARCHIVES_HEAD_OFFSET, "all four fit their pages");
+static_assert(sizeof(struct catalogue) <= HISTORIES_HEAD_OFFSET, "all five fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
 static const struct deployed_head *head_of(const struct runtime *runtime) {
@@ -56,6 +57,24 @@ const struct archives_head *runtime_archives_head(const struct runtime *runtime)
 struct archives_head *runtime_archives_head_change(struct runtime *runtime) {
     return runtime_state_change(&runtime->state, archives_head_offset(runtime),
                                 sizeof(struct archives_head));
+}
+
+static uint64_t histories_head_offset(const struct runtime *runtime) {
+    return ((uint64_t)head_of(runtime)->page << STATE_PAGE_SHIFT) + HISTORIES_HEAD_OFFSET;
+}
+
+const struct histories_head *runtime_histories_head(const struct runtime *runtime) {
+    return runtime_state_at(&runtime->state, histories_head_offset(runtime));
+}
+
+struct histories_head *runtime_histories_head_write(struct runtime *runtime) {
+    return runtime_state_write(&runtime->state, histories_head_offset(runtime),
+                               sizeof(struct histories_head));
+}
+
+uint32_t runtime_prune_count(const struct runtime *runtime, uint32_t code) {
+    const uint32_t application = runtime_code_record(runtime, code)->application - 1;
+    return runtime_catalogue(runtime)->applications[application].prunes;
 }
 
 uint64_t runtime_offers_offset(const struct runtime *runtime) {

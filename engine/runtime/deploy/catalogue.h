@@ -56,7 +56,8 @@ struct application_record {
     /* The stored schemas of its rows (schema/stored.h): the newest, and those of rows that have
      * not been migrated yet. */
     struct blob layouts[GENERATIONS_MAX];
-    uint32_t newest, reserved;
+    uint32_t newest;
+    uint32_t prunes; /* since level 10 */
 };
 
 struct table_record {
@@ -164,7 +165,18 @@ struct archives_head {
     uint32_t has_garbage;
 };
 
+struct histories_head {     /* level 10 (runtime/tasks/history.h) */
+    uint64_t bytes;         /* of state */
+    uint64_t dropped_count; /* of the unfinished calls that have dropped theirs */
+};
+
 struct runtime;
+
+const struct histories_head *runtime_histories_head(const struct runtime *runtime);
+/* Unlike the other writes here, this one rolls back with its transaction. */
+struct histories_head *runtime_histories_head_write(struct runtime *runtime);
+/* Returns how often the application of the module in this slot has been pruned since level 10. */
+uint32_t runtime_prune_count(const struct runtime *runtime, uint32_t code);
 
 /* Returns NULL if the cluster's level has no catalogue. */
 const struct catalogue *runtime_catalogue(const struct runtime *runtime);

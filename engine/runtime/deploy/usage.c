@@ -82,7 +82,7 @@ void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
     }
 }
 
-/* ---- registered compensations ---- */
+/* ---- registered compensations and watched tables ---- */
 
 /* Returns method_count if the method is not listed. */
 static uint32_t census_find(const struct census *census, uint32_t service, uint32_t method) {
@@ -93,13 +93,26 @@ static uint32_t census_find(const struct census *census, uint32_t service, uint3
     return at;
 }
 
-static void census_note(struct census *census, const struct maroon_on_failure *registration) {
-    const bool is_external = registration->names_bytes > 0;
-    const uint32_t at = census_find(census, registration->service, registration->method);
-    if (is_external || at == CENSUS_METHODS_MAX)
+static void census_note(struct census *census, uint32_t service, uint32_t method) {
+    const uint32_t at = census_find(census, service, method);
+    if (at == CENSUS_METHODS_MAX)
         return;
     census->method_count += at == census->method_count;
-    census->methods[at] = (struct census_method){registration->service, registration->method, true};
+    census->methods[at] = (struct census_method){service, method, true};
+}
+
+static uint32_t census_table_id(const struct schema_table *table) {
+    return wire_name_id(table->message->name, strlen(table->message->name));
+}
+
+static void census_note_watch(const struct runtime *runtime, struct census *census,
+                              const struct maroon_watch *watch) {
+    struct maroon_task task;
+    const struct schema *schema = tasks_read(runtime, watch->task, &task) && task.code != 0
+                                      ? runtime->deployment->codes[task.code - 1]
+                                      : NULL;
+    if (schema != NULL && watch->table < schema->table_count)
+        census_note(census, census_table_id(&schema->tables[watch->table]), 0);
 }
 
 static void census_end_pass(struct census *census) {
@@ -120,17 +133,32 @@ bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
     if (runtime->deployment == NULL)
         return true;
     const struct generations *rows = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
-    const uint64_t count = runtime_generations_count(rows);
-    if (census->rows_left == 0 || census->rows_left > count)
-        census->rows_left = count;
+    const struct generations *watches = &tasks_table(runtime, TASKS_TABLE_WATCH)->rows;
+    const bool starts = census->rows_left == 0 && census->watches_left == 0;
+    if (starts || census->rows_left > runtime_generations_count(rows))
+        census->rows_left = runtime_generations_count(rows);
+    if (starts || census->watches_left > runtime_generations_count(watches))
+        census->watches_left = runtime_generations_count(watches);
 
     uint64_t row[ROW_WORDS];
-    for (uint32_t i = 0; i < rows_max && census->rows_left > 0; i++)
-        census_note(census, runtime_generations_row(rows, --census->rows_left, row));
+    for (uint32_t i = 0; i < rows_max && census->rows_left > 0; i++) {
+        const struct maroon_on_failure *undo =
+            runtime_generations_row(rows, --census->rows_left, row);
+        if (undo->names_bytes == 0) /* otherwise it is external */
+            census_note(census, undo->service, undo->method);
+    }
+    for (uint32_t i = 0; i < rows_max && census->watches_left > 0; i++)
+        census_note_watch(runtime, census,
+                          runtime_generations_row(watches, --census->watches_left, row));
 
-    if (census->rows_left == 0)
+    const bool has_ended = census->rows_left == 0 && census->watches_left == 0;
+    if (has_ended)
         census_end_pass(census);
-    return census->rows_left == 0;
+    return has_ended;
+}
+
+static bool census_has_table(const struct census *census, const struct schema_table *table) {
+    return census_find(census, census_table_id(table), 0) < census->method_count;
 }
 
 static bool census_has(const struct census *census, const struct schema_method *method) {
@@ -141,5 +169,6 @@ static bool census_has(const struct census *census, const struct schema_method *
 void runtime_census_basis(const struct census *census, struct schema_plan_basis *basis) {
     basis->census = census;
     basis->is_registered = census_has;
+    basis->is_watched = census_has_table;
     basis->census_is_partial = !census->has_passed || census->method_count == CENSUS_METHODS_MAX;
 }

@@ -190,7 +190,7 @@ uint32_t module_work_limit(void) {
 
 /* The state is over its limit. Steps check their own room, and the system's methods need none. */
 __attribute__((noinline, cold)) static enum mrn_code admit(const struct module_call *call) {
-    if (!call->runtime->admits || call->method->reads ||
+    if (!call->runtime->admits || call->method->reads || call->context->playback != NULL ||
         call->application->code == CATALOGUE_SYSTEM_CODE ||
         (call->step != NULL && tasks_step_is_stored(call->step)))
         return MRN_CODE_OK;

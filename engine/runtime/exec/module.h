@@ -144,6 +144,20 @@ const struct schema_message *module_task_response(uint32_t place);
 /* Whether mrn_scan_next obeys MRN_SCAN_SKIP, so that an engine can check the request. */
 bool module_scans_skip(void);
 
+/* ---- scan.c, for the histories of durable calls ---- */
+
+#define MODULE_SCAN_TEXT_BYTES (32 * SCHEMA_LONG_INDEX_KEY_MAX_BYTES)
+/* Describes a scan's index, bounds and position, in the same way for every version that has the same index. `row`
+ * is the argument of mrn_scan_next, which may hold a skip, or NULL. Returns the length. */
+uint32_t module_scan_describe(const void *scan, const void *row,
+                              uint8_t ret_text[MODULE_SCAN_TEXT_BYTES]);
+/* Writes a zeroed row with the key of the last row that the scan has passed. */
+void module_scan_key(const void *scan, void *ret_row);
+/* Moves the scan behind this row. */
+void module_scan_pass(void *scan, const void *row);
+
+/* ---- tables ---- */
+
 /* Returns the table with this index in the schema. Stops the call if there is none. */
 static inline const struct row_table *module_table(uint32_t number) {
     const struct row_application *application = module_current->application;

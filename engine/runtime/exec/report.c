@@ -328,6 +328,21 @@ void module_near_work_limit(uint64_t used, uint32_t limit) {
         forward(runtime->reporting.failures, stats, &line);
 }
 
+void report_history_dropped(const struct runtime *runtime, const char *cause) {
+    struct names names;
+    char text[PREFIX_BYTES];
+    current_names(&runtime->context, &names);
+    struct app_log_line line = line_begin(runtime, &names, runtime->context.id, false);
+    line.level = MRN_LOG_WARNING;
+    line.kind = APP_LOG_HISTORY;
+    line.text = text;
+    line.text_bytes = (size_t)snprintf(
+        text, sizeof text,
+        "dropped its history, because %s; `task repair` cannot move it until its next checkpoint",
+        cause);
+    append_line(runtime, &line);
+}
+
 /* ---- stored calls ---- */
 
 static struct failure task_failure(struct runtime *runtime, const struct maroon_task *task,

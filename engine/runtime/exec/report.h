@@ -95,6 +95,9 @@ void report_unreceived(struct runtime *runtime, const struct maroon_task *task, 
 void report_compensation_dropped(struct runtime *runtime, const struct maroon_task *task,
                                  const char *name, const char *cause);
 
+/* The running step has dropped the history of its call. */
+void report_history_dropped(const struct runtime *runtime, const char *cause);
+
 /* A run of the scheduled method that `schedule` stands for was not started. */
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule,
                         enum mrn_code code, const char *message);

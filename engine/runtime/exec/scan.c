@@ -9,6 +9,7 @@
 #include "runtime/internal.h"
 #include "runtime/tables/words.h"
 #include "runtime/watch/hooks.h"
+#include "schema/varint.h"
 
 struct scan {
     struct mrn_scan head;
@@ -348,6 +349,65 @@ __attribute__((noinline)) static uint32_t skip_rows(struct scan *scan,
                       (count < most ? (uint32_t)MRN_SCAN_SKIP : 0);
     memcpy(scan, &copy, scan_bytes(code));
     return count;
+}
+
+/* ---- for histories ---- */
+
+/* Trailing zeros are left out, so the bound of a string does not matter. */
+static uint8_t *describe_position(const struct scan *scan, const struct schema_index *code,
+                                  uint8_t *to) {
+    const uint32_t given = (scan->head.flags & ~SCAN_TAG_HIGH) >> SCAN_GIVEN_SHIFT;
+    *to++ = scan->head.flags & (MRN_SCAN_DOWN | MRN_SCAN_BEHIND);
+    to += pb_write_varint(to, given);
+    for (uint32_t i = 0; i < given && i < code->part_count; i++) {
+        const struct schema_part *part = &code->parts[i];
+        uint8_t bytes[SCHEMA_LONG_INDEX_KEY_MAX_BYTES];
+        uint32_t length_bytes = 0;
+        for (uint32_t k = 0, at = part->at_bytes; k < part->bytes; k++, at++) {
+            bytes[k] = (uint8_t)(scan->key[at / 8] >> (56 - 8 * (at % 8)));
+            length_bytes = bytes[k] != 0 ? k + 1 : length_bytes;
+        }
+
+        *to++ = (uint8_t)(part->field->kind << 2 | part->optional << 1 |
+                          (part->at_bytes < scan->head.fixed_bytes));
+        to += pb_write_varint(to, length_bytes);
+        memcpy(to, bytes, length_bytes);
+        to += length_bytes;
+    }
+    return to;
+}
+
+uint32_t module_scan_describe(const void *at, const void *row,
+                              uint8_t ret_text[MODULE_SCAN_TEXT_BYTES]) {
+    const struct scan *scan = at;
+    const struct schema_index *code = index_at(module_table(scan->head.table), scan->head.index);
+    uint8_t *to = ret_text + pb_write_varint(ret_text, code->part_count);
+    for (uint32_t i = 0; i < code->part_count; i++)
+        to += pb_write_varint(to, code->parts[i].field->number);
+    to = describe_position(scan, code, to);
+
+    const struct mrn_skip *skip = row;
+    if (row != NULL && (scan->head.flags & MRN_SCAN_SKIP)) {
+        to += pb_write_varint(to, skip->count);
+        to += pb_write_varint(to, skip->end);
+        if (skip->end != MRN_END_NONE)
+            to = describe_position((const struct scan *)(skip + 1), code, to);
+    }
+    return (uint32_t)(to - ret_text);
+}
+
+void module_scan_key(const void *at, void *ret_row) {
+    const struct scan *scan = at;
+    const struct row_table *table = module_table(scan->head.table);
+    schema_index_row(index_at(table, scan->head.index), scan->key,
+                     memset(ret_row, 0, table->code->message->bytes));
+}
+
+void module_scan_pass(void *at, const void *row) {
+    struct scan *scan = at;
+    const struct schema_index *code = index_at(module_table(scan->head.table), scan->head.index);
+    scan_pass(scan, code);
+    schema_index_key(code, row, code->part_count, 0, scan->key);
 }
 
 /* ---- the next row ---- */

@@ -97,6 +97,35 @@ static void add_copy(struct attachment *attachment, const struct schema_method *
     attachment->copies[at] = copy;
 }
 
+static void parse(const struct schema_method *compensation, const struct schema_method *call,
+                  const char *fields, uint32_t fields_bytes, struct attachment *attachment) {
+    if (fields_bytes > FIELDS_MAX_BYTES)
+        REFUSE("the names of its fields have more than %d bytes", FIELDS_MAX_BYTES);
+
+    char text[FIELDS_MAX_BYTES + 1],
+        *rest = fields_bytes > 0 ? memcpy(text, fields, fields_bytes) : NULL;
+    text[fields_bytes] = '\0';
+    while (rest != NULL)
+        add_copy(attachment, compensation, call, strsep(&rest, ","));
+}
+
+static struct bytes copies_of(const struct attachment *attachment) {
+    return bytes_of(attachment->copies, attachment->count * sizeof attachment->copies[0]);
+}
+
+struct bytes tasks_attachment_copies(const struct task_step *step) {
+    return copies_of(&step->attachments->stored);
+}
+
+struct bytes tasks_attachment_parse(const struct schema_method *compensation,
+                                    const struct schema_method *call, const char *fields,
+                                    uint32_t fields_bytes) {
+    struct attachment *attachment = module_scratch(sizeof *attachment);
+    attachment->count = 0;
+    parse(compensation, call, fields, fields_bytes, attachment);
+    return copies_of(attachment);
+}
+
 void mrn_task_attach(uint32_t place, const char *fields, uint32_t fields_bytes) {
     struct task_step *step = tasks_abi_4_step();
     struct deferred_call *call = tasks_deferred_at(step, place), *compensation = call;
@@ -108,17 +137,11 @@ void mrn_task_attach(uint32_t place, const char *fields, uint32_t fields_bytes) 
         compensation = compensation->next;
     if (!compensation->undoes || compensation->cleans || compensation->is_attached)
         REFUSE("%s", "it must be registered immediately before");
-    if (fields_bytes > FIELDS_MAX_BYTES)
-        REFUSE("the names of its fields have more than %d bytes", FIELDS_MAX_BYTES);
 
-    char text[FIELDS_MAX_BYTES + 1],
-        *rest = fields_bytes > 0 ? memcpy(text, fields, fields_bytes) : NULL;
     struct deferred_attachment *deferred = module_scratch(sizeof *deferred);
     *deferred = (struct deferred_attachment){
         .next = step->attachments, .compensation = compensation, .place = place};
-    text[fields_bytes] = '\0';
-    while (rest != NULL)
-        add_copy(&deferred->stored, compensation->method, call->method, strsep(&rest, ","));
+    parse(compensation->method, call->method, fields, fields_bytes, &deferred->stored);
 
     step->attachments = deferred;
     call->is_attached = compensation->is_attached = true;
@@ -132,12 +155,22 @@ void tasks_attachments_bind(const struct task_step *step, uint32_t place, uint64
             a->stored.call = id;
 }
 
-void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
-                            struct maroon_on_failure *undo) {
+static const struct deferred_attachment *attachment_of(const struct task_step *step,
+                                                       const struct deferred_call *deferred) {
     const struct deferred_attachment *a = step->attachments;
     while (a->compensation != deferred)
         a = a->next;
+    return a;
+}
 
+uint64_t tasks_attachment_hash(const struct task_step *step, const struct deferred_call *deferred) {
+    const struct attachment *stored = &attachment_of(step, deferred)->stored;
+    return wire_hash_packet(stored->call, stored->copies, pb_length(copies_of(stored))) | 2;
+}
+
+void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
+                            struct maroon_on_failure *undo) {
+    const struct deferred_attachment *a = attachment_of(step, deferred);
     assert(a->stored.call != 0);
     pieces_write(undo->text, PIECE_ATTACHMENT, 0, &a->stored, sizeof a->stored);
     compensation_set(undo, COMPENSATION_AWAITS_CALL, true);

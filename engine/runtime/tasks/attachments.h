@@ -11,11 +11,21 @@
 #define MAROON_RUNTIME_TASKS_ATTACHMENTS_H
 
 #include "runtime/tasks/tasks.h"
+#include "schema/bytes.h"
+
+/* Within the method: which fields the step's last attachment copies, by their numbers. */
+struct bytes tasks_attachment_copies(const struct task_step *step);
+/* The same for the arguments of mrn_task_attach, in scratch memory. Stops the call if they are invalid. */
+struct bytes tasks_attachment_parse(const struct schema_method *compensation,
+                                    const struct schema_method *call, const char *fields,
+                                    uint32_t fields_bytes);
 
 /* When a step commits: the call at `place` has got its id, and then a compensation is about to be stored. */
 void tasks_attachments_bind(const struct task_step *step, uint32_t place, uint64_t id);
 void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
                             struct maroon_on_failure *undo);
+/* For observers: a hash of its call and its fields, which is above 1. */
+uint64_t tasks_attachment_hash(const struct task_step *step, const struct deferred_call *deferred);
 
 /* Returns the id of the call for which the compensation waits, or 0. */
 uint64_t tasks_attached_to(const struct maroon_on_failure *undo);

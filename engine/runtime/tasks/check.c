@@ -5,6 +5,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
@@ -15,6 +16,7 @@ struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
     uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
     uint64_t codes_digest, checkpoints, pins, traces, ask_traces;
+    uint64_t history_bytes, dropped_histories;
 };
 
 static void add(const struct runtime *runtime, struct sums *sums, const struct maroon_task *task) {
@@ -26,6 +28,8 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->origins += tasks_is_unreconciled(task);
     sums->checkpoints += tasks_has_checkpoint(task);
     sums->traces += pieces_room(tasks_trace_bytes(runtime, task)) / pieces_room(1);
+    sums->history_bytes += pieces_room(history_bytes(task));
+    sums->dropped_histories += history_is_dropped(task);
     sums->keys += tasks_has_key(task);
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(runtime, task);
@@ -149,6 +153,9 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     if (sums->parked != head->parked || sums->finished_bytes != head->finished_bytes ||
         sums->claimed_bytes != head->claimed_bytes)
         return "tasks: the counts of parked calls, finished calls or claims are wrong";
+    if (sums->history_bytes != runtime_histories_head(runtime)->bytes ||
+        sums->dropped_histories != runtime_histories_head(runtime)->dropped_count)
+        return "tasks: the counts of histories are wrong";
     if (sums->living != head->living || sums->undoing != head->undoing ||
         sums->reserved_bytes + sums->claimed_bytes != head->reserved_bytes || head->paused > 1 ||
         sums->codes_digest != runtime_code_calls_digest(runtime))
@@ -186,6 +193,8 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.traces != count_pieces(runtime, PIECE_TRACE) ||
         sums.ask_traces != count_pieces(runtime, PIECE_ASK_TRACE))
         return "tasks: a trace context has no owner";
+    if (sums.history_bytes != count_pieces(runtime, PIECE_HISTORY) * pieces_room(1))
+        return "tasks: a history has no call";
     if (tasks_archives_pieces(runtime) !=
         count_pieces(runtime, PIECE_ARCHIVE) + count_pieces(runtime, PIECE_ARCHIVE_BLOCK))
         return "tasks: archives and their pieces do not match";

@@ -6,6 +6,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 
 struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
@@ -67,6 +68,14 @@ void tasks_pin_delete(struct request_label label) {
     pieces_cut(label.text, PIECE_PIN, sizeof pin, 0);
 }
 
+void tasks_pin_move(struct request_label label, uint32_t code) {
+    struct pin pin;
+    if (!tasks_pin_read(module_current->runtime, label, &pin))
+        return;
+    count_pin(&pin, -1);
+    pin_store(label.text, (struct pin){pin.key, code});
+}
+
 void tasks_pin_release(const struct maroon_outside *ask) {
     const struct runtime *runtime = module_current->runtime;
     struct pin pin;
@@ -75,8 +84,7 @@ void tasks_pin_release(const struct maroon_outside *ask) {
         !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES))
         return;
 
-    count_pin(&pin, -1);
-    pin_store(ask->text, (struct pin){.key = pin.key});
+    tasks_pin_move(external_label(ask), 0);
 }
 
 void tasks_pin_new(const struct maroon_task *task, uint64_t text) {
@@ -132,6 +140,7 @@ void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_
                                  ? checkpoint.inherited
                                  : 0;
     assert(task->saved_bytes == 0 && task->watches == 0);
+    history_delete(runtime, task);
     if (!tasks_has_checkpoint(task)) {
         checkpoint.next_key = tasks_key_number(call_get(task, CALL_KEY_COUNTER), task->places);
         pin_compensations(task, &checkpoint);

@@ -81,6 +81,8 @@ void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *a
 /* Returns false if there is no pin. Anywhere. */
 bool tasks_pin_read(const struct runtime *runtime, struct request_label label, struct pin *ret_pin);
 void tasks_pin_delete(struct request_label label);
+/* Pins the request to another version, or with 0 to none. It keeps its key. */
+void tasks_pin_move(struct request_label label, uint32_t code);
 /* Lets go of the version once the request cannot be sent again. */
 void tasks_pin_release(const struct maroon_outside *ask);
 

@@ -12,6 +12,7 @@
 #include "runtime/tasks/attachments.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
@@ -279,6 +280,7 @@ static uint32_t read_outcome(const struct maroon_child *link, const struct schem
     uint8_t *bytes = module_scratch(child.saved_bytes + 1);
     pieces_read(runtime_here(), child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
     bytes[child.saved_bytes] = '\0';
+    history_note_response(&module_current->step->history, bytes, child.saved_bytes);
     if (child.result != MRN_CODE_OK) {
         memset(ret_response, 0, response->bytes);
         (void)fail_as_child(&module_current->step->task, child.result, (const char *)bytes);

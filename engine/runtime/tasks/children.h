@@ -12,7 +12,7 @@
  * A child that leaves work behind becomes an orphan before it is released (orphans.h).
  *
  * The outcome is not copied: the child keeps it, and is not forgotten before it is released. A child
- * starts in its parent's version, so both use the same types unless one passes a checkpoint.
+ * starts in its parent's version, so both use the same types unless one passes a checkpoint or is repaired.
  *
  * Threads, determinism: as the runtime. Functions run within module_system, unless stated otherwise. */
 #ifndef MAROON_RUNTIME_TASKS_CHILDREN_H

@@ -94,12 +94,17 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         return;
     char name[200];
     snprintf(name, sizeof name, TASKS_NAME_FORMAT, method->service, method->name);
+    const uint64_t detail =
+        deferred->is_attached
+            ? tasks_attachment_hash(module_current->runtime->deployment->step, deferred)
+            : deferred->cleans;
     tasks_observe(module_current->runtime,
                   (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_REGISTERED,
                                          .call = task->id,
                                          .name = name,
                                          .message = deferred->bytes + deferred->names_bytes,
-                                         .message_bytes = deferred->request_bytes});
+                                         .message_bytes = deferred->request_bytes,
+                                         .detail = detail});
 }
 
 static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
@@ -288,7 +293,7 @@ static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint
     if (!maroon_outside_get(step, &ask) || ask.task != task->id)
         return false;
     report_abandoned(runtime, task, ask.id);
-    task->skipped++;
+    tally_set(task, TALLY_SKIPPED, tally_get(task, TALLY_SKIPPED) + 1);
     if (ask.undoes)
         tasks_compensation_answered(runtime, task, &ask, MRN_CODE_OK, "", 0);
     else
@@ -317,7 +322,7 @@ bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, 
     if (task->undos == 0 || !maroon_on_failure_get(task->id, task->undos - 1, &undo) ||
         undo.text != step || undo.attempts == 0)
         return false;
-    task->skipped++;
+    tally_set(task, TALLY_SKIPPED, tally_get(task, TALLY_SKIPPED) + 1);
     done(runtime, task);
     return true;
 }

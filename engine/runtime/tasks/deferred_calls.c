@@ -12,6 +12,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/destinations.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
@@ -104,6 +105,7 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
     if (outside && step->origin != 0)
         tasks_rekey_after_race(module_current->runtime, step);
     tasks_step_has_effect(step);
+    history_note_request(&step->history, deferred->bytes + before_bytes, request_bytes);
     assert(*step->last_deferred == NULL);
     *step->last_deferred = deferred;
     step->last_deferred = &deferred->next;

@@ -9,6 +9,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -25,6 +26,7 @@ struct ending {
 static void store_result(const struct ending *e) {
     struct maroon_task *task = e->task;
     uint32_t had_bytes = task->request_bytes + task->saved_bytes;
+    history_delete(e->runtime, task);
     if (e->code == TASKS_MOVED) {
         pieces_cut(task->id, PIECE_TASK, had_bytes, task->request_bytes);
         task->saved_bytes = 0;

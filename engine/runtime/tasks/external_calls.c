@@ -12,6 +12,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/destinations.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/room.h"
@@ -480,6 +481,7 @@ static uint32_t read_outcome(uint32_t place, bool collects, void *ret_response) 
     memset(ret_response, 0, response->bytes);
     if (external_code(&ask) != MRN_CODE_OK)
         return fail_as_service(method, &ask, (const char *)bytes);
+    history_note_response(&module_current->step->history, bytes, ask.answer_bytes);
     if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;

@@ -11,6 +11,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/repair.h"
@@ -289,7 +290,9 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
     if (tasks_caller_bytes(&task) > 0)
         tasks_caller_id(runtime_here(), &task, response->caller);
     response->late = task.late;
-    response->skipped = task.skipped;
+    response->skipped = tally_get(&task, TALLY_SKIPPED);
+    response->history_bytes = history_bytes(&task);
+    response->history_dropped = history_is_dropped(&task);
     response->undo_total = task.undos;
     if (call_has_ended(&task) && task.result != MRN_CODE_OK)
         tasks_finished_message(runtime_here(), &task, response->message);
@@ -310,14 +313,24 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
     response->count = tasks_head(runtime)->living;
     if (request->method[0] != '\0')
         tasks_selector_check(runtime, request->method, response);
+
+    const bool is_local = module_current->context->local_read;
+    uint64_t work = 0;
     for (uint32_t i = 0; maroon_task_next(&scan, &task); i++) {
         const uint32_t room = sizeof response->tasks / sizeof response->tasks[0];
-        if (i == LOOKED_AT_MAX || response->tasks_count == room) {
+        if (is_local && request->single && task.id != request->after + 1)
+            break;
+        if (i == LOOKED_AT_MAX || response->tasks_count == room || work >= REPAIR_BATCH_WORK) {
             response->after = task.id - 1;
             break;
         }
-        if (tasks_fits(runtime, request, &task) && tasks_is_visible(runtime, &task))
-            write_line(runtime, &task, is_client_read(), &response->tasks[response->tasks_count++]);
+        if (!tasks_fits(runtime, request, &task) || !tasks_is_visible(runtime, &task))
+            continue;
+
+        struct maroon_task_line *line = &response->tasks[response->tasks_count++];
+        write_line(runtime, &task, is_client_read(), line);
+        if (is_local && request->dry_run)
+            work += tasks_repair_preview(runtime, &task, line);
     }
     return MRN_CODE_OK;
 }

@@ -46,10 +46,24 @@ void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task 
 void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task *task) {
     char text[200];
     tasks_waits_text(runtime, task, task->turn, true, text);
+
+    uint64_t rows = 0;
+    struct maroon_watch watch;
+    for (uint32_t i = 0; i < task->watches && maroon_watch_get(task->first_watch + i, &watch); i++)
+        rows += watch.row;
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_WAIT,
                                                   .call = task->id,
                                                   .text = text,
-                                                  .text_bytes = strlen(text)});
+                                                  .text_bytes = strlen(text),
+                                                  .delay_us = tasks_delay_us(runtime, task->turn),
+                                                  .detail = rows});
+}
+
+uint64_t tasks_delay_us(const struct runtime *runtime, uint64_t turn) {
+    if (turn == TURN_NEVER || (turn_kind(turn) != TURN_TIME && turn_kind(turn) != TURN_SERVICE))
+        return 0;
+    return turn_at(turn) - (turn_kind(turn) == TURN_TIME ? region(runtime)->logical_time_us
+                                                         : tasks_service_us(runtime));
 }
 
 static void observe_ask(const struct runtime *runtime, const struct maroon_outside *ask,

@@ -20,6 +20,8 @@ void tasks_observe_method(const struct runtime *runtime, struct runtime_event ev
 void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task *task);
 /* Within module_system, once the suspended call has been stored. */
 void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task *task);
+/* Returns the time until the turn, or 0 if it is no timer. */
+uint64_t tasks_delay_us(const struct runtime *runtime, uint64_t turn);
 /* The event's text is the call's message. */
 void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
                             const struct maroon_outside *ask);

@@ -28,12 +28,15 @@ uint32_t pieces_room(uint32_t length_bytes) {
 
 /* The undo log is finite, and must keep room for deleting all that the call has when it ends. Writing
  * or deleting pieces logs less than three times their length. */
-static void check_undo_room(const struct runtime *runtime, uint32_t length_bytes) {
+bool pieces_have_undo_room(const struct runtime *runtime, uint32_t length_bytes) {
     static_assert(UNDO_MAX_BYTES + (UINT64_C(24) << 20) <= STATE_UNDO_SLACK_BYTES, "room to end");
     const struct state *state = &runtime->state;
-    if (state->undo_used_bytes + UINT64_C(3) * length_bytes >
-            state->undo_limit_bytes + UNDO_MAX_BYTES &&
-        tasks_has_large_calls(runtime))
+    return state->undo_used_bytes + UINT64_C(3) * length_bytes <=
+           state->undo_limit_bytes + UNDO_MAX_BYTES;
+}
+
+static void check_undo_room(const struct runtime *runtime, uint32_t length_bytes) {
+    if (!pieces_have_undo_room(runtime, length_bytes) && tasks_has_large_calls(runtime))
         module_stop_reason(REASON_STEP_CHANGES_LIMIT, NULL, "%" PRIu64, UNDO_MAX_BYTES);
 }
 

@@ -62,7 +62,22 @@ static inline void call_set(struct maroon_task *task, enum call_field field, uin
     task->children = record_put(task->children, field, value);
 }
 
+/* Task.skipped */
+#define TALLY_FIELDS(FIELD)                                                                      \
+    FIELD(TALLY_SKIPPED, 0, 16)        /* compensations and outcomes that an operator skipped */ \
+    FIELD(TALLY_HISTORY_BYTES, 16, 16) /* history.h */
+RECORD_WORD(tally_field, TALLY_FIELDS);
+
+static inline uint32_t tally_get(const struct maroon_task *task, enum tally_field field) {
+    return record_get(task->skipped, field);
+}
+
+static inline void tally_set(struct maroon_task *task, enum tally_field field, uint32_t value) {
+    task->skipped = (uint32_t)record_put(task->skipped, field, value);
+}
+
 /* Values that stand for a state. */
+#define RECORD_HISTORY_DROPPED 0xffffU
 #define RECORD_STAGE_SCHEDULE 100
 #define RECORD_TURN_BLOCKED (TURN_NEVER - 1)
 #define RECORD_TURN_UNRECONCILED (TURN_NEVER - 2) /* its failure is held (restored.h) */

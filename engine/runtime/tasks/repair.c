@@ -1,10 +1,12 @@
 #include "runtime/tasks/repair.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/adoption.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
@@ -35,6 +37,54 @@ static bool ends_any_pause(const struct runtime *runtime, const struct maroon_ta
            (!runtime_has(runtime, FEATURE_DECISIONS) || MUTANT(saga_repair_ends_pause));
 }
 
+/* Returns the active version's method for the call's start or checkpoint, or NULL. */
+static const struct method_entry *own_target(const struct runtime *runtime,
+                                             const struct maroon_task *task) {
+    const struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
+    return tasks_target(runtime, task, checkpoint.service, checkpoint.method);
+}
+
+static bool is_unchanged(const struct row_application *version, const struct history_entry *watch) {
+    const struct row_table *table = tasks_table_with_id(version, watch->subject);
+    uint64_t key[ROW_WORDS], stored[ROW_WORDS];
+    if (table == NULL || !history_decode_key(table->schema, watch->input, key))
+        return false;
+    (void)runtime_generations_read(&table->rows, key, stored);
+    return module_change_of(table->schema, stored) == watch->argument;
+}
+
+/* A restart would watch the rows as they are now, and so miss a change that has woken the call. */
+static bool may_miss_change(const struct runtime *runtime, const struct maroon_task *task) {
+    /* A restartable call has made no calls, so only watches have taken places. */
+    if (task->saved_bytes == 0 || task->places <= tasks_checkpoint_of(runtime, task).inherited ||
+        !runtime_has(runtime, FEATURE_DECISIONS) || MUTANT(workflow_repair_repeats_work))
+        return false;
+    const struct method_entry *target = own_target(runtime, task);
+    if (history_bytes(task) == 0 || target == NULL)
+        return true;
+
+    const uint64_t mark = module_scratch_mark();
+    const struct history_list history = history_load(runtime, task);
+    bool has_changed = history.count == 0;
+    for (uint32_t i = 0; i < history.count && !has_changed; i++)
+        has_changed = history.entries[i].kind == HISTORY_WATCH &&
+                      !is_unchanged(target->application, &history.entries[i]);
+    module_scratch_release(mark);
+    return has_changed;
+}
+
+static enum maroon_repair restart_verdict(const struct runtime *runtime,
+                                          const struct maroon_task *task) {
+    if (task->saved_bytes > 0 && !call_get(task, CALL_IS_RESTARTABLE) &&
+        !MUTANT(workflow_repair_repeats_work))
+        return tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task))
+                   ? MAROON_REPAIR_COMMITTED
+                   : MAROON_REPAIR_LEGACY;
+    if (may_miss_change(runtime, task))
+        return MAROON_REPAIR_WATCHED;
+    return own_target(runtime, task) != NULL ? MAROON_REPAIR_POSSIBLE : MAROON_REPAIR_NO_TARGET;
+}
+
 enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
                                         const struct maroon_task *task) {
     if (!runtime_has(runtime, FEATURE_REPAIR) || tasks_is_legacy(runtime) || call_has_ended(task) ||
@@ -45,22 +95,74 @@ enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
     if (call_state_of(task) != CALL_BLOCKED && !ends_any_pause(runtime, task) &&
         is_current(runtime, task))
         return MAROON_REPAIR_CURRENT;
-    if (task->saved_bytes > 0 && !call_get(task, CALL_IS_RESTARTABLE) &&
-        !MUTANT(workflow_repair_repeats_work))
-        return tasks_pauses_on_bugs(runtime, tasks_schema_of(runtime, task))
-                   ? MAROON_REPAIR_COMMITTED
-                   : MAROON_REPAIR_LEGACY;
-    const struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
 
-    /* A restartable call has made no calls, so only watches have taken places. A restart would watch the row as
-     * it is now, and miss the change that has woken the call. */
-    if (task->saved_bytes > 0 && task->places > checkpoint.inherited &&
-        runtime_has(runtime, FEATURE_DECISIONS) && !MUTANT(workflow_repair_repeats_work))
-        return MAROON_REPAIR_WATCHED;
-    return tasks_target(runtime, task, checkpoint.service, checkpoint.method) != NULL
-               ? MAROON_REPAIR_POSSIBLE
-               : MAROON_REPAIR_NO_TARGET;
+    const enum maroon_repair verdict = restart_verdict(runtime, task);
+    if (verdict != MAROON_REPAIR_COMMITTED && verdict != MAROON_REPAIR_WATCHED)
+        return verdict;
+    if (history_bytes(task) == 0)
+        return history_is_dropped(task) ? MAROON_REPAIR_DROPPED : verdict;
+    if (is_current(runtime, task))
+        return MAROON_REPAIR_UNFIXED;
+    return own_target(runtime, task) != NULL ? MAROON_REPAIR_RECORDED : MAROON_REPAIR_NO_TARGET;
 }
+
+/* ---- moving ---- */
+
+/* Its history and memory are in scratch memory. */
+struct attempt {
+    const struct method_entry *target;
+    struct history_list history;
+    struct playback_result played;
+};
+
+/* Returns the final verdict, which is never REPAIR_RECORDED. */
+static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_task *task,
+                                   struct attempt *ret_attempt) {
+    const enum maroon_repair verdict = tasks_repair_verdict(runtime, task);
+    const bool may_move = verdict == MAROON_REPAIR_RECORDED ||
+                          (verdict == MAROON_REPAIR_POSSIBLE && history_bytes(task) > 0 &&
+                           !is_current(runtime, task));
+    struct playback_result *played = &ret_attempt->played;
+    struct method_entry own;
+    *ret_attempt = (struct attempt){0};
+    if (may_move && tasks_method(runtime, task, &own)) {
+        ret_attempt->target = own_target(runtime, task);
+        ret_attempt->history = history_load(runtime, task);
+        const struct schema_method *method = ret_attempt->target->schema;
+        if (!method->durable || ret_attempt->target->application->schema->semantics < 2)
+            snprintf(played->difference, sizeof played->difference, "the active version lacks %s",
+                     method->durable ? "(maroon.semantics) = 2" : "(maroon.durable) on its method");
+        else if (playback_run(task, ret_attempt->history, &own, ret_attempt->target, played) &&
+                 !adoption_fits(runtime, task, played))
+            snprintf(played->difference, sizeof played->difference,
+                     "the state has no room for the move; raise state-bytes");
+        if (played->difference[0] == '\0')
+            return MAROON_REPAIR_MOVES;
+    }
+    return verdict == MAROON_REPAIR_RECORDED ? MAROON_REPAIR_DIFFERS : verdict;
+}
+
+uint64_t tasks_repair_preview(struct runtime *runtime, const struct maroon_task *task,
+                              struct maroon_task_line *line) {
+    const uint64_t mark = module_scratch_mark();
+    struct attempt attempt;
+    line->repair = try_move(runtime, task, &attempt);
+    snprintf(line->waits_for, sizeof line->waits_for, "%s", attempt.played.difference);
+    module_scratch_release(mark);
+    return attempt.played.work;
+}
+
+/* The step that has blocked the call runs again, with the event that woke it. If that was a fault which is being
+ * retried, the response unblocks the call. */
+static void move(struct runtime *runtime, struct maroon_task *task, const struct attempt *attempt) {
+    adoption_apply(runtime, task, attempt->history, attempt->target, &attempt->played);
+    if (call_state_of(task) == CALL_BLOCKED && tasks_retried_fault(runtime, task) == 0)
+        call_unblock(runtime, task);
+    else
+        tasks_store(runtime, task);
+}
+
+/* ---- restarting ---- */
 
 /* A call without saved memory keeps its turn, which may be a delayed start. */
 static void restart(struct runtime *runtime, struct maroon_task *task,
@@ -86,20 +188,11 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
         call_wake(runtime, task, 0);
     else
         tasks_store(runtime, task);
-    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
-                                                  .call = task->id,
-                                                  .number = MAROON_CHANGE_REPAIR});
 }
 
-/* Returns the method in which the call continues, or NULL if it is to be skipped. */
-static const struct method_entry *find_target(const struct runtime *runtime,
-                                              const struct maroon_task *task, uint64_t named) {
-    if (named == 0) {
-        const struct checkpoint checkpoint = tasks_checkpoint_of(runtime, task);
-        return tasks_repair_verdict(runtime, task) == MAROON_REPAIR_POSSIBLE
-                   ? runtime_method_find(runtime, checkpoint.service, checkpoint.method)
-                   : NULL;
-    }
+/* Returns the method that an operator has named, or NULL if the call is to be skipped. */
+static const struct method_entry *named_target(const struct runtime *runtime,
+                                               const struct maroon_task *task, uint64_t named) {
     if (!call_is_paused(task) || is_ending(task))
         return NULL;
     const struct method_entry *target =
@@ -109,22 +202,39 @@ static const struct method_entry *find_target(const struct runtime *runtime,
     return target;
 }
 
+/* ---- batches ---- */
+
 struct batch {
     const struct maroon_change_request *request;
     struct maroon_change_response *response;
 };
 
-/* Returns about how many rows it has written. */
-static uint32_t repair(const struct batch *batch, struct maroon_task *task) {
+/* Returns about how many rows it has written, or their equivalent in work. */
+static uint64_t repair(const struct batch *batch, struct maroon_task *task) {
     struct runtime *runtime = module_current->runtime;
-    const struct method_entry *target = find_target(runtime, task, batch->request->step);
-    if (target == NULL)
-        return 0;
-    const uint32_t rows =
-        ROWS_PER_CALL + pieces_room(task->request_bytes + task->saved_bytes) / pieces_room(1) +
-        task->watches + 3 * (task->asks + task->undos + tasks_open_children(task));
-    restart(runtime, task, target, batch->request);
-    batch->response->count++;
+    const uint64_t named = batch->request->step, mark = module_scratch_mark();
+    struct attempt attempt = {0};
+    const enum maroon_repair verdict =
+        named == 0 ? try_move(runtime, task, &attempt) : MAROON_REPAIR_NONE;
+    const struct method_entry *target = named != 0 ? named_target(runtime, task, named)
+                                        : verdict == MAROON_REPAIR_POSSIBLE
+                                            ? own_target(runtime, task)
+                                            : NULL;
+    uint64_t rows = attempt.played.work * BATCH_ROWS / REPAIR_BATCH_WORK;
+    if (verdict == MAROON_REPAIR_MOVES || target != NULL) {
+        rows += ROWS_PER_CALL +
+                pieces_room(task->request_bytes + task->saved_bytes) / pieces_room(1) +
+                task->watches + 3 * (task->asks + task->undos + tasks_open_children(task));
+        if (target != NULL)
+            restart(runtime, task, target, batch->request);
+        else
+            move(runtime, task, &attempt);
+        batch->response->count++;
+        tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
+                                                      .call = task->id,
+                                                      .number = MAROON_CHANGE_REPAIR});
+    }
+    module_scratch_release(mark);
     return rows;
 }
 
@@ -140,7 +250,7 @@ static void run_batch(void *user) {
         return;
     }
     struct tasks_walk walk = tasks_walk_from(module_current->runtime, request->which.after + 1);
-    for (uint32_t rows = 0; tasks_walk_next(&walk, &task); rows += 4) {
+    for (uint64_t rows = 0; tasks_walk_next(&walk, &task); rows += 4) {
         if (rows >= BATCH_ROWS) {
             batch->response->after = task.id - 1;
             return;

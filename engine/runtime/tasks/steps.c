@@ -13,6 +13,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
@@ -68,6 +69,7 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
     step->request = request;
     step->loaded = NULL;
     step->key = key;
+    step->history.is_recording = false;
     step->error_count = 0;
     step->watch_count = 0;
     runtime->context.step = step;
@@ -136,16 +138,18 @@ struct suspension {
     const struct schema_method *method;
 };
 
-/* Returns the bytes to reserve for the result, which replaces the request and the saved memory. */
+uint32_t tasks_result_room(const struct maroon_task *task, uint32_t length_bytes) {
+    const uint32_t has = pieces_room(task->request_bytes + task->saved_bytes);
+    return pieces_room(length_bytes) > has ? pieces_room(length_bytes) - has : 0;
+}
+
 static uint32_t result_room(const struct suspension *s, const struct maroon_task *task) {
-    uint32_t bytes = s->method->response->bytes, has;
+    uint32_t bytes = s->method->response->bytes;
     if (bytes > PARTS_PART_BYTES)
         bytes = PARTS_PART_BYTES;
     if (bytes < TASKS_MESSAGE_MAX_BYTES || s->runtime->admits) /* the last step can park */
         bytes = TASKS_MESSAGE_MAX_BYTES;
-    has = pieces_room(task->request_bytes + task->saved_bytes);
-    bytes = pieces_room(bytes);
-    return bytes > has ? bytes - has : 0;
+    return tasks_result_room(task, bytes);
 }
 
 /* Returns the memory of the waiting method, in memory of the call. */
@@ -190,9 +194,11 @@ static void suspend(void *user) {
     const uint64_t turn = turn_of(runtime, step);
     task->woken = step->ready;
     task->waits_for = step->flags;
+    step->history.is_recording &= !step->continues; /* a checkpoint deletes the history */
     store_watches(runtime, step);
     tasks_deferred_store(runtime, step, false);
     tasks_take_back(runtime, task);
+    history_commit(runtime, step);
     call_suspend(runtime, task, step->place, turn,
                  result_room(s, task) + tasks_externals_room(task));
     tasks_check_room(runtime);
@@ -240,7 +246,8 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                                                     .call = task.id,
                                                     .number = module_current->method->name == NULL,
                                                     .message = request,
-                                                    .message_bytes = request_bytes},
+                                                    .message_bytes = request_bytes,
+                                                    .delay_us = tasks_delay_us(runtime, turn)},
                              code, service, method);
     return task.id;
 }
@@ -384,6 +391,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     step->parks = 0;
     step->in_turn = 0;
     step->woken = woken;
+    step->history.is_recording = false;
     const struct schema *schema = NULL;
     enum mrn_code code = MRN_CODE_UNIMPLEMENTED;
     runtime_state_transaction_begin(&runtime->state);

@@ -65,6 +65,16 @@ struct deferred_call {
         bytes[]; /* if external, the service and method names with their NULs; then the request */
 };
 
+#define HISTORY_MAX_BYTES (RECORD_HISTORY_DROPPED - 1)
+
+/* The entries that the running step will append to its call's history (history.h). */
+struct history_buffer {
+    bool is_recording, overflows;
+    uint32_t length_bytes, room_bytes, noted_bytes;
+    uint8_t bytes[HISTORY_MAX_BYTES];
+    uint8_t noted[HISTORY_MAX_BYTES]; /* the row, request or response of the running import */
+};
+
 /* The running step, or a transaction that may become a durable call. */
 struct task_step {
     struct maroon_task task;               /* as it will be stored */
@@ -100,6 +110,7 @@ struct task_step {
     uint32_t watch_count;
     struct task_watch watches[TASKS_WATCHES_MAX];
     struct maroon_task before; /* a traced call as its turn found it; only if spans are reported */
+    struct history_buffer history;
 };
 
 /* Whether the limits of level 8 apply to saved calls, requests and responses. */
@@ -180,13 +191,16 @@ enum piece_kind {
     PIECE_ASK_TRACE,  /* traces.h */
     PIECE_ATTACHMENT, /* attachments.h */
     PIECE_ARCHIVE,    /* archive.h */
-    PIECE_ARCHIVE_BLOCK
+    PIECE_ARCHIVE_BLOCK,
+    PIECE_HISTORY /* history.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is
  * full. */
 void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const void *bytes,
                   uint32_t length_bytes);
+/* Whether the transaction may still write this much. */
+bool pieces_have_undo_room(const struct runtime *runtime, uint32_t length_bytes);
 /* Like pieces_write, where `before` is stored from the same offset on: skips what is unchanged. */
 void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const uint8_t *before,
                    uint32_t before_bytes, const uint8_t *bytes, uint32_t length_bytes);
@@ -223,6 +237,14 @@ const struct schema *tasks_schema_of(const struct runtime *runtime, const struct
 /* Finds a method by the ids of its names. `schema` may be NULL. */
 const struct schema_method *tasks_method_in(const struct schema *schema, uint32_t service,
                                             uint32_t method);
+/* The same for an external method, with the result of tasks_method_ids. */
+const struct schema_method *tasks_external_in(const struct schema *schema, uint64_t ids);
+/* Finds a method by its position, which has MRN_OUTSIDE for an external one. NULL: there is none. */
+const struct schema_method *tasks_method_at(const struct schema *schema, uint32_t method);
+/* Finds a table by its stored id. It may be hidden. NULL: there is none. */
+const struct row_table *tasks_table_with_id(const struct row_application *version, uint64_t id);
+/* Returns the bytes to reserve for a result of this length, which replaces the request and the saved memory. */
+uint32_t tasks_result_room(const struct maroon_task *task, uint32_t length_bytes);
 /* Precedes tasks_step. Returns false if the call's version must be loaded first, which takes until the
  * next epoch. */
 bool tasks_version_load(struct runtime *runtime, uint64_t id);
@@ -289,6 +311,12 @@ bool tasks_waits_for(uint32_t flags, uint32_t place);
 static inline bool tasks_waits_for_any(uint32_t flags) {
     return (flags & MRN_WAIT_FOR(0)) == 0;
 }
+static inline bool tasks_declares_deadline(uint32_t flags) {
+    return (flags & (MRN_WAIT_DEADLINE | MRN_WAIT_SLEEP)) == MRN_WAIT_DEADLINE;
+}
+/* Sets the table and key by which operators see a watch. `number` and `row` are those of the call's version. */
+void tasks_watch_describe(const struct row_table *table, uint32_t number, const void *row,
+                          const void *stored_key, struct maroon_watch *watch);
 /* Whether a watched row has already changed, and so completes a wait with these flags. */
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Returns the hash of a stored row's table and key, by which waiting calls and the readers' stored

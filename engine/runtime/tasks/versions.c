@@ -117,6 +117,27 @@ const struct schema_method *tasks_method_in(const struct schema *schema, uint32_
     return NULL;
 }
 
+const struct schema_method *tasks_external_in(const struct schema *schema, uint64_t ids) {
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        if (tasks_method_ids(&schema->outside[i]) == ids)
+            return &schema->outside[i];
+    return NULL;
+}
+
+const struct schema_method *tasks_method_at(const struct schema *schema, uint32_t method) {
+    const uint32_t position = method & ~MRN_OUTSIDE;
+    if (method & MRN_OUTSIDE)
+        return position < schema->outside_count ? &schema->outside[position] : NULL;
+    return position < schema->method_count ? &schema->methods[position] : NULL;
+}
+
+const struct row_table *tasks_table_with_id(const struct row_application *version, uint64_t id) {
+    for (uint32_t i = 0; i < version->table_count; i++)
+        if (version->tables[i].lasting == id)
+            return &version->tables[i];
+    return NULL;
+}
+
 const struct schema_method *tasks_method_of(const struct runtime *runtime, uint32_t code,
                                             uint32_t service, uint32_t method) {
     const struct method_entry *active = runtime_method_find(runtime, service, method);

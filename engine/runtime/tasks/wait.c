@@ -5,6 +5,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/tasks.h"
@@ -48,12 +49,17 @@ bool tasks_step_has_error(const struct runtime *runtime, uint64_t id, uint32_t p
 
 /* A watch finds its row by a hash, and stores the key only for display. So a key that does not fit
  * is stored as text. */
-static void describe_key(const struct schema_table *table, const void *stored,
-                         struct maroon_watch *watch) {
+void tasks_watch_describe(const struct row_table *table, uint32_t number, const void *row,
+                          const void *stored_key, struct maroon_watch *watch) {
     char text[sizeof watch->key + 1];
-    schema_key_text(table, stored, text, sizeof text);
-    watch->key_bytes = (uint32_t)strlen(text);
-    memcpy(watch->key, text, watch->key_bytes);
+    watch->table = number;
+    watch->key_bytes = table->code->key_bytes;
+    if (watch->key_bytes > sizeof watch->key) {
+        schema_key_text(table->schema, stored_key, text, sizeof text);
+        watch->key_bytes = (uint32_t)strlen(text);
+        row = text;
+    }
+    memcpy(watch->key, row, watch->key_bytes);
 }
 
 uint32_t mrn_task_watch(uint32_t table, const void *row) {
@@ -69,14 +75,9 @@ uint32_t mrn_task_watch(uint32_t table, const void *row) {
     watch->row =
         (struct maroon_watch){.row = tasks_row_hash(module_current->context->runtime, t, stored),
                               .task = step->task.id,
-                              .place = step->task.places++,
-                              .table = table,
-                              .key_bytes = t->code->key_bytes};
+                              .place = step->task.places++};
     memcpy(watch->key, row, t->code->key_bytes);
-    if (t->code->key_bytes <= sizeof watch->row.key)
-        memcpy(watch->row.key, row, t->code->key_bytes);
-    else
-        describe_key(t->schema, stored, &watch->row);
+    tasks_watch_describe(t, table, row, stored, &watch->row);
     return watch->row.place;
 }
 
@@ -110,8 +111,7 @@ static bool should_yield(void) {
 
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     struct task_step *step = tasks_waiting_step();
-    if ((flags & (MRN_WAIT_DEADLINE | MRN_WAIT_SLEEP)) == MRN_WAIT_DEADLINE &&
-        runtime_has(module_current->runtime, FEATURE_DECISIONS)) {
+    if (tasks_declares_deadline(flags) && runtime_has(module_current->runtime, FEATURE_DECISIONS)) {
         *ret_place = flags >> 8;
         tasks_note_deadline(step, *ret_place, limit_us);
         return true;
@@ -157,6 +157,8 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     uint32_t length_bytes;
     uint64_t mark = module_scratch_mark();
     const uint8_t *bytes = module_encode(called->request, request, &length_bytes);
+    if (module_current->step != NULL)
+        history_note_request(&module_current->step->history, bytes, length_bytes);
     uint64_t most_us = TURN_AT_MAX - context->logical_time_us;
     uint64_t turn =
         turn_make(TURN_TIME, context->logical_time_us + (delay_us < most_us ? delay_us : most_us));

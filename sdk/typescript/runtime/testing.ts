@@ -63,9 +63,12 @@ export interface Sandbox<Tables = unknown> {
   paused(call?: { readonly id: bigint }): Promise<string | undefined>;
   /**
    * Repairs those paused calls, or else `call` itself, as `maroonctl task repair` does. Rejects if one cannot be repaired.
+   * Without `call`, and if none is paused, it repairs all calls of older versions.
    * With `at`, they continue in that method, by default with their stored request.
    */
   repair<Request>(call?: { readonly id: bigint }, options?: { at: TestMethod<Request, unknown>; request?: Init<Request> }): Promise<void>;
+  /** Returns what a repair would do with all calls, as the lines of `maroonctl task repair --dry-run`. */
+  repairDryRun(): Promise<string>;
 }
 
 export interface StartOptions {
@@ -163,6 +166,7 @@ class Session {
       return String(plan);
     },
     paused: async (call) => String((await this.send({ op: "paused", call: String(call?.id ?? 0) }))["message"]) || undefined,
+    repairDryRun: async () => String((await this.send({ op: "dry_run" }))["message"]),
     repair: async (call, options) => {
       const method = this.positions.get(options?.at);
       if (options !== undefined && method === undefined) throw new TypeError("repair: `at` must be a method of this test's application");

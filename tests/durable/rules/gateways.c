@@ -59,7 +59,8 @@ static void send_answer(void *context, const struct mrn_gateway_answer *answer) 
         memcpy(question->bytes, answer->bytes, answer->length_bytes);
     if (question->is_lost)
         question->answer.error = MRN_ERR_TIMEOUT;
-    clock_after(&question->gateway->loop, 1, deliver, question);
+    /* A pinned request saves its gateway a read, which must not shift the times of a run with moves. */
+    clock_after(&question->gateway->loop, node_twins ? 0 : 1, deliver, question);
 }
 
 struct nodes_question *nodes_read(struct nodes *nodes, const char *method, const void *request,

@@ -17,6 +17,7 @@
 #include "history.h"
 #include "node.h"
 #include "oracle.h"
+#include "proto/wire.h"
 #include "runtime/tasks/transitions.h"
 #include "world.h"
 
@@ -29,6 +30,7 @@ static const char USAGE[] =
     "  --level 9              stay at level 9, and require the violations that it is frozen with\n"
     "  --only-c               run the seeds of TypeScript in C\n"
     "  --restores             add dumps and restores to every seed\n"
+    "  --moves                move every call at every wait, and compare with a run without moves\n"
     "  --transitions          require every listed transition\n"
     "  --survey               count the violations, instead of shrinking the first\n"
     "  --violation N          shrink only this one, as the survey numbers them\n";
@@ -36,19 +38,19 @@ static const char USAGE[] =
 static struct {
     uint64_t first, seeds;
     uint64_t ignored; /* violations that do not stop the run */
-    bool frozen, only_c, covers, restores;
+    bool frozen, only_c, covers, restores, moves;
     const char *directory, *outside_file;
 } options = {.first = 1, .seeds = 1000};
 
 static struct { /* written by the forks */
-    uint64_t violations, restored_seeds, transitions[TRANSITIONS_MAX];
+    uint64_t violations, restored_seeds, moved_count, history_hash, transitions[TRANSITIONS_MAX];
 } * shared;
 
 static struct { uint64_t seeds, first; } tally[VIOLATION_COUNT];
 static enum violation shrinking;
 
 static enum dialect dialect_of(uint64_t seed) {
-    if (options.frozen || seed % 5 == 1)
+    if (options.frozen || (seed % 5 == 1 && !options.moves))
         return DIALECT_C_LEVEL_9;
     return seed % 10 == 0 && !options.only_c ? DIALECT_TYPESCRIPT : DIALECT_C;
 }
@@ -84,8 +86,25 @@ static bool print_rare_transitions(void) {
     return complete;
 }
 
-/* Returns the scenario's violations. */
-static uint64_t play(void) {
+/* Every result, every value that a method has seen, and the ledger. Times can differ, because a gateway needs fewer
+ * reads for a pinned request. */
+static uint64_t hash_outcomes(void) {
+    uint64_t hash = 0;
+    for (const struct call_history *call = history.calls; call < history.calls + ROUTINES_MAX;
+         call++) {
+        const uint32_t facts[] = {call->ends, call->code};
+        hash = wire_hash_packet(hash, facts, sizeof facts);
+    }
+    for (const struct op_history *op = history.ops; op < history.ops + OPS_MAX; op++) {
+        const uint32_t facts[] = {
+            op->request.landings,  op->compensation.landings, op->value,          op->code,
+            op->performed_ms != 0, op->received_ms != 0,      op->undo_event != 0};
+        hash = wire_hash_packet(hash, facts, sizeof facts);
+    }
+    return hash;
+}
+
+static uint64_t play_once(void) {
     shared->violations = 1 << CRASH;
     const pid_t child = fork();
     if (child == 0) {
@@ -95,6 +114,8 @@ static uint64_t play(void) {
         history.upgraded_ms = upgrades(scenario.seed) ? UINT32_MAX : 0;
         world_run();
         shared->restored_seeds += history.restores > 0;
+        shared->moved_count += node_moved_count;
+        shared->history_hash = hash_outcomes();
         shared->violations ^= 1 << CRASH | oracle_check();
         _exit(0);
     }
@@ -103,6 +124,19 @@ static uint64_t play(void) {
         exit(2);
     }
     return shared->violations;
+}
+
+/* Returns the scenario's violations. */
+static uint64_t play(void) {
+    const uint64_t violations = play_once(), hash = shared->history_hash;
+    if (!options.moves || violations)
+        return violations;
+
+    trace("the same again, with moves");
+    node_twins = TWINS_AND_MOVES;
+    const uint64_t moved = play_once();
+    node_twins = TWINS;
+    return moved || shared->history_hash == hash ? moved : UINT64_C(1) << MOVE_SHOWS;
 }
 
 static bool still_fails(void) {
@@ -165,15 +199,12 @@ static bool print_tally(void) {
 }
 
 static bool parse_options(int argc, char **argv) {
-    static const struct option OPTIONS[] = {{"first", required_argument, NULL, 'f'},
-                                            {"seeds", required_argument, NULL, 'n'},
-                                            {"level", required_argument, NULL, 'l'},
-                                            {"only-c", no_argument, NULL, 'c'},
-                                            {"survey", no_argument, NULL, 's'},
-                                            {"violation", required_argument, NULL, 'v'},
-                                            {"transitions", no_argument, NULL, 't'},
-                                            {"restores", no_argument, NULL, 'r'},
-                                            {0}};
+    static const struct option OPTIONS[] = {
+        {"first", required_argument, NULL, 'f'}, {"seeds", required_argument, NULL, 'n'},
+        {"level", required_argument, NULL, 'l'}, {"only-c", no_argument, NULL, 'c'},
+        {"survey", no_argument, NULL, 's'},      {"violation", required_argument, NULL, 'v'},
+        {"transitions", no_argument, NULL, 't'}, {"restores", no_argument, NULL, 'r'},
+        {"moves", no_argument, NULL, 'm'},       {0}};
     for (int option; (option = getopt_long(argc, argv, "", OPTIONS, NULL)) != -1;) {
         char *end = NULL;
         const uint64_t number = optarg ? strtoull(optarg, &end, 10) : 0;
@@ -185,14 +216,16 @@ static bool parse_options(int argc, char **argv) {
         case 'l': options.frozen = true; break;
         case 'c': options.only_c = true; break;
         case 'r': options.restores = true; break;
+        case 'm': options.moves = true; break;
         case 't': options.covers = true; break;
         case 's': options.ignored = UINT64_MAX; break;
         case 'v': options.ignored = ~(UINT64_C(1) << number % VIOLATION_COUNT); break;
         default: return false;
         }
     }
-    if (argc != optind + 2 || (options.restores && options.frozen))
+    if (argc != optind + 2 || options.restores + options.frozen + options.moves > 1)
         return false;
+    node_twins = options.moves ? TWINS : NO_TWINS;
     options.directory = argv[optind];
     options.outside_file = argv[optind + 1];
     return true;
@@ -217,6 +250,9 @@ int main(int argc, char **argv) {
     bool passed = print_tally();
     if (options.restores)
         printf("%" PRIu64 " seeds contain a restore\n", shared->restored_seeds);
+    if (options.moves)
+        printf("%" PRIu64 " moves\n", shared->moved_count);
+    passed &= !options.moves || shared->moved_count > 0;
     if (options.covers)
         passed &= print_rare_transitions();
     printf("%" PRIu64 " seeds from %" PRIu64 ": %s\n", options.seeds, options.first,

@@ -18,6 +18,10 @@ foreach dialect, level : {'c': '10', 'c9': '9'}
   endforeach
 endforeach
 
+subdir('twin')
+rules_modules += custom_target('rules_c_3', input: ['app/rules.c', twin_app[1]], output: 'c_3.wasm', build_by_default: true,
+  env: {'CFLAGS': twin_flags}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
+
 # The application's messages for protobuf-c, without options and prefixes.
 rules_plain = custom_target('rules_plain', input: 'app/rules.proto', output: 'program.proto', capture: true,
   command: ['sed', '-E', '/^service/,/^}/d; /^ *(package|import|option) /d; s/ [[][(].*[]]//; s/^  ([A-Z]+_|optional )/  /', '@INPUT@'])
@@ -46,7 +50,7 @@ executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_so
   c_args: '-DMAROON_MUTANTS', include_directories: runtime_inc, build_by_default: false, kwargs: rules_program)
 
 foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000'],
-    'rules_restores': ['--restores', '--only-c', '--seeds', '200']}
+    'rules_restores': ['--restores', '--only-c', '--seeds', '200'], 'rules_moves': ['--moves', '--seeds', '100']}
   test('durable_' + name, python, args: [files('run.py'), meson.project_build_root(), words], suite: 'sim', timeout: 600,
     env: cluster_environment, depends: [rules_model, rules_modules])
 endforeach

@@ -6,12 +6,14 @@
 
 #include "clock.h"
 #include "history.h"
+#include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
 #include "runtime/leases.h"
 #include "runtime/observer.h"
-#include "runtime/upcalls.h"
+#include "runtime/tasks/history.h"
 #include "runtime/wasm_machine.h"
 #include "tests/unit/runtime/orders.h"
+#include "wasm/limits.h"
 
 #define MESSAGE_BYTES 1100
 #define MODULE_BYTES (8 << 20)
@@ -21,8 +23,13 @@
 #define PENDING_MAX 512
 #define SCHEDULE_ROWS 2
 
-static struct version versions[2];
-static struct wasm_machine *machines[2];
+#define TWIN 2
+
+enum node_twins node_twins;
+uint64_t node_moved_count;
+
+static struct version versions[3];
+static struct wasm_machine *machines[3];
 static uint32_t active; /* an index of those two */
 static struct feed *feed;
 static struct loop_timer epoch_timer;
@@ -95,6 +102,8 @@ static void open_version(const char *directory, enum dialect dialect, uint32_t i
 
 static void *find_machine(void *user, const struct wire_hash *code) {
     (void)user;
+    if (memcmp(code, &versions[TWIN].code, sizeof *code) == 0)
+        return machines[TWIN];
     return machines[memcmp(code, &versions[1].code, sizeof *code) == 0];
 }
 
@@ -108,20 +117,110 @@ void node_create(const char *directory, enum dialect dialect) {
     config.machine = runtime_wasm_machine(find_machine, NULL, NULL);
     feed = orders_feed_of(&config);
     orders_raise_level(feed, dialect == DIALECT_C_LEVEL_9 ? 9 : wire_level_newest);
-    for (uint32_t i = 0; i < 2; i++) {
+    active = node_twins ? 1 : 0;
+    for (uint32_t i = active; i < active + 2; i++) {
         open_version(directory, dialect, i);
         orders_upload(feed, &versions[i]);
     }
-    assert_int_equal(orders_activate(feed, &versions[0], NULL).code, MRN_CODE_OK);
+    if (node_twins)
+        assert_int_equal(orders_activate(feed, &versions[TWIN], NULL).code, MRN_CODE_OK);
+    assert_int_equal(
+        orders_activate(feed, &versions[active], node_twins ? &versions[TWIN] : NULL).code,
+        MRN_CODE_OK);
     (void)runtime_state_hash(feed->runtime); /* so that no seed has to hash the modules */
     runtime_observe(feed->runtime, &OBSERVER);
 }
 
 void node_destroy(void) {
     feed_free(feed);
-    for (uint32_t i = 0; i < 2; i++) {
+    for (uint32_t i = active; i < active + 2; i++) {
         wasm_close(machines[i]);
         free(versions[i].file);
+    }
+}
+
+/* ---- moves ---- */
+
+static uint32_t id_of(const char *name) {
+    return wire_name_id(name, strlen(name));
+}
+
+static void order_now(const void *order, size_t order_bytes) {
+    struct runtime_order_outcome outcome;
+    assert_int_equal(runtime_order_now(feed->runtime, order, (uint32_t)order_bytes, &outcome), 0);
+    if (outcome.code != MRN_CODE_OK)
+        fail_msg("%s", outcome.text);
+}
+
+/* Moving a blocked call would also run its failed step again. */
+static void move_calls(void) {
+    Maroon__V1__ListRequest list = MAROON__V1__LIST_REQUEST__INIT;
+    list.dry_run = true;
+    do {
+        Maroon__V1__ListResponse *page =
+            node_query(TASKS, "List", &list, &maroon__v1__list_response__descriptor);
+        for (size_t i = 0; i < page->n_tasks; i++) {
+            const Maroon__V1__TaskLine *line = page->tasks[i];
+            if (*line->waits_for)
+                fail_msg("routine %d cannot move: %s", history_routine(line->id), line->waits_for);
+            if (line->repair != MAROON__V1__REPAIR__REPAIR_MOVES || line->blocked)
+                continue;
+
+            Maroon__V1__ChangeRequest request = MAROON__V1__CHANGE_REQUEST__INIT;
+            struct {
+                struct wire_order_call head;
+                uint8_t request[32];
+            } order = {{{WIRE_ORDER_CALL, ++orders_nonce}, id_of(TASKS), id_of("Change")}, {0}};
+            request.change = MAROON__V1__CHANGE__CHANGE_REPAIR;
+            request.id = line->id;
+            order_now(&order,
+                      sizeof order.head + protobuf_c_message_pack(&request.base, order.request));
+
+            const struct maroon_task task = tasks_get(feed->runtime, line->id);
+            assert_int_equal(runtime_code_record(feed->runtime, task.code - 1)->status,
+                             RUNTIME_CODE_ACTIVE);
+            node_moved_count++;
+        }
+        list.after = page->after;
+        maroon__v1__list_response__free_unpacked(page, NULL);
+    } while (list.after != 0);
+}
+
+static void swap_twins(void) {
+    const uint32_t next = active == TWIN ? 1 : TWIN;
+    const struct wire_order_activate order = orders_activation(&versions[next], &versions[active]);
+    order_now(&order, sizeof order);
+    active = next;
+}
+
+/* Returns a hash of the memories of all calls that have a history. */
+static uint64_t sum_memories(void) {
+    static uint8_t memory[WASM_V2_SAVED_MAX_BYTES];
+    const struct generations *rows = &tasks_table(feed->runtime, TASKS_TABLE_TASK)->rows;
+    uint64_t sum = 0;
+    for (uint64_t i = 0; i < runtime_generations_count(rows); i++) {
+        struct maroon_task task;
+        runtime_generations_at(rows, i, &task);
+        if (history_bytes(&task) == 0)
+            continue;
+        pieces_read(feed->runtime, task.id, PIECE_TASK, task.request_bytes, memory,
+                    task.saved_bytes);
+        sum += wire_hash_packet(task.id, memory, task.saved_bytes);
+    }
+    return sum;
+}
+
+/* A call that moves there and back has the memory that it had, to the bit. Its next step runs in the other twin. */
+static void move_between_twins(void) {
+    if (node_twins == TWINS_AND_MOVES)
+        move_calls(); /* a child starts in the version that its parent had */
+    const uint64_t before = sum_memories();
+    for (uint32_t i = 0; i < 3; i++) {
+        swap_twins();
+        if (node_twins == TWINS_AND_MOVES)
+            move_calls();
+        if (i == 1 && sum_memories() != before)
+            fail_msg("a playback has not reproduced the memory of a call");
     }
 }
 
@@ -166,9 +265,13 @@ static void schedule_epoch(void) {
 }
 
 static void run_epoch(const void *order, size_t order_bytes) {
+    const uint64_t step_count = feed->step_count;
     feed->time_us = ++now_ms * UINT64_C(1000) - 1;
     assert_int_equal(order ? orders_try(feed, order, (uint32_t)order_bytes) : feed_try(feed), 0);
+    const bool has_run = feed->step_count != step_count || feed->result_count > 0;
     deliver_results();
+    if (node_twins && has_run && !order && !node_is_down() && tasks_head(feed->runtime)->living > 0)
+        move_between_twins();
     if (scenario.checks_state || clock_traces)
         node_check_state();
     schedule_epoch();
@@ -180,10 +283,6 @@ static void on_due(void *context) {
 }
 
 /* ---- clients ---- */
-
-static uint32_t id_of(const char *name) {
-    return wire_name_id(name, strlen(name));
-}
 
 static size_t pack(const void *message, uint8_t ret_bytes[MESSAGE_BYTES]) {
     assert_true(protobuf_c_message_get_packed_size(message) <= MESSAGE_BYTES);
@@ -270,7 +369,7 @@ static void upload(const struct version *version) {
 
 /* A full state drops unused versions. The deployment then fails, and the next one can succeed. */
 void node_deploy(uint32_t version) {
-    if (version == active + 1)
+    if (version == active + 1 || node_twins)
         return;
     const struct wire_order_activate order =
         orders_activation(&versions[!active], &versions[active]);

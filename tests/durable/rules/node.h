@@ -12,6 +12,12 @@
 /* The answer is valid until the callback returns. */
 typedef void (*node_callback)(void *context, const struct mrn_gateway_answer *answer);
 
+/* With twins, version 2 and its twin (twin.py) replace each other after every epoch in which a call has run and no
+ * command. Operators cannot deploy. That takes no time. TWINS_AND_MOVES also repairs all calls then. */
+enum node_twins { NO_TWINS, TWINS, TWINS_AND_MOVES };
+extern enum node_twins node_twins;
+extern uint64_t node_moved_count;
+
 /* Creates the state from which all seeds of a dialect start, with version 1 active. */
 void node_create(const char *directory, enum dialect dialect);
 void node_destroy(void);

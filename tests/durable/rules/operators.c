@@ -310,7 +310,7 @@ void operator_heal(void) {
         /* After an uncaught crash of a read, the call must resume by itself. */
         if (call->blocked && !call->ends && call->last.fact != FACT__THROWS) {
             node_deploy(2);
-            if (change(CHANGE(REPAIR), call->id))
+            if (!node_twins && change(CHANGE(REPAIR), call->id))
                 keep_first(&call->repaired_ms, now_ms);
             else
                 repair_at(call);

@@ -41,7 +41,8 @@ enum frequency { NEVER, RARELY, OFTEN };
     X(HELD_WITHOUT_DOUBT, RARELY, "6: a request is held although no attempt is in doubt") \
     X(RESTORE_REPEATS, NEVER, "6: a restored call's payment is repeated")                 \
     X(RESTORE_STRANDS, NEVER, "6: a restored call fails, and its payment stands")         \
-    X(KEY_REUSED, NEVER, "6: a key accompanies two different requests")
+    X(KEY_REUSED, NEVER, "6: a key accompanies two different requests")                   \
+    X(MOVE_SHOWS, NEVER, "0: moving the calls changes a result or the ledger")
 
 enum violation {
 #define X(name, frozen, description) name,

@@ -121,7 +121,10 @@ static void act(void *context) {
 #undef X
     };
     const struct action *action = context;
-    if (!TABLE[action->kind].run)
+    /* With twins, these would treat a call by its version or its size, and so differently after a move. */
+    const bool differs =
+        action->kind == ACTION_REPAIR || action->kind == ACTION_MOVE || action->kind == ACTION_FILL;
+    if (!TABLE[action->kind].run || (node_twins && differs))
         return;
     if (node_is_down()) {
         if (action->kind != ACTION_CRASH_NODE)

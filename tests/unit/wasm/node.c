@@ -126,6 +126,10 @@ bool module_has_large_failures(void) {
     return true;
 }
 
+const struct wasm_host *module_host(void) {
+    return &WASM_DIRECT_HOST;
+}
+
 uint32_t module_work_limit(void) {
     return node_work_limit;
 }

@@ -245,6 +245,7 @@ export interface CallLine {
   message?: string;
   repair?: string;
   repairNote?: string;
+  difference?: string;
 }
 
 export interface CallPage {

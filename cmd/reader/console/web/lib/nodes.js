@@ -66,6 +66,9 @@ export async function askAny(path, query = {}) {
   }
 }
 
+/** Like askAny, but only the node that has last responded gets the request. @template T @param {string} path @param {Query} query */
+export const askLast = async (path, query) => /** @type {T} */ (await getJson(nodePath(preferred, path), query));
+
 export const newNonce = () => String(crypto.getRandomValues(new BigUint64Array(1))[0] | 1n);
 
 /** @param {(Applications | Error)[]} lists */

@@ -119,13 +119,12 @@ export function skipStep(id, { step, warning }) {
   });
 }
 
-/** Lists all calls that a filter selects. @param {Query} filter */
-export async function listAll(filter) {
+/** Lists all calls that a filter selects. @param {Query} filter @param {(path: string, query: Query) => Promise<CallPage>} ask */
+export async function listAll(filter, ask = askAny) {
   /** @type {CallLine[]} */
   const calls = [];
-  for (let [pages, after] = [0, "0"]; pages < COUNT_PAGES_MAX; pages++) {
-    /** @type {CallPage} */
-    const page = await askAny("/v1/tasks", { ...filter, after });
+  for (let [pages, after] = [0, String(filter.after ?? "0")]; pages < COUNT_PAGES_MAX; pages++) {
+    const page = await ask("/v1/tasks", { ...filter, after });
     calls.push(...page.tasks);
     after = page.after;
     if (after === "0") return calls;

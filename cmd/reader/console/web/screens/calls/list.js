@@ -27,7 +27,7 @@ import {
   wordBadge,
 } from "../../ui/widgets.js";
 import { CHANGES, changeCalls, resumeCluster } from "./actions.js";
-import { repairCalls } from "./repair.js";
+import { mayContinue, repairCalls } from "./repair.js";
 import { queueCard } from "./queues.js";
 
 const PAGE_CALLS = 50;
@@ -72,7 +72,7 @@ const waitsFor = ({ waitsFor, message, repair, repairNote }, state) =>
     ? h(
         "span",
         { title: repairNote },
-        repair === "possible" ? badge("repairable", "info") : badge("needs recovery", "bad"),
+        mayContinue(repair) || repair === "unfixed" ? badge("repairable", "info") : badge("needs recovery", "bad"),
         " ",
         visible(message.split("\n")[0]),
       )

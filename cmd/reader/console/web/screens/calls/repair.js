@@ -1,7 +1,8 @@
 // Continues durable calls in the active version, as `maroonctl task repair` does.
 /** @import { CallLine, Query } from "../../types.js" */
 import { h } from "../../lib/dom.js";
-import { plural } from "../../lib/format.js";
+import { plural, visible } from "../../lib/format.js";
+import { askLast } from "../../lib/nodes.js";
 import { activeMethods } from "../../lib/versions.js";
 import { callLink } from "../../ui/data.js";
 import { showDialog, toast } from "../../ui/dialogs.js";
@@ -9,52 +10,79 @@ import { field, notice, select } from "../../ui/widgets.js";
 import { changeInBatches, listAll, sendChange } from "./actions.js";
 
 const LINKS_MAX = 5;
+const GROUPS_MAX = 20;
 const REPAIR = { name: "repair", done: "Repaired", stages: ["paused", "waiting"] };
 const EFFECT =
-  "A repaired call restarts from its last checkpoint in the active version, so deploy the fix first. " +
-  "No compensation runs, but sleeps and timeouts start again.";
+  "A call moves if the active version reproduces what it has done, so deploy the fix first. " +
+  "One that has committed no work may restart instead, with its sleeps and timeouts. No compensation runs.";
+
+/** It stays on one node, so that a crash in a playback cannot stop the others. @param {Query} filter */
+const dryRun = (filter) => listAll({ ...filter, dry_run: "1" }, askLast);
+
+/** Whether a repair may work without a recovery method. @param {string} [repair] */
+export const mayContinue = (repair) => ["possible", "recorded", "moves"].includes(repair ?? "");
 
 /** @param {CallLine} call */
 export const canRepair = ({ stage, repair }) =>
-  repair === "possible" || (stage === "paused" && repair !== undefined && repair !== "ending");
+  mayContinue(repair) || (stage === "paused" && repair !== undefined && repair !== "ending");
 
-/** A call that cannot restart needs a recovery method. @param {CallLine} call */
-export async function repairCall({ id, method, repair, repairNote }) {
+/** @param {CallLine} call The result of a dry run. */
+const outcomeOf = ({ repair }) => (repair === "moves" ? "Moves" : repair === "possible" ? "Restarts" : "Skips");
+
+/** @param {CallLine} call The result of a dry run. */
+const reasonOf = ({ repair, difference, repairNote }) => difference || (mayContinue(repair) ? "" : repairNote);
+
+/** Groups the results of a dry run by outcome and first difference. @param {CallLine[]} calls */
+function outcomeNotices(calls) {
+  /** @type {Map<string, CallLine[]>} */
+  const groups = new Map();
+  for (const call of calls) {
+    const key = `${outcomeOf(call)} ${reasonOf(call)}`;
+    (groups.get(key) ?? groups.set(key, []).get(key))?.push(call);
+  }
+
+  return [...groups.values()].slice(0, GROUPS_MAX).map((group) => {
+    const reason = reasonOf(group[0]);
+    const text = `${outcomeOf(group[0])} ${plural(group.length, "call")}${reason ? `: ${visible(reason)}` : ""}.`;
+    const links = group.slice(0, LINKS_MAX).map((call) => [" ", callLink(call.id)]);
+    return notice(mayContinue(group[0].repair) ? "info" : "warn", h("div", text, links, group.length > LINKS_MAX && " …"));
+  });
+}
+
+/** A call that can neither move nor restart needs a recovery method. @param {CallLine} call */
+export async function repairCall(call) {
+  const { id, method, stage } = call;
+  const tried = (await dryRun({ after: String(BigInt(id) - 1n), single: "1" })).find((line) => line.id === id) ?? call;
+  const continues = mayContinue(tried.repair);
+  if (!continues && stage !== "paused") return showDialog("The call cannot move", outcomeNotices([tried]));
+
   const prefix = method.slice(0, method.lastIndexOf(".") + 1);
   const targets = (await activeMethods()).filter(({ name, kinds }) => kinds.includes("durable") && name.startsWith(prefix));
   const target = select([["", "Choose a method"], ...targets.map(({ name }) => [name])], null, { required: true });
-  const restarts = repair === "possible";
-  const body = restarts
-    ? h("p", EFFECT)
+  const body = continues
+    ? [h("p", EFFECT), outcomeNotices([tried])]
     : [
-        notice("warn", `This call cannot simply restart: ${repairNote}.`),
+        notice("warn", `This call can neither move nor restart: ${visible(reasonOf(tried) ?? "")}.`),
         h("p", "The method gets the call's stored request and its open calls, but none of its variables."),
         field("Recovery method", target),
       ];
   async function run() {
-    const { count } = await sendChange({ change: "repair", id, at: restarts ? null : target.value });
+    const { count } = await sendChange({ change: "repair", id, at: continues ? null : target.value });
     if (Number(count)) toast("good", `Repaired call ${id}.`);
     else toast("info", `Call ${id} has moved on, and was not repaired.`);
   }
-  await showDialog(`Repair call ${id}?`, body, { label: "Repair call", danger: !restarts, run });
+  await showDialog(`Repair call ${id}?`, body, { label: "Repair call", danger: !continues, run });
 }
-
-/** @param {CallLine[]} skipped */
-const skipNotices = (skipped) =>
-  [...new Set(skipped.map((call) => call.repairNote))].map((note) => {
-    const calls = skipped.filter((call) => call.repairNote === note);
-    const links = calls.slice(0, LINKS_MAX).map((call) => [" ", callLink(call.id)]);
-    return notice("warn", h("div", `Skips ${plural(calls.length, "call")}: ${note}.`, links, calls.length > LINKS_MAX && " …"));
-  });
 
 /** @param {Query} filter @param {string} description The filter in words. */
 export async function repairCalls(filter, description) {
-  const calls = (await listAll(filter)).filter(({ repair }) => repair && repair !== "current");
-  const skipped = calls.filter(({ repair }) => repair !== "possible");
+  const calls = (await dryRun(filter)).filter(({ repair }) => repair && repair !== "current");
+  const count = calls.filter(({ repair }) => mayContinue(repair)).length;
   if (!calls.length) return toast("info", "None of the matching calls needs a repair.");
-  if (calls.length === skipped.length) return showDialog("No call can restart", skipNotices(skipped));
-  const label = `Repair ${plural(calls.length - skipped.length, "call")}`;
-  await showDialog(`${label}?`, [h("p", EFFECT), skipNotices(skipped), h("p.muted", `The filter selects ${description}.`)], {
+  if (!count) return showDialog("No call can move or restart", outcomeNotices(calls));
+
+  const label = `Repair ${plural(count, "call")}`;
+  await showDialog(`${label}?`, [h("p", EFFECT), outcomeNotices(calls), h("p.muted", `The filter selects ${description}.`)], {
     label,
     run: (progress) => changeInBatches(REPAIR, filter, progress),
   });

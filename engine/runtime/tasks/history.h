@@ -1,0 +1,124 @@
+/* history: what a durable call has read and done since its start or checkpoint (level 10).
+ *
+ * A call resumes from its saved memory. Its history serves only to prove that another version may take it over:
+ * that version runs against the history, without effects, and must do what the call has done (playback.h).
+ *
+ * A history is a byte string in pieces of the kind PIECE_HISTORY, to which each committed step appends its entries.
+ * It names tables by their stored ids and methods by the ids of their names, and has rows and messages as protobuf,
+ * so it is valid for every version. A row is recorded as it is stored, with the fields that the call's version lacks.
+ *
+ * Recording costs no fuel, and never fails or parks a step. If a history would exceed HISTORY_MAX_BYTES, the share
+ * of all histories or the free room, the call drops it until its next checkpoint.
+ *
+ * Threads, determinism: as the runtime. */
+#ifndef MAROON_RUNTIME_TASKS_HISTORY_H
+#define MAROON_RUNTIME_TASKS_HISTORY_H
+
+#include "runtime/tasks/tasks.h"
+#include "schema/pb_reader.h"
+#include "wasm/host.h"
+
+#define HISTORY_STATE_SHARE 16      /* all histories together take this fraction of state-bytes */
+#define HISTORY_REQUEST_BYTES 1024U /* a longer request is recorded as a zero and its hash */
+
+/* These numbers are stored. The comments name the members of an entry that are used. */
+enum history_kind {
+    HISTORY_STEP, /* subject: the application's prunes; argument: time; result: of its wait + 1 */
+
+    /* Reads, which another version may reorder or leave out. `subject` is a table. */
+    HISTORY_GET,    /* result: the row exists; change; output: the row, or its key */
+    HISTORY_COUNT,  /* result */
+    HISTORY_SCAN,   /* input: module_scan_describe */
+    HISTORY_NEXT,   /* the same; result: 2 * rows + MRN_SCAN_SKIP stays; change, output: last row */
+    HISTORY_RANDOM, /* result */
+    HISTORY_SECURE, /* output */
+
+    /* Effects, which it must repeat in order. First those whose `subject` is a table, */
+    HISTORY_SAVE,   /* argument: the change number before; result: 1; change; output: the row */
+    HISTORY_DELETE, /* result: the row existed; output: its key */
+    HISTORY_WATCH,  /* argument: the change number; input: the key; result: the place */
+    /* those whose `subject` is a method, and whose `input` is its request, */
+    HISTORY_ASK,   /* result: the place */
+    HISTORY_CHILD, /* the same */
+    HISTORY_BEGIN, /* argument: the delay; result: the id; output: why there is none */
+    HISTORY_ON_FAILURE,
+    HISTORY_ON_END,
+    HISTORY_CONTINUE,  /* never stored, because a checkpoint deletes the history */
+    HISTORY_INHERITED, /* no input; argument: the place; result + 1 */
+    /* those whose `subject` is a place, */
+    HISTORY_ANSWER, /* argument: it is decoded; result: the code; output: response or message */
+    HISTORY_PEEK,   /* the same */
+    HISTORY_ATTACH, /* input: the numbers of the copied fields */
+    HISTORY_EXPIRE,
+    /* and the rest. */
+    HISTORY_CANCEL, /* subject: the id; result */
+    HISTORY_WAIT, /* subject: flags; argument: the limit + 1; result + 1. Each step ends with one */
+    HISTORY_END   /* never stored: the method has returned */
+};
+
+struct history_entry {
+    enum history_kind kind;
+    bool is_used; /* by a playback */
+    uint64_t subject, argument, result, change;
+    struct bytes input, output;
+};
+
+/* ---- the stored history ---- */
+
+static inline bool history_is_dropped(const struct maroon_task *task) {
+    return tally_get(task, TALLY_HISTORY_BYTES) == RECORD_HISTORY_DROPPED;
+}
+/* Returns 0 if the call has no history. */
+static inline uint32_t history_bytes(const struct maroon_task *task) {
+    return history_is_dropped(task) ? 0 : tally_get(task, TALLY_HISTORY_BYTES);
+}
+
+/* Within module_system. The caller of these two stores the call. */
+void history_commit(struct runtime *runtime, struct task_step *step);
+void history_delete(struct runtime *runtime, struct maroon_task *task);
+
+struct history_list {
+    struct history_entry *entries;
+    uint32_t count;
+};
+/* Within module_system: reads the history into scratch memory. One that is damaged has no entries. */
+struct history_list history_load(const struct runtime *runtime, const struct maroon_task *task);
+
+/* ---- recording, within the method ---- */
+
+void history_append(struct history_buffer *buffer, const struct history_entry *entry);
+
+/* These pass the bytes of the running import to its entry. */
+void history_note_request(struct history_buffer *buffer, const uint8_t *bytes,
+                          uint32_t length_bytes);
+void history_note_response(struct history_buffer *buffer, const uint8_t *bytes,
+                           uint32_t length_bytes);
+
+/* ---- history_values.c: rows and messages in their recorded form; within module_system or a method ---- */
+
+/* Returns the request itself, or its digest in `room`. */
+struct bytes history_request(struct bytes request, uint8_t room[1 + sizeof(struct wire_hash)]);
+
+/* These encode a stored row, or only a key, at the end of `room`. `row` is in the running version's layout, and only
+ * its key is read. They return false if the result is too long or invalid. */
+bool history_stored_row(const struct row_table *table, const void *row,
+                        uint8_t room[HISTORY_MAX_BYTES], struct bytes *ret_bytes);
+bool history_key(const struct row_table *table, const void *row, uint8_t room[HISTORY_MAX_BYTES],
+                 struct bytes *ret_bytes);
+/* Decodes such a key into a zeroed row of either layout. */
+bool history_decode_key(const struct schema_table *layout, struct bytes key, void *ret_row);
+bool history_row_has_key(const struct row_table *table, struct bytes row, struct bytes key);
+
+/* Returns a field of `type` whose value in `bytes` is too large for it, or that `known` lacks; or NULL.
+ * `known` is another version of the type, or the type itself. */
+const struct schema_field *history_misfit(const struct schema_message *type,
+                                          const struct schema_message *known, struct bytes bytes);
+/* Returns a field of `next`, at any depth, that `old` lacks; or NULL. */
+const struct schema_field *history_added_field(const struct schema_message *old,
+                                               const struct schema_message *next);
+/* Writes the path of the first field in which two canonical encodings differ, such as ".lines.cents". */
+#define HISTORY_PATH_BYTES 80
+void history_differing_path(const struct schema_message *type, struct bytes a, struct bytes b,
+                            char ret_path[HISTORY_PATH_BYTES]);
+
+#endif
