@@ -5,8 +5,8 @@
  *
  *   execute it on the baseline --compare_begin_epoch--> on the candidate --compare_end_epoch
  *
- * An *effect* is a row that a step writes, a result, a failure, or the request of an external or child
- * call. A call *differs* if the runtimes do not give it the same effects in the same epoch. It is a
+ * An *effect* is a row that a step writes, a result, a failure, a timer, a wait for rows, or the request of an
+ * external call, a child or a compensation. A call *differs* if the runtimes do not give it the same effects in the same epoch. It is a
  * *consequence* if it has seen something that already differed, and otherwise a *cause*.
  *
  * Memory: one epoch's effects; the hashes of up to COMPARE_ROWS_MAX rows that differ, beyond which some causes
@@ -43,6 +43,8 @@ bool compare_end_epoch(struct comparison *comparison);
 
 /* Returns the report as `app replay --json` prints it, without the window. The caller owns it. */
 json_t *compare_report(const struct comparison *comparison);
+/* Adds the report of a later part of the window to that of the earlier parts. */
+void compare_merge(json_t *report, const json_t *later);
 void compare_print(const json_t *report);
 
 #endif

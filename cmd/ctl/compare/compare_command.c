@@ -4,8 +4,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "capture/describe.h"
 #include "common/buffer.h"
 #include "ctl/compare/compare.h"
+#include "ctl/ctl_deploy.h"
+#include "ctl/ctl_dry_run.h"
 #include "ctl/history/history.h"
 #include "proto/wire_import.h"
 #include "runtime/observer.h"
@@ -24,7 +27,10 @@ struct replay {
     struct runtime_code recorded;  /* the baseline's active version; only `hash` and `version` */
     bool is_refused;               /* the new version cannot follow that one */
     bool is_cut;                   /* too much differed */
-    uint64_t deployed_epoch;       /* the window's last deployment or prune; 0: none */
+    json_t *report;                /* of the parts of the window that are done, or NULL */
+    uint64_t deployment_count;     /* or prunes, within the window; each starts a new part */
+    uint64_t skipped_count;        /* of the calls in the window that no part covers */
+    uint64_t skipped_epoch, skipped_us; /* of the last of them */
     uint64_t first_epoch, first_us, last_epoch, last_us;
     struct buffer order, bodies, imports; /* of the candidate's copy of an epoch */
 };
@@ -89,13 +95,33 @@ static void redirect_imports(struct replay *replay, struct runtime_epoch *epoch)
     epoch->bodies = bodies;
 }
 
-/* Imports and changes of the configuration name the version that must be active. */
+/* Whether the epoch tries to activate a version of the application. */
+static bool activates(const struct replay *replay, const struct runtime_epoch *epoch) {
+    struct wire_order_activate order;
+    struct runtime_code code;
+    if (!epoch->order || wire_order_kind(epoch->order) != WIRE_ORDER_ACTIVATE)
+        return false;
+
+    memcpy(&order, epoch->order, sizeof order);
+    for (uint32_t slot = 0; slot < runtime_code_slots(replay->baseline); slot++)
+        if (runtime_code_at(replay->baseline, slot, &code) &&
+            memcmp(&code.hash, &order.code, sizeof code.hash) == 0)
+            return strcmp(code.application, replay->version.schema->name) == 0;
+    return false;
+}
+
+/* Imports and changes of the configuration name the version that must be active. An activation that names the
+ * candidate's own version changes nothing. */
 static struct runtime_epoch redirect(struct replay *replay, struct runtime_epoch epoch) {
     const size_t at = offsetof(struct wire_order_configure, code);
+    static_assert(offsetof(struct wire_order_activate, code) ==
+                      offsetof(struct wire_order_configure, code),
+                  "both are changed alike");
     redirect_imports(replay, &epoch);
-    if (!epoch.order || wire_order_kind(epoch.order) != WIRE_ORDER_CONFIGURE ||
-        memcmp((const uint8_t *)epoch.order + at, &replay->recorded.hash,
-               sizeof(struct wire_hash)) != 0)
+    const bool configures = epoch.order && wire_order_kind(epoch.order) == WIRE_ORDER_CONFIGURE &&
+                            memcmp((const uint8_t *)epoch.order + at, &replay->recorded.hash,
+                                   sizeof(struct wire_hash)) == 0;
+    if (!configures && !activates(replay, &epoch))
         return epoch;
     uint8_t *copy = buffer_reserve(&replay->order, epoch.order_bytes);
     epoch.order = memcpy(copy, epoch.order, epoch.order_bytes);
@@ -105,43 +131,56 @@ static struct runtime_epoch redirect(struct replay *replay, struct runtime_epoch
 
 /* ---- the window ---- */
 
-static void stop_comparing(struct replay *replay) {
+static void discard_comparison(struct replay *replay) {
     compare_close(replay->comparison);
     runtime_close(replay->candidate);
     replay->comparison = NULL;
     replay->candidate = NULL;
 }
 
-/* A refusal is no error yet, because a later deployment may remove its reason. */
+static void stop_comparing(struct replay *replay) {
+    json_t *part = replay->comparison ? compare_report(replay->comparison) : NULL;
+    if (part && replay->report)
+        compare_merge(replay->report, part);
+    else if (part)
+        replay->report = json_incref(part);
+    json_decref(part);
+    discard_comparison(replay);
+}
+
+/* A refusal is no error yet, because a later deployment may remove its reason. The calls of an epoch that deploys
+ * run after that deployment, so the candidate must follow it. */
 static bool start_comparing(struct replay *replay, const struct runtime_epoch *epoch) {
-    if (!(replay->candidate = history_copy(replay->history, replay->baseline)))
+    struct runtime_order_outcome outcome;
+    if (!(replay->candidate = history_copy(replay->history, replay->baseline)) ||
+        (activates(replay, epoch) && !history_order(replay->history, replay->candidate,
+                                                    epoch->order, epoch->order_bytes, &outcome)))
         return false;
+
     replay->comparison = compare_open(replay->baseline, replay->candidate,
                                       replay->version.schema->name, replay->options->ignore);
     replay->is_refused = !history_activate(replay->history, replay->candidate, &replay->version);
-    if (replay->is_refused)
-        stop_comparing(replay);
-    else
-        compare_start(replay->comparison);
-    replay->first_epoch = epoch->seq;
-    replay->first_us = epoch->logical_time_us;
+    if (replay->is_refused) {
+        discard_comparison(replay);
+        return true;
+    }
+
+    compare_start(replay->comparison);
+    if (!replay->report) {
+        replay->first_epoch = epoch->seq;
+        replay->first_us = epoch->logical_time_us;
+    }
     return true;
 }
 
-/* After the baseline has executed an epoch: whether it deployed, removed or pruned the application. */
-static bool has_deployed(struct replay *replay, const struct runtime_epoch *epoch) {
-    struct wire_order_prune prune;
-    struct runtime_order_outcome outcome;
-    if (!epoch->order)
+/* Whether the epoch tries to prune or remove the application. */
+static bool prunes(const struct replay *replay, const struct runtime_epoch *epoch) {
+    struct wire_order_prune order;
+    const uint16_t kind = epoch->order ? wire_order_kind(epoch->order) : 0;
+    if (kind != WIRE_ORDER_PRUNE && kind != WIRE_ORDER_REMOVE)
         return false;
-    const struct runtime_code before = replay->recorded;
-    replay->recorded = history_active_version(replay->baseline, replay->version.schema->name);
-    if (wire_order_kind(epoch->order) != WIRE_ORDER_PRUNE)
-        return memcmp(&before.hash, &replay->recorded.hash, sizeof before.hash) != 0;
-    memcpy(&prune, epoch->order, sizeof prune);
-    return strncmp(prune.name, replay->version.schema->name, sizeof prune.name) == 0 &&
-           (!runtime_order_outcome(replay->baseline, prune.head.nonce, &outcome) ||
-            outcome.code == MRN_CODE_OK);
+    memcpy(&order, epoch->order, sizeof order);
+    return strncmp(order.name, replay->version.schema->name, sizeof order.name) == 0;
 }
 
 /* Copying the state for such an epoch would probably be wasted. */
@@ -159,27 +198,50 @@ static void on_new_result(void *comparison, const struct runtime_result *result)
     compare_result(comparison, COMPARE_CANDIDATE, result);
 }
 
+static void on_skipped_result(void *user, const struct runtime_result *result) {
+    struct replay *replay = user;
+    const struct schema *schemas[RUNTIME_CODES_MAX];
+    if (result->ended ||
+        runtime_version_schemas(replay->baseline, replay->version.schema->name, schemas) == 0)
+        return;
+
+    for (uint32_t i = 0; i < schemas[0]->method_count; i++) {
+        const struct schema_method *method = &schemas[0]->methods[i];
+        if (capture_method_key(method->service, method->name) != result->method_key)
+            continue;
+        replay->skipped_count++;
+        replay->skipped_epoch = result->epoch_seq;
+        replay->skipped_us = result->logical_time_us;
+    }
+}
+
+/* Each deployment or prune ends a part of the window. The next part starts from the recorded state. */
 static int visit(void *user, const struct history_epoch *recorded) {
     struct replay *replay = user;
     const struct runtime_epoch *epoch = &recorded->epoch;
-    if (!replay->comparison && recorded->is_wanted && replay->recorded.version != 0 &&
-        !replay->is_refused && !only_deploys(epoch)) {
-        if (runtime_replay_is_pruning(replay->baseline, replay->version.schema->name))
-            replay->deployed_epoch = epoch->seq;
-        else if (!start_comparing(replay, epoch))
-            return -1;
+    const char *name = replay->version.schema->name;
+    if (activates(replay, epoch) || prunes(replay, epoch)) {
+        replay->deployment_count += replay->comparison != NULL;
+        replay->is_refused = false;
+        stop_comparing(replay);
     }
-    if (!history_execute(replay->history, replay->baseline, epoch,
-                         replay->comparison ? on_recorded_result : NULL, replay->comparison) ||
+    if (!replay->comparison && recorded->is_wanted && replay->recorded.version != 0 &&
+        !replay->is_refused && !only_deploys(epoch) && !prunes(replay, epoch) &&
+        !runtime_replay_is_pruning(replay->baseline, name) && !start_comparing(replay, epoch))
+        return -1;
+
+    const runtime_result_callback callback = replay->comparison    ? on_recorded_result
+                                             : recorded->is_wanted ? on_skipped_result
+                                                                   : NULL;
+    if (!history_execute(replay->history, replay->baseline, epoch, callback,
+                         replay->comparison ? (void *)replay->comparison : replay) ||
         !history_verify(replay->baseline, recorded))
         return -1;
-    if (has_deployed(replay, epoch)) {
-        stop_comparing(replay);
-        replay->is_refused = false;
-        replay->deployed_epoch = recorded->is_wanted ? epoch->seq : 0;
-    }
+    if (epoch->order)
+        replay->recorded = history_active_version(replay->baseline, name);
     if (!replay->comparison)
         return 0;
+
     const struct runtime_epoch own = redirect(replay, *epoch);
     compare_begin_epoch(replay->comparison);
     if (!history_execute(replay->history, replay->candidate, &own, on_new_result,
@@ -203,25 +265,45 @@ static json_t *point_json(uint64_t epoch, uint64_t time_us) {
     return json_pack("{s:s, s:s}", "epoch", number, "time", text);
 }
 
-static json_t *report_of(const struct replay *replay) {
+/* Changes the baseline, which must have ended. */
+static json_t *waiting_calls_json(const struct replay *replay) {
+    if (replay->is_cut || replay->is_refused || replay->recorded.version == 0 ||
+        !history_activate(replay->history, replay->baseline, &replay->version))
+        return ctl_must(json_array());
+    return ctl_dry_run_local(replay->baseline, replay->version.schema->name);
+}
+
+static json_t *report_of(struct replay *replay) {
     const char *name = replay->version.schema->name;
-    if (!replay->comparison) {
-        if (replay->recorded.version == 0)
+    stop_comparing(replay);
+    if (!replay->report) {
+        if (replay->skipped_count > 0)
+            fprintf(stderr,
+                    "maroonctl: nothing to compare: all calls of %s in that time were skipped\n",
+                    name);
+        else if (replay->recorded.version == 0)
             fprintf(stderr,
                     "maroonctl: nothing to compare: the application %s is not deployed, according "
                     "to %s\n",
                     name, history_span(replay->history)->source);
         else if (!replay->is_refused)
-            fprintf(stderr, "maroonctl: nothing to compare: %s had no calls %s\n", name,
-                    replay->deployed_epoch ? "after its last deployment"
-                                           : "in that time; start earlier");
+            fprintf(stderr,
+                    "maroonctl: nothing to compare: %s had no calls in that time; start earlier\n",
+                    name);
         return NULL;
     }
-    json_t *report = compare_report(replay->comparison);
+
+    json_t *report = json_incref(replay->report);
     json_object_set_new(report, "from", point_json(replay->first_epoch, replay->first_us));
     json_object_set_new(report, "to", point_json(replay->last_epoch, replay->last_us));
-    json_object_set_new(report, "afterDeployment", json_boolean(replay->deployed_epoch != 0));
+    json_object_set_new(report, "afterDeployment", json_false()); /* for older scripts */
+    json_object_set_new(report, "deployments", json_integer((json_int_t)replay->deployment_count));
     json_object_set_new(report, "stoppedEarly", json_boolean(replay->is_cut));
+    json_object_set_new(report, "skipped", json_integer((json_int_t)replay->skipped_count));
+    if (replay->skipped_count > 0)
+        json_object_set_new(report, "lastSkipped",
+                            point_json(replay->skipped_epoch, replay->skipped_us));
+    json_object_set_new(report, "waitingCalls", waiting_calls_json(replay));
     return report;
 }
 
@@ -239,11 +321,14 @@ json_t *compare_history(const struct ctl_options *options, const char *path, con
         if (history_each(replay.history, history_span(replay.history)->base_epoch, "Replaying",
                          visit, &replay)) {
             report = report_of(&replay);
-            *ret_is_idle = report ? !ctl_number(report, "calls") && !ctl_number(report, "differing")
-                                  : !replay.is_refused;
+            *ret_is_idle =
+                replay.skipped_count == 0 &&
+                (report ? !ctl_number(report, "calls") && !ctl_number(report, "differing")
+                        : !replay.is_refused);
         }
     }
-    stop_comparing(&replay);
+    discard_comparison(&replay);
+    json_decref(replay.report);
     runtime_close(replay.baseline);
     history_close(replay.history);
     history_version_free(&replay.version);
@@ -257,8 +342,9 @@ static void print_window(const json_t *report) {
     const json_t *from = json_object_get(report, "from"), *to = json_object_get(report, "to");
     printf("window: %s to %s (epochs %s to %s)\n", ctl_text(from, "time"), ctl_text(to, "time"),
            ctl_text(from, "epoch"), ctl_text(to, "epoch"));
-    if (json_is_true(json_object_get(report, "afterDeployment")))
-        printf("the window starts after the last deployment or prune of %s\n",
+    if (ctl_number(report, "deployments") > 0)
+        printf("the window spans a deployment or prune of %s, so each call is compared with the "
+               "version that ran it\n",
                ctl_text(report, "application"));
     if (json_is_true(json_object_get(report, "stoppedEarly")))
         printf("the replay stopped early, because too many unfinished calls differ\n");
@@ -271,10 +357,22 @@ enum compare_status compare_show(const struct ctl_options *options, const json_t
     } else {
         compare_print(report);
         print_window(report);
+        if (json_array_size(json_object_get(report, "waitingCalls")) > 0)
+            printf("after a deployment, `task repair` would do this with the unfinished calls:\n");
+        ctl_dry_run_print(json_object_get(report, "waitingCalls"), stdout);
     }
     fflush(stdout);
+    const json_t *skipped = json_object_get(report, "lastSkipped");
+    if (skipped)
+        fprintf(
+            stderr,
+            "maroonctl: %" PRIu64 " calls were not compared, because they ran during a prune or "
+            "in a version that the new one cannot follow; start after %s (epoch %s)\n",
+            ctl_number(report, "skipped"), ctl_said(skipped, "time"), ctl_said(skipped, "epoch"));
     if (ctl_number(report, "differing") > 0)
         return COMPARE_DIFFERENT;
+    if (skipped)
+        return COMPARE_NOTHING;
     if (ctl_number(report, "calls") > 0 && !json_is_true(json_object_get(report, "stoppedEarly")))
         return COMPARE_SAME;
     fprintf(stderr, "maroonctl: %s\n",

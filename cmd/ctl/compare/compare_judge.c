@@ -254,6 +254,71 @@ static void judge_start(struct judging *judging, struct pair pair) {
         mark_ended(comparison, start->value, COMPARE_CANDIDATE);
 }
 
+/* ---- what a step arranges for later ---- */
+
+static void describe_registration(const struct effect *effect, char ret_text[COMPARE_VALUE_BYTES]) {
+    snprintf(ret_text, COMPARE_VALUE_BYTES, "%s",
+             !effect              ? "not registered"
+             : effect->value == 0 ? "runs on failure"
+             : effect->value == 1 ? "runs at the end"
+                                  : "attached to a call");
+}
+
+static void judge_registration(struct judging *judging, struct pair pair) {
+    const struct effect *any = pair.effects[0] ? pair.effects[0] : pair.effects[1];
+    const struct compare_method *target = compare_method(judging->comparison, any->subject);
+    char what[COMPARE_PATH_BYTES], texts[2][COMPARE_VALUE_BYTES];
+    if (!target)
+        return;
+
+    snprintf(what, sizeof what, "compensation.%.200s", target->name);
+    if (pair.effects[0] && pair.effects[1] && pair.effects[0]->value == pair.effects[1]->value) {
+        (void)compare_fields(
+            what, message_of(target, pair, COMPARE_BASELINE, false),
+            message_of(target, pair, COMPARE_CANDIDATE, false),
+            &(struct compare_visitor){differs, target->own ? added : NULL, judging, false});
+        return;
+    }
+    describe_registration(pair.effects[0], texts[0]);
+    describe_registration(pair.effects[1], texts[1]);
+    differs(judging, what, texts[0],
+            strcmp(texts[0], texts[1]) != 0 ? texts[1] : "another call, or other fields");
+}
+
+static void describe_wait(const struct effect *effect, struct bytes text,
+                          char ret_text[COMPARE_VALUE_BYTES]) {
+    if (!effect)
+        snprintf(ret_text, COMPARE_VALUE_BYTES, "none");
+    else if (effect->kind == EFFECT_TIMER)
+        snprintf(ret_text, COMPARE_VALUE_BYTES, "%.15g s", (double)effect->value / 1e6);
+    else
+        snprintf(ret_text, COMPARE_VALUE_BYTES, "%.*s",
+                 pb_length(text) < 100 ? (int)pb_length(text) : 100, (const char *)text.at);
+}
+
+static void judge_wait(struct judging *judging, struct pair pair) {
+    const struct effect *any = pair.effects[0] ? pair.effects[0] : pair.effects[1];
+    char texts[2][COMPARE_VALUE_BYTES];
+    if ((pair.effects[0] && pair.effects[1] && pair.effects[0]->value == pair.effects[1]->value) ||
+        is_new_call(any->subject))
+        return;
+
+    describe_wait(pair.effects[0], pair.bytes[0], texts[0]);
+    describe_wait(pair.effects[1], pair.bytes[1], texts[1]);
+    differs(judging,
+            any->kind == EFFECT_WATCH ? "wait.rows"
+            : any->subject == 0       ? "wait.timer"
+                                      : "delay",
+            texts[0], texts[1]);
+}
+
+static void judge_arrangement(struct judging *judging, struct pair pair) {
+    const struct effect *any = pair.effects[0] ? pair.effects[0] : pair.effects[1];
+    judging->difference.rank = RANK_LATER;
+    if (!is_new_call(any->call))
+        (any->kind == EFFECT_REGISTRATION ? judge_registration : judge_wait)(judging, pair);
+}
+
 /* For all effects but rows. */
 static void judge(struct judging *judging, struct pair pair) {
     const struct effect *any = pair.effects[0] ? pair.effects[0] : pair.effects[1];
@@ -265,6 +330,9 @@ static void judge(struct judging *judging, struct pair pair) {
         (void)judge_request(judging, pair);
     else if (effect_is_number(any, RUNTIME_CHOICE_CALL))
         judge_start(judging, pair);
+    else if (any->kind == EFFECT_REGISTRATION || any->kind == EFFECT_TIMER ||
+             any->kind == EFFECT_WATCH)
+        judge_arrangement(judging, pair);
 }
 
 /* ---- steps and epochs ---- */

@@ -222,9 +222,31 @@ static uint64_t on_choice(void *user, const struct runtime_choice *choice) {
     return number.value;
 }
 
+/* What a step arranges for later. */
+static void add_arrangements(struct observed_side *side, const struct runtime_event *event) {
+    struct effect effect = {.kind = EFFECT_TIMER, .call = event->call, .value = event->delay_us};
+    if (event->kind == RUNTIME_EVENT_CREATED) {
+        effect.call = side->in_turn ? side->turn_call : runtime_replay_running(side->runtime);
+        effect.subject = event->call;
+    }
+    if (event->delay_us != 0)
+        add_effect(side, effect, NULL, 0);
+
+    effect.value = event->detail;
+    if (event->kind == RUNTIME_EVENT_WAIT && event->detail != 0) {
+        effect.kind = EFFECT_WATCH;
+        add_effect(side, effect, event->text, event->text_bytes);
+    } else if (event->kind == RUNTIME_EVENT_COMPENSATION_REGISTERED) {
+        effect.kind = EFFECT_REGISTRATION;
+        effect.subject = key_of_name(event->name);
+        add_effect(side, effect, event->message, event->message_bytes);
+    }
+}
+
 static void on_event(void *user, const struct runtime_event *event) {
     struct observed_side *side = user;
     struct effect effect = {.call = event->call, .value = event->code};
+    add_arrangements(side, event);
     if (event->kind == RUNTIME_EVENT_TURN) {
         side->in_turn = true;
         side->turn_call = event->call;

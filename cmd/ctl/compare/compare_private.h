@@ -39,11 +39,14 @@ struct compare_table {
 enum effect_kind {
     EFFECT_NUMBER, /* subject: compare_subject; value; bytes: a child's request */
     EFFECT_ROW, /* subject: the row's hash; value: it exists; bytes: its key, then its encoding */
-    EFFECT_RESULT,   /* value: the code; bytes: the response or message */
-    EFFECT_FAILURE,  /* of a step; the same */
-    EFFECT_REQUEST,  /* external; subject: the method's key; bytes */
-    EFFECT_RESPONSE, /* subject: the external call's id; value: the code; bytes */
-    EFFECT_CHILD,    /* subject: the id of a child that has ended */
+    EFFECT_RESULT,       /* value: the code; bytes: the response or message */
+    EFFECT_FAILURE,      /* of a step; the same */
+    EFFECT_REQUEST,      /* external; subject: the method's key; bytes */
+    EFFECT_RESPONSE,     /* subject: the external call's id; value: the code; bytes */
+    EFFECT_CHILD,        /* subject: the id of a child that has ended */
+    EFFECT_REGISTRATION, /* of a compensation; subject: the method's key; value: its detail; bytes */
+    EFFECT_TIMER, /* subject: the id of a delayed call, or 0 for a wait; value: microseconds */
+    EFFECT_WATCH, /* value: a hash of the rows; bytes: what operators see */
     EFFECT_STEP /* follows a step's other effects; subject: the epoch has had a transaction; value: the number of effects before the step */
 };
 
@@ -97,7 +100,14 @@ struct loose_call {
 };
 
 /* A call is reported with its first step that differs, and with the lowest rank in that step. */
-enum difference_rank { RANK_CODE, RANK_REQUEST, RANK_ROW, RANK_RESPONSE, RANK_UNFINISHED };
+enum difference_rank {
+    RANK_CODE,
+    RANK_REQUEST,
+    RANK_ROW,
+    RANK_RESPONSE,
+    RANK_LATER,
+    RANK_UNFINISHED
+};
 
 struct difference {
     uint64_t call;

@@ -177,6 +177,51 @@ json_t *compare_report(const struct comparison *comparison) {
     return report;
 }
 
+/* ---- merging ---- */
+
+static void add_number(json_t *object, const json_t *other, const char *name) {
+    const uint64_t sum = ctl_number(object, name) + ctl_number(other, name);
+    json_object_set_new(object, name, json_integer((json_int_t)sum));
+}
+
+/* `item` is a name or a group. */
+static json_t *find_like(const json_t *array, const json_t *item) {
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        json_t *other = json_array_get(array, i);
+        if (json_is_string(item) ? json_equal(item, other)
+                                 : !strcmp(ctl_said(item, "method"), ctl_said(other, "method")) &&
+                                       !strcmp(ctl_said(item, "what"), ctl_said(other, "what")))
+            return other;
+    }
+    return NULL;
+}
+
+static void unite(json_t *array, const json_t *later) {
+    for (size_t i = 0; i < json_array_size(later); i++) {
+        json_t *item = json_array_get(later, i), *found = find_like(array, item);
+        if (!found)
+            json_array_append(array, item);
+        else if (json_is_object(item))
+            add_number(found, item, "calls");
+    }
+}
+
+static void intersect(json_t *array, const json_t *later) {
+    for (size_t i = json_array_size(array); i-- > 0;)
+        if (!find_like(later, json_array_get(array, i)))
+            json_array_remove(array, i);
+}
+
+void compare_merge(json_t *report, const json_t *later) {
+    static const char *const UNITED[] = {"causes", "consequences", "new", "nearWorkLimit"};
+    add_number(report, later, "calls");
+    add_number(report, later, "differing");
+    for (size_t i = 0; i < sizeof UNITED / sizeof *UNITED; i++)
+        unite(json_object_get(report, UNITED[i]), json_object_get(later, UNITED[i]));
+    intersect(json_object_get(report, "notExercised"), json_object_get(later, "notExercised"));
+    intersect(json_object_get(report, "readMethods"), json_object_get(later, "readMethods"));
+}
+
 /* ---- text ---- */
 
 /* "24,420" */
