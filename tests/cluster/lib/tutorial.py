@@ -5,6 +5,7 @@ A fenced block is interpreted by its language and by the line that introduces it
     text                                  what `app dev` prints after the preceding edit
     ... `DIR/FILE` with:                  the block replaces or creates the file
     Append ... `DIR/FILE`:                the block is appended to the file
+    Change ... `DIR/FILE`:                the block is a diff of one hunk, without line numbers
     Add or replace ... `DIR/FILE`:        the block's messages and services are merged into the .proto file
 Other blocks are ignored. In expected output, a line `...` matches any number of lines."""
 import collections
@@ -22,12 +23,13 @@ PAGES = pathlib.Path(__file__).resolve().parents[3] / "docs/tutorial"
 # and state-bytes, which also changes the width of its column.
 VARIES = re.compile(r'\b[0-9.]+(?= s$)|(?<=\.h:)[0-9]+|\b[0-9a-f]{12}\b|[0-9.]+(?= KiB)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d'
                     r'|(?<=iB of )[0-9.]+ [MGT]iB|(?<=\S) {2,}|(?<=finished in )[0-9.]+|(?<="pi_)[0-9a-f]+|(?<="created":")[^"]+'
-                    r'|(?<="epoch":")[0-9]+|(?<="state":")(?:pending|committed|waiting)(?="\}$)', re.M)
+                    r'|(?<=, first )[0-9]+|(?<="epoch":")[0-9]+|(?<="state":")(?:pending|committed|waiting)(?="\}$)', re.M)
 DECLARED = re.compile(r"^(?:message|service) \w+ \{(?:\}|.*?^\})$", re.M | re.S)
 CALL_ID = re.compile(r'^\{"id":"([0-9]+)"')
 SERVER = re.compile(r" app dev |^python3 |^node ")  # the reader gives these a terminal of their own
 READ_ONLY = re.compile(r" task show | app rows |/v1/tx/")  # safe to retry until the cluster has caught up
 SECONDS = 90  # for one step, on a busy machine
+OWN_SHELL = ("sh", "-c", "cd; exec sh")
 END = "-- end of a command --"
 
 
@@ -53,6 +55,13 @@ def merged(old, new):
         before = [text for text in DECLARED.findall(old) if text.startswith(head)]
         old = old.replace(before[0], declaration) if before else f"{old}\n{declaration}\n"
     return old
+
+
+def patched(old, diff):
+    lines = diff.splitlines()
+    before, after = ("".join(line[1:] + "\n" for line in lines if not line.startswith(sign)) for sign in "+-")
+    assert old.count(before) == 1, f"the file does not have this once:\n{before}"
+    return old.replace(before, after)
 
 
 def matches(output, expected):
@@ -115,7 +124,8 @@ class Reader:
             new = text
         else:
             old = self.run(f"cat {path}") + "\n"
-            new = merged(old, text) if "Add or replace" in instruction else f"{old}\n{text}"
+            new = (patched(old, text) if "Change `" in instruction else merged(old, text) if "Add or replace" in instruction
+                   else f"{old}\n{text}")
         self.seen = len(self.server_output())
         # Renamed into place, so that `app dev` never builds a partly written file.
         self.run(f"cat >\"$HOME/edited\" <<'{END}'\n{new}{END}\nmv \"$HOME/edited\" {path}")
@@ -126,17 +136,18 @@ class Reader:
         self.process.wait(SECONDS)
 
 
-def follow(page, shell=()):
+def follow(page, shell=(), rewrite=str):
     """Follows the page in an empty directory, and returns the number of "commands", "edits" and "reports" that it checked.
 
-    `shell` is the command that starts the reader's shell. The default is sh with the programs of $BUILD, in a network of its own."""
+    `shell` is the command that starts the reader's shell. The default is sh with the programs of $BUILD, in a network of its own.
+    `rewrite` changes the text of each edit."""
     if not shell:
         scenario.need_root()
         network.enter_own()
     counts = collections.Counter()
     with tempfile.TemporaryDirectory() as home:
         environment = {**os.environ, "PATH": f"{cluster.absolute(cluster.BUILD)}:{os.environ['PATH']}", "HOME": home}
-        reader = Reader(shell or ["sh", "-c", "cd; exec sh"], environment)
+        reader = Reader(shell or OWN_SHELL, environment)
         try:
             for before, language, text in blocks(page):
                 if language == "console":
@@ -148,7 +159,7 @@ def follow(page, shell=()):
                     expect(lambda: reader.server_output()[reader.seen:], text)
                     counts["reports"] += 1
                 elif file := re.search(r"`(\S+/\S+)`(?: with)?:$", before):
-                    reader.edit(before, file[1], text)
+                    reader.edit(before, file[1], rewrite(text))
                     counts["edits"] += 1
         finally:
             reader.close()
