@@ -23,12 +23,14 @@ void history_append(struct history_buffer *buffer, const struct history_entry *e
         return;
 
     uint8_t *head = buffer->bytes + buffer->length_bytes, *to = head + 2, present = 0;
+#pragma GCC unroll 4
     for (uint32_t i = 0; i < NUMBER_COUNT; i++) {
         if (numbers[i] == 0)
             continue;
         present |= (uint8_t)(1U << i);
         to += pb_write_varint(to, numbers[i]);
     }
+#pragma GCC unroll 2
     for (uint32_t i = 0; i < STRING_COUNT; i++) {
         const size_t length_bytes = pb_length(strings[i]);
         if (length_bytes == 0)
