@@ -13,7 +13,7 @@ ctl_client_sources = files('ctl_http.c', 'ctl_progress.c', 'ctl_tables.c', 'ctl_
 ctl_sources += ctl_client_sources
 ctl_sources += files('history/history.c', 'history/history_node.c', 'history/history_relay.c', 'history/history_store.c', 'history/history_version.c')
 ctl_sources += files('compare/compare_command.c', 'compare/compare_fields.c', 'compare/compare_judge.c', 'compare/compare_map.c',
-  'compare/compare_match.c', 'compare/compare_observe.c', 'compare/compare_report.c')
+  'compare/compare_match.c', 'compare/compare_observe.c', 'compare/compare_report.c', 'compare/compare_waiting.c')
 ctl_sources += files('replay/replay.c', 'replay/replay_changed.c', 'replay/replay_trace.c', 'replay/replay_values.c')
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('ctl_admin.c', 'ctl_partitions.c')

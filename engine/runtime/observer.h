@@ -32,6 +32,8 @@ enum runtime_event_kind {
     RUNTIME_EVENT_OPERATOR                 /* number (enum Change of proto/tasks.proto) */
 };
 
+#define RUNTIME_OPERATOR_REPAIR 9
+
 enum runtime_turn {
     RUNTIME_TURN_STEP,
     RUNTIME_TURN_COMPENSATION,

@@ -58,4 +58,10 @@ bool runtime_replay_is_pruning(const struct runtime *runtime, const char *applic
 void runtime_replay_respond(struct runtime *runtime, uint64_t id, uint32_t code, const void *bytes,
                             uint32_t length_bytes);
 
+/* Between transactions: moves a waiting call of the application to the active version, as a repair would, unless it is
+ * blocked, its version is below `first_version`, or machine code is missing. Returns false, and when the call began, if its next step would still
+ * run in an older version. The observer hears nothing. */
+bool runtime_replay_move(struct runtime *runtime, uint64_t id, const char *application,
+                         uint64_t first_version, uint64_t *ret_begun_us);
+
 #endif

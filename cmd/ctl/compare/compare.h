@@ -26,11 +26,18 @@ enum compare_side { COMPARE_BASELINE, COMPARE_CANDIDATE };
 
 struct comparison;
 
+/* A comparison may cover only a part of the window. */
+struct compare_window {
+    uint64_t from_us;
+    uint64_t
+        first_version; /* the oldest that has been active in it; calls of older ones never move */
+};
+
 /* Becomes the observer of both runtimes. Activate the new version after this, and then call compare_start.
  * `ignored` lists the names of --ignore, separated by commas. All arguments must outlive the comparison. */
 struct comparison *compare_open(struct runtime *baseline, struct runtime *candidate,
                                 const char *application, const char *ignored);
-void compare_start(struct comparison *comparison);
+void compare_start(struct comparison *comparison, struct compare_window window);
 void compare_close(struct comparison *comparison); /* accepts NULL */
 
 /* Takes each result of runtime_execute_epoch. */
@@ -40,6 +47,9 @@ void compare_result(struct comparison *comparison, enum compare_side side,
 void compare_begin_epoch(struct comparison *comparison);
 /* Returns false if so much differs that the comparison must stop. */
 bool compare_end_epoch(struct comparison *comparison);
+
+/* Counts the calls that began within the window, and have run a step that could not be compared. */
+uint64_t compare_skipped_count(const struct comparison *comparison);
 
 /* Returns the report as `app replay --json` prints it, without the window. The caller owns it. */
 json_t *compare_report(const struct comparison *comparison);

@@ -31,6 +31,7 @@ struct replay {
     uint64_t deployment_count;     /* or prunes, within the window; each starts a new part */
     uint64_t skipped_count;        /* of the calls in the window that no part covers */
     uint64_t skipped_epoch, skipped_us; /* of the last of them */
+    struct compare_window window;
     uint64_t first_epoch, first_us, last_epoch, last_us;
     struct buffer order, bodies, imports; /* of the candidate's copy of an epoch */
 };
@@ -165,11 +166,14 @@ static bool start_comparing(struct replay *replay, const struct runtime_epoch *e
         return true;
     }
 
-    compare_start(replay->comparison);
     if (!replay->report) {
         replay->first_epoch = epoch->seq;
         replay->first_us = epoch->logical_time_us;
+        replay->window = (struct compare_window){epoch->logical_time_us, replay->recorded.version};
     }
+    if (replay->recorded.version < replay->window.first_version) /* after a rollback */
+        replay->window.first_version = replay->recorded.version;
+    compare_start(replay->comparison, replay->window);
     return true;
 }
 
@@ -198,6 +202,14 @@ static void on_new_result(void *comparison, const struct runtime_result *result)
     compare_result(comparison, COMPARE_CANDIDATE, result);
 }
 
+static void skip(struct replay *replay, uint64_t count, uint64_t epoch, uint64_t time_us) {
+    if (count == 0)
+        return;
+    replay->skipped_count += count;
+    replay->skipped_epoch = epoch;
+    replay->skipped_us = time_us;
+}
+
 static void on_skipped_result(void *user, const struct runtime_result *result) {
     struct replay *replay = user;
     const struct schema *schemas[RUNTIME_CODES_MAX];
@@ -207,11 +219,8 @@ static void on_skipped_result(void *user, const struct runtime_result *result) {
 
     for (uint32_t i = 0; i < schemas[0]->method_count; i++) {
         const struct schema_method *method = &schemas[0]->methods[i];
-        if (capture_method_key(method->service, method->name) != result->method_key)
-            continue;
-        replay->skipped_count++;
-        replay->skipped_epoch = result->epoch_seq;
-        replay->skipped_us = result->logical_time_us;
+        if (capture_method_key(method->service, method->name) == result->method_key)
+            skip(replay, 1, result->epoch_seq, result->logical_time_us);
     }
 }
 
@@ -241,9 +250,14 @@ static int visit(void *user, const struct history_epoch *recorded) {
         replay->recorded = history_active_version(replay->baseline, name);
     if (!replay->comparison)
         return 0;
+    if (!history_compile(replay->history, replay->candidate))
+        return -1;
 
     const struct runtime_epoch own = redirect(replay, *epoch);
+    const uint64_t skipped_before = compare_skipped_count(replay->comparison);
     compare_begin_epoch(replay->comparison);
+    skip(replay, compare_skipped_count(replay->comparison) - skipped_before, epoch->seq,
+         epoch->logical_time_us);
     if (!history_execute(replay->history, replay->candidate, &own, on_new_result,
                          replay->comparison))
         return -1;
@@ -268,7 +282,8 @@ static json_t *point_json(uint64_t epoch, uint64_t time_us) {
 /* Changes the baseline, which must have ended. */
 static json_t *waiting_calls_json(const struct replay *replay) {
     if (replay->is_cut || replay->is_refused || replay->recorded.version == 0 ||
-        !history_activate(replay->history, replay->baseline, &replay->version))
+        !history_activate(replay->history, replay->baseline, &replay->version) ||
+        !history_compile(replay->history, replay->baseline))
         return ctl_must(json_array());
     return ctl_dry_run_local(replay->baseline, replay->version.schema->name);
 }
@@ -366,8 +381,9 @@ enum compare_status compare_show(const struct ctl_options *options, const json_t
     if (skipped)
         fprintf(
             stderr,
-            "maroonctl: %" PRIu64 " calls were not compared, because they ran during a prune or "
-            "in a version that the new one cannot follow; start after %s (epoch %s)\n",
+            "maroonctl: %" PRIu64 " calls were not compared, because they ran during a prune, or "
+            "in a version that the new one cannot follow or take over from; start after %s (epoch "
+            "%s)\n",
             ctl_number(report, "skipped"), ctl_said(skipped, "time"), ctl_said(skipped, "epoch"));
     if (ctl_number(report, "differing") > 0)
         return COMPARE_DIFFERENT;

@@ -10,7 +10,8 @@
 
 struct judging {
     struct comparison *comparison;
-    struct difference difference; /* its texts are set for each field */
+    struct difference difference;      /* its texts are set for each field */
+    const struct effect *registration; /* the baseline's, that the step has matched last */
     bool silent;
 };
 
@@ -273,6 +274,9 @@ static void judge_registration(struct judging *judging, struct pair pair) {
 
     snprintf(what, sizeof what, "compensation.%.200s", target->name);
     if (pair.effects[0] && pair.effects[1] && pair.effects[0]->value == pair.effects[1]->value) {
+        if (judging->registration && pair.effects[0] < judging->registration)
+            differs(judging, what, "registered earlier", "registered later");
+        judging->registration = pair.effects[0];
         (void)compare_fields(
             what, message_of(target, pair, COMPARE_BASELINE, false),
             message_of(target, pair, COMPARE_CANDIDATE, false),
@@ -375,6 +379,7 @@ void compare_judge_step(struct comparison *comparison, uint64_t call) {
         compare_call(comparison, call)->exposed = true;
     struct judging judging;
     judging.comparison = comparison;
+    judging.registration = NULL;
     judging.silent = false;
     judging.difference.call = call;
     judging.difference.position = comparison->passed_count;

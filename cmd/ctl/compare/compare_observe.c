@@ -247,6 +247,8 @@ static void on_event(void *user, const struct runtime_event *event) {
     struct observed_side *side = user;
     struct effect effect = {.call = event->call, .value = event->code};
     add_arrangements(side, event);
+    if (side->which == COMPARE_BASELINE)
+        compare_note_waiting(side->comparison, event);
     if (event->kind == RUNTIME_EVENT_TURN) {
         side->in_turn = true;
         side->turn_call = event->call;
@@ -408,6 +410,7 @@ static void on_controls(void *user) {
 
 void compare_begin_epoch(struct comparison *comparison) {
     end_step(&comparison->sides[COMPARE_BASELINE], 0, NULL);
+    compare_move_waiting(comparison);
     compare_index(comparison);
     compare_judge_begin(comparison);
 }
@@ -470,7 +473,8 @@ struct comparison *compare_open(struct runtime *baseline, struct runtime *candid
 }
 
 /* Until now, the candidate's active version was the recorded one. */
-void compare_start(struct comparison *comparison) {
+void compare_start(struct comparison *comparison, struct compare_window window) {
+    comparison->window = window;
     for (size_t i = 0; i < comparison->methods.capacity; i++)
         if (comparison->methods.slots[i].pointer)
             ((struct compare_method *)comparison->methods.slots[i].pointer)->declared = false;
@@ -498,6 +502,9 @@ void compare_close(struct comparison *comparison) {
     compare_map_free(&comparison->step_rows);
     compare_map_free(&comparison->rows);
     compare_map_free(&comparison->calls);
+    compare_map_free(&comparison->repaired);
+    compare_map_free(&comparison->unmoved);
+    buffer_free(&comparison->due);
     buffer_free(&comparison->buckets);
     buffer_free(&comparison->reads);
     buffer_free(&comparison->differences);

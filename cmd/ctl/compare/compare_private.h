@@ -3,6 +3,7 @@
  *   compare_observe.c  turns what each runtime does into effects
  *   compare_match.c    gives the candidate the baseline's ids, nonces, work and external responses
  *   compare_judge.c    compares the effects, and separates causes from consequences
+ *   compare_waiting.c  moves the candidate's waiting calls to the new version
  *   compare_report.c   counts and prints the differences */
 #ifndef MAROON_CTL_COMPARE_PRIVATE_H
 #define MAROON_CTL_COMPARE_PRIVATE_H
@@ -136,6 +137,7 @@ struct difference_group {
 
 struct comparison {
     const char *application, *ignored;
+    struct compare_window window;
     struct observed_side sides[2];
     struct compare_map methods; /* by wire_method_key */
     struct compare_table tables[2 * STORED_TABLES_MAX];
@@ -158,6 +160,9 @@ struct comparison {
     struct buffer ended;      /* uint64_t: calls to forget if both sides have ended them */
     struct loose_call *ready; /* recorded responses to requests that the candidate made late */
 
+    struct buffer due;           /* uint64_t: the calls that have had a turn in the baseline */
+    struct compare_map repaired; /* the calls that an operator has repaired there */
+
     /* What still differs. */
     struct compare_map rows;  /* by hash: struct compare_table */
     struct compare_map calls; /* by id: struct compared_call */
@@ -165,6 +170,8 @@ struct comparison {
 
     /* The report. */
     uint64_t call_count;
+    struct compare_map unmoved; /* the calls that have run a step in a recorded version */
+    uint64_t skipped_count;     /* those among them that began within the window */
     bool has_ignored;
     struct buffer groups; /* struct difference_group, in the order of their first calls */
     json_t *added;        /* an object whose keys are the new tables, fields and calls */
@@ -226,6 +233,13 @@ void compare_judge_begin(struct comparison *comparison);
 void compare_judge_step(struct comparison *comparison, uint64_t call);
 /* Reports the epoch's differences. */
 void compare_judge_end(struct comparison *comparison);
+
+/* ---- compare_waiting.c ---- */
+
+/* Takes each event of the baseline. */
+void compare_note_waiting(struct comparison *comparison, const struct runtime_event *event);
+/* Before the candidate executes the epoch. */
+void compare_move_waiting(struct comparison *comparison);
 
 /* ---- compare_report.c ---- */
 

@@ -173,6 +173,9 @@ json_t *compare_report(const struct comparison *comparison) {
         json_pack("{s:s, s:I, s:I, s:o, s:o, s:o}", "application", comparison->application, "calls",
                   (json_int_t)comparison->call_count, "differing", (json_int_t)differing, "causes",
                   causes, "consequences", consequences, "new", added));
+    json_object_set_new(
+        report, "olderCalls",
+        json_integer((json_int_t)(comparison->unmoved.count - comparison->skipped_count)));
     add_methods(comparison, report);
     return report;
 }
@@ -216,6 +219,7 @@ void compare_merge(json_t *report, const json_t *later) {
     static const char *const UNITED[] = {"causes", "consequences", "new", "nearWorkLimit"};
     add_number(report, later, "calls");
     add_number(report, later, "differing");
+    add_number(report, later, "olderCalls");
     for (size_t i = 0; i < sizeof UNITED / sizeof *UNITED; i++)
         unite(json_object_get(report, UNITED[i]), json_object_get(later, UNITED[i]));
     intersect(json_object_get(report, "notExercised"), json_object_get(later, "notExercised"));
@@ -276,6 +280,9 @@ void compare_print(const json_t *report) {
     print_groups("causes:", json_object_get(report, "causes"), SIZE_MAX);
     print_groups("consequences, which depend on something that already differed:",
                  json_object_get(report, "consequences"), PRINTED_CONSEQUENCES_MAX);
+    if (ctl_number(report, "olderCalls") > 0)
+        printf("calls from before the window that kept their version, and were not compared: %s\n",
+               grouped(ctl_number(report, "olderCalls"), calls));
     print_list("new, and not compared: ", json_object_get(report, "new"));
     print_list("over 80% of the work limit: ", json_object_get(report, "nearWorkLimit"));
     print_list("not exercised: ", json_object_get(report, "notExercised"));

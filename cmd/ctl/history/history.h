@@ -97,6 +97,9 @@ void history_version_free(struct history_version *version); /* accepts zeros */
 /* Returns zeros if the application is not deployed. */
 struct runtime_code history_active_version(const struct runtime *runtime, const char *application);
 
+/* Between epochs: compiles the versions that can run next. */
+bool history_compile(struct history *history, const struct runtime *runtime);
+
 /* Between epochs: executes an admin command, and compiles what it needs. A refusal is no error. */
 bool history_order(struct history *history, struct runtime *runtime, const void *bytes,
                    size_t length_bytes, struct runtime_order_outcome *ret_outcome);

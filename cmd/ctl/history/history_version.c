@@ -41,14 +41,18 @@ void history_version_free(struct history_version *version) {
     *version = (struct history_version){0};
 }
 
+bool history_compile(struct history *history, const struct runtime *runtime) {
+    char text[DUMP_TEXT_BYTES];
+    return restore_code_make(&history->code, runtime, text) == 0 || history_fail("%s", text);
+}
+
 bool history_order(struct history *history, struct runtime *runtime, const void *bytes,
                    size_t length_bytes, struct runtime_order_outcome *ret_outcome) {
-    char text[DUMP_TEXT_BYTES];
     int error;
     while ((error = runtime_order_now(runtime, bytes, (uint32_t)length_bytes, ret_outcome)) ==
            MRN_ERR_AGAIN)
-        if (restore_code_make(&history->code, runtime, text))
-            return history_fail("%s", text);
+        if (!history_compile(history, runtime))
+            return false;
     return !error || history_fail("cannot activate the new version: %s", mrn_error_text(error));
 }
 

@@ -208,7 +208,8 @@ static bool start_candidate(struct changed *run) {
     run->comparison = compare_open(run->baseline, run->candidate, run->version->schema->name, "");
     if (!history_activate(run->history, run->candidate, run->version))
         return false;
-    compare_start(run->comparison);
+    compare_start(run->comparison,
+                  (struct compare_window){.first_version = UINT64_MAX}); /* no call moves */
     run->trace = replay_trace_open(run->candidate, run->call, &run->version->hash, run->shows_all);
     run->traced = replay_trace_observer(run->trace);
     run->compared = runtime_listeners(run->candidate);

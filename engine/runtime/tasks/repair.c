@@ -6,6 +6,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/replay.h"
 #include "runtime/tasks/adoption.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
@@ -160,6 +161,48 @@ static void move(struct runtime *runtime, struct maroon_task *task, const struct
         call_unblock(runtime, task);
     else
         tasks_store(runtime, task);
+}
+
+static_assert(RUNTIME_OPERATOR_REPAIR == MAROON_CHANGE_REPAIR, "observers lack tasks.proto");
+
+struct replayed_move {
+    uint64_t id, first_version, begun_us;
+    const char *application;
+    bool stays;
+};
+
+static void move_replayed(void *user) {
+    struct replayed_move *wanted = user;
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_task task;
+    struct runtime_code code;
+    struct attempt attempt;
+    if (!maroon_task_get(wanted->id, &task) || call_has_ended(&task) || is_ending(&task) ||
+        is_current(runtime, &task) || !runtime_code_at(runtime, task.code - 1, &code) ||
+        strcmp(code.application, wanted->application) != 0)
+        return;
+
+    wanted->begun_us = task.begun_us;
+    wanted->stays = true;
+    if (code.version < wanted->first_version || call_state_of(&task) == CALL_BLOCKED ||
+        !runtime_deployment_ready(runtime) ||
+        try_move(runtime, &task, &attempt) != MAROON_REPAIR_MOVES)
+        return;
+    move(runtime, &task, &attempt);
+    wanted->stays = false;
+}
+
+bool runtime_replay_move(struct runtime *runtime, uint64_t id, const char *application,
+                         uint64_t first_version, uint64_t *ret_begun_us) {
+    struct replayed_move wanted = {
+        .id = id, .first_version = first_version, .application = application};
+    const struct runtime_observer *observer = runtime->observer;
+    runtime->observer = NULL;
+    runtime_scratch_release(&runtime->context, 0);
+    (void)tasks_try(runtime, move_replayed, &wanted);
+    runtime->observer = observer;
+    *ret_begun_us = wanted.begun_us;
+    return !wanted.stays;
 }
 
 /* ---- restarting ---- */

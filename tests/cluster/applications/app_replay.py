@@ -19,13 +19,12 @@ DECLINED, HELD, LONG = 3, 4, 5  # the counts for which a payment gets such a res
 BURST = 600
 PAY, BUY_START = "    code = payments_pay(task, &charge, &receipt);", "    item.stock -= request->count;"
 MARK, SLEEP = "stamp(request->value); /* Mark */", "    mrn_sleep(task, MRN_SECOND / 10);"
+FIRST, SECOND = "depot_nothing_on_failure(task, request);", "depot_unused_on_failure(task, request);"
 QUOTE = "    response->value = 2 * item.cents;"
 
 # name: {old text: new text}, in depot.c or depot.proto
 HARMLESS = {
     "log line and error text": {BUY_START: f'mrn_log(MRN_LOG_INFO, "buying"); {BUY_START}', "no such item": "unknown item"},
-    "compensation": {SLEEP: f"depot_nothing_on_failure(task, &(struct depot_number){{0}}); {SLEEP}"},
-    "another key for the resolved payment": {PAY: f"if (charge.count == {HELD}) payments_refund_on_failure(task, &charge); {PAY}"},
     "background call": {MARK: f"depot_nothing_begin(request); {MARK}"},
     "slower code": {MARK: f"for (volatile int i = 0; i < 20000; i++); {MARK}"},
     "slower loop that yields": {"spin < 200": "spin < 1500"},
@@ -45,16 +44,21 @@ BUGS = {
     "code": ({"MRN_CODE_NOT_FOUND": "MRN_CODE_ABORTED"}, "Depot/Buy", "result"),
     "missing write": ({"    depot_order_delete(request->id);": ""}, "Depot/Release", "depot.Order"),
     "compensation": ({"item.stock += request->count": "item.stock += 1"}, "Depot/Release", "depot.Item.stock"),
-    "missing compensation": ({"    payments_refund_on_failure(task, &charge);": ""}, "Depot/Checkout", "Payments/Refund"),
+    "missing compensation": ({"    payments_refund_on_failure(task, &charge);": ""}, "Depot/Checkout",
+                             "compensation.Payments/Refund"),
+    "order of compensations": ({FIRST: "", SECOND: f"{SECOND} {FIRST}"}, "Depot/Churn", "compensation.Depot/Nothing"),
     "external request": ({"order->id, order->cents,": "order->id, order->cents + 1,"}, "Depot/Checkout", "Payments/Pay.cents"),
     "unrecorded external call": ({PAY: f"if (charge.count == 1) payments_refund(task, &charge, &receipt); {PAY}"},
                                  "Depot/Checkout", "Payments/Refund"),
     "child's request": ({"weight = {request->count}": "weight = {request->count + 1}"}, "Depot/Checkout", "Depot/Pack.value"),
     "trap": ({"    response->value = mrn_id();": "__builtin_trap();"}, "Depot/Pack", "result"),
-    "later payment": ({SLEEP: "mrn_sleep(task, MRN_SECOND);"}, "Depot/Checkout", "Payments/Pay"),
+    "later payment": ({SLEEP: "mrn_sleep(task, MRN_SECOND);"}, "Depot/Checkout", "wait.timer"),
     "configuration": ({" + depot_config().fee": ""}, "Depot/Buy", "depot.Order.cents"),
     "schedule": ({"stamp(4242)": "stamp(4243)"}, "Depot/Sweep", "depot.Stamp.value"),
     "repaired call": ({"stamp(7)": "stamp(8)"}, "Depot/Fragile", "depot.Stamp.value"),
+    "compensation that never ran": ({SLEEP: f"depot_nothing_on_failure(task, &(struct depot_number){{0}}); {SLEEP}"},
+                                    "Depot/Checkout", "compensation.Depot/Nothing"),
+    "timeout that never expired": ({"MRN_FOREVER": "3600 * MRN_SECOND"}, "Depot/Park", "wait.timer"),
     "new call that writes": ({QUOTE: f"depot_mark_begin(response); {QUOTE}"}, "Depot/Mark", "depot.Stamp"),
 }
 
@@ -106,6 +110,15 @@ class Replay(SharedCluster):
             list(pool.map(check_out, [1, 2, DECLINED, LONG] * 4))
 
     @classmethod
+    def wait_held(cls, call):
+        pattern = rf"[0-9a-f]{{16}}-{call}(-\d+)+"
+        return wait_until(lambda: re.search(pattern, cls.site.ctl("task", "held", "--json").stdout), 60, "it is held")[0]
+
+    @classmethod
+    def resolve(cls, call, key):
+        cls.site.ctl("task", "resolve", call, "--key", key, "--response", '{"reference": "by hand"}', "--yes")
+
+    @classmethod
     def record(cls):
         cluster, site = cls.cluster, cls.site
         cls.call("Stock", {"sku": "tea", "stock": 10**6, "cents": 450})
@@ -126,8 +139,7 @@ class Replay(SharedCluster):
 
         held, parked, resumed, cls.repaired = [cls.call(*request, 202, prefer="respond-async")["id"] for request in (
             ("Checkout", {"sku": "tea", "count": HELD}), ("Park", {"sku": "tea", "count": 2}), ("Fragile", {}), ("Fragile", {}))]
-        key = wait_until(lambda: re.search(rf"[0-9a-f]{{16}}-{held}(-\d+)+", site.ctl("task", "held", "--json").stdout), 60, "it is held")
-        site.ctl("task", "resolve", held, "--key", key[0], "--response", '{"reference": "by hand"}', "--yes")
+        cls.resolve(held, cls.wait_held(held))
         wait_until(lambda: len(cls.tasks("--stage", "paused")) == 2, 60, "the bug pauses both calls")
         cls.paused_epoch = int(cluster.status(cluster.leader())["execSeq"])
         site.ctl("app", "config", "set", "depot", "is_broken=false")
@@ -167,6 +179,10 @@ class Replay(SharedCluster):
         for name, edits in HARMLESS.items():
             with self.subTest(name):
                 self.assertEqual(self.replay(0, self.version(edits))["differing"], 0)
+
+    def test_a_resolved_payment_may_get_another_key(self):
+        module = self.version({PAY: f"if (charge.count == {HELD}) payments_refund_on_failure(task, &charge); {PAY}"})
+        self.assertEqual(self.replay(0, module, "--ignore", "compensation")["differing"], 0)
 
     def test_new_fields_and_tables_are_listed_once(self):
         self.assertCountEqual(self.replay(0, self.version(NEW_SCHEMA))["new"], ["field depot.Item.sold", "table depot.Audit"])
@@ -231,12 +247,49 @@ class Replay(SharedCluster):
         self.assertIn("is served by", self.ctl(0, "deploy", module, "--replay", "1h", "--yes", "--ignore", "Depot/Buy").stdout)
         self.call("Buy", {"sku": "gold", "count": 3})
         report = self.replay(1, self.original, "--since", "1h")
-        self.assertTrue(report["afterDeployment"])
-        self.assertLess(report["calls"], 10)
-        self.assertEqual(report["causes"][0]["first"]["after"], "4500000030")
+        self.assertEqual((report["deployments"], report["differing"], report["causes"][0]["first"]["after"]), (1, 1, "4500000030"))
+        self.assertGreater(report["calls"], BURST)
         self.ctl(0, "prune", "depot", "--yes")
         self.call("Quote", {"sku": "tea"})
-        self.assertIn("after the last deployment or prune", self.ctl(0, "replay", self.original).stdout)
+        refused = self.ctl(1, "deploy", self.version(BUGS["schedule"][0]), "--replay", "1h", "--yes", "--ignore", "Depot/Buy")
+        self.assertIn("Depot/Sweep", refused.stdout, "the calls before the deployment and the prune still count")
+
+    def test_deploy_while_a_call_waits(self):
+        """Its last steps are compared if it can move, whether it began within the window or before."""
+        def next_epoch():
+            self.cluster.wait_equal()
+            return int(self.cluster.status(self.cluster.leader())["execSeq"]) + 1
+
+        def finish():
+            self.resolve(call, key)
+            wait_until(lambda: not self.tasks(), 60, "the call ends")
+
+        self.ctl(0, "deploy", self.original, "--yes")
+        before = next_epoch()
+        call = self.call("Checkout", {"sku": "tea", "count": HELD}, 202, prefer="respond-async")["id"]
+        key, during = self.wait_held(call), next_epoch()
+        self.call("Quote", {"sku": "tea"})
+        self.ctl(0, "deploy", self.version(HARMLESS["log line and error text"]), "--yes")
+        finish()
+
+        wrong = self.version({"mrn_copy(order->receipt, receipt.reference);": 'mrn_copy(order->receipt, "none");'})
+        for epoch in (before, during):
+            self.assertEqual(self.replay(0, self.original, "--epoch", epoch)["olderCalls"], 0)
+            self.assertEqual(self.replay(1, wrong, "--epoch", epoch)["causes"][0]["first"]["call"], call)
+        unmovable = self.version({"depot_release_on_failure(task, order);": ""})
+        self.assertEqual(self.replay(2, unmovable, "--epoch", before, "--ignore", "compensation")["skipped"], 1)
+        self.assertEqual(self.replay(0, unmovable, "--epoch", during)["olderCalls"], 1)
+
+    def test_deploy_with_skipped_calls(self):
+        """Versions that the new one cannot follow are missing evidence."""
+        self.ctl(0, "deploy", self.version({"uint64 token = 5;": "uint64 token = 5; uint32 extra = 40;"}), "--yes")
+        self.call("Quote", {"sku": "tea"})
+        self.ctl(0, "deploy", self.original, "--yes")
+        wait_until(lambda: self.site.ctl("app", "prune", "depot", "--yes", check=False).returncode == 0, 300, "it is pruned")
+        self.call("Quote", {"sku": "tea"})
+        retyped = self.version({"uint64 token = 5;": "uint64 token = 5; bytes extra = 40 [(maroon.max_bytes) = 8];"})
+        refused = self.ctl(2, "deploy", retyped, "--replay", "1h", "--yes", "--ignore", "Depot/Buy")
+        self.assertRegex(refused.stderr, r"\d+ calls were not compared")
 
 
 if __name__ == "__main__":

@@ -112,6 +112,8 @@ enum mrn_code depot_mark(struct mrn_task *task, const struct depot_number *reque
 /* It yields after an amount of work, and records the time at which each step runs. */
 enum mrn_code depot_churn(struct mrn_task *task, const struct depot_number *request,
                           struct depot_number *response) {
+    depot_nothing_on_failure(task, request);
+    depot_unused_on_failure(task, request);
     for (uint64_t i = 1; i <= request->value; i++) {
         for (volatile int spin = 0; spin < 200; spin++)
             ;
