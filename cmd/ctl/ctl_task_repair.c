@@ -27,6 +27,7 @@ struct repair {
     uint64_t ids[CTL_WORDS_MAX];
     uint64_t count, restarts, skipped; /* the first includes the second */
     bool has_operator_pause;
+    bool needs_target;                        /* a paused call differs */
     char target[NAME_BYTES + HEX_BYTES + 16]; /* "&at=...&request=..." */
 };
 
@@ -67,6 +68,8 @@ static bool visit(void *user, const json_t *page, const json_t *call) {
 
     repair->restarts += !why && !strcmp(verdict, "possible");
     repair->skipped += why != NULL;
+    repair->needs_target |=
+        why && !strcmp(verdict, "differs") && !strcmp(ctl_said(call, "stage"), "paused");
     if (why && !repair->options->dry_run)
         printf("skipped %s %s: %s\n", ctl_text(call, "id"), ctl_said(call, "method"), why);
     return true;
@@ -229,6 +232,9 @@ int ctl_task_repair(const struct ctl_options *options) {
         printf("repaired: %" PRIu64 " call%s, skipped: %" PRIu64 "\n", repaired,
                repaired == 1 ? "" : "s",
                repair.skipped + (repair.count > repaired ? repair.count - repaired : 0));
+    if (repair.needs_target)
+        printf(
+            "a paused call that cannot move needs another fix, or a recovery method with --at\n");
     if (repaired > 0 && repair.has_operator_pause)
         printf("calls that an operator paused wait for `maroonctl task resume`\n");
     return !done || (repair.by_id && repaired < options->word_count - 2);

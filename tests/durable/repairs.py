@@ -13,6 +13,7 @@ from world import CANCELED, FAILED_PRECONDITION, OK, PLAYS, RESUME, SECOND, UNAV
 
 MOVE, REPAIR = 5, 9  # enum Change
 POSSIBLE, CURRENT, COMMITTED, LEGACY, ENDING = range(1, 6)  # enum Repair
+RECORDED, UNFIXED = 8, 12
 OUT_OF_RANGE = 11
 PAYMENT, TIP, FEE, NOTICE, COMMISSION, REFUND = range(1, 7)
 RUN_STARTS, SITES = 0, 14
@@ -92,13 +93,13 @@ class Transfers(World):
                 self.seen["move refused"] += code == FAILED_PRECONDITION
 
     def repair(self):
-        """A call that is not restartable is in Run or in Count, which its books tell apart."""
+        """A call that can neither move nor restart is in Run or in Count, which its books tell apart."""
         self.seen["repaired"] += self.order({1: REPAIR})[1]
         for line in self.lines():
             if line[11] == ENDING:
                 assert self.order({1: REPAIR, 2: line[1], 4: name_id(PLAYS) << 32 | name_id("Count")})[1] == 0, "it was ending"
                 self.seen["ending"] += 1
-            elif line[10] and line[11] == COMMITTED and line in self.lines():
+            elif line[10] and line[11] in (COMMITTED, RECORDED, UNFIXED) and line in self.lines():
                 target = "Count" if self.books(self.roots[line[1]])[4] else "Settle"
                 assert self.order({1: REPAIR, 2: line[1], 4: name_id(PLAYS) << 32 | name_id(target)}) == (OK, 1)
                 self.seen[f"repaired at {target}"] += 1
@@ -117,7 +118,9 @@ class Transfers(World):
 
     def fetch(self, ask, gateway=0):
         found = decode(self.runtime.read(TASKS, "Asked", {1: ask}))
-        assert not found[22] or found[23] == decode(found[9])[3], f"a request is described by another version: {found}"
+        request = decode(found[9]) if found[22] else None
+        has_moved = request and request[2] == REFUND and found[23] == 2 and self.seen["repaired"]  # compensations move with their call
+        assert not request or found[23] == request[3] or has_moved, f"a request is described by another version: {found}"
         return super().fetch(ask, gateway)
 
     def attend(self):

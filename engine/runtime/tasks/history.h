@@ -113,7 +113,7 @@ bool history_row_has_key(const struct row_table *table, struct bytes row, struct
  * `known` is another version of the type, or the type itself. */
 const struct schema_field *history_misfit(const struct schema_message *type,
                                           const struct schema_message *known, struct bytes bytes);
-/* Returns a field of `next`, at any depth, that `old` lacks; or NULL. */
+/* Returns a field of `next`, at any depth, that `old` lacks or has with another type; or NULL. */
 const struct schema_field *history_added_field(const struct schema_message *old,
                                                const struct schema_message *next);
 /* Writes the path of the first field in which two canonical encodings differ, such as ".lines.cents". */

@@ -169,7 +169,8 @@ const struct schema_field *history_added_field(const struct schema_message *old,
             const struct schema_field *field = &pairs.list[i].next->fields[f];
             const struct schema_field *was = join_find(pairs.list[i].old, field->number);
             const struct schema_message *inner = value_of(field)->message;
-            if (was == NULL ||
+            if (was == NULL || value_of(was)->kind != value_of(field)->kind ||
+                value_of(was)->coding != value_of(field)->coding ||
                 (inner != NULL && (value_of(was)->message == NULL ||
                                    !add_pair(&pairs, value_of(was)->message, inner))))
                 return field;

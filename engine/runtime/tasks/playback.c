@@ -211,7 +211,7 @@ static uint32_t playback_task_ask(uint32_t position, const void *request) {
         own != NULL ? history_added_field(own->response, method->response) : NULL;
     char name[NAME_BYTES];
     if (added != NULL)
-        playback_differ("calls %s, whose response lacks the new field %s",
+        playback_differ("calls %s, whose response has the new or retyped field %s",
                         method_name(method, name), added->name);
     return (uint32_t)entry->result;
 }

@@ -122,11 +122,11 @@ static uint32_t record_scan_next(void *scan, void *ret_row) {
     if (buffer_here()->overflows)
         return mrn_scan_next(scan, ret_row);
 
-    struct history_entry entry = {HISTORY_NEXT, .subject = table->lasting,
-                                  .input =
-                                      bytes_of(text, module_scan_describe(scan, ret_row, text))};
+    const struct bytes position = bytes_of(text, module_scan_describe(scan, ret_row, text));
     const uint32_t count = mrn_scan_next(scan, ret_row);
-    entry.result = UINT64_C(2) * count + ((head->flags & MRN_SCAN_SKIP) != 0);
+    const struct history_entry entry = {HISTORY_NEXT, .subject = table->lasting, .input = position,
+                                        .result = UINT64_C(2) * count +
+                                                  ((head->flags & MRN_SCAN_SKIP) != 0)};
     if (count == 0) {
         append(entry);
     } else if (!skips) {

@@ -204,6 +204,9 @@ def at_newest_level(shop):
     has(shop.deploy(0, index="", more="uint64 cents = 5;", json="key"), "^ Order index by_customer stays",
         "^! Key id json_name orderID -> key", r"^ Order \d+ -> \d+ bytes per row \d+ in the state, 24 in indexes")
     shop.finish(103)
+    shop.watch(105)
+    has(shop.deploy(1, more=""), r"^! Order - cents .*wait in vain.*\[--allow waiting-calls: 1 call\]")
+    shop.finish(105)
 
 
 def full_state(shop):
@@ -215,7 +218,7 @@ def full_state(shop):
     shop.ctl(0, "set", "state-bytes", f"{int(needed) - 1}M")
     shop.deploy(1, **large)
     shop.ctl(0, "set", "state-bytes", f"{needed}M")
-    has(shop.deploy(0, **large), "rows move 5,006 rows")
+    has(shop.deploy(0, **large), "rows move 5,007 rows")
     for number in range(1000, 6000, 500):  # moves every row
         assert shop.pay(number, 499)
     assert not shop.pay(7000)

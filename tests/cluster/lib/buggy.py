@@ -19,6 +19,7 @@ service Jobs {
   rpc Work(Job) returns (Job) { option (maroon.durable) = true; }
   rpc Queued(Job) returns (Job) { option (maroon.durable) = true; option (maroon.queue) = {concurrency: 1}; }
   // Pays, and continues with Finish. With a count, it waits for the payment first, and so is not restartable.
+  // It cannot move either, because version 2 pays another count.
   rpc Order(Job) returns (Job) { option (maroon.durable) = true; }
   rpc Finish(Job) returns (Job) { option (maroon.durable) = true; }
   rpc Other(Job) returns (Done) { option (maroon.durable) = true; }
@@ -59,7 +60,7 @@ enum mrn_code jobs_queued(struct mrn_task *task, const struct buggy_job *job, st
 
 enum mrn_code jobs_order(struct mrn_task *task, const struct buggy_job *job, struct buggy_job *response) {
     bank_refund_on_failure(task, job);
-    uint32_t payment = bank_pay_ask(task, job);
+    uint32_t payment = bank_pay_ask(task, &(struct buggy_job){job->id, job->count * VERSION});
     if (job->count == 0)
         return jobs_finish_continue_with(task, job);
     enum mrn_code code = bank_pay_answer(task, payment, response);

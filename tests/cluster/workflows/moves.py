@@ -31,7 +31,7 @@ SKIPPED = {
     "watch": "step 1 reads a row of Gate that the call did not read there",
     "request": "step 1 calls Bank/Pay with another request.id",
     "long": "step 1 calls Bank/Pay with another request",
-    "response": "step 1 calls Bank/Quote, whose response lacks the new field fee",
+    "response": "step 1 calls Bank/Quote, whose response has the new or retyped field fee",
     "compensation": "step 1 waits for a row of Gate, where the call's version registers the compensation Bank/Refund",
     "delay": "step 1 starts Moves/Undo with another delay",
     "checkpoint": "step 1 continues with Moves/Run, where the call's version waits for a row of Gate",

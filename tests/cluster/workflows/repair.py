@@ -1,5 +1,5 @@
-"""Bugs pause durable calls, and `maroonctl task repair` continues them, through a node, a gateway and a provider. Open calls and
-compensations keep their routes and keys. A call of ABI 1 gets a forced checkpoint, and one command repairs 10,000 calls."""
+"""Bugs pause durable calls, and `maroonctl task repair` continues them, through a node, a gateway and a provider. Open calls keep
+their routes and keys, and compensations move. A call of ABI 1 gets a forced checkpoint, and one command repairs 10,000 calls."""
 import collections
 import json
 
@@ -83,15 +83,15 @@ def pause_calls(site, bank):
     queued = [site.begin("Queued", {"id": number}) for number in (5, 6)]
     for first in range(100, 100 + MANY, 1000):
         site.call(buggy.SERVICE, "Start", {"id": first, "count": 1000}).expect(200)
-    assert [site.wait_paused(call)["repair"] for call in (orders[1], orders[2], queued[0])] == ["possible", "committed", "possible"]
+    assert [site.wait_paused(call)["repair"] for call in (orders[1], orders[2], queued[0])] == ["possible", "unfixed", "possible"]
     assert site.show(queued[1])["steps"] == "0", "a paused call has lost its slot"
     wait_until(lambda: len(json.loads(site.ctl("task", "list", "--stage", "paused", "--json").stdout)) == MANY + 3, 300, "all are paused")
     wait_until(lambda: site.is_alarmed() and bank.requests[3] and bank.requests[4], 120, "the alarm and the payments")
     site.restart()
     listed = site.ctl("task", "list", f"{buggy.SERVICE}/Order").stdout
-    assert "repair: the method reaches code" in listed and "repair --at: the method reaches code" in listed, listed
+    assert listed.count("repair: the method reaches code") == 2, listed
     shown = site.ctl("task", "show", orders[2]).stdout
-    assert "it has committed work" in shown and f"task repair {orders[2]} --at METHOD" in shown, shown
+    assert "deploy a fix" in shown and f"task repair {orders[2]} " in shown, shown
     site.ctl("task", "resume", orders[1])
     site.wait_paused(orders[1])
     assert "has passed a checkpoint" in site.refused("move", orders[1])
@@ -102,11 +102,11 @@ def pause_calls(site, bank):
 def repair_calls(site, bank, orders, queued):
     site.deploy(buggy.write(site.workdir, 2))
     output = site.ctl("task", "repair", "--all", "--yes").stdout
-    assert f"skipped {orders[2]} {buggy.SERVICE}/Order: it has committed work" in output, output
+    assert f"skipped {orders[2]} {buggy.SERVICE}/Order: step 1 " in output, output
     assert f"repaired: {MANY + 4} calls, skipped: 1" in output, output
     assert [site.end(call)["result"]["id"] for call in (orders[1], *queued)] == [1, 5, 6]
 
-    assert "skipped" in site.refused("repair", orders[2])
+    assert "--at" in site.refused("repair", orders[2])
     assert "no such durable method" in site.refused("repair", orders[2], "--at", "Jobs/Count")
     assert "with the same response type" in site.refused("repair", orders[2], "--at", "Jobs/Other")
     assert "is not a request of Finish" in site.refused("repair", orders[2], "--at", "Jobs/Finish", "--request", '{"id": "x"}')
@@ -124,7 +124,7 @@ def repair_calls(site, bank, orders, queued):
     bank.stalled.clear()
     assert site.end(orders[3])["result"]["id"] == 3
     assert site.end(orders[4])["code"] == "canceled"
-    for number, paths in {1: ["/v1/pay"], 2: ["/v1/pay"], 3: ["/v1/pay"], 4: ["/v1/pay", "/v1/refund"]}.items():
+    for number, paths in {1: ["/v1/pay"], 2: ["/v1/pay"], 3: ["/v1/pay"], 4: ["/v1/pay", "/v2/refund"]}.items():
         assert sorted(path for path, _ in set(bank.requests[number])) == paths, bank.requests[number]
     site.ctl("app", "prune", "buggy", "--yes")
 

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 PRINT_PLAN, INCLUDE = sys.argv[1:3]
-CLIENTS, PACKAGE, STORED, WAITING, REFUSED, WIDER, WORKERS = 1, 2, 4, 8, 16, 32, 64
+CLIENTS, PACKAGE, STORED, WAITING, REFUSED, WIDER, WORKERS, WARNS = 1, 2, 4, 8, 16, 32, 64, 128
 FOLDER = tempfile.TemporaryDirectory()
 TEMPLATE = """syntax = "proto3"; package {package};
 import "maroon/options.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";
@@ -222,13 +222,18 @@ class Rules(unittest.TestCase):
         self.check(WAITING, ": 2 calls", version(2, row=narrow, wait=""), version(row=wide, run=""))  # unless it lacks the method
         self.check(0, "zero or empty values read as unset", version(row=narrow), version(row="optional " + narrow))
 
+    def test_removals_warn_while_older_calls_live(self):
+        self.check(WARNS, "! Order - a .*older calls may still read or write it", version(2, row="uint32 a = 2;"), version())
+        self.check(WARNS, "! Order - table .*older calls may still", version(2), version(options=None))
+        self.check(0, "Order - a ", version(row="uint32 a = 2;"), version())
+
     def test_indexes(self):
         def table(options, calls=0, row="uint64 a = 2; uint64 b = 3; Stage c = 4;", **more):
             return version(calls, row=row, options=options, **more)
         first = table(index("a"), 2)
-        for after in (table(""), table(index("a b")), table(None)):
-            self.check(WAITING, r"! Order - index by .*fail.*: 2 calls", first, after, levels=(7,))
-            self.check(0, "index by stays for calls of version 1", first, after, levels=(8,))
+        for after, marks in ((table(""), 0), (table(index("a b")), 0), (table(None), WARNS)):
+            self.check(WAITING | marks, r"! Order - index by .*fail.*: 2 calls", first, after, levels=(7,))
+            self.check(marks, "index by stays for calls of version 1", first, after, levels=(8,))
         self.check(0, "keep working", first, table(index("a", name="renamed")))
         self.check(0, "- index by", table(index("a")), table(""))
         self.check(0, "keep working", first, table(""), table(index("b")), levels=(7,))  # it was gone already

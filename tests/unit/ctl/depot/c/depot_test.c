@@ -43,6 +43,7 @@ static uint64_t pause_swap(void) {
 MRN_TEST(good_repairs_reach_children) {
     struct depot_item left;
     uint64_t task = pause_swap();
+    mrn_check(strstr(mrn_repair_dry_run(), "move"));
     mrn_repair(task);
     mrn_check_code(mrn_await(depot_swap, task, &left), MRN_CODE_OK);
     mrn_check_equal(left.stock, 5);

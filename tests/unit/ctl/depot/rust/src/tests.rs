@@ -25,6 +25,7 @@ fn paused_calls_are_repaired() {
     app.skip(Duration::from_secs(4 * 86_400));
     assert!(app.paused(&first).unwrap().contains("divide by zero"));
     assert!(app.try_deploy(".", &["waiting-calls"]).is_ok());
+    assert!(app.repair_dry_run().contains("move"));
     app.repair(&first);
     assert_eq!(app.finish(first), Ok(item("tea", 4, 1)));
     app.repair_at(&second, depot::RECOVER, Some(&item("other", 0, 0)));

@@ -71,8 +71,9 @@ test("a repair says why it skips a call", async (t) => {
   await assert.rejects(sandbox.repair(call), /already runs in the active version/);
   await assert.rejects(sandbox.deploy(), /needs allow "waiting-calls"/);
   await sandbox.deploy(".", WAITING);
-  await assert.rejects(sandbox.repair(call), /has committed work/);
+  assert.match(await sandbox.repairDryRun(), /1 +move +depot.v1.Depot\/Swap of version 1/);
   await assert.rejects(sandbox.repair(call, { at: depot.recover }), /only a paused call/);
+  await sandbox.repair(call);
 });
 
 test("a call that is queued behind a paused one names the bug", async (t) => {
