@@ -114,6 +114,21 @@ class Depot:
         self.cluster.deploy(folder / "parcels.wasm")
         assert self.call("Book", parcel(n), f"Book-{n}")["fee"] == 30
 
+    def move_calls(self, rebuilt):
+        """Calls that the released module begins at the newest level move to its rebuilt source."""
+        calls = (("Hold", 51, ""), ("Hold", 52, "fail"), ("Load", 53, "p1.54"))
+        for method, n, text in calls:
+            http.call(self.cluster.gateway_addresses[0], "parcels.v1.Depot", method, {"code": f"p1.{n}", "text": text},
+                      headers={"idempotency-key": f"{method}-{n}", "prefer": "respond-async"}).expect(202)
+        wait_until(lambda: self.cluster.ctl("task", "list").count("Parcel code") == 3, 120, "two guards and the load wait")
+        self.deploy(rebuilt, 153)
+        assert "would move 5, restart 0 and skip 0" in (said := self.cluster.ctl("task", "repair", "--all", "--dry-run")), said
+        self.cluster.ctl("task", "repair", "--all", "--yes")
+        assert (self.release(51), self.release(52), self.release(54)) == ("held", "held", "p1.53")
+        assert [self.result(*call) for call in calls] == [
+            {"text": self.rows()["p1.51"]["seal"]}, {"code": "aborted", "message": "fail"}, {"text": "p1.53"}]
+        assert (self.release(51), self.release(52)) == ("held cleaned", "held undone cleaned")
+
 
 def puts(reader):
     reader.wait_current()
@@ -148,6 +163,7 @@ def from_directories(cluster, rebuilt):
     depot.deploy(rebuilt, 151)
     depot.deploy(SAMPLE, 152)
     assert depot.result("Label", 33, "stamp")["text"] in depot.worker.tail(), "the released worker serves at the newest level"
+    depot.move_calls(rebuilt)
     assert {put["row"]["code"]: put["row"] for put in puts(reader)} == depot.rows()
     assert reader.metric("maroon_reader_snapshots_total") == 0 and not reader.status()["alarms"]
     cluster.wait_equal()
