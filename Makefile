@@ -66,7 +66,11 @@ typescript: deps $(BUILD)/build.ninja ## installs Node.js, and builds the TypeSc
 	@ninja -C $(BUILD) --quiet wasm-precompile
 	@sh sdk/typescript/build.sh $(BUILD)/typescript $(BUILD)/wasm-precompile
 
-demo: build ## a checkout that survives kill -9 of its node, on this machine; Ctrl-C stops it
+demo: ## a checkout that survives kill -9 of its node, on this machine; Ctrl-C stops it
+	@rm -f $(BUILD)/demo.log
+	@sh deploy/quietly.sh $(BUILD)/demo.log "[1/3] Installing missing packages; the output goes to $(BUILD)/demo.log" $(MAKE) deps
+	@sh deploy/quietly.sh $(BUILD)/demo.log "[2/3] Building maroon, which takes a few minutes the first time" $(MAKE) build
+	@echo "[3/3] Starting the demo"
 	@exec bash deploy/demo.sh
 
 run-local: build ## runs one node: PORT, CONSENSUS_NODES

@@ -177,7 +177,7 @@ echo
 echo "console   $console   (tables, SQL, durable calls and logs)"
 echo "gateway   http://127.0.0.1:$http_port   (/v1/services, /v1/status, /metrics)"
 echo "node      http://$admin   (/v1/status, /metrics)"
-echo "next      docs/tutorial/first-application.md"
+echo "next      docs/tutorial/typescript.md"
 [ -n "${DEMO_ONCE:-}" ] && exit 0
 echo "The cluster keeps running. Press Ctrl-C to stop it and delete its data."
 wait -n "$node_pid" "$gateway_pid" "$reader_pid"
