@@ -84,8 +84,9 @@ static void request(struct feed *feed, struct stream *s) {
     case 5: /* malformed, unknown */
         for (size_t i = 0; i < sizeof noise; i++)
             noise[i] = (uint8_t)next(s);
-        feed_call(feed, below(s, 4) ? "bank.v1.Bank" : "bank.v9.Bank",
-                  below(s, 4) ? "Deposit" : "Steal", noise, below(s, sizeof noise));
+        const uint64_t noise_bytes = below(s, sizeof noise); /* in the order of the recordings */
+        const char *method = below(s, 4) ? "Deposit" : "Steal";
+        feed_call(feed, below(s, 4) ? "bank.v1.Bank" : "bank.v9.Bank", method, noise, noise_bytes);
         break;
     case 6: { /* parts, some that contradict each other */
         static const uint8_t zeros[6000];
