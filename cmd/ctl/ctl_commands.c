@@ -62,8 +62,9 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("NAME", 1, 1),
      .summary = "Create an application",
      .description = "Creates the directory NAME with a schema, a source file, a test and the "
-                    "project files of its language. NAME has up to 32 lowercase letters and "
-                    "digits, and starts with a letter.",
+                    "project files of its language. NAME has up to 32 lowercase letters, digits "
+                    "and hyphens, and starts with a letter. The application has that name without "
+                    "the hyphens.",
      .examples = {"app new counter --lang ts", "app new counter"},
      .flags = {{"--lang", "`ts` (TypeScript), `rust` or `c`. The default is `c`."}},
      .run = ctl_app_new},

@@ -19,10 +19,19 @@ struct spelling {
     char from[NAME_MAX_BYTES + 1], to[NAME_MAX_BYTES + 1];
 };
 
-static void spell(struct spelling spellings[3], const char *from, const char *to) {
+/* The application has its folder's name without hyphens, which no identifier may contain. */
+static void name_of(const char *folder, char ret_name[NAME_MAX_BYTES + 1]) {
+    size_t length = 0;
+    for (; *folder && length < NAME_MAX_BYTES; folder++)
+        if (*folder != '-')
+            ret_name[length++] = *folder;
+    ret_name[length] = '\0';
+}
+
+static void spell(struct spelling spellings[3], const char *from, const char *folder) {
     for (int i = 0; i < 3; i++) {
         snprintf(spellings[i].from, sizeof spellings[i].from, "%s", from);
-        snprintf(spellings[i].to, sizeof spellings[i].to, "%s", to);
+        name_of(folder, spellings[i].to);
         for (char *c = spellings[i].from; *c && (i == 2 || (i == 1 && c == spellings[i].from)); c++)
             *c = (char)toupper(*c);
         for (char *c = spellings[i].to; *c && (i == 2 || (i == 1 && c == spellings[i].to)); c++)
@@ -139,19 +148,21 @@ static bool is_reserved(const struct app_language *language, const char *name) {
 }
 
 int app_new(const char *name, const struct app_language *language) {
+    char application[NAME_MAX_BYTES + 1];
     size_t length = strlen(name);
     if (!islower((unsigned char)*name) || length > NAME_MAX_BYTES ||
-        strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789") != length) {
+        strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-") != length) {
         fprintf(stderr,
                 "maroonctl: app new: `%s` is not a valid name: use 1 to %d lowercase letters and "
-                "digits, starting with a letter\n",
+                "digits, or hyphens, starting with a letter\n",
                 name, NAME_MAX_BYTES);
         return 2;
     }
-    if (is_reserved(language, name)) {
+    name_of(name, application);
+    if (is_reserved(language, application)) {
         fprintf(stderr,
                 "maroonctl: app new: the generated code already uses `%s`; choose another name\n",
-                name);
+                application);
         return 2;
     }
     return write_all(ctl_must((void *)(uintptr_t)find(language, TEMPLATE)), name);

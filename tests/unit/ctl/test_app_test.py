@@ -469,9 +469,12 @@ def attached(work):
 
 def names(work):
     """What `app new` takes as a name, and why not."""
-    for name in ("Tally", "my-app", "1st", "", "a" * 33, "../up"):
+    for name in ("Tally", "my_app", "1st", "", "a" * 33, "../up"):
         refused = subprocess.run([CTL, "app", "new", name], cwd=work, stderr=subprocess.PIPE, text=True, check=False)
         assert refused.returncode == 2 and "lowercase letters and digits" in refused.stderr, refused
+    for words in (["new", "my-app"], ["test", "my-app"]):
+        subprocess.run([CTL, "app", *words], cwd=work, check=True)
+    assert "package myapp.v1;" in (work / "my-app/myapp.proto").read_text()
 
 
 def nowhere(work):
