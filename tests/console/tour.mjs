@@ -530,7 +530,7 @@ await step(
     await see(/repairable.*unreachable/, rows("Durable calls"));
     await shot("calls-paused");
     await labeled("Repair all matching calls").click();
-    await see(new RegExp(`Skips 1 call: step 1 .*Pay.count.*${committed}`), dialog);
+    await see(new RegExp(`Skips 1 call: step 1 calls Bank/Pay with another request.count.*${committed}`), dialog);
     await shot("repair");
     await button("Repair 2 calls").click();
     await seeToast("Repaired 2 calls");

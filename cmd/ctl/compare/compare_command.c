@@ -119,7 +119,10 @@ static struct runtime_epoch redirect(struct replay *replay, struct runtime_epoch
                       offsetof(struct wire_order_configure, code),
                   "both are changed alike");
     redirect_imports(replay, &epoch);
-    const bool configures = epoch.order && wire_order_kind(epoch.order) == WIRE_ORDER_CONFIGURE &&
+    if (!epoch.order)
+        return epoch;
+
+    const bool configures = wire_order_kind(epoch.order) == WIRE_ORDER_CONFIGURE &&
                             memcmp((const uint8_t *)epoch.order + at, &replay->recorded.hash,
                                    sizeof(struct wire_hash)) == 0;
     if (!configures && !activates(replay, &epoch))

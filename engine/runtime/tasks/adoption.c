@@ -73,17 +73,15 @@ static void adopt_compensation(const struct runtime *runtime, const struct maroo
                                struct maroon_on_failure *undo) {
     struct request_label label = compensation_label(undo);
     struct pin pin = {.code = task->code};
-    (void)tasks_pin_read(runtime, label, &pin);
+    const bool has_pin = tasks_pin_read(runtime, label, &pin);
     if (pin.code != task->code)
         return;
 
     const struct schema_method *old = &tasks_schema_of(runtime, task)->outside[label.position];
     const struct schema_method *next = tasks_external_in(version->schema, tasks_method_ids(old));
-    if (next == NULL ||
-        (label.is_pinned && history_added_field(next->request, old->request) != NULL))
+    if (next == NULL || (has_pin && history_added_field(next->request, old->request) != NULL))
         return;
-    if (label.is_pinned)
-        tasks_pin_move(label, version->code);
+    tasks_pin_move(label, version->code);
     label.position = (uint32_t)(next - version->schema->outside);
     compensation_set_label(undo, label);
     maroon_on_failure_save(undo);

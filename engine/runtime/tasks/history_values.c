@@ -207,7 +207,7 @@ void history_differing_path(const struct schema_message *type, struct bytes a, s
         const struct pb_reader left = take_field(&a, number), right = take_field(&b, number);
         if (left.number == right.number && left.value.bits == right.value.bits &&
             left.wire_type == right.wire_type &&
-            (left.value.data == NULL ||
+            (left.value.data == NULL || right.value.data == NULL ||
              memcmp(left.value.data, right.value.data, left.value.bits) == 0))
             continue;
 

@@ -2,6 +2,7 @@
 import json
 import re
 import shutil
+import time
 
 from lib import cluster as c
 from lib import apps, local, maroonctl, scenario
@@ -110,7 +111,9 @@ def replays(cluster, both):
     folder = project(cluster, "doubling")
     source = folder / "counter.c"
     source.write_text(source.read_text().replace("request->value", "2 * request->value"))
-    deploy = ("app", "deploy", apps.build(folder), "--replay", "1h", "--yes")
+    since = int(time.time()) + 1  # after the earlier calls
+    deploy = ("app", "deploy", apps.build(folder), "--replay", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(since)), "--yes")
+    wait_until(lambda: time.time() > since, 60, "the window has begun")
     old = both[0].active()
     assert "nothing to compare" in run(both, *deploy, status=2)
     both[1].add("cy")
