@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { resolve } from "node:path";
-import { checkGlobals, chooseProviders, MARKS, USE_EXTERNAL } from "./globals.mjs";
-import { ACTIONS, addPackages, BuildError, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
+import { checkGlobals, chooseProviders, MARKS, providerData, USE_EXTERNAL } from "./globals.mjs";
+import { ACTIONS, BuildError, bundled, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
 import { SourceMap } from "./source-map.mjs";
 
 const ONLY_IN_WORKER = `${ACTIONS} runs only in the worker; call an action through its service, which "../gen" exports`;
@@ -80,9 +80,10 @@ export async function checkExports(entry, methods) {
  * Bundles the providers' files and then the application. Adds to `errors`, and returns undefined if it fails.
  * @param {import("./project.mjs").Manifest} manifest
  * @param {import("./globals.mjs").Provider[]} providers
+ * @param {Record<string, string>} data
  * @param {string[]} errors
  */
-async function build(manifest, providers, errors) {
+async function build(manifest, providers, data, errors) {
   const files = ["maroon/globals", ...providers.map(({ file }) => `maroon/${file}`), "main"];
   const result = await loadEsbuild()
     .build({
@@ -96,12 +97,14 @@ async function build(manifest, providers, errors) {
       sourcemap: "external",
       sourcesContent: false,
       legalComments: "none",
-      define: { ...MARKS, "process.env.NODE_ENV": '"production"' },
+      metafile: true,
+      define: { ...MARKS, ...data, "process.env.NODE_ENV": '"production"' },
       plugins: [refuseNodeModules(errors), ...(manifest.actions.length > 0 ? [refuseImports(ACTIONS, ONLY_IN_WORKER)] : [])],
       logLevel: "silent",
       logOverride: { "import-is-undefined": "silent" }, // checkExports has a better message.
     })
     .catch((failure) => void errors.push(...esbuildErrors(failure)));
+  bundled.push(...Object.keys(result?.metafile.inputs ?? {}));
   const textOf = (/** @type {string} */ suffix) => result?.outputFiles.find(({ path }) => path.endsWith(suffix))?.text ?? "";
   return result && { code: textOf(".js"), map: textOf(".map"), warnings: result.warnings };
 }
@@ -114,11 +117,11 @@ export async function bundle(manifest) {
   if (!existsSync(ENTRY)) throw new BuildError([`maroonctl: ${ENTRY} is missing; it must export a function for each method`]);
   /** @type {string[]} */
   const errors = [];
-  const [plain, missing] = await Promise.all([build(manifest, [], errors), checkExports(ENTRY, manifest.methods)]);
+  const [plain, missing] = await Promise.all([build(manifest, [], {}, errors), checkExports(ENTRY, manifest.methods)]);
   errors.push(...missing);
   const providers = chooseProviders(plain?.code ?? "", manifest.semantics);
-  addPackages(providers.flatMap((provider) => (provider.package ? [provider.package] : [])));
-  const result = providers.length > 0 && errors.length === 0 ? await build(manifest, providers, errors) : plain;
+  const data = providerData(providers, plain?.code ?? "");
+  const result = providers.length > 0 && errors.length === 0 ? await build(manifest, providers, data, errors) : plain;
   if (result === undefined) throw new BuildError(errors);
   for (const warning of result.warnings) if (warning.detail !== MARK) console.error(formatMessage(warning, "warning"));
   const map = new SourceMap(result.map);

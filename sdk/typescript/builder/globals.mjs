@@ -1,6 +1,8 @@
 // @ts-check
 // The globals that the engine lacks: finds their uses in a bundle, chooses the SDK's files that provide some of
 // them, and reports the others.
+import { readFileSync } from "node:fs";
+import { readZones } from "./zones.mjs";
 
 export const USE_EXTERNAL = "declare a service with (maroon.actions) or (maroon.external) in the .proto file, and await its methods";
 const NEEDS_OPTION = "it needs `option (maroon.semantics) = 2;` in the .proto file";
@@ -37,29 +39,31 @@ const OTHERS = [
  * @property {string} file in gen/maroon/
  * @property {string[]} names
  * @property {RegExp[]} mentions a bundle gets the file if its code, with marks, matches all of these
- * @property {[name: string, version: string]} [package]
  * @property {boolean} [forOldDependencies] dependencies get it without semantics 2
  */
 
 /** @type {Provider[]} In the order of their installation. */
 const PROVIDERS = [
   { file: "web-crypto", names: ["crypto"], mentions: [/crypto\b/] },
-  { file: "web-subtle", names: ["crypto"], mentions: [/crypto\b/, /\bsubtle\b/], package: ["@noble/hashes", "2.5.1"] },
+  { file: "web-subtle", names: ["crypto"], mentions: [/crypto\b/, /\bsubtle\b/] },
   // Validators take the error for a missing URL as proof that their input is invalid.
-  {
-    file: "web-url",
-    names: ["URL", "URLSearchParams"],
-    mentions: [/__missing_(global_)?URL/],
-    package: ["core-js-pure", "3.51.0"],
-    forOldDependencies: true,
-  },
-  {
-    file: "web-intl",
-    names: ["Intl", "Intl.DateTimeFormat"],
-    mentions: [/Intl\b/, /\bDateTimeFormat\b/],
-    package: ["moment-timezone", "0.6.6"],
-  },
+  { file: "web-url", names: ["URL", "URLSearchParams"], mentions: [/__missing_(global_)?URL/], forOldDependencies: true },
+  { file: "web-intl", names: ["Intl", "Intl.DateTimeFormat"], mentions: [/Intl\b/, /\bDateTimeFormat\b/] },
+  { file: "web-locale", names: [], mentions: [/\btoLocale[A-Z]/], forOldDependencies: true },
+  { file: "web-collation", names: [], mentions: [/\blocaleCompare\b/], forOldDependencies: true },
 ];
+
+/**
+ * Returns the data that these providers need for the code, for esbuild's option `define`.
+ * @param {Provider[]} providers
+ * @param {string} code
+ */
+export function providerData(providers, code) {
+  const has = (/** @type {string} */ name) => providers.some(({ file }) => file === name);
+  const needsZones = has("web-intl") || (has("web-locale") && /\btimeZone\b/.test(code));
+  const collation = has("web-collation") ? readFileSync(new URL("collation.bin", import.meta.url), "utf16le") : "";
+  return { MAROON_ZONES: JSON.stringify(needsZones ? readZones() : { names: {}, zones: [] }), MAROON_COLLATION: JSON.stringify(collation) };
+}
 
 /** esbuild puts this before each use of such a global, and leaves local variables of the same name alone. */
 const MARK = "__missing_";
@@ -131,7 +135,7 @@ export function checkGlobals(marked, map, providers, semantics) {
     if (dependency === undefined && !OTHERS.includes(name) && (!isProvided || semantics < 2)) {
       const advice = needsOption(name) ? NEEDS_OPTION : ADVICE.get(name.split(".")[0]);
       errors.push(`${location}: error: ${name} is not available in an application; ${advice}`);
-    } else if (dependency !== undefined && !isProvided && !providers.some((provider) => provider.package?.[0] === dependency)) {
+    } else if (dependency !== undefined && !isProvided) {
       const found = dependencies.get(dependency) ?? { location: location.replace(/^.*(?=node_modules\/)/, ""), names: new Set() };
       dependencies.set(dependency, found);
       found.names.add(name);

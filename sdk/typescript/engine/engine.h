@@ -12,7 +12,7 @@
 #include "layout.h"
 
 /* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
-#define ENGINE_VERSION 5
+#define ENGINE_VERSION 6
 
 #define SDK_NAME "maroon-sdk" /* the file of generated code, which errors leave out */
 
@@ -134,7 +134,14 @@ bool encode_row(const struct table *table, JSValueConst value, char *to, bool *r
 bool encode_field(const struct message *message, const struct field *field, JSValueConst value,
                   char *to);
 
-/* ---- rows.c, scans.c, waits.c: each adds its functions to the object `native` ---- */
+/* ---- each of these files adds its functions to the object `native` ---- */
+
+void binary_define(JSValueConst native);
+void collate_define(JSValueConst native);
+
+void url_define(JSValueConst native);
+/* After the top level: erases the parser's tables, unless the bundle has asked for it. */
+void url_trim_image(void);
 
 void rows_define(JSValueConst native);
 /* Copies the key and the change number of an object that was read from the table into a zeroed row. */

@@ -97,6 +97,7 @@ const struct outcome *EXPORT(image_load)(uint8_t *bytecode, uint32_t length_byte
     if (JS_IsException(result) || !call_run_jobs() || !call_check_rejections(true) ||
         qjs_freeze(ctx) < 0)
         return report_exception();
+    url_trim_image();
     outcome = (struct outcome){false, heap_arena, (size_t)((char *)heap_freeze() - heap_arena)};
     return &outcome;
 }

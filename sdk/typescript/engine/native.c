@@ -81,26 +81,10 @@ static JSValue native_random_uuid(NATIVE_PARAMETERS) {
 
 /* ---- text ---- */
 
-/* The caller frees the result with js_free. */
-static uint8_t *to_utf8(JSValueConst value, uint32_t max_units, uint32_t *ret_length_bytes) {
-    struct qjs_string string;
-    JSValue flat = JS_ToString(ctx, value);
-    if (JS_IsException(flat))
-        return NULL;
-    qjs_string_of(flat, &string);
-    string.count = string.count < max_units ? string.count : max_units;
-    uint32_t max_bytes = text_max_bytes(&string);
-    uint8_t *bytes = js_malloc(ctx, max_bytes + 1);
-    if (bytes != NULL)
-        *ret_length_bytes = text_encode(&string, max_bytes, bytes);
-    JS_FreeValue(ctx, flat);
-    return bytes;
-}
-
 /* One unit too many tells the node that the line was longer. */
 static JSValue native_log(NATIVE_PARAMETERS) {
     uint32_t length_bytes;
-    uint8_t *bytes = to_utf8(argv[1], MRN_LOG_MAX_BYTES + 1, &length_bytes);
+    uint8_t *bytes = text_to_utf8(argv[1], MRN_LOG_MAX_BYTES + 1, &length_bytes);
     if (bytes == NULL)
         return JS_EXCEPTION;
     mrn_call_log((uint32_t)JS_VALUE_GET_INT(argv[0]), (const char *)bytes, length_bytes);
@@ -110,7 +94,7 @@ static JSValue native_log(NATIVE_PARAMETERS) {
 
 static JSValue native_encode_text(NATIVE_PARAMETERS) {
     uint32_t length_bytes;
-    uint8_t *bytes = to_utf8(argv[0], UINT32_MAX, &length_bytes);
+    uint8_t *bytes = text_to_utf8(argv[0], UINT32_MAX, &length_bytes);
     JSValue array = bytes != NULL ? decode_bytes(bytes, length_bytes) : JS_EXCEPTION;
     js_free(ctx, bytes);
     return array;
@@ -191,6 +175,9 @@ void engine_open(void) {
     rows_define(native);
     scans_define(native);
     waits_define(native);
+    binary_define(native);
+    collate_define(native);
+    url_define(native);
     JS_SetPropertyStr(ctx, native, "version", JS_NewInt32(ctx, ENGINE_VERSION));
     JS_DefinePropertyValueStr(ctx, global, "__maroon", native, JS_PROP_CONFIGURABLE);
     JS_FreeValue(ctx, global);

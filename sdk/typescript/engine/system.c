@@ -1,6 +1,7 @@
 /* What the C library expects from an operating system. The module may import only maroon's functions. */
 #include <errno.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
 #include <time.h>
@@ -19,6 +20,23 @@ int gettimeofday(struct timeval *restrict ret_time, void *restrict zone) {
 struct tm *localtime_r(const time_t *restrict time, struct tm *restrict ret_fields) {
     (void)time;
     return memset(ret_fields, 0, sizeof *ret_fields);
+}
+
+/* libc++ refers to these for over-aligned types, of which ada has none. wasi-libc's would replace heap.c. */
+int posix_memalign(void **ret_memory, size_t alignment, size_t size) {
+    (void)ret_memory, (void)alignment, (void)size;
+    return ENOMEM;
+}
+
+void *aligned_alloc(size_t alignment, size_t size) {
+    (void)alignment, (void)size;
+    return NULL;
+}
+
+/* ada's static objects are never destroyed. */
+int __cxa_atexit(void (*destroy)(void *), void *object, void *library) {
+    (void)destroy, (void)object, (void)library;
+    return 0;
 }
 
 /* QuickJS has debugging functions that refer to stdout. These definitions replace wasi-libc's imports. */

@@ -64,3 +64,18 @@ uint32_t text_encode(const struct qjs_string *string, uint32_t max_bytes, uint8_
                             string->count, ret_bytes, max_bytes) &
            MRN_TEXT_COUNT_MASK;
 }
+
+uint8_t *text_to_utf8(JSValueConst value, uint32_t max_units, uint32_t *ret_length_bytes) {
+    struct qjs_string string;
+    JSValue flat = JS_ToString(ctx, value);
+    if (JS_IsException(flat))
+        return NULL;
+    qjs_string_of(flat, &string);
+    string.count = string.count < max_units ? string.count : max_units;
+    uint32_t max_bytes = text_max_bytes(&string);
+    uint8_t *bytes = js_malloc(ctx, max_bytes + 1);
+    if (bytes != NULL)
+        *ret_length_bytes = text_encode(&string, max_bytes, bytes);
+    JS_FreeValue(ctx, flat);
+    return bytes;
+}

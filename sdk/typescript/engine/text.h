@@ -7,7 +7,7 @@
 
 #include "interpreter.h"
 
-/* The bytes must be valid UTF-8, as all strings from the node are. */
+/* Like text_decode_lossy. */
 JSValue text_decode(const uint8_t *bytes, uint32_t length_bytes);
 
 /* Replaces invalid sequences by U+FFFD as TextDecoder does, and sets *ret_valid. */
@@ -18,5 +18,9 @@ uint32_t text_max_bytes(const struct qjs_string *string);
 
 /* Writes UTF-8, with U+FFFD for a lone surrogate. `max_bytes` is from text_max_bytes. Returns the length. */
 uint32_t text_encode(const struct qjs_string *string, uint32_t max_bytes, uint8_t *ret_bytes);
+
+/* Converts a value to a string, and encodes up to `max_units` of it. The caller frees the result with
+ * js_free. Returns NULL after an exception. */
+uint8_t *text_to_utf8(JSValueConst value, uint32_t max_units, uint32_t *ret_length_bytes);
 
 #endif

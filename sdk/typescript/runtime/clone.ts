@@ -19,9 +19,11 @@ function cloneDate(date: Date): Date {
   return copy;
 }
 
-function cloneError(error: Error): Error {
+function cloneError(error: Error, copies: Map<object, unknown>): Error {
   const copy = new (ERRORS.find((type) => type.name === error.name) ?? Error)(error.message);
   if (error.stack !== undefined) copy.stack = error.stack;
+  copies.set(error, copy);
+  if ("cause" in error) Object.defineProperty(copy, "cause", { value: clone(error.cause, copies), writable: true, configurable: true });
   return copy;
 }
 
@@ -30,7 +32,7 @@ function cloneLeaf(value: object, copies: Map<object, unknown>): object | undefi
   if (value instanceof Date) return cloneDate(value);
   if (value instanceof RegExp) return new RegExp(value.source, value.flags);
   if (value instanceof ArrayBuffer) return value.slice(0);
-  if (value instanceof Error) return cloneError(value);
+  if (value instanceof Error) return cloneError(value, copies);
   if (value instanceof Number || value instanceof String || value instanceof Boolean) return Object(value.valueOf());
   if (value instanceof Promise || value instanceof WeakMap || value instanceof WeakSet) refuse(`a ${value.constructor.name}`);
   if (!ArrayBuffer.isView(value)) return undefined;
@@ -75,6 +77,7 @@ function clone(value: unknown, copies: Map<object, unknown>): unknown {
   return copy;
 }
 
-export function structuredClone<Value>(value: Value): Value {
+export function structuredClone<Value>(value: Value, options?: { transfer?: readonly unknown[] }): Value {
+  if (options?.transfer?.length) throw new TypeError("structuredClone: the option transfer is not supported");
   return clone(value, new Map()) as Value;
 }

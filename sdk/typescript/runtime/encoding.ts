@@ -61,31 +61,14 @@ export class TextDecoder {
   }
 }
 
-const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-function invalidCharacter(message: string): Error {
-  return Object.assign(new Error(message), { name: "InvalidCharacterError" });
+function invalidCharacter(message: string): never {
+  throw Object.assign(new Error(message), { name: "InvalidCharacterError" });
 }
 
 export function btoa(binary: string): string {
-  if (/[^\0-\xff]/.test(binary)) throw invalidCharacter("btoa: the string has a character above U+00FF");
-  let text = "";
-  for (let i = 0; i < binary.length; i += 3) {
-    const bits = (binary.charCodeAt(i) << 16) | (binary.charCodeAt(i + 1) << 8) | binary.charCodeAt(i + 2);
-    text += BASE64[bits >> 18]! + BASE64[(bits >> 12) & 63]!;
-    text += (i + 1 < binary.length ? BASE64[(bits >> 6) & 63]! : "=") + (i + 2 < binary.length ? BASE64[bits & 63]! : "=");
-  }
-  return text;
+  return native.encodeBase64(binary) ?? invalidCharacter("btoa: the string has a character above U+00FF");
 }
 
 export function atob(base64: string): string {
-  let text = base64.replace(/[\t\n\f\r ]/g, "");
-  if (text.length % 4 === 0) text = text.replace(/==?$/, "");
-  if (text.length % 4 === 1 || /[^A-Za-z0-9+/]/.test(text)) throw invalidCharacter("atob: the string is not base64");
-  let binary = "";
-  for (let i = 0, bits = 0; i < text.length; i++) {
-    bits = (bits << 6) | BASE64.indexOf(text[i]!);
-    if (i % 4 > 0) binary += String.fromCharCode((bits >> (6 - 2 * (i % 4))) & 255);
-  }
-  return binary;
+  return native.decodeBase64(base64) ?? invalidCharacter("atob: the string is not base64");
 }

@@ -25,21 +25,14 @@ function timer(start: (callback: () => void, delayMs: number) => number) {
   };
 }
 
-/** QuickJS has no locale data, and would ignore the arguments from `position` on. */
-function refuseLocale(prototype: object, name: string, position = 0): void {
-  const methods = prototype as Record<string, (this: unknown, first: unknown) => unknown>;
-  const original = methods[name]!;
-  function value(this: unknown, ...values: unknown[]): unknown {
-    if (values[position] === undefined && values[position + 1] === undefined) return original.call(this, values[0]);
-    throw new RangeError(`${name}: locales and options are not supported; omit them, or use a library in pure JavaScript`);
+// QuickJS has no locale data. A bundle that mentions one of these methods gets a correct one from a web-*.ts file.
+for (const { prototype } of [Number, BigInt, Date, String, Array, Object.getPrototypeOf(Uint8Array)]) {
+  for (const name of Object.getOwnPropertyNames(prototype).filter((name) => /^(toL|l)ocale/.test(name))) {
+    prototype[name] = () => {
+      throw new TypeError(`${name} is available only if the application's code has that name`);
+    };
   }
-  Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
 }
-
-for (const type of [Number, BigInt, Date, Array, Object.getPrototypeOf(Uint8Array)]) refuseLocale(type.prototype, "toLocaleString");
-refuseLocale(Date.prototype, "toLocaleDateString");
-refuseLocale(Date.prototype, "toLocaleTimeString");
-refuseLocale(String.prototype, "localeCompare", 1);
 
 Object.assign(native, { shapes: commonShapes() });
 

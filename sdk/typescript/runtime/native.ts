@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 5;
+const ENGINE_VERSION = 6;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };
@@ -38,6 +38,20 @@ interface Native {
   log(level: number, text: string): void;
   encodeText(text: string): Uint8Array;
   decodeText(bytes: Uint8Array, fatal: boolean): string;
+  /** These two return undefined for invalid input. */
+  encodeBase64(binary: string): string | undefined;
+  decodeBase64(text: string): string | undefined;
+  /** Returns the SHA digest of both arrays together. */
+  digest(bits: number, first: Uint8Array, second: Uint8Array): Uint8Array;
+  /** Compares letters, with 2 levels also accents, and with 3 also case. */
+  collate(table: string, a: unknown, b: unknown, levels: number, numeric: boolean): number;
+  /** Only for the top level. A URL is the array of its parts, and a query one of names and values in turn. */
+  openUrls(): {
+    parse(input: string, base: string | undefined): string[] | undefined;
+    update(href: string, part: number, value: string): string[];
+    parseQuery(text: string): string[];
+    formatQuery(query: string[], length: number): string;
+  };
 
   /** Returns an object with get, getOrDefault, save, insert, delete and count. */
   table(table: number): object;

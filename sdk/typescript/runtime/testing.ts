@@ -1,4 +1,5 @@
 // The test library. The generated testing.ts gives it the types of the schema.
+import { existsSync, readFileSync, statSync } from "node:fs";
 import process from "node:process";
 import { type Arguments, Code, Failure, httpOptions, type Init } from "./common";
 import { Connection, type Line } from "./connection";
@@ -80,11 +81,13 @@ export interface StartOptions {
   actions?: boolean;
 }
 
-/** The part of the context of `node:test` that the library uses. */
-export interface TestContext {
-  after(hook: () => Promise<void>): void;
-  diagnostic(message: string): void;
-}
+/** The part of the context of `node:test`, or of Vitest, that the library uses. */
+export type TestContext =
+  | { after(hook: () => Promise<void>): void; diagnostic(message: string): void }
+  | { onTestFinished(hook: () => Promise<void>): void };
+
+/** The builder lists the sources here. */
+const INPUTS = "build/inputs.txt";
 
 /** Sandboxes between tests. Resetting one is faster than starting one. */
 const idle: Connection[] = [];
@@ -131,10 +134,10 @@ class Session {
     return (await Promise.all([this.become(identity), this.outcome(method, command), this.become(this.identity)]))[1];
   }
 
-  async end(context: TestContext): Promise<void> {
+  async end(print: (line: string) => void): Promise<void> {
     const log = await this.sandbox.log();
     this.ended = true;
-    for (const line of log.split("\n")) if (line !== "") context.diagnostic(line);
+    for (const line of log.split("\n")) if (line !== "") print(line);
     idle.push(this.connection);
     if (this.lostWrites !== undefined && this.layout.semantics >= 2) throw new Error(this.lostWrites);
   }
@@ -242,12 +245,22 @@ class Session {
   }
 }
 
+/** A test runner that `maroonctl app test` has not started must not test old code. */
+function checkBuilt(module: string): string {
+  const changedMs = (file: string) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? -1;
+  const sources = existsSync(INPUTS) ? readFileSync(INPUTS, "utf8").split("\n").filter(Boolean) : [];
+  const newer = [module.replace(/wasm$/, "proto"), ...sources].find((file) => changedMs(file) > changedMs(module));
+  if (newer !== undefined) throw new Error(`${newer} has changed since ${module} was built; run \`maroonctl app build\` or \`maroonctl app test\``);
+  return module;
+}
+
 /** Returns an object with `sandbox` and a client for each service. `module` applies without $APP_MODULE. */
 export async function startApplication(layout: Layout, module: string, context: TestContext, options: StartOptions): Promise<unknown> {
-  const connection = idle.pop() ?? (await Connection.open(process.env["APP_MODULE"] || module));
+  const connection = idle.pop() ?? (await Connection.open(process.env["APP_MODULE"] || checkBuilt(module)));
   await connection.send({ op: "reset", crash: options.crash === true, version: options.version });
   const session = new Session(layout, connection);
-  context.after(() => session.end(context));
+  if ("after" in context) context.after(() => session.end((line) => context.diagnostic(line)));
+  else context.onTestFinished(() => session.end((line) => process.stdout.write(`${line}\n`)));
   const services = new Map<string, Record<string, unknown>>();
   const add = (method: Method, client: unknown) => {
     const [service, name] = method.name.split(".") as [string, string];

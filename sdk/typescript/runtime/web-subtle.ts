@@ -1,17 +1,8 @@
 // Installs the digests and HMAC of `crypto.subtle`.
-import { hmac } from "@noble/hashes/hmac.js";
-import { sha1 } from "@noble/hashes/legacy.js";
-import { sha256, sha384, sha512 } from "@noble/hashes/sha2.js";
+import { type Algorithm, bytesOf, digest, DIGEST_BITS, hmac } from "./hashes";
 
 type Bytes = ArrayBuffer | ArrayBufferView;
 type Named = string | { name: string };
-
-const HASHES = new Map<string, typeof sha256 | typeof sha512 | typeof sha384 | typeof sha1>([
-  ["SHA-1", sha1],
-  ["SHA-256", sha256],
-  ["SHA-384", sha384],
-  ["SHA-512", sha512],
-]);
 
 function fail(name: string, message: string): never {
   throw Object.assign(new Error(`crypto.subtle: ${message}`), { name });
@@ -25,14 +16,9 @@ function nameOf(algorithm: Named): string {
   return (typeof algorithm === "string" ? algorithm : algorithm.name).toUpperCase();
 }
 
-function hashOf(algorithm: Named) {
-  return HASHES.get(nameOf(algorithm)) ?? unsupported(nameOf(algorithm));
-}
-
-function bytesOf(data: Bytes): Uint8Array {
-  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  if (data instanceof ArrayBuffer) return new Uint8Array(data);
-  throw new TypeError("crypto.subtle: expected an ArrayBuffer or a typed array");
+function hashOf(algorithm: Named): Algorithm {
+  const name = nameOf(algorithm);
+  return DIGEST_BITS.has(name) ? (name as Algorithm) : unsupported(name);
 }
 
 class CryptoKey {
@@ -57,7 +43,7 @@ class CryptoKey {
 
 const subtle = {
   async digest(algorithm: Named, data: Bytes): Promise<ArrayBufferLike> {
-    return hashOf(algorithm)(bytesOf(data)).buffer;
+    return digest(hashOf(algorithm), bytesOf(data)).buffer;
   },
 
   async importKey(format: string, data: Bytes, algorithm: { name: string; hash: Named }, extractable: boolean, usages: string[]) {

@@ -1,78 +1,81 @@
-// The IANA time zones, from the packed data of moment-timezone. A call unpacks only the changes that it needs.
-import { links, zones } from "moment-timezone/data/packed/latest.json";
+// Time zones. builder/zones.mjs reads them from the database that also gives schedules their zones.
 
-const DIGITS = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX";
+/**
+ * A zone's `changes` has 8 characters for each transition: its time in base 36, and the type that starts then.
+ * The bundle's MAROON_ZONES is empty if its code cannot name a zone.
+ */
+declare const MAROON_ZONES: { names: Record<string, number>; zones: [rules: string, changes: string][] };
 
-/** By name in lower case. A zone is packed as "name|abbreviations|offsets|period indexes|period lengths". */
-const KNOWN = new Map<string, [name: string, packed: string]>();
-for (const packed of zones) {
-  const name = packed.slice(0, packed.indexOf("|"));
-  KNOWN.set(name.toLowerCase(), [name, packed]);
-}
-for (const link of links) {
-  const [target, name] = link.split("|") as [string, string];
-  KNOWN.set(name.toLowerCase(), [name, KNOWN.get(target.toLowerCase())![1]]);
-}
+type Type = [offsetS: number, abbreviation: string];
+/** On this weekday of a month's first to fifth week, at this time of the previous type. */
+type Yearly = [month: number, week: number, weekday: number, timeS: number, type: number];
+/** `yearly` applies after the last transition. */
+type Rules = { types: Type[]; yearly: Yearly[] };
 
-const parsed = new Map<string, number>();
+const TIME_BIAS_S = 2 ** 35; // as in builder/zones.mjs
+const DAY_MS = 86_400_000;
 
-/** Converts minutes in base 60, whose only fractional digit is seconds, to milliseconds. */
-function parseMinutes(text: string): number {
-  let value = parsed.get(text);
-  if (value !== undefined) return value;
-  value = 0;
-  for (const digit of text.replace("-", "").replace(".", "")) value = 60 * value + DIGITS.indexOf(digit);
-  value *= (text[0] === "-" ? -1 : 1) * (text.includes(".") ? 1000 : 60_000);
-  parsed.set(text, value);
-  return value;
+const { names, zones } = MAROON_ZONES;
+const KNOWN = new Map(Object.keys(names).map((name) => [name.toLowerCase(), name]));
+
+function startOf([month, week, weekday, timeS]: Yearly, year: number, [offsetS]: Type): number {
+  const earliestMs = week === 5 ? Date.UTC(year, month, -6) : Date.UTC(year, month - 1, 7 * week - 6);
+  return earliestMs + ((weekday - new Date(earliestMs).getUTCDay() + 7) % 7) * DAY_MS + (timeS - offsetS) * 1000;
 }
 
 export class Zone {
   private static readonly opened = new Map<string, Zone>();
 
-  private readonly abbreviations: string[];
-  private readonly offsets: string[];
-  private readonly indexes: string;
-  private readonly lengths: string;
-  /** The times at which the unpacked periods end, and the position in `lengths` after them. */
-  private readonly ends: number[] = [];
-  private position = 0;
-
   private constructor(
     readonly name: string,
-    packed: string,
-  ) {
-    const [, abbreviations, offsets, indexes, lengths] = packed.split("|") as [string, string, string, string, string];
-    this.abbreviations = abbreviations.split(" ");
-    this.offsets = offsets.split(" ");
-    this.indexes = indexes;
-    this.lengths = `${lengths} `;
+    private readonly rules: Rules,
+    private readonly changes = "",
+  ) {}
+
+  /** Takes a name or an offset such as +05:30, and throws a RangeError for anything else. */
+  static open(name: string): Zone {
+    const zone = Zone.opened.get(name) ?? Zone.load(name);
+    Zone.opened.set(name, zone);
+    return zone;
   }
 
-  /** Throws a RangeError for an unknown name. */
-  static open(name: string): Zone {
+  private static load(name: string): Zone {
+    if (/^(Etc\/)?(UTC|GMT)$/i.test(name)) return new Zone("UTC", { types: [[0, "UTC"]], yearly: [] });
+
+    const [, sign, hours, minutes = "00"] = /^([+-])([01]\d|2[0-3])(?::?([0-5]\d))?$/.exec(name) ?? [];
+    if (sign !== undefined) {
+      const offsetS = (Number(hours) * 3600 + Number(minutes) * 60) * (sign === "-" ? -1 : 1);
+      return new Zone(`${offsetS < 0 ? "-" : "+"}${hours}:${minutes}`, { types: [[offsetS, ""]], yearly: [] });
+    }
+
     const known = KNOWN.get(name.toLowerCase());
+    if (zones.length === 0) throw new TypeError(`the time zone ${name} is available only if the application's code has the name timeZone`);
     if (known === undefined) throw new RangeError(`Invalid time zone specified: ${name}`);
-    const zone = Zone.opened.get(known[0]) ?? new Zone(/^(Etc\/)?(UTC|GMT)$/.test(known[0]) ? "UTC" : known[0], known[1]);
-    Zone.opened.set(known[0], zone);
-    return zone;
+    const [rules, changes] = zones[names[known]!]!;
+    return new Zone(known, JSON.parse(rules) as Rules, changes);
   }
 
   /** Returns how far the zone's clocks are ahead of UTC at this time, and its abbreviation then. */
   at(timeMs: number): { offsetMs: number; abbreviation: string } {
-    const { ends, lengths } = this;
-    while (ends.length < this.indexes.length - 1 && (ends[ends.length - 1] ?? -Infinity) <= timeMs) {
-      const length = lengths.slice(this.position, lengths.indexOf(" ", this.position));
-      ends.push((ends[ends.length - 1] ?? 0) + parseMinutes(length));
-      this.position += length.length + 1;
-    }
-    let period = 0;
-    for (let high = ends.length; period < high;) {
-      const middle = (period + high) >> 1;
-      if (ends[middle]! <= timeMs) period = middle + 1;
+    const [offsetS, abbreviation] = this.rules.types[this.typeAt(timeMs)]!;
+    return { offsetMs: offsetS * 1000, abbreviation };
+  }
+
+  private typeAt(timeMs: number): number {
+    const { changes, rules } = this;
+    const biasedS = Math.min(Math.max(Math.floor(timeMs / 1000) + TIME_BIAS_S, 0), 2 * TIME_BIAS_S);
+    const key = biasedS.toString(36).padStart(7, "0");
+    let passed = 0;
+    for (let high = changes.length / 8; passed < high; ) {
+      const middle = (passed + high) >> 1;
+      if (changes.slice(8 * middle, 8 * middle + 7) <= key) passed = middle + 1;
       else high = middle;
     }
-    const index = DIGITS.indexOf(this.indexes[period]!);
-    return { offsetMs: -parseMinutes(this.offsets[index]!), abbreviation: this.abbreviations[index]! };
+
+    const [first, second] = rules.yearly;
+    if (8 * passed < changes.length || !first || !second) return passed === 0 ? 0 : parseInt(changes[8 * passed - 1]!, 36);
+    const year = new Date(timeMs).getUTCFullYear();
+    const isBetween = timeMs >= startOf(first, year, rules.types[second[4]]!) && timeMs < startOf(second, year, rules.types[first[4]]!);
+    return isBetween ? first[4] : second[4];
   }
 }

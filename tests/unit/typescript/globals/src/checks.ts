@@ -1,11 +1,17 @@
 // The test runs these functions in the application and in Node.js, and compares the results.
 import { TZDate, tzOffset, tzScan } from "@date-fns/tz";
 import { addDays, addHours, differenceInHours, format, formatISO, startOfDay } from "date-fns";
-import { DateTime } from "luxon";
+import dayjs from "dayjs";
+import timezone from "dayjs/plugin/timezone.js";
+import utc from "dayjs/plugin/utc.js";
+import { DateTime, Duration } from "luxon";
 import { customAlphabet, nanoid } from "nanoid";
 import * as uuid from "uuid";
 import * as v from "valibot";
 import { z } from "zod";
+
+dayjs.extend(utc);
+dayjs.extend(timezone);
 
 /** Zones, and times at which their clocks changed. */
 const CHANGES: [string, number][] = [
@@ -58,6 +64,10 @@ const TIMES = [
   { hour: "numeric", minute: "numeric", hourCycle: "h23", timeZoneName: "longOffset" },
 ];
 const STYLES = [undefined, "full", "long", "medium", "short"];
+
+const WORDS = `Zoe adam Émile bob Bob émile e\u0301mile ÉMILE Straße Strasse strasse Æsir aesir Øre ore Łódź lodz l·l ll a-b a_b ab a10 a9 a09 A9 10 9 $5
+  ёж еж Ель й и\u0306 иа Ωμέγα ωμεγα שלום أحمد احمد हिन्दी เก กา ก 가 각 \u1100\u1161 か ガ カ 中 王 张 張 李 ⼀ 一 😀 🇩🇪 ❤️ ❤ \ud800 \u0378 ½ ² ﬁ fi`.split(/\s+/);
+const NUMBERS = [0, -0, 0.0005, -0.00049, 1.005, 999.9995, 1234.5, -1234567.891, 1e21, 1.5e-7, NaN, -Infinity, 10n ** 20n];
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const hex = (buffer: ArrayBuffer) => Array.from(new Uint8Array(buffer), (byte) => byte.toString(16)).join(" ");
@@ -138,20 +148,91 @@ export const checks: Record<string, (() => unknown)[]> = {
       return [url, `${new URLSearchParams({ q: "a+b=c" })}`, url.searchParams instanceof URLSearchParams];
     },
   ],
+  "URL setters": Object.entries({
+    href: "nothing",
+    protocol: "http",
+    username: "é:",
+    host: "BÜCHER.example:443",
+    port: "8080x",
+    pathname: "a/../%2e/b c",
+    search: "??a=%ff&b",
+    hash: "",
+  }).map(([part, value]) => () => {
+    const url = new URL("https://u:p@example.com/x?y=1#z");
+    const { searchParams } = url;
+    searchParams.set("k", "\ud800");
+    return attempt(() => [Object.assign(url, { [part]: value }), url.origin, [...searchParams], `${searchParams}`]);
+  }),
+  URLSearchParams: ["?a=1&b=+2&a=3&&=", { b: 1, a: null }, new Map([["a", "*-._~!"]]), [["a"]], 5].map((init) => () =>
+    attempt(() => {
+      const params = new URLSearchParams(init as string);
+      const before = [params.get("a"), params.getAll("a"), params.has("b"), [...params.keys()]];
+      params.set("a", "é");
+      params.delete("b");
+      return [before, `${params}`, Object.prototype.toString.call(params)];
+    }),
+  ),
+  localeCompare: [undefined, { sensitivity: "base" }, { sensitivity: "accent" }, { numeric: true }].flatMap((options) =>
+    WORDS.map((a) => () => WORDS.map((b) => a.localeCompare(b, "en", options as never) + 1).join("")),
+  ),
+  toLocaleString: [
+    ...[undefined, { minimumFractionDigits: 2, maximumFractionDigits: 2 }, { maximumFractionDigits: 0 }].map(
+      (options) => () => NUMBERS.map((value) => (value as number).toLocaleString("en-US", options)),
+    ),
+    ...[undefined, { timeZone: "Asia/Tokyo" }, { hour: "numeric" }, { month: "long", day: "numeric" }].map((options) => () => {
+      const date = new Date(MOMENT);
+      return [date.toLocaleString, date.toLocaleDateString, date.toLocaleTimeString].map((format) => format.call(date, "en-US", options as never));
+    }),
+    () => [new Date(NaN).toLocaleString("en-US"), [1000, null, new Date(0)].toLocaleString("en-US", {}), "İß".toLocaleUpperCase("en")],
+  ],
+  "Day.js": CHANGES.slice(0, -2).map(([zone, at]) => () =>
+    Array.from({ length: 8 }, (_, i) => dayjs(at + i * 3 * 3_600_000 - 1000).tz(zone).format()),
+  ),
+  "Day.js at noon and midnight": [() => [11, 23].map((hour) => dayjs(Date.UTC(2026, 0, 1, hour, 30)).tz("Europe/Berlin").format())],
+  "informal dates": [
+    ...["Jan 5 2020 GMT+0200", "Sun Jan 05 2020 GMT-0500", "1/5/2020, GMT+9", "1/5/2020, 3:04:05\u202fPM", "Jan 5 00:30:45.678 -0500 2020"],
+    ...["0000-00-00", "0000-00-00 00:00:00", "2020-05-00", "2020-00-10", "5/45/2020", "Jan 32 2020", "2020-01-05 00:00:00+00"],
+    ...["Sun, 05 Jan 2020 00:59:60 GMT", "Sun, 05 Jan 2020 00:59:00 GMT", "Sun Jan 05 2020 00:00:00 GMT+0530 (IST)", "1/5/00"],
+  ].map((text) => () => Date.parse(text)),
+  "locale weeks and durations": [
+    () => DateTime.fromMillis(1e12, { locale: "en-US" }).startOf("week", { useLocaleWeeks: true }).toISO(),
+    () => [123456789, -5000].map((ms) => Duration.fromMillis(ms).reconfigure({ locale: "en-US" }).toFormat("hh:mm:ss")),
+  ],
+  "rare cases": [
+    () => `${new URLSearchParams({ all: String.fromCharCode(...Array(256).keys()) })}`,
+    () => Object.assign(new URL("foo:/a"), { host: "^+" }).href,
+    () => {
+      const keys = new URLSearchParams("a=1&b=2").keys();
+      const [first] = keys;
+      return [first, keys.next().value];
+    },
+    () => [["第２章", "第１０章"], ["٢٠", "١٠٠"], ["𝟗", "𝟙𝟘"], ["２", "2"]].map(([a, b]) => a!.localeCompare(b!, "en", { numeric: true })),
+    () => structuredClone(new Error("outer", { cause: { code: 7 } })).cause,
+    () => new Date(MOMENT).toLocaleString("en-US", Object.create({ timeZone: "Asia/Tokyo" })),
+    () => attempt(() => new Date(MOMENT).toLocaleDateString("en-US", { timeStyle: "short" } as never)),
+    () => new Date(MOMENT).toLocaleString("en-US", { weekday: "long", hour: "numeric", hour12: false }),
+  ],
+  base64: [
+    () => Promise.all([12345, null, "", "é", "€", "ab\0"].map((value) => attempt(() => btoa(value as string)))),
+    () => Promise.all([1234, "YQ", "Y Q=\n=", "YWI=", "YWJj=", "Y", "YQ=", "Y=Q=", "é"].map((text) => attempt(() => atob(text as string)))),
+  ],
   "the documented amounts of work": [
-    () => Array.from({ length: 35 }, () => new URL("https://example.com/articles/a.png?tag=dragons&limit=20").href),
+    () => Array.from({ length: 1000 }, (_, i) => new URL(`https://example.com/articles/${i}.png?tag=dragons&limit=20`).pathname).at(-1),
+    () => new URL(`https://example.com/${"é ".repeat(50_000)}`).href.length,
     () =>
       Array.from({ length: 45 }, (_, i) =>
         DateTime.fromMillis(MOMENT + i * 1e8, { zone: "Europe/Berlin" })
           .plus({ days: 1 })
           .toISO(),
       ),
-    async () => hex(await crypto.subtle.digest("SHA-256", new Uint8Array(6000))),
+    () => Array.from({ length: 1000 }, (_, i) => `${WORDS[i % WORDS.length]} ${(i * 7919) % 1500}`).sort((a, b) => a.localeCompare(b, "en"))[700],
+    ...["SHA-1", "SHA-256", "SHA-512"].map((hash) => async () => hex(await crypto.subtle.digest(hash, new Uint8Array(500_000)))),
+    () => atob(btoa("maroon".repeat(50_000))).length,
   ],
   crypto: [
     ...["SHA-1", "SHA-256", "SHA-384", "SHA-512"].map((hash) => async () => {
       const data = bytes("maroon ".repeat(40)).subarray(3);
-      const key = await crypto.subtle.importKey("raw", bytes("secret"), { name: "HMAC", hash }, false, ["sign", "verify"]);
+      const key = await crypto.subtle.importKey("raw", bytes("secret".repeat(15)), { name: "HMAC", hash }, false, ["sign", "verify"]);
       const signature = await crypto.subtle.sign("HMAC", key, data);
       const forged = [signature.slice(0, -1), new Uint8Array(signature).map((byte, i) => (i === 0 ? byte ^ 1 : byte))];
       const verdicts = await Promise.all([signature, ...forged].map((one) => crypto.subtle.verify("HMAC", key, one, data)));

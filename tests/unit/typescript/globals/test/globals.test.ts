@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { webcrypto } from "node:crypto";
+import { execFileSync } from "node:child_process";
+import { createHash, createHmac, webcrypto } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { formatCookie } from "../gen/maroon/cookie";
 import { start } from "../gen/testing";
@@ -26,6 +28,26 @@ test("libraries and globals give the same results as in Node.js", async (t) => {
     }
   }
   assert.equal(differences.join("\n"), "");
+});
+
+test("an ordinary method can hash", async (t) => {
+  const { globals } = await start(t);
+  const hashes = [createHash("sha256"), createHmac("sha1", "key")].map((hash) => [...hash.update("é").digest()]);
+  assert.equal((await globals.hash({ text: "é" })).text, hashes.join(" "));
+});
+
+test("every zone has the offsets that the C library gives to schedules", async (t) => {
+  const { globals } = await start(t);
+  const zones = readFileSync("/usr/share/zoneinfo/zone1970.tab", "utf8").match(/(?<=^\S+\t\S+\t)\S+/gm)!;
+  const timesS = [1999, 2027, 2051].flatMap((year) => [0, 83, 88, 97, 200, 276, 302, 307].map((day) => Date.UTC(year, 0, day, 1) / 1000));
+  for (const zone of zones.filter((name) => name.includes("/"))) {
+    const input = timesS.map((time) => `@${time}\n`).join("");
+    const expected = execFileSync("date", ["-f-", "+%-m/%-d/%Y, GMT%:z"], { input, env: { ...process.env, TZ: zone }, encoding: "utf8" });
+    const { text } = await globals.offsets({ text: [zone, ...timesS.map((time) => time * 1000)].join(" ") });
+    assert.equal(text, expected.trim().replaceAll("\n", " ").replace(/GMT[+-]00:00/g, "GMT"), zone);
+  }
+  assert.equal((await globals.offsets({ text: "+05:30 0" })).text, "1/1/1970, GMT+05:30");
+  assert.equal((await globals.offsets({ text: "Asia/Calcutta 0" })).text, "1/1/1970, GMT+05:30");
 });
 
 test("random values differ across calls, waits and crashes, and are the same in every run", async (t) => {

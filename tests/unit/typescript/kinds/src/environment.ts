@@ -15,7 +15,7 @@ const localized: Record<string, (locale?: string) => unknown> = {
   bigint: (locale) => 5n.toLocaleString(locale),
   date: (locale) => new Date(0).toLocaleDateString(locale),
   time: (locale) => new Date(0).toLocaleTimeString(locale),
-  compare: (locale) => "a".localeCompare("b", undefined, locale ? { numeric: true } : undefined),
+  compare: (locale) => "a".localeCompare("B", locale),
 };
 
 export const environment = {

@@ -49,9 +49,9 @@ test("errors name the function and the cause", async (t) => {
   await assert.rejects(kinds.wait({ name: "sleepUntilInvalid" }), internal("sleepUntil: the Date is invalid"));
   await assert.rejects(run("getLongKey"), { code: Code.InvalidArgument, message: /default bound of 64, which \(maroon.max_bytes\) raises/ });
   for (const name of ["number", "bigint", "date", "time", "compare"]) {
-    await assert.rejects(run("localized", [name, "de"]), internal("locales and options are not supported.*\n.*src/environment.ts"));
+    await assert.rejects(run("localized", [name, "sv"]), internal("the locale \"sv\" is not supported.*\n.*src/environment.ts"));
   }
-  assert.deepEqual([await run("localized", ["number"]), await run("localized", ["compare"])], ["1234.5", -1]);
+  assert.deepEqual([await run("localized", ["number"]), await run("localized", ["compare"])], ["1,234.5", -1]);
 });
 
 test("promises that nothing handles or settles", async (t) => {

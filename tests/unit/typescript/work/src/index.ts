@@ -70,8 +70,8 @@ const jobs: Record<string, (size: number) => number> = {
     return Number(/(a*)*b/.test(text)); // line: built-in
   },
   inSdk(size) {
-    const text = "a".repeat(size);
-    return btoa(text).length; // line: sdk
+    const list = new Array(size / 10).fill(0);
+    return structuredClone(list).length; // line: sdk
   },
 };
 

@@ -1,0 +1,50 @@
+// Installs `toLocaleString` and its relatives, for American English.
+import { Formatter, type Options } from "./date-format";
+import { checkLocale, install, type Locales } from "./locales";
+import { formatNumber, type Options as NumberOptions } from "./number-format";
+
+const DATE_FIELDS = ["weekday", "year", "month", "day", "dateStyle"] as const;
+const TIME_FIELDS = ["hour", "minute", "second", "fractionalSecondDigits", "timeStyle"] as const;
+const DATE = { year: "numeric", month: "numeric", day: "numeric" };
+const TIME = { hour: "numeric", minute: "numeric", second: "numeric" };
+
+/** `defaults` apply unless the options have one of `fields`. */
+function dateMethod(defaults: Options, fields: readonly (keyof Options)[]) {
+  return function (this: Date, locales?: Locales, options: Options = {}): string {
+    if (Number.isNaN(this.getTime())) return "Invalid Date";
+    const style = (["dateStyle", "timeStyle"] as const).find((name) => options[name] !== undefined && !fields.includes(name));
+    if (style !== undefined) throw new TypeError(`Invalid option : ${style}`);
+    const hasField = fields.some((name) => options[name] !== undefined);
+    return new Formatter(locales, hasField ? options : Object.setPrototypeOf({ ...defaults }, options)).format(this);
+  };
+}
+
+function numberMethod(this: { valueOf(): number | bigint }, locales?: Locales, options?: NumberOptions): string {
+  return formatNumber("toLocaleString", this.valueOf(), locales, options);
+}
+
+function formatList(this: ArrayLike<{ toLocaleString(...values: unknown[]): string } | undefined>, ...values: unknown[]): string {
+  return Array.from(this, (element) => element?.toLocaleString(...values) ?? "").join();
+}
+
+/** Only a few languages have case rules of their own. */
+function caseMethod(name: string, convert: () => string) {
+  return function (this: unknown, locales?: Locales): string {
+    checkLocale(name, locales, /^(?!(az|el|hy|lt|tr)\b)/i);
+    return convert.call(this);
+  };
+}
+
+install(Date.prototype, {
+  toLocaleString: dateMethod({ ...DATE, ...TIME }, [...DATE_FIELDS, ...TIME_FIELDS]),
+  toLocaleDateString: dateMethod(DATE, DATE_FIELDS),
+  toLocaleTimeString: dateMethod(TIME, TIME_FIELDS),
+});
+install(Number.prototype, { toLocaleString: numberMethod });
+install(BigInt.prototype, { toLocaleString: numberMethod });
+install(Array.prototype, { toLocaleString: formatList });
+install(Object.getPrototypeOf(Uint8Array.prototype), { toLocaleString: formatList });
+install(String.prototype, {
+  toLocaleLowerCase: caseMethod("toLocaleLowerCase", String.prototype.toLowerCase),
+  toLocaleUpperCase: caseMethod("toLocaleUpperCase", String.prototype.toUpperCase),
+});
