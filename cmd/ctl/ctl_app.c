@@ -231,7 +231,7 @@ int ctl_app_example(const struct ctl_options *options) {
 
 int ctl_app_dev(const struct ctl_options *options) {
     app_export_paths();
-    return app_dev(argument(options, 0, "."));
+    return app_dev(argument(options, 0, "."), options->reset);
 }
 
 int ctl_app_test(const struct ctl_options *options) {

@@ -85,7 +85,10 @@ enum app_test_code {
 int app_test(const char *directory, const char *pattern, enum app_test_code code);
 
 /* Serves the application in the directory here, with each change of its files, until a signal. */
-int app_dev(const char *directory);
+int app_dev(const char *directory, bool reset);
+
+/* If a project has this directory, `app dev` keeps its data there. `reset` deletes that data first. */
+#define APP_DEV_DATA ".maroon-dev"
 
 /* Prints the rows that the first node has of an application, or of one of its tables; NULL: of all. It fetches
  * the whole state. */

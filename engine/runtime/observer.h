@@ -109,7 +109,7 @@ struct runtime_observer {
     void (*undone)(void *user);
     /* A transaction of the runtime's own, such as the expiry of a row, has committed. */
     void (*kept)(void *user);
-    /* The epoch had controls, which may have changed tables and methods. No row has been written yet. */
+    /* The epoch had controls that may have changed tables and methods. No row has been written yet. */
     void (*controlled)(void *user);
     /* May be NULL. Unlike the other callbacks, it changes what the runtime does (runtime/replay.h). */
     uint64_t (*choose)(void *user, const struct runtime_choice *choice);

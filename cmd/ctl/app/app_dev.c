@@ -1,7 +1,8 @@
 /* app dev: builds the application, starts a node, a gateway and a reader of its own, and deploys to them, also
- * after each change: so rows stay. What is no WebAssembly file is served by a new node each time. What
- * the node keeps lies in memory and ends with it. */
+ * after each change: so rows stay. What is no WebAssembly file is served by a new node each time.
+ * The data is deleted at the end, unless the project has the directory APP_DEV_DATA. */
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -9,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -48,7 +50,8 @@ struct linked_file {
 struct dev {
     const char *directory;
     const struct app_language *language;
-    char store[APP_PATH_BYTES]; /* what the node writes goes here */
+    char store[APP_PATH_BYTES]; /* for the files of this run */
+    char kept[APP_PATH_BYTES];  /* for data that outlasts it; "": the project keeps none */
     char node_port[8], http_port[8], admin[32];
     pid_t node, gateway, reader, logs;
     int signals;
@@ -217,10 +220,10 @@ static unsigned long reader_port(void) {
 }
 
 /* The application is served without a reader too, so a failure is only reported. */
-static void start_reader(struct dev *dev, char *applications, char *gateway) {
+static void start_reader(struct dev *dev, char *applications, const char *data, char *gateway) {
     char program[APP_PATH_BYTES], data_dir[APP_PATH_BYTES + 8], address[32];
     app_program("maroon-reader", program);
-    snprintf(data_dir, sizeof data_dir, "%s/reader", dev->store);
+    snprintf(data_dir, sizeof data_dir, "%s/reader", data);
     snprintf(address, sizeof address, "127.0.0.1:%lu", reader_port());
     share_code_cache(data_dir);
     dev->reader = start((char *[]){program, "--applications", applications, "--admin", dev->admin,
@@ -234,8 +237,8 @@ static void start_reader(struct dev *dev, char *applications, char *gateway) {
     fputs("maroonctl: the reader did not start, so there is no console\n", stderr);
 }
 
-/* With these for the key `applications` of each. */
-static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
+/* With these for the key `applications` of each. `data` is the node's directory. */
+static bool serve(struct dev *dev, char *of_node, char *of_gateway, char *data) {
     char node[APP_PATH_BYTES], gateway[APP_PATH_BYTES], outside[OUTSIDE_BYTES], url[64], http[32];
     app_program("maroon-node", node);
     app_program("maroon-gateway", gateway);
@@ -243,11 +246,12 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     snprintf(http, sizeof http, "127.0.0.1:%s", dev->http_port);
     if (!is_free(dev->admin) || !is_free(http))
         return false;
-    share_code_cache(dev->store);
+    (void)mkdir(dev->store, 0700);
+    share_code_cache(data);
     /* `maroonctl replay` needs a journal. */
     dev->node =
         start((char *[]){node, "--applications", of_node, "--port", dev->node_port, "--admin",
-                         dev->admin, "--data-dir", dev->store, "--log-level", "error", "--address",
+                         dev->admin, "--data-dir", data, "--log-level", "error", "--address",
                          "127.0.0.1", "--durability=disk", "--segment-bytes=4M", NULL});
     if (dev->node < 0 || !ready(dev->admin, dev->node))
         return false;
@@ -271,7 +275,7 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
         import, "--address=127.0.0.1", "--drain-s=0", NULL});
     if (dev->gateway < 0 || !ready(http, dev->gateway))
         return false;
-    start_reader(dev, of_node, http);
+    start_reader(dev, of_node, data, http);
     return true;
 }
 
@@ -410,8 +414,10 @@ static bool change(struct dev *dev, const char *object, const struct schema *sch
                    uint64_t begin_ms) {
     const char *name = schema->name;
     char code[65];
+    dev->active |= *dev->kept && access(dev->kept, F_OK) == 0;
     /* Nodes serve at least one application from the start: one that is not in the way. */
-    if (!dev->node && !serve(dev, strcmp(name, "echo") ? "echo" : "bank", ""))
+    if (!dev->node && !serve(dev, strcmp(name, "echo") ? "echo" : "bank", "",
+                             *dev->kept ? dev->kept : dev->store))
         return false;
     dev->deploys = true;
     if (administer(dev, ctl_deploy_file, object)) {
@@ -423,7 +429,7 @@ static bool change(struct dev *dev, const char *object, const struct schema *sch
     } else if (!is_over(dev)) {
         fprintf(stderr, "%s\n",
                 dev->active ? "the previous version keeps running. To start with empty tables, "
-                              "stop `maroonctl app dev` (Ctrl-C) and run it again"
+                              "press Ctrl-C and run `maroonctl app dev --reset`"
                             : "waiting for a change");
     }
     return true;
@@ -436,7 +442,7 @@ static bool replace(struct dev *dev, char *object, const struct schema *schema, 
     dev->deploys = false;
     char room[APP_PATH_BYTES];
     char *entry = (char *)(uintptr_t)app_listable(dev->directory, object, room);
-    if (!serve(dev, entry, entry))
+    if (!serve(dev, entry, entry, dev->store))
         return false;
     dev->served = true;
     app_plan_print(dev->schema, schema);
@@ -485,6 +491,8 @@ static bool renew(struct dev *dev) {
         deploys ? change(dev, object, schema, begin_ms) : replace(dev, object, schema, begin_ms);
     schema_close(dev->schema);
     dev->schema = schema;
+    if (well && dev->language->check_in_background)
+        dev->language->check_in_background(dev->directory);
     if (well)
         return true;
     stop(dev);
@@ -550,7 +558,28 @@ static void port_from(const char *name, const char *usual, char ret_port[8]) {
     snprintf(ret_port, 8, "%s", said && *said ? said : usual);
 }
 
-int app_dev(const char *directory) {
+/* The lock lasts until the process ends. Returns false if another `app dev` has it. */
+static bool find_kept_data(struct dev *dev, bool reset) {
+    char path[APP_PATH_BYTES];
+    snprintf(path, sizeof path, "%.900s/" APP_DEV_DATA, dev->directory);
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return true;
+    if (flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK) {
+        fprintf(stderr, "maroonctl: another `maroonctl app dev` is using %s\n", path);
+        close(fd);
+        return false;
+    }
+
+    snprintf(dev->kept, sizeof dev->kept, "%.950s/node", path);
+    if (reset)
+        (void)nftw(dev->kept, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    else if (access(dev->kept, F_OK) == 0)
+        printf("continuing with the data in %s; --reset deletes it\n", path);
+    return true;
+}
+
+int app_dev(const char *directory, bool reset) {
     const char *room = getenv("TMPDIR");
     struct dev dev = {.directory = directory,
                       .language = app_language_of(directory),
@@ -566,6 +595,8 @@ int app_dev(const char *directory) {
     dev.worker.gateway_port = dev.http_port;
     snprintf(dev.admin, sizeof dev.admin, "127.0.0.1:%lu", strtoul(dev.node_port, NULL, 10) + 1);
     (void)setvbuf(stdout, NULL, _IOLBF, BUFSIZ); /* in order with what is an error */
+    if (!find_kept_data(&dev, reset))
+        return 1;
     sigset_t taken;
     sigemptyset(&taken);
     sigaddset(&taken, SIGINT);

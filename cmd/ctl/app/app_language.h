@@ -23,6 +23,8 @@ struct app_language {
      * in which `*` also matches a slash. `ignored` must cover all that a build writes, and also applies to
      * directories ("target"). Hidden files and node_modules are always ignored. */
     const char *const *watched, *const *ignored;
+    /* Whether the last build depended on such a file. NULL: it may depend on all of them. */
+    bool (*is_input)(const char *directory, const char *name);
 
     /* The directory into which `app generate` writes, relative to the project. NULL: only `build`
      * generates code. */
@@ -33,6 +35,8 @@ struct app_language {
     bool (*build)(const char *directory, char ret_module[APP_PATH_BYTES]);
     /* The same for `app dev`, without slow checks or optimizations. May be NULL. */
     bool (*build_quickly)(const char *directory, char ret_module[APP_PATH_BYTES]);
+    /* Starts the checks that `build_quickly` left out. They report on stderr. May be NULL. */
+    void (*check_in_background)(const char *directory);
 
     /* Builds the application and runs the tests whose names match a shell pattern; "*" selects all.
      * Returns the exit status, which is 1 if a test fails or none matches. */

@@ -10,6 +10,7 @@
 #include "ctl/app/app_examples.h"
 #include "ctl/app/app_language.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_app.h"
 
 #define NAME_MAX_BYTES 32
 #define TEMPLATE "counter"
@@ -124,6 +125,10 @@ static int write_all(const struct app_example *example, const char *name) {
     for (const struct app_example_file *file = example->files; file->path; file++)
         if (!write_file(file, name))
             return 1;
+    /* Git keeps the directory, but not the data. */
+    const struct app_example_file data = {APP_DEV_DATA "/.gitignore", "/node/\n", TEMPLATE};
+    if (!write_file(&data, name))
+        return 1;
     print_files(example, name);
     return 0;
 }

@@ -297,12 +297,29 @@ void app_watch_after_build(struct app_watch *watch) {
     json_decref(now);
 }
 
+/* Whether `first` has an input that `second` lacks, or for which it has another status. */
+static bool has_other_input(const struct app_watch *watch, json_t *first, const json_t *second) {
+    const char *name;
+    json_t *status;
+    json_object_foreach(first, name, status) {
+        if (!json_equal(status, json_object_get(second, name)) &&
+            (!watch->language->is_input || watch->language->is_input(watch->directory, name)))
+            return true;
+    }
+    return false;
+}
+
+static bool inputs_differ(const struct app_watch *watch, json_t *first, json_t *second) {
+    return has_other_input(watch, first, second) || has_other_input(watch, second, first);
+}
+
 bool app_watch_changed(struct app_watch *watch) {
     uint64_t start_ms = clock_now_ms();
     if (start_ms < watch->next_scan_ms)
         return false;
     json_t *now = scan(watch);
-    bool changed = !json_equal(now, watch->built) && json_equal(now, watch->previous);
+    bool changed =
+        inputs_differ(watch, now, watch->built) && !inputs_differ(watch, now, watch->previous);
     json_decref(watch->previous);
     watch->previous = now;
     uint64_t idle_ms = IDLE_PER_SCAN * (clock_now_ms() - start_ms);

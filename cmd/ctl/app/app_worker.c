@@ -99,7 +99,7 @@ static bool write_file(const struct app_worker *worker, const char *store,
     return has_actions;
 }
 
-/* The key lasts as long as the tables do. Its public part is build/jwks.json. */
+/* The key lasts for one run of `app dev`. Its public part is build/jwks.json. */
 static void make_signing_key(struct app_worker *worker, const char *directory,
                              const struct schema *schema) {
     char path[APP_PATH_BYTES + 16];

@@ -221,10 +221,12 @@ static int system_extend(struct runtime *runtime, uint32_t table_count) {
     return done ? 0 : MRN_ERR_NO_MEMORY;
 }
 
+bool runtime_system_is_outdated(const struct runtime *runtime) {
+    return runtime_has(runtime, FEATURE_SYSTEM_TABLES) && tasks_is_legacy(runtime);
+}
+
 int runtime_system_upgrade(struct runtime *runtime) {
-    return runtime_has(runtime, FEATURE_SYSTEM_TABLES) && tasks_is_legacy(runtime)
-               ? system_extend(runtime, TASKS_LEVEL_8_TABLES)
-               : 0;
+    return runtime_system_is_outdated(runtime) ? system_extend(runtime, TASKS_LEVEL_8_TABLES) : 0;
 }
 
 /* The first queue brings its tables, so the step to level 9 needs no table numbers. */

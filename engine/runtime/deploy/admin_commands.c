@@ -40,6 +40,11 @@ static uint16_t kind_of(const struct runtime_epoch *epoch) {
     return head.kind;
 }
 
+bool runtime_order_only_uploads(const struct runtime *runtime, const struct runtime_epoch *epoch) {
+    return epoch->control_count == 1 && kind_of(epoch) == WIRE_ORDER_PIECE &&
+           runtime->deployment != NULL && !runtime_system_is_outdated(runtime);
+}
+
 bool runtime_order_rewinds(const struct runtime *runtime, const struct runtime_epoch *epoch) {
     return kind_of(epoch) == WIRE_ORDER_REWIND && runtime_has(runtime, FEATURE_GUARDED_TIME);
 }

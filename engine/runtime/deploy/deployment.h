@@ -242,6 +242,9 @@ int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epo
 int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                   struct runtime_order_outcome *ret_outcome);
 
+/* Before an epoch: whether its only control uploads part of a module, and so changes no table or method. */
+bool runtime_order_only_uploads(const struct runtime *runtime, const struct runtime_epoch *epoch);
+
 /* Stores an outcome under its nonce. */
 void runtime_outcome_keep(struct runtime *runtime, const struct runtime_order_outcome *outcome);
 
@@ -287,6 +290,7 @@ int runtime_system_begin(struct runtime *runtime);
  * refused, so if table numbers are short this does nothing, and is tried again after every order.
  * NO_MEMORY. */
 int runtime_system_upgrade(struct runtime *runtime);
+bool runtime_system_is_outdated(const struct runtime *runtime);
 /* Returns how many table numbers the system takes when this version is activated. */
 uint32_t runtime_queue_tables_wanted(const struct runtime *runtime, const struct schema *schema);
 /* At the step to level 9: sets up the queues of the configuration's applications. NO_MEMORY. */

@@ -553,6 +553,8 @@ static int execute_order(struct execution *execution) {
 
 static int execute_controls(struct execution *execution) {
     const struct runtime_epoch *epoch = execution->epoch;
+    const bool may_change =
+        epoch->control_count > 0 && !runtime_order_only_uploads(execution->runtime, epoch);
     for (uint32_t i = 0; i < epoch->control_count; i++) {
         struct wire_control control;
         memcpy(&control, &epoch->controls[i], sizeof control);
@@ -567,7 +569,7 @@ static int execute_controls(struct execution *execution) {
     if (changed < 0)
         return changed;
     const struct runtime_observer *observer = execution->runtime->observer;
-    if ((epoch->control_count > 0 || changed) && observer != NULL)
+    if ((may_change || changed) && observer != NULL)
         observer->controlled(observer->user);
     return 0;
 }

@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { bundle } from "./bundle.mjs";
 import { createModule } from "./image.mjs";
-import { BuildError, installPackages, readManifest } from "./project.mjs";
+import { BuildError, bundled, installPackages, readManifest, writeList } from "./project.mjs";
 import { runTests } from "./test.mjs";
 import { checkTypes } from "./types.mjs";
 import { bundleWorker, writeWorker } from "./worker.mjs";
@@ -61,6 +61,7 @@ async function run(command, argument) {
   if (errors.length > 0) throw new BuildError(errors.map(explain));
   const code = await worker;
   if (code !== undefined) writeWorker(code);
+  writeList("build/inputs.txt", bundled);
   return 0;
 }
 

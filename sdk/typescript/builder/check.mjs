@@ -1,28 +1,51 @@
 // @ts-check
-// Checks types as `tsc --noEmit --listFiles` does, and then the fields of messages: node check.mjs TSCONFIG
-// It prints diagnostics and then the files that it read, and exits with 1 after an error. types.mjs runs it.
+// Checks types as `tsc --noEmit --listFiles` does, and then the fields of messages.
+//   node check.mjs TSCONFIG   prints diagnostics and then the files that it read, and exits with 1 after an error
+//   node check.mjs --follow   for `app dev`: checks again after each line of input, and reuses what has not changed
+import { readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, relative, resolve } from "node:path";
 import { findUnknownFields } from "./fields.mjs";
-import { packagePath } from "./project.mjs";
+import { packagePath, readManifest, writeList } from "./project.mjs";
+import { formatErrors, hasCompilerApi, typescriptVersion } from "./types.mjs";
+
+const isFollowing = process.argv[2] === "--follow";
+if (isFollowing && !hasCompilerApi()) {
+  console.error(`package.json: warning: \`app dev\` cannot check types with TypeScript ${typescriptVersion()}; use 5.9`);
+  readFileSync(0);
+  process.exit();
+}
 
 /** @type {typeof import("typescript")} */
 const ts = createRequire(import.meta.url)(packagePath("typescript"));
-const config = process.argv[2] ?? "tsconfig.json";
+const config = isFollowing ? "tsconfig.json" : (process.argv[2] ?? "tsconfig.json");
 
-/** @param {import("typescript").Diagnostic} diagnostic */
-function report(diagnostic) {
+/** @typedef {{lines: string[], failed: boolean, files: string[]}} Report */
+
+/** @type {Map<string, import("typescript").SourceFile & {version?: string}>} */
+const parsedFiles = new Map();
+/** @type {import("typescript").SemanticDiagnosticsBuilderProgram | undefined} */
+let previous;
+
+/**
+ * @param {Report} report
+ * @param {import("typescript").Diagnostic} diagnostic
+ */
+function add(report, diagnostic) {
   const host = { getCurrentDirectory: () => process.cwd(), getCanonicalFileName: String, getNewLine: () => "\n" };
-  process.stdout.write(ts.formatDiagnostic(diagnostic, host));
-  if (diagnostic.category === ts.DiagnosticCategory.Error) process.exitCode = 1;
+  report.lines.push(ts.formatDiagnostic(diagnostic, host).trimEnd());
+  report.failed ||= diagnostic.category === ts.DiagnosticCategory.Error;
 }
 
-/** @param {import("typescript").Program} program */
-function checkFields(program) {
+/**
+ * @param {Report} report
+ * @param {import("typescript").Program} program
+ */
+function checkFields(report, program) {
   const severity = ts.readConfigFile("tsconfig.json", ts.sys.readFile).config?.maroon?.unknownFields ?? "warning";
   if (severity !== "error" && severity !== "warning") {
-    console.log(`tsconfig.json: error: maroon.unknownFields must be "error" or "warning", and is ${JSON.stringify(severity)}`);
-    process.exitCode = 1;
+    report.lines.push(`tsconfig.json: error: maroon.unknownFields must be "error" or "warning", and is ${JSON.stringify(severity)}`);
+    report.failed = true;
     return;
   }
 
@@ -33,18 +56,62 @@ function checkFields(program) {
   });
   // Tests may import sources, which the build has already checked.
   for (const line of new Set(lines.filter((text) => dirname(config) === "." || text.startsWith(`${dirname(config)}/`)))) {
-    console.log(line);
-    if (severity === "error") process.exitCode = 1;
+    report.lines.push(line);
+    report.failed ||= severity === "error";
   }
 }
 
-const parsed = ts.getParsedCommandLineOfConfigFile(resolve(config), { noEmit: true }, { ...ts.sys, onUnRecoverableConfigFileDiagnostic: report });
-if (parsed !== undefined) {
-  const { fileNames: rootNames, options, projectReferences = [], errors: configFileParsingDiagnostics } = parsed;
-  const host = { ...ts.createCompilerHost(options), jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors };
-  const program = ts.createProgram({ rootNames, options, host, projectReferences, configFileParsingDiagnostics });
-  const syntaxErrors = program.getSyntacticDiagnostics();
-  (syntaxErrors.length > 0 ? syntaxErrors : ts.getPreEmitDiagnostics(program)).forEach(report);
-  if (!process.exitCode) checkFields(program);
-  for (const file of program.getSourceFiles()) console.log(resolve(file.fileName));
+/**
+ * Returns a host that parses a file again only if the file or the options have changed.
+ * @param {import("typescript").CompilerOptions} options
+ * @returns {import("typescript").CompilerHost}
+ */
+function cachingHost(options) {
+  const host = ts.createCompilerHost(options);
+  return {
+    ...host,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors,
+    getSourceFile(name, ...rest) {
+      const status = statSync(name, { throwIfNoEntry: false });
+      const version = `${status?.size} ${status?.ctimeMs} ${JSON.stringify(options)}`;
+      const file = parsedFiles.get(name)?.version === version ? parsedFiles.get(name) : host.getSourceFile(name, ...rest);
+      if (file !== undefined) parsedFiles.set(name, Object.assign(file, { version }));
+      return file;
+    },
+  };
+}
+
+function check() {
+  /** @type {Report} */
+  const report = { lines: [], failed: false, files: [] };
+  const onUnRecoverableConfigFileDiagnostic = add.bind(undefined, report);
+  const parsed = ts.getParsedCommandLineOfConfigFile(resolve(config), { noEmit: true }, { ...ts.sys, onUnRecoverableConfigFileDiagnostic });
+  if (parsed === undefined) return report;
+
+  const { fileNames, options, projectReferences, errors } = parsed;
+  const builder = ts.createSemanticDiagnosticsBuilderProgram(fileNames, options, cachingHost(options), previous, errors, projectReferences);
+  const program = builder.getProgram();
+  previous = builder;
+  const diagnostics = [...builder.getSyntacticDiagnostics()];
+  if (diagnostics.length === 0) {
+    diagnostics.push(...builder.getConfigFileParsingDiagnostics(), ...builder.getOptionsDiagnostics());
+    diagnostics.push(...builder.getGlobalDiagnostics(), ...builder.getSemanticDiagnostics());
+  }
+  for (const diagnostic of ts.sortAndDeduplicateDiagnostics(diagnostics)) add(report, diagnostic);
+  if (!report.failed) checkFields(report, program);
+  report.files = program.getSourceFiles().map(({ fileName }) => resolve(fileName));
+  return report;
+}
+
+if (isFollowing) {
+  process.stdin.on("data", () => {
+    const { lines, failed, files } = check();
+    writeList("build/checked-inputs.txt", files);
+    if (failed) lines.push("the code has type errors, which `maroonctl app build` will refuse");
+    if (lines.length > 0) console.error(formatErrors(lines, readManifest()).join("\n"));
+  });
+} else {
+  const { lines, failed, files } = check();
+  console.log([...lines, ...files].join("\n"));
+  process.exitCode = Number(failed);
 }

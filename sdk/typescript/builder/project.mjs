@@ -1,9 +1,9 @@
 // @ts-check
 // The files and packages of the project in the current directory.
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 
 export const ENTRY = "src/index.ts";
 export const ACTIONS = "src/actions.ts";
@@ -53,18 +53,6 @@ export function loadEsbuild() {
   return require(packagePath("esbuild"));
 }
 
-/**
- * @param {string[]} missing
- * @param {string[]} options
- */
-function install(missing, options) {
-  if (missing.length === 0) return;
-  console.error(`installing ${missing.join(", ")} with npm`);
-  const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund", ...options], { stdio: ["ignore", 2, 2] });
-  if (npm.status !== 0)
-    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
-}
-
 /** Runs `npm install` if a package of package.json is missing. */
 export function installPackages() {
   let description;
@@ -74,16 +62,28 @@ export function installPackages() {
     throw new BuildError([`package.json: error: ${/** @type {Error} */ (error).message}`]);
   }
   const missing = Object.keys({ ...description.dependencies, ...description.devDependencies }).filter((name) => !findPackage(name));
-  install(missing, []);
+  if (missing.length === 0) return;
+  console.error(`installing ${missing.join(", ")} with npm`);
+  const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund"], { stdio: ["ignore", 2, 2] });
+  if (npm.status !== 0)
+    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
 }
 
 /**
- * Installs those of these packages that are missing, and adds them to package.json.
- * @param {[name: string, version: string][]} packages
+ * The files that this build has bundled.
+ * @type {string[]}
  */
-export function addPackages(packages) {
-  const missing = packages.filter(([name]) => !findPackage(name)).map(([name, version]) => `${name}@${version}`);
-  install(missing, ["--save-dev", "--save-exact", ...missing]);
+export const bundled = [];
+
+/**
+ * Writes the author's own files among these, a line each. `app dev` and the test library look for changes in them.
+ * @param {string} list
+ * @param {string[]} files
+ */
+export function writeList(list, files) {
+  const own = files.map((file) => relative(".", file)).filter((file) => !/^gen\/|node_modules\//.test(file) && existsSync(file));
+  mkdirSync("build", { recursive: true });
+  writeFileSync(list, own.map((file) => `${file}\n`).join(""));
 }
 
 /**

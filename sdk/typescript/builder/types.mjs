@@ -44,17 +44,35 @@ function relocate(error, manifest) {
 }
 
 /**
- * Returns the script that checks the project, and its arguments. check.mjs needs the compiler's API of TypeScript 5.4 to 6.
+ * Gives the compiler's diagnostics the form and the locations of the build's other errors.
+ * @param {string[]} diagnostics
+ * @param {import("./project.mjs").Manifest} manifest
+ */
+export function formatErrors(diagnostics, manifest) {
+  return diagnostics.map((text) => relocate(text.replace(/\((\d+),(\d+)\): /, ":$1:$2: "), manifest));
+}
+
+/** @returns {string} */
+export function typescriptVersion() {
+  return JSON.parse(readFileSync(join(packagePath("typescript"), "package.json"), "utf8")).version;
+}
+
+/** check.mjs needs the compiler's API of TypeScript 5.4 to 6. */
+export function hasCompilerApi() {
+  return /^(5\.[4-9]|6)\./.test(typescriptVersion());
+}
+
+/**
+ * Returns the script that checks the project, and its arguments.
  * @param {string} config
  * @returns {[string, ...string[]]}
  */
 function commandFor(config) {
-  const { version } = JSON.parse(readFileSync(join(packagePath("typescript"), "package.json"), "utf8"));
-  if (/^(5\.[4-9]|6)\./.test(version)) return [fileURLToPath(new URL("check.mjs", import.meta.url)), config];
+  if (hasCompilerApi()) return [fileURLToPath(new URL("check.mjs", import.meta.url)), config];
 
   // The file may have comments, and only that API parses them.
   const isRequired = /"unknownFields"\s*:\s*"error"/.test(readFileSync("tsconfig.json", "utf8"));
-  const problem = `the build cannot find misspelled fields with TypeScript ${version}; use 5.9`;
+  const problem = `the build cannot find misspelled fields with TypeScript ${typescriptVersion()}; use 5.9`;
   if (isRequired) throw new BuildError([`package.json: error: ${problem}, or set maroon.unknownFields to "warning" in tsconfig.json`]);
   console.error(`package.json: warning: ${problem}`);
   return [join(packagePath("typescript"), "bin/tsc"), "--project", config, "--noEmit", "--pretty", "false", "--listFiles"];
@@ -78,10 +96,9 @@ export async function checkTypes(config, manifest) {
   const [status] = await once(child, "close");
   const entries = output.trimEnd().split(/\n(?! )/);
   const isFile = (/** @type {string} */ entry) => isAbsolute(entry) && existsSync(entry);
-  const errors = entries.filter((entry) => entry !== "" && !isFile(entry)).map((entry) => entry.replace(/\((\d+),(\d+)\): /, ":$1:$2: "));
-  if (status !== 0) {
-    throw new BuildError(errors.length > 0 ? errors.map((error) => relocate(error, manifest)) : [`maroonctl: tsc failed on ${config}`]);
-  }
+  const diagnostics = entries.filter((entry) => entry !== "" && !isFile(entry));
+  const errors = formatErrors(diagnostics, manifest);
+  if (status !== 0) throw new BuildError(errors.length > 0 ? errors : [`maroonctl: tsc failed on ${config}`]);
   if (errors.length > 0) return console.error(errors.join("\n")); // Without a stamp, the next build repeats these warnings.
   const files = [command[0], ...entries.filter(isFile)];
   mkdirSync("build", { recursive: true });

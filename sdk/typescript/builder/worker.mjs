@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { checkExports, refuseImports } from "./bundle.mjs";
-import { ACTIONS, BuildError, esbuildErrors, loadEsbuild, WORKER } from "./project.mjs";
+import { ACTIONS, BuildError, bundled, esbuildErrors, loadEsbuild, WORKER } from "./project.mjs";
 
 const ONLY_IN_NODES = 'actions cannot use tables or call methods; import types and Failure from "../gen/actions"';
 
@@ -51,11 +51,13 @@ export async function bundleWorker(manifest) {
       ...commonJsNames("import.meta.url"),
       sourcemap: "inline",
       sourcesContent: false,
+      metafile: true,
       plugins: [refuseImports("gen/index.ts", ONLY_IN_NODES)],
       logLevel: "silent",
     })
     .catch((failure) => void errors.push(...esbuildErrors(failure)));
   if (result === undefined || errors.length > 0) throw new BuildError(errors);
+  bundled.push(...Object.keys(result.metafile.inputs));
   return result.outputFiles[0].text;
 }
 

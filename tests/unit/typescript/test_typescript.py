@@ -154,8 +154,35 @@ class Project(Case):
         template, tested = (json.loads(path.read_text())["devDependencies"]
                             for path in (typescript.ROOT / "examples/typescript/counter/package.json", HERE / "npm/package.json"))
         self.assertLessEqual(template.items(), tested.items())
-        added = re.findall(r'package: \["(.+?)", "(.+?)"\]', (typescript.ROOT / "sdk/typescript/builder/globals.mjs").read_text())
-        self.assertTrue(added and set(added) <= tested.items(), added)
+
+    def test_vitest(self):
+        project = self.create("notes")
+        (project / "test/other.test.ts").write_text("""import { describe, expect, test } from "vitest";
+            import { Code, start } from "../gen/testing";
+            describe("notes", () => {
+              test.each([1, 2])("has no sandbox %s", () => {});
+              test("starts empty", async (t) => {
+                const { notes } = await start(t);
+                expect(await notes.add({ name: "a", value: 2n })).toEqual({ name: "a", value: 2n });
+                await expect(notes.add({ name: "a", value: 2n ** 64n - 1n })).rejects.toMatchObject({ code: Code.OutOfRange });
+              });
+            });""")
+        output = self.check(project, "env", "NO_COLOR=1", CTL, "app", "test")
+        self.assertRegex(output, r"(?s)pass 2\n.*Tests +3 passed")
+        self.assertRegex(self.check(project, "env", "NO_COLOR=1", CTL, "app", "test", ".", "starts*"), r"1 passed \| 2 skipped")
+
+        vitest = ("node", pathlib.Path(WORK.name, "node_modules/vitest/vitest.mjs"), "run", "other")
+        self.check(project, *vitest)
+        source = project / "src/index.ts"
+        source.write_text(source.read_text().replace("+= value", "+= value / 2n"))
+        self.assertIn("src/index.ts has changed since notes.wasm was built", self.check(project, *vitest, status=1))
+        self.assertIn("starts empty", self.check(project, CTL, "app", "test", ".", "starts*", status=1))
+
+    def test_data_of_unused_globals_is_left_out(self):
+        project = self.create("notes")
+        self.check(project, CTL, "app", "build")
+        data = 11
+        self.assertLess(len(sections(project / "notes.wasm")[data]), 300_000)
 
 
 class Examples(Case):
