@@ -87,6 +87,9 @@ foreach component : components
   if component[0] == 'sdk/generator' # the runtime needs it for its system tables
     protoc_gen_maroon = executable('protoc-gen-maroon', plugin_sources, dependencies: [schema_dep, transcode_dep], install: true,
       implicit_include_directories: false)
+    if meson.is_cross_build() # protoc needs a plugin that runs on this machine: put a native build directory on PATH
+      subdir('sdk/generator/native')
+    endif
   endif
 endforeach
 

@@ -12,6 +12,7 @@
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh kubernetes  the container runtime and image builder for `make test-kubernetes`; their services stay off, also after a reboot
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
+#   install-deps.sh arm64  the cross compiler for `make test-arm64`
 # For the tests on emulated cards `test` also unpacks a kernel into /var/cache/maroon/kernel (27 MB to fetch, Debian on amd64). It is
 # not installed: this machine would boot it the next time. Where it cannot be had those tests are skipped.
 # Silent, fast and offline when nothing is missing. Uses sudo only when something is. Starts no service.
@@ -36,7 +37,7 @@ fi
 node_packages=
 command -v node >/dev/null && command -v npm >/dev/null || node_packages="nodejs npm"
 test_packages="$test_packages $node_packages"
-engine_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates"
+engine_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 libc++-dev-wasm32 python3 tzdata xz-utils util-linux ca-certificates"
 rust_packages="cargo rustc libstd-rust-dev-wasm32 rust-clippy rustfmt lld gcc libc6-dev protobuf-compiler libprotobuf-dev"
 compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq iproute2 nftables util-linux procps"
 kubernetes_packages="containerd runc containernetworking-plugins podman debootstrap etcd-server etcd-client
@@ -57,6 +58,7 @@ typescript) packages="$engine_packages $node_packages" ;;
 browser) packages=chromium ;;
 servers) packages="postgresql pgbouncer prometheus nginx haproxy" ;;
 peers) packages=$peer_packages ;;
+arm64) packages="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
 kubernetes) packages=$kubernetes_packages ;;
 compose)
     packages=$compose_packages
@@ -65,7 +67,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|rust|engine|typescript|browser|servers|package|compose|kubernetes|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|engine|typescript|browser|servers|package|compose|kubernetes|peers|arm64" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 

@@ -8,12 +8,14 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "applications/applications.h"
 #include "common/clock.h"
+#include "common/io.h"
 #include "common/log.h"
 #include "common/log_relay.h"
 #include "common/parts.h"
@@ -531,6 +533,26 @@ static enum end wait_for_end(struct node *node) {
     }
 }
 
+/* The node reserves far more addresses than it uses, so a start can fail on a machine with free memory. */
+static const char *explain_no_memory(void) {
+    static char text[200];
+    char mode = '0';
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
+        snprintf(text, sizeof text,
+                 "cannot reserve addresses: the process may have only %" PRIu64
+                 " MiB of them; raise `ulimit -v`, or LimitAS in the unit",
+                 (uint64_t)limit.rlim_cur >> 20);
+        return text;
+    }
+    (void)io_read_file("/proc/sys/vm/overcommit_memory", &mode, 1);
+    return mode == '2'
+               ? "cannot reserve addresses: with vm.overcommit_memory = 2, unused ones count "
+                 "as memory; set it to 0, or lower state-bytes"
+               : "cannot reserve addresses or memory: lower state-bytes, or use a machine or "
+                 "an emulator with more of them";
+}
+
 int node_run(struct config *config, const struct net_config *net_config,
              struct security *security) {
     static struct node node;
@@ -544,7 +566,9 @@ int node_run(struct config *config, const struct net_config *net_config,
     int error = parts_start(&all, &failed);
     if (error && error != MRN_ERR_CLOSED) {
         mrn_log_error("not_started", "part=%s error=%s why=%s", mrn_log_quote(failed),
-                      mrn_error_name(error), mrn_log_quote(mrn_error_text(error)));
+                      mrn_error_name(error),
+                      mrn_log_quote(error == MRN_ERR_NO_MEMORY ? explain_no_memory()
+                                                               : mrn_error_text(error)));
         return 1;
     }
     if (!error)

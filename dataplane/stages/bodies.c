@@ -4,18 +4,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <maroon/error.h>
 
-#define PAGE_BYTES 4096
 #define LARGE_BYTES ((uintptr_t)2 << 20)
 #define WARM_COUNT 24576 /* what lies here some ms after a stall at full load */
 
 /* A page touched for the first time costs 2 to 14 us on a virtual machine, sometimes milliseconds.
  * A kernel that does not know the call does as it always did. */
 void stage_warm(void *memory, size_t bytes) {
-    uintptr_t from = ((uintptr_t)memory + PAGE_BYTES - 1) & ~(uintptr_t)(PAGE_BYTES - 1);
-    uintptr_t to = ((uintptr_t)memory + bytes) & ~(uintptr_t)(PAGE_BYTES - 1);
+    const uintptr_t page_bytes = (uintptr_t)sysconf(_SC_PAGESIZE);
+    uintptr_t from = ((uintptr_t)memory + page_bytes - 1) & -page_bytes;
+    uintptr_t to = ((uintptr_t)memory + bytes) & -page_bytes;
     if (from >= to)
         return;
     uintptr_t large = (from + LARGE_BYTES - 1) & ~(uintptr_t)(LARGE_BYTES - 1);

@@ -317,6 +317,10 @@ static bool make(struct job *job) {
 
 static bool is_installed(const char *name) {
     char path[PATH_BYTES];
+#ifndef __x86_64__ /* there, Debian's tcc leaves the pointers in a shared object's data unrelocated */
+    if (strcmp(name, "tcc") == 0)
+        return false;
+#endif
     const char *from = getenv("PATH");
     for (from = from != NULL ? from : "/usr/bin:/bin"; *from != '\0';) {
         size_t length = strcspn(from, ":");

@@ -230,6 +230,7 @@ foreach name, scenario : {
   'conduit': ['gateway/conduit.py', 900, []],
   'agent_readme': ['tutorials/agent_readme.py', 600, []],
   'agent': ['workflows/agent.py', 900, []],
+  'dev_typescript': ['applications/dev_typescript.py', 300, []],
   'typescript_tutorial': ['tutorials/typescript_tutorial.py', 600, []],
   'first_hour': ['tutorials/first_hour.py', 240, []],
   'first_workflow': ['tutorials/first_workflow.py', 240, []],

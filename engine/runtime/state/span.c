@@ -21,6 +21,12 @@ static bool may_reserve(void) {
     return getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur == RLIM_INFINITY;
 }
 
+/* Reservations are sized for 47 bits of addresses. Some arm64 kernels have 39, and the stack is at their top. */
+static uint64_t scaled(uint64_t reserve_bytes) {
+    const int bits = 64 - __builtin_clzll((uintptr_t)__builtin_frame_address(0));
+    return bits < 47 ? reserve_bytes >> (47 - bits) : reserve_bytes;
+}
+
 static void *map(uint64_t length_bytes, int protection) {
     void *at =
         mmap(NULL, length_bytes, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -29,7 +35,7 @@ static void *map(uint64_t length_bytes, int protection) {
 
 int runtime_span_open(struct span *span, uint64_t length_bytes, uint64_t reserve_bytes) {
     length_bytes = whole_pages(length_bytes);
-    reserve_bytes = whole_pages(reserve_bytes);
+    reserve_bytes = whole_pages(scaled(reserve_bytes));
     memset(span, 0, sizeof *span);
     for (; may_reserve() && reserve_bytes > length_bytes;
          reserve_bytes = whole_pages(reserve_bytes / 2)) {

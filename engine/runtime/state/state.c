@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/poison.h"
 #include <maroon/error.h>
@@ -307,7 +308,8 @@ uint64_t runtime_state_ready(struct state *state, uint64_t page, uint64_t count)
     if (count > left)
         count = left;
 #ifdef MADV_POPULATE_WRITE /* an older kernel refuses: then they become so one by one */
-    (void)madvise(state->base + (page << STATE_PAGE_SHIFT), count << STATE_PAGE_SHIFT,
+    const uint64_t start = (page << STATE_PAGE_SHIFT) & -(uint64_t)sysconf(_SC_PAGESIZE);
+    (void)madvise(state->base + start, ((page + count) << STATE_PAGE_SHIFT) - start,
                   MADV_POPULATE_WRITE);
 #endif
     return page + count;

@@ -68,9 +68,9 @@ static const struct history_entry *find_row(const struct row_table *table, struc
     if (found != NULL && (found < p->next || found->kind < HISTORY_SAVE))
         return found->kind != HISTORY_DELETE && found->result != 0 ? found : NULL;
     if (found != NULL && (found->kind == HISTORY_SAVE ? found->argument : found->result) == 0)
-        return NULL; /* the step goes on to insert it, or finds nothing to delete */
+        return NULL; /* the step inserts it next, or finds nothing to delete */
 
-    /* The step goes on to save a copy from an earlier step, so that copy was current. */
+    /* The step later saves a copy from an earlier step, so that copy was current. */
     playback_charge(PLAYBACK_ENTRY_WORK * (uint64_t)(p->step - p->entries));
     for (const struct history_entry *e = p->entries;
          found != NULL && found->kind == HISTORY_SAVE && e < p->step; e++)

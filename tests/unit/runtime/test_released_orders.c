@@ -23,10 +23,11 @@ static uint32_t deploy(struct feed *feed, struct version *next, struct version *
 }
 
 static void calls(struct feed *feed, struct stream *s) {
-    for (uint32_t i = 0; i < 20; i++)
-        orders_call(feed, "shop",
-                    (struct version_request){below(s, VERSION_COUNT + 1), below(s, ROWS),
-                                             below(s, 5), 1 + below(s, 300)});
+    for (uint32_t i = 0; i < 20; i++) {
+        const uint64_t call = below(s, VERSION_COUNT + 1), id = below(s, ROWS), group = below(s, 5),
+                       rank = 1 + below(s, 300);
+        orders_call(feed, "shop", (struct version_request){call, id, group, rank});
+    }
     feed_run(feed);
 }
 
