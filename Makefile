@@ -66,6 +66,13 @@ typescript: deps $(BUILD)/build.ninja ## installs Node.js, and builds the TypeSc
 	@ninja -C $(BUILD) --quiet wasm-precompile
 	@sh sdk/typescript/build.sh $(BUILD)/typescript $(BUILD)/wasm-precompile
 
+.PHONY: tools
+tools: ## builds all that you need to write an application in TypeScript, with the output in a log
+	@rm -f $(BUILD)/tools.log
+	@sh deploy/quietly.sh $(BUILD)/tools.log "[1/3] Installing missing packages; the output goes to $(BUILD)/tools.log" $(MAKE) deps
+	@sh deploy/quietly.sh $(BUILD)/tools.log "[2/3] Building maroon, which takes a few minutes the first time" $(MAKE) build
+	@sh deploy/quietly.sh $(BUILD)/tools.log "[3/3] Building the TypeScript engine, which takes a few minutes too" $(MAKE) typescript
+
 demo: ## a checkout that survives kill -9 of its node, on this machine; Ctrl-C stops it
 	@rm -f $(BUILD)/demo.log
 	@sh deploy/quietly.sh $(BUILD)/demo.log "[1/3] Installing missing packages; the output goes to $(BUILD)/demo.log" $(MAKE) deps
@@ -136,8 +143,18 @@ test-package: ## builds the packages, and installs and tests them in a clean roo
 	@sh deploy/install-deps.sh typescript
 	@bash deploy/package.sh test $(PACKAGES)
 
+.PHONY: test-production
+test-production: build typescript ## follows the production guide with the packages, on hosts with systemd (root, network); PACKAGES=DIR
+	@sh deploy/install-deps.sh package
+	@bash deploy/package.sh production $(PACKAGES)
+
 test-pci: build-test ## tests three nodes and the systemd units on emulated PCI cards (no root, no KVM); takes minutes
 	@sh tests/pci/all.sh
+
+.PHONY: test-arm64
+test-arm64: build-test typescript ## cross-compiles for arm64, and runs the unit tests and a mixed cluster in emulation (root, network)
+	@sh deploy/install-deps.sh arm64
+	@sh tests/arm64/run.sh $(subst $(comma), ,$(SUITES))
 
 sim: build-test ## longer simulation: SEEDS, CHANNEL_SEEDS, SEED_BASE; SEED=n or CHANNEL_SEED=n replays one with a trace
 	@if [ -n "$(SEED)" ]; then exec $(SIM) --seed $(SEED) --trace; \

@@ -57,6 +57,14 @@ static int count_file(const char *path, const struct stat *status, int kind, str
 }
 
 /* The free space, plus what the node already uses. A tmpfs is memory, and does not count. */
+/* A reader stores as much as a node. Its default directory is the node's, with this suffix. */
+static bool shares_disk_with_reader(const char *data_dir, dev_t device) {
+    char path[MAILBOX_PATH_MAX + sizeof "-reader"];
+    struct stat status;
+    snprintf(path, sizeof path, "%s-reader", data_dir);
+    return stat(path, &status) == 0 && status.st_dev == device;
+}
+
 static struct control_pool measure_disk(const char *data_dir, uint64_t host_id) {
     char parent[MAILBOX_PATH_MAX];
     struct statfs disk;
@@ -67,8 +75,9 @@ static struct control_pool measure_disk(const char *data_dir, uint64_t host_id) 
         return (struct control_pool){0};
     counted_bytes = 0;
     (void)nftw(data_dir, count_file, 8, FTW_MOUNT);
-    return (struct control_pool){host_id ? host_id ^ status.st_dev : 0,
-                                 disk.f_bavail * (uint64_t)disk.f_frsize + counted_bytes};
+    const uint64_t free_bytes = disk.f_bavail * (uint64_t)disk.f_frsize /
+                                (shares_disk_with_reader(data_dir, status.st_dev) ? 2 : 1);
+    return (struct control_pool){host_id ? host_id ^ status.st_dev : 0, free_bytes + counted_bytes};
 }
 
 static void size_from_config(const struct config *config, struct control_config *c) {

@@ -8,10 +8,11 @@ unit_dir = get_option('systemd_unit_dir')
 if unit_dir == ''
   unit_dir = get_option('prefix') / 'lib' / 'systemd' / 'system'
 endif
-foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-hugepages', 'maroon-nic@', 'maroon-worker@'] + (libpq_dep.found() ? ['maroon-sink'] : [])
+foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-etcd', 'maroon-hugepages', 'maroon-nic@', 'maroon-worker@'] + (libpq_dep.found() ? ['maroon-sink'] : [])
   configure_file(input: 'systemd' / unit + '.service.in', output: unit + '.service', configuration: deploy_paths,
     install_dir: unit_dir)
 endforeach
+install_data('systemd/maroon.target', install_dir: unit_dir)
 install_data('nic/maroon-nic', install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 install_data('systemd/maroon-node.service.d/af_packet.conf', 'systemd/maroon-node.service.d/af_xdp.conf',
   'systemd/maroon-node.service.d/shared-cores.conf',

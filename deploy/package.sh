@@ -7,6 +7,7 @@
 #                              starts them with shared-cores.conf; purges them.
 #                              Root, and a Debian archive that can be reached. Leaves no file, mount or process behind.
 #                              It also follows the tutorials for TypeScript and Rust, each after installing only its package.
+# package.sh production [DIRECTORY]  follows docs/how-to/production.md with these packages, on containers that run systemd
 # TYPESCRIPT=no leaves out maroon-typescript and the engine's machine code, so nodes compile the engine themselves.
 # TYPESCRIPT=auto does so only if the engine does not build.
 # TRAIN=no skips profile-guided optimization. The programs are then slower, but a repeated build comes from ccache, if it is installed.
@@ -25,7 +26,7 @@ end() {
         kill -9 "$boot" 2>/dev/null || true
         wait "$boot" 2>/dev/null || true
     fi
-    for group in /sys/fs/cgroup/*/"$net"; do # systemd's, empty once its processes are gone
+    for group in /sys/fs/cgroup/{,*/}"$net"; do # systemd's, empty once its processes are gone
         for _ in 1 2 3 4 5 6 7 8 9 10; do
             [ -d "$group" ] || break
             find "$group" -depth -type d -exec rmdir {} + 2>/dev/null || sleep 0.2
@@ -79,12 +80,12 @@ build() {
     ls -l "$work"/*.deb | awk '{ print "package:", $5, "bytes", $9 }' | sed "s|$work/||"
 }
 
-install() { # name, package files
+install() { # name, package files; $others names packages of Debian
     name=$1
     shift
     cp "$@" "$root/tmp/"
     echo "package: apt-get install $name"
-    clean_root_enter sh -c 'apt-get update -q && apt-get install -y -q --no-install-recommends /tmp/*.deb' >"$work/install.log" 2>&1 || {
+    clean_root_enter sh -c "apt-get update -q && apt-get install -y -q --no-install-recommends /tmp/*.deb ${others:-}" >"$work/install.log" 2>&1 || {
         tail -n 20 "$work/install.log" >&2
         fail "the packages do not install"
     }
@@ -205,33 +206,10 @@ boot() {
         return
     fi
     clean_root_enter apt-get install -y -q --no-install-recommends systemd curl >"$work/systemd.log" 2>&1 || { tail "$work/systemd.log" >&2; fail "systemd does not install"; }
-    mkdir -p "/sys/fs/cgroup/systemd/$net"
-    cat >"$work/boot.sh" <<'BOOT'
-set -e
-mount --bind "$1" "$1"
-cd "$1"
-mount -t proc proc proc
-mount -t sysfs -o ro sysfs sys
-mount -t tmpfs -o mode=755 tmpfs sys/fs/cgroup
-mkdir sys/fs/cgroup/systemd
-mount -t cgroup -o none,name=systemd cgroup sys/fs/cgroup/systemd
-mount -t tmpfs -o mode=755 tmpfs dev
-for device in null zero full random urandom tty; do cp -a "/dev/$device" dev/; done
-mkdir dev/shm dev/pts
-ln -s /proc/self/fd dev/fd
-ln -s pts/ptmx dev/ptmx
-mount -t tmpfs tmpfs dev/shm
-mount -t tmpfs -o mode=755 tmpfs run
-ip link set lo up
-mkdir -p old
-pivot_root . old
-cd /
-umount -l /old
-rmdir /old
-exec env -i container=maroon PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --unit=multi-user.target
-BOOT
-    sh -c 'echo $$ >"/sys/fs/cgroup/systemd/$0/cgroup.procs"; exec "$@"' "$net" \
-        unshare --mount --uts --ipc --net --pid --cgroup --fork --kill-child --propagation private sh "$work/boot.sh" "$root" >"$work/boot.log" 2>&1 &
+    sh -c 'for kind in /sys/fs/cgroup/systemd /sys/fs/cgroup/memory /sys/fs/cgroup/unified; do
+            [ ! -d $kind ] || { mkdir -p "$kind/$0" && echo $$ >"$kind/$0/cgroup.procs"; }
+        done; exec "$@"' "$net" \
+        unshare --mount --uts --ipc --net --pid --cgroup --fork --kill-child --propagation private sh deploy/boot-root.sh "$root" >"$work/boot.log" 2>&1 &
     boot=$!
     for _ in $(seq 100); do
         one=$(pgrep -P "$boot" systemd || true)
@@ -334,19 +312,32 @@ purge() {
     [ -z "$left" ] || fail "after purge there are still: $left"
 }
 
+take_packages() { # directory; empty: builds them
+    [ "$(id -u)" = 0 ] || fail "needs root: debootstrap and namespaces"
+    if [ -n "$1" ]; then
+        cp "$1"/*.deb "$work/"
+    else
+        build
+    fi
+}
+
 case ${1:-} in
 build)
     build
     mkdir -p "${2:-build-package}"
     cp "$work"/*.deb "${2:-build-package}/"
     ;;
+production)
+    take_packages "${2:-}"
+    clean_root_make "$root" && clean_root_open "$root" || fail "no clean root"
+    others="etcd-server caddy rsync systemd dbus openssh-server sudo" install "the servers' packages" \
+        "$work"/maroon_*.deb "$work"/maroon-dev_*.deb "$work"/maroon-typescript_*.deb
+    clean_root_close
+    python3 -B tests/deploy/production.py --download
+    unshare --mount --net --propagation private python3 -B tests/deploy/production.py "$root" "$net"
+    ;;
 test)
-    [ "$(id -u)" = 0 ] || fail "needs root: debootstrap and namespaces"
-    if [ -n "${2:-}" ]; then
-        cp "$2"/*.deb "$work/"
-    else
-        build
-    fi
+    take_packages "${2:-}"
     # The project has no mail address.
     lintian --allow-root --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog --fail-on error,warning "$work"/*.deb || fail "lintian complains"
     echo "package: a clean $suite"
@@ -363,5 +354,5 @@ test)
     purge
     echo "package: ok"
     ;;
-*) echo "usage: $0 build DIRECTORY | test [DIRECTORY]" >&2; exit 2 ;;
+*) echo "usage: $0 build DIRECTORY | test [DIRECTORY] | production [DIRECTORY]" >&2; exit 2 ;;
 esac

@@ -38,6 +38,8 @@ soak() { # name, scenario and its arguments
 }
 
 try long_tests sh "$here/run.sh" --long --soak
+try arm64 make --no-print-directory -C "$here/.." test-arm64
+try production make --no-print-directory -C "$here/.." test-production
 soak crash_disk crash --durability disk --rounds "$rounds" --seed "$seed" --p50-ms 500 --max-ms 2000
 soak crash_memory crash --durability memory --rounds "$rounds" --seed "$seed" --p50-ms 500 --max-ms 2000
 soak handover_memory handover --count 20 --most-ms 10

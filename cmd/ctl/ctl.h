@@ -33,7 +33,7 @@ struct ctl_options {
     int node_count;
     bool json, handover, follow, raise, reconciled, dry_run, replace, all, check, wasm, native, yes,
         history, markdown;
-    bool force, allow_stale, any_zone;
+    bool force, allow_stale, any_zone, reset, renew;
     bool given_nodes;                 /* `nodes` is not the default */
     uint64_t to_node;                 /* a node index; UINT64_MAX: not given */
     const char *with, *since;         /* NULL: not given */
@@ -52,7 +52,8 @@ struct ctl_options {
     const char *lang;                                  /* app new, app example; NULL: not given */
     const char *step;                                  /* cert rotate; NULL: not given */
     uint64_t days;                                     /* cert issue; 0: not given */
-    char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue */
+    char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue, init */
+    const char *domain;                                /* init; NULL: not given */
     const char *replay;                                /* app deploy; NULL: not given */
     char ignore[CTL_LIST_BYTES];                       /* app replay, app deploy */
     struct ctl_import_flags import;

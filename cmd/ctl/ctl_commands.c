@@ -16,6 +16,7 @@
 #include "ctl/ctl_task.h"
 #include "ctl/import/import_command.h"
 #include "ctl/replay/replay.h"
+#include "ctl/setup/setup.h"
 
 #define ARGUMENTS(synopsis, least, most) \
     .arguments = (synopsis), .arguments_min = (least), .arguments_max = (most)
@@ -86,21 +87,24 @@ const struct ctl_command ctl_commands[] = {
          "gateway and a reader, and deploys the application again whenever a source file changes. "
          "The reader serves the console on $READER_PORT (default 5100), or on a free port if that "
          "one is taken. Rows survive "
-         "a redeployment, but are lost when the command stops. The gateway listens on "
+         "a redeployment. They also survive a restart if DIR has the directory `.maroon-dev`, as "
+         "new projects do. The gateway listens on "
          "$GATEWAY_PORT (default 5000). The node uses the UDP ports $PORT (default 3000), "
          "$PORT + 10000 and $PORT + 20000, and its admin port is $PORT + 1. The gateway accepts "
          "unsigned tokens such as `Authorization: Bearer dev:ann:staff`, and reads `auth.conf` and "
          "`outside.conf` from DIR if they exist. Relative paths in these files start at DIR.",
      .examples = {"app dev counter"},
+     .flags = {{"--reset", "Delete the data of earlier runs."}},
      .takes_paths = true,
      .run = ctl_app_dev},
     {.name = "app test",
      ARGUMENTS("[DIR [TEST]]", 0, 2),
      .summary = "Run an application's tests",
-     .description = "Builds the application in DIR (default: the current directory) and runs its "
-                    "tests against the WebAssembly module, without a node or a gateway: with `node "
-                    "--test` for TypeScript, with `cargo test` for Rust, and from the `*_test.c` "
-                    "files for C. TEST is a shell pattern that selects tests by name.",
+     .description =
+         "Builds the application in DIR (default: the current directory) and runs its "
+         "tests against the WebAssembly module, without a node or a gateway: with `node "
+         "--test` or Vitest for TypeScript, with `cargo test` for Rust, and from the `*_test.c` "
+         "files for C. TEST is a shell pattern that selects tests by name.",
      .examples = {"app test shop", "app test shop 'cancel*' --native"},
      .flags = {{"--native", "C only: test the native build, for example to use a debugger."},
                {"--wasm", "C only: fail instead of testing the native build if clang is missing."}},
@@ -143,6 +147,44 @@ const struct ctl_command ctl_commands[] = {
      .takes_paths = true,
      .raw_streams = true,
      .run = ctl_app_sandbox},
+
+    {.section = "Set up a cluster",
+     .name = "init",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Write the keys and the hosts' bundles for a secured cluster",
+     .description =
+         "Writes a bundle for each host, and `maroonctl.conf` for you. DIR remembers the "
+         "flags, so a repeated command needs only those that change. It keeps existing "
+         "keys and edited files. The bundles include all files of `DIR/etc`.",
+     .examples = {"init prod --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --domain api.example.com",
+                  "init prod --renew"},
+     .flags = {{"--hosts", "IPv4 addresses or DNS names, in the order of the nodes' indexes."},
+               {"--domain", "Serve this name through Caddy, with a public certificate."},
+               {.name = "--cluster", .text = "The cluster's name. The default is `main`."},
+               {"--renew", "Replace the certificates and their keys, but not the CAs."},
+               {"--days", "New certificates expire after N days. By default they never expire."},
+               {.name = "--store-url"},
+               {.name = "--store-endpoint"},
+               {.name = "--store-region"},
+               {.name = "--store-path-style"},
+               {.name = "--store-credentials-file"},
+               {.name = "--store-profile"},
+               {.name = "--store-metadata-url"},
+               {.name = "--store-ca-file"}},
+     .rejects = "--dry-run --check --host",
+     .takes_paths = true,
+     .run = ctl_init},
+    {.name = "install",
+     ARGUMENTS("BUNDLE", 1, 1),
+     .summary = "Install a bundle on this host, and start it",
+     .description = "Writes the bundle's files to `/etc/maroon`, restarts the services whose files "
+                    "have changed, and enables `maroon.target`. It keeps data and edited files. "
+                    "BUNDLE may be `-` for standard input. The command needs root.",
+     .examples = {"install prod/10.0.0.1.bundle"},
+     .flags = {{"--wait-s", "Fail if the host is not ready after this long. The default is 120."}},
+     .rejects = "--dry-run --check",
+     .takes_paths = true,
+     .run = ctl_install},
 
     {.section = "Deploy and inspect applications",
      .name = "app deploy",

@@ -27,3 +27,8 @@ ctl_sources += ctl_import_file_sources + files('import/import_batches.c', 'impor
 ctl_sources += custom_target('app_examples', input: '../../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',
   env: {'PYTHONPATH': meson.project_source_root() / 'lib/common', 'PYTHONDONTWRITEBYTECODE': '1'}, depend_files: embed_py[1],
   command: [import('python').find_installation('python3'), files('app/embed_examples.py'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
+ctl_sources += files('setup/setup_bundle.c', 'setup/setup_files.c', 'setup/setup_host.c', 'setup/setup_init.c', 'setup/setup_install.c')
+foreach name, source : {'setup_templates': ['deploy/bundle', '.in'], 'setup_packaged': ['deploy/etc', '.conf']}
+  ctl_sources += custom_target(name, output: name + '.c', depfile: name + '.d',
+    command: [embed_py, name, meson.project_source_root() / source[0], '@OUTPUT@', '@DEPFILE@', source[1]])
+endforeach

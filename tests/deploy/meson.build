@@ -1,7 +1,7 @@
 # The tools for bare metal, on made-up trees of /sys and /proc.
 python = find_program('python3')
 deploy_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
-foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'units']
+foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'setup', 'units']
   test('deploy-' + name, python, args: files('test_' + name + '.py'), suite: 'unit', timeout: 180, env: deploy_environment,
     depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, hugepages_tool, get_variable('maroon_sink', [])])
 endforeach
@@ -16,3 +16,4 @@ test('deploy-make', find_program('sh'), suite: 'unit', env: ['NODE=/bin/echo', '
 test('version', python, args: [files('test_version.py'), meson.project_version(), maroon_node, maroon_gateway, maroonctl_exe], suite: 'unit')
 test('monitoring-coverage', python, args: files('monitoring_rules.py'), suite: 'unit')
 test('monitoring-rules', python, args: [files('monitoring_rules.py'), '--promtool'], suite: ['deploy', 'long'], timeout: 180)
+test('address_limit', find_program('sh'), args: [files('address_limit.sh'), maroon_node], suite: 'deploy', timeout: 120)

@@ -8,7 +8,7 @@ import fake
 
 DEPLOY = fake.BUILD / "deploy"
 EXPOSURE_MAX = {"maroon-node": 2.0, "maroon-gateway": 2.0, "maroon-hugepages": 2.5, "maroon-nic@": 4.0, "maroon-reader": 2.0,
-                "maroon-worker@": 2.0}
+                "maroon-worker@": 2.0, "maroon-etcd": 2.0}
 if (DEPLOY / "maroon-sink.service").exists():  # it needs libpq
     EXPOSURE_MAX["maroon-sink"] = 2.0
 DROP_INS = {"af_packet": 2.5, "af_xdp": 2.5, "pci": 2.5}  # exposure with each, allowed

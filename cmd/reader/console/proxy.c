@@ -191,7 +191,8 @@ static bool copy_headers(const struct request *request, char storage[][HEADER_BY
     return true;
 }
 
-static void forward_to_gateway(struct request *request, const char *gateway, const char *rest) {
+static void forward_to_gateway(struct reader *reader, struct request *request, const char *gateway,
+                               const char *rest) {
     char path[URL_BYTES], url[URL_BYTES + 512], error[RELAY_ERROR_BYTES];
     char headers[GATEWAY_HEADER_COUNT][HEADER_BYTES];
     struct relay_target target = {.url = url, .timeout_s = GATEWAY_TIMEOUT_S};
@@ -207,9 +208,12 @@ static void forward_to_gateway(struct request *request, const char *gateway, con
     int length = (int)strlen(gateway);
     snprintf(url, sizeof url, "%s%.*s%s", strstr(gateway, "://") ? "" : "http://",
              gateway[length - 1] == '/' ? length - 1 : length, gateway, path);
+    struct identity *identity = security_identity(reader_security(reader));
+    target.more_cas_pem = identity ? identity_facts(identity)->ca_pem : NULL;
     if (relay(request, &target, error) != RELAY_REPLIED)
         request_reply_error(request, 502, "the gateway at %s does not respond (%s)", gateway,
                             error);
+    identity_release(identity);
 }
 
 /* A gateway accepts GET only for methods that read, so only a POST can change anything. */
@@ -226,5 +230,5 @@ void console_proxy_gateway(struct reader *reader, struct request *request) {
     else if (!allowed)
         refuse_change(request);
     else
-        forward_to_gateway(request, gateway, rest);
+        forward_to_gateway(reader, request, gateway, rest);
 }

@@ -72,6 +72,12 @@ static bool set_tls(struct transfer *transfer, const struct relay_target *target
             !curl_easy_setopt(transfer->http.easy, CURLOPT_SSLKEY_BLOB, NULL));
 }
 
+/* libcurl still searches the system's directory of CAs. */
+static bool trust_also(CURL *easy, const char *pem) {
+    struct curl_blob blob = {(void *)(uintptr_t)pem, strlen(pem), CURL_BLOB_COPY};
+    return !curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
+}
+
 /* A POST gets a connection of its own. libcurl would repeat it if a kept connection closed, and a kept
  * one may have been authenticated with the reader's certificate. */
 static bool set_body(CURL *easy, const struct relay_target *target) {
@@ -92,6 +98,7 @@ static bool start(struct transfer *transfer, const struct relay_target *target) 
            !curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) &&
            !curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS) &&
            (!target->identity || set_tls(transfer, target)) &&
+           (!target->more_cas_pem || trust_also(easy, target->more_cas_pem)) &&
            (!target->body || set_body(easy, target)) &&
            !curl_multi_add_handle(transfer->multi, easy);
 }

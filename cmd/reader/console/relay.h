@@ -25,6 +25,7 @@ struct relay_target {
     struct identity *identity;
     const char *address;
     bool shows_certificate;
+    const char *more_cas_pem; /* without `identity`: trusted besides the system's; may be NULL */
 };
 
 enum relay_outcome {
