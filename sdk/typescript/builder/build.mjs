@@ -6,6 +6,7 @@
 //   node build.mjs test PATTERN        checks the types of the tests, and runs them
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { bundle } from "./bundle.mjs";
 import { createModule } from "./image.mjs";
 import { BuildError, bundled, installPackages, readManifest, writeList } from "./project.mjs";
@@ -17,6 +18,8 @@ import { bundleWorker, writeWorker } from "./worker.mjs";
 async function writeModule(output) {
   const manifest = readManifest();
   const engine = readFileSync(new URL("engine.wasm", import.meta.url));
+  // The engine runs only the top level here, so optimizing it would take more CPU than the whole build.
+  setFlagsFromString("--no-wasm-tier-up --no-wasm-dynamic-tiering");
   const module = createModule(engine, await bundle(manifest), manifest);
   mkdirSync(dirname(output), { recursive: true });
   writeFileSync(output, module);

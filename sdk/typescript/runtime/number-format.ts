@@ -1,12 +1,13 @@
 // Formats plain numbers in American English, as `Intl.NumberFormat` does.
-import { checkLocale, checkOptions, type Locales, unsupported } from "./locales";
+import { checkLocale, type Locales, unsupported } from "./locales";
 
 export type Options = Partial<Record<"minimumIntegerDigits" | "minimumFractionDigits" | "maximumFractionDigits", number>> & {
   useGrouping?: boolean;
   signDisplay?: string;
 };
 
-const OPTIONS = ["minimumIntegerDigits", "minimumFractionDigits", "maximumFractionDigits", "useGrouping", "signDisplay"];
+/** The other options of the standard. Libraries also pass their own, which have no effect. */
+const UNSUPPORTED = /^(style|currency|unit|notation|compact|rounding|trailingZero|numberingSystem)|Significant/;
 /** For positive and negative numbers. */
 const SIGNS = new Map([
   ["auto", ["", "-"]],
@@ -17,7 +18,7 @@ const SIGNS = new Map([
 /** Rounds the shortest decimal form half away from zero, as Node.js does. `owner` is for errors. */
 export function formatNumber(owner: string, value: number | bigint, locales?: Locales, options: Options = {}): string {
   checkLocale(owner, locales);
-  checkOptions(owner, options, OPTIONS);
+  for (const name in options) if (UNSUPPORTED.test(name) && options[name as never] !== undefined) unsupported(owner, `the option ${name}`);
   const { minimumFractionDigits: least = 0, maximumFractionDigits: most = Math.max(least, 3), minimumIntegerDigits: width = 1 } = options;
   const { useGrouping = true, signDisplay = "auto" } = options;
   if (!(least >= 0 && most >= least && most <= 100 && width >= 1 && width <= 21)) throw new RangeError(`${owner}: the digits are out of range`);

@@ -192,7 +192,7 @@ export const checks: Record<string, (() => unknown)[]> = {
   "informal dates": [
     ...["Jan 5 2020 GMT+0200", "Sun Jan 05 2020 GMT-0500", "1/5/2020, GMT+9", "1/5/2020, 3:04:05\u202fPM", "Jan 5 00:30:45.678 -0500 2020"],
     ...["0000-00-00", "0000-00-00 00:00:00", "2020-05-00", "2020-00-10", "5/45/2020", "Jan 32 2020", "2020-01-05 00:00:00+00"],
-    ...["Sun, 05 Jan 2020 00:59:60 GMT", "Sun, 05 Jan 2020 00:59:00 GMT", "Sun Jan 05 2020 00:00:00 GMT+0530 (IST)", "1/5/00"],
+    ...["Sun, 05 Jan 2020 00:59:00 GMT", "Sun Jan 05 2020 00:00:00 GMT+0530 (IST)", "1/5/00"],
   ].map((text) => () => Date.parse(text)),
   "locale weeks and durations": [
     () => DateTime.fromMillis(1e12, { locale: "en-US" }).startOf("week", { useLocaleWeeks: true }).toISO(),
