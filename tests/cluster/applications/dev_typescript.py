@@ -45,9 +45,9 @@ def follows_edits(dev, project):
     dev.wait_for("src/index.ts:12:27: error TS2307")
     save(project / "src/names.ts", "export type Name = number;\n")
     dev.wait_for("src/index.ts:13:14: error TS2322")
+    dev.wait_for("is served after", 3)  # the checker reads the current files, so it can be ahead of the build
     assert add(1) == 3, "a type error does not stop the deployment"
 
-    builds = dev.tail(1000).count("is served after")
     for name in ("web/main.ts", "vite.config.ts", "dist/bundle.js"):
         save(project / name, "document.title = 'a';\n")
     # This is long enough for a needless build to start, on an idle machine. On a busy one, the test may miss it.
@@ -55,7 +55,8 @@ def follows_edits(dev, project):
         add(0)
     save(project / "src/names.ts", "export type Name = boolean;\n")
     dev.wait_for("not assignable to type 'boolean'")
-    assert dev.tail(1000).count("is served after") == builds + 1, dev.tail(1000)
+    dev.wait_for("is served after", 4)
+    assert dev.tail(1000).count("is served after") == 4, dev.tail(1000)
     save(source, original)
 
 

@@ -4,6 +4,7 @@ test_app_test.py MAROONCTL SOURCE_ROOT"""
 import fnmatch
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -415,6 +416,7 @@ def examples(work):
     assert set(names) == {path.parent.name for path in (ROOT / "examples").glob("*/Makefile")}, names
     for name in names:
         assert example(name).returncode == 0
+        shutil.rmtree(work / name / ".maroon-dev")
         written = {path.name: path.read_text() for path in (work / name).iterdir()}
         assert written.pop("AGENTS.md").startswith(f"# {name}: a maroon application")
         ignored = written.pop(".gitignore").split()
