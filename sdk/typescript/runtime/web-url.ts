@@ -95,7 +95,7 @@ class URLSearchParams {
     this.#onChange?.();
   }
 
-  /** The iterator sees later changes. Unlike a generator, it goes on after a `break`. */
+  /** The iterator sees later changes. Unlike a generator, it continues after a `break`. */
   #iterate<Item>(pick: (pair: Pair) => Item): IterableIterator<Item> {
     let i = 0;
     const next = () => (i < this.#pairs.length ? { value: pick(this.#pairs[i++]!), done: false } : { value: undefined, done: true });
