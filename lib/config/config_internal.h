@@ -25,6 +25,10 @@ enum config_form { /* what the text of a key must look like */
                    CONFIG_FORM_ENDPOINT, /* HOST:PORT,... or off */
 };
 
+/* Beside the bits of enum config_program; config_keys.def explains them. */
+#define CONFIG_KEY_COMMON 0x100
+#define CONFIG_KEY_TUNING 0x200
+
 struct config_key {
     const char *section;     /* title, at the first key of a section; else NULL */
     const char *field;       /* "heartbeat_interval_us" */
@@ -37,7 +41,7 @@ struct config_key {
     size_t offset_bytes, size_bytes;          /* in struct config */
     enum config_kind kind;
     enum config_form form; /* TEXT */
-    unsigned programs;     /* enum config_program, or-ed */
+    unsigned programs;     /* enum config_program and CONFIG_KEY_*, or-ed */
 };
 
 extern const struct config_key config_keys[];

@@ -105,8 +105,21 @@ static void print_wrapped(const char *text, FILE *out) {
     }
 }
 
-void config_print_help(enum config_program program, FILE *out) {
+static bool is_common(const struct config_key *key) {
+    return (key->programs & CONFIG_KEY_COMMON) != 0;
+}
+
+static void print_help_key(const struct config_key *key, FILE *out) {
     char flag[64], value[64], allowed[CONFIG_VALUE_TEXT_BYTES];
+    fprintf(out, "  --%s%s%s%s\n", config_key_flag(key, flag),
+            key->environment != NULL ? "  [" : "", key->environment != NULL ? key->environment : "",
+            key->environment != NULL ? "]" : "");
+    print_wrapped(key->sentence, out);
+    fprintf(out, "      default: %s; %s: %s\n", config_default_text(key, value),
+            config_values_label(key), config_values_text(key, allowed));
+}
+
+void config_print_help(enum config_program program, FILE *out) {
     const char *section = NULL;
     bool uses_dpdk = program & (CONFIG_NODE | CONFIG_GATEWAY);
     fprintf(out, "usage: %s%s [--KEY VALUE | --KEY=VALUE]...%s\n", config_program_name(program),
@@ -127,22 +140,22 @@ void config_print_help(enum config_program program, FILE *out) {
     fputs("  --help              print this help and exit\n"
           "  --version           print the version and exit\n",
           out);
+
+    fputs("\nCommon keys\n", out);
+    for (uint32_t i = 0; i < config_key_count; i++)
+        if (is_common(&config_keys[i]) && (config_keys[i].programs & program) != 0)
+            print_help_key(&config_keys[i], out);
+
     for (uint32_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
         if (key->section != NULL)
             section = key->section;
-        if (key->field == NULL || (key->programs & program) == 0)
+        if (key->field == NULL || (key->programs & program) == 0 || is_common(key))
             continue;
         if (section != NULL)
             fprintf(out, "\n%s\n", section);
         section = NULL;
-        fprintf(out, "  --%s%s%s%s\n", config_key_flag(key, flag),
-                key->environment != NULL ? "  [" : "",
-                key->environment != NULL ? key->environment : "",
-                key->environment != NULL ? "]" : "");
-        print_wrapped(key->sentence, out);
-        fprintf(out, "      default: %s; %s: %s\n", config_default_text(key, value),
-                config_values_label(key), config_values_text(key, allowed));
+        print_help_key(key, out);
     }
 }
 
@@ -158,8 +171,50 @@ static void print_cell(const char *text, FILE *out) {
     }
 }
 
-void config_print_markdown(FILE *out) {
+static const char TABLE_HEADING[] =
+    "\n| Key | Used by | Default | Values | Description |\n|---|---|---|---|---|\n";
+
+static void print_row(const struct config_key *key, FILE *out) {
     char flag[64], value[64], allowed[CONFIG_VALUE_TEXT_BYTES];
+    fprintf(out, "| `%s`", config_key_flag(key, flag));
+    if (key->environment != NULL)
+        fprintf(out, " (`%s`)", key->environment);
+    fprintf(out, " | %s%s%s%s | %s | ", (key->programs & CONFIG_NODE) != 0 ? "N" : "",
+            (key->programs & CONFIG_GATEWAY) != 0 ? "G" : "",
+            (key->programs & CONFIG_CTL) != 0 ? "C" : "",
+            (key->programs & CONFIG_READER) != 0 ? "R" : "", config_default_text(key, value));
+
+    /* The page leaves the maximum length of a text to --help. */
+    config_values_text(key, allowed);
+    char *length = strstr(allowed, ", at most ");
+    if (length != NULL)
+        *length = '\0';
+    print_cell(allowed, out);
+    fputs(" | ", out);
+    print_cell(key->sentence, out);
+    fputs(" |\n", out);
+}
+
+/* Names the keys that have `mark`, in the section that starts at the row `title`. */
+static void print_marked(uint32_t title, unsigned mark, const char *opening, FILE *out) {
+    char flag[64];
+    unsigned listed = 0;
+    for (uint32_t i = title + 1; i < config_key_count && config_keys[i].section == NULL; i++)
+        if ((config_keys[i].programs & mark) != 0)
+            fprintf(out, "%s`%s`", listed++ ? ", " : opening,
+                    config_key_flag(&config_keys[i], flag));
+    if (listed)
+        fputs(".\n", out);
+}
+
+static void print_section_heading(uint32_t title, FILE *out) {
+    fprintf(out, "\n## %s\n", config_keys[title].section);
+    print_marked(title, CONFIG_KEY_COMMON, "\n[Common keys](#common-keys): ", out);
+    print_marked(title, CONFIG_KEY_TUNING, "\nTuning keys, which `--help` describes: ", out);
+    fputs(TABLE_HEADING, out);
+}
+
+void config_print_markdown(FILE *out) {
     fputs("# Configuration\n\n"
           "This page lists the configuration keys of `maroon-node`, `maroon-gateway`, "
           "`maroon-reader` and `maroonctl`. `make docs` generates it from "
@@ -170,7 +225,8 @@ void config_print_markdown(FILE *out) {
           "short name, shown in parentheses.\n"
           "3. A line in the file named by `--config FILE` or `MAROON_CONFIG`: "
           "`heartbeat-interval-us = 500`.\n\n"
-          "`--check-config` prints each value with its source. Arguments after `--` are passed to "
+          "`--check-config` prints each value with its source, and `--help` the maximum length of "
+          "each text. Arguments after `--` are passed to "
           "DPDK's environment abstraction layer (EAL).\n\n"
           "A config file also accepts `key: value` and quoted values, and `#` starts a comment. "
           "Sizes accept the suffixes K, M, G and T (powers of 1024; `4 MiB` equals `4M`). "
@@ -178,25 +234,16 @@ void config_print_markdown(FILE *out) {
           "In the tables, N stands for `maroon-node`, G for `maroon-gateway`, C for "
           "`maroonctl` and R for `maroon-reader`.\n",
           out);
+
+    fprintf(out, "\n## Common keys\n\nMost installations need only these.\n%s", TABLE_HEADING);
+    for (uint32_t i = 0; i < config_key_count; i++)
+        if (is_common(&config_keys[i]))
+            print_row(&config_keys[i], out);
+
     for (uint32_t i = 0; i < config_key_count; i++) {
-        const struct config_key *key = &config_keys[i];
-        if (key->section != NULL)
-            fprintf(out,
-                    "\n## %s\n\n| Key | Used by | Default | Values | Description "
-                    "|\n|---|---|---|---|---|\n",
-                    key->section);
-        if (key->field == NULL)
-            continue;
-        fprintf(out, "| `%s`", config_key_flag(key, flag));
-        if (key->environment != NULL)
-            fprintf(out, " (`%s`)", key->environment);
-        fprintf(out, " | %s%s%s%s | %s | ", (key->programs & CONFIG_NODE) != 0 ? "N" : "",
-                (key->programs & CONFIG_GATEWAY) != 0 ? "G" : "",
-                (key->programs & CONFIG_CTL) != 0 ? "C" : "",
-                (key->programs & CONFIG_READER) != 0 ? "R" : "", config_default_text(key, value));
-        print_cell(config_values_text(key, allowed), out);
-        fputs(" | ", out);
-        print_cell(key->sentence, out);
-        fputs(" |\n", out);
+        if (config_keys[i].section != NULL)
+            print_section_heading(i, out);
+        else if ((config_keys[i].programs & (CONFIG_KEY_COMMON | CONFIG_KEY_TUNING)) == 0)
+            print_row(&config_keys[i], out);
     }
 }

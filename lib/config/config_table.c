@@ -9,6 +9,8 @@
 #define G CONFIG_GATEWAY
 #define C CONFIG_CTL
 #define R CONFIG_READER
+#define COMMON CONFIG_KEY_COMMON
+#define TUNING CONFIG_KEY_TUNING
 #define FIELD_SIZE(field) sizeof(((struct config *)0)->field)
 
 /* A section's title is a row without a field, so that the table stays one list. */
@@ -59,6 +61,8 @@ const struct config_key config_keys[] = {
 #undef G
 #undef C
 #undef R
+#undef COMMON
+#undef TUNING
 
 const uint32_t config_key_count = sizeof config_keys / sizeof config_keys[0];
 _Static_assert(sizeof config_keys / sizeof config_keys[0] <= CONFIG_KEYS_MAX,
