@@ -19,6 +19,15 @@ void metric_series(struct metric metric, const char *label, const char *of, uint
     fprintf(metric.out, "maroon_%s{%s=\"%s\"} %" PRIu64 "\n", metric.name, label, of, value);
 }
 
+/* The first metric of a group starts a list item with its title, and clears `group`. */
+static void print_diagnostic(FILE *out, const char **group, const char *name) {
+    if (*group)
+        fprintf(out, "\n- %s. `maroon_%s`", *group, name);
+    else
+        fprintf(out, ", `maroon_%s`", name);
+    *group = NULL;
+}
+
 void metrics_print_markdown(FILE *out) {
     fputs("# Metrics\n\n"
           "This page lists every metric. Nodes serve `GET /metrics` on their admin port, and "
@@ -44,5 +53,21 @@ void metrics_print_markdown(FILE *out) {
 #define METRIC_SERIES(name, type, labels, help, write) \
     fputs("| `maroon_" #name "` | " #type " | " labels " | " help " |\n", out);
 #define METRIC(name, type, help, value) METRIC_SERIES(name, type, "", help, )
+#define DIAGNOSTIC(...)
+#define DIAGNOSTIC_SERIES(...)
 #include "common/metrics.def"
+
+    fputs(
+        "\n## Diagnostic metrics\n\n"
+        "These help to debug maroon itself, or repeat an [alarm](alarms.md). The `# HELP` lines of "
+        "`/metrics` describe them.\n",
+        out);
+    const char *group = NULL;
+#define METRIC_GROUP(title) group = (title);
+#define METRIC(...)
+#define METRIC_SERIES(...)
+#define DIAGNOSTIC(name, ...) print_diagnostic(out, &group, #name);
+#define DIAGNOSTIC_SERIES DIAGNOSTIC
+#include "common/metrics.def"
+    fputc('\n', out);
 }

@@ -156,7 +156,7 @@ def check_runtime_layers(texts):
 
 def check_operations():
     """Every metric that a page names exists."""
-    names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "lib/common/metrics.def").read_text(), re.M))
+    names = set(re.findall(r"^(?:METRIC|DIAGNOSTIC)(?:_SERIES)?\((\w+)", (ROOT / "lib/common/metrics.def").read_text(), re.M))
     names |= set(re.findall(r'\{"maroon_(\w+)"', (ROOT / "engine/sql/system_tables.c").read_text()))  # not metrics, but named like them
     for path in sorted((ROOT / "docs").rglob("*.md")):
         for metric in re.findall(r"\bmaroon_([a-z_]+[a-z])\b(?!-)", path.read_text()):
