@@ -32,8 +32,8 @@
                   __VA_ARGS__},                                                    \
         .rejects = "--count", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
         .run = ctl_task_change
-#define SELECTION                                                                          \
-    " Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
+#define SELECTION                                                                         \
+    "Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
     "package), `--stage`, `--older` or `--all`. A selection needs confirmation."
 
 /* What the commands that change the membership have in common. */
@@ -53,8 +53,8 @@
          "Accept voters that are badly spread over zones, a quorum of all voters in memory mode, " \
          "too little memory, and gateways that do not follow the membership."},                    \
         MEMBER_FLAGS
-#define RESUMABLE                                                                                \
-    " The command returns when the change is committed. If it is interrupted, run it again: it " \
+#define RESUMABLE                                                                               \
+    "The command returns when the change is committed. If it is interrupted, run it again: it " \
     "does what is left."
 
 const struct ctl_command ctl_commands[] = {
@@ -422,24 +422,27 @@ const struct ctl_command ctl_commands[] = {
     {.name = "task cancel",
      .summary = "Cancel durable calls and run their compensations",
      .description = "Makes the calls fail. Each waits for the writes that it may have sent, and "
-                    "then runs its compensations." SELECTION,
+                    "then runs its compensations.",
+     .note = SELECTION,
      .examples = {"task cancel 4711", "task cancel shop.v1.Shop/Checkout --older 3d --yes"},
      TASK_CHANGE()},
     {.name = "task retry",
      .summary = "Retry a compensation or an external call now",
-     .description =
-         "Makes the next attempt immediately, without waiting for the backoff." SELECTION,
+     .description = "Makes the next attempt immediately, without waiting for the backoff.",
+     .note = SELECTION,
      .examples = {"task retry 4711", "task retry --stage undoing"},
      TASK_CHANGE({"--key", "Send only the held external call with this idempotency key."})},
     {.name = "task pause",
      .summary = "Pause durable calls",
      .description = "Keeps the calls from running further steps until they are resumed. Pausing "
-                    "all calls also stops row expiry." SELECTION,
+                    "all calls also stops row expiry.",
+     .note = SELECTION,
      .examples = {"task pause shop.v1.Shop"},
      TASK_CHANGE()},
     {.name = "task resume",
      .summary = "Resume paused calls",
-     .description = "Resumes calls that an operator, a bug or a deployment paused." SELECTION,
+     .description = "Resumes calls that an operator, a bug or a deployment paused.",
+     .note = SELECTION,
      .examples = {"task resume 4711", "task resume --all --yes", "task resume 4711 --reconciled"},
      TASK_CHANGE(
          {"--reconciled",
@@ -452,7 +455,8 @@ const struct ctl_command ctl_commands[] = {
          "done. "
          "Otherwise it restarts a call that has committed no work, and skips any other with the "
          "first "
-         "difference. No compensation runs. A call that an operator paused stays paused." SELECTION,
+         "difference. No compensation runs. A call that an operator paused stays paused.",
+     .note = SELECTION,
      .examples = {"task repair --all --dry-run", "task repair --stage paused",
                   "task repair 4711 --at Shop/Recover"},
      TASK_CHANGE(
@@ -463,7 +467,8 @@ const struct ctl_command ctl_commands[] = {
     {.name = "task move",
      .summary = "Restart durable calls in the active version",
      .description = "Runs the calls' compensations, and then restarts each call from the beginning "
-                    "in the active version, with new idempotency keys." SELECTION,
+                    "in the active version, with new idempotency keys.",
+     .note = SELECTION,
      .examples = {"task move shop.v1.Shop/Checkout"},
      TASK_CHANGE()},
     {.name = "task resolve",
@@ -688,9 +693,9 @@ const struct ctl_command ctl_commands[] = {
     {.name = "member add",
      MEMBER_INDEXES,
      .summary = "Add nodes as non-voters",
-     .description =
-         "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
-         "an empty data directory, `--index`, `--advertise` and the cluster's etcd." RESUMABLE,
+     .description = "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
+                    "an empty data directory, `--index`, `--advertise` and the cluster's etcd.",
+     .note = RESUMABLE,
      .examples = {"member add 3 4"},
      .flags = {MEMBER_FLAGS},
      .rejects = "--check --with",
@@ -698,9 +703,9 @@ const struct ctl_command ctl_commands[] = {
     {.name = "member promote",
      MEMBER_INDEXES,
      .summary = "Make non-voters voters",
-     .description =
-         "Waits until the nodes have caught up, and then promotes all of them in one "
-         "change. To change only the quorum, name a voter and give `--quorum`." RESUMABLE,
+     .description = "Waits until the nodes have caught up, and then promotes all of them in one "
+                    "change. To change only the quorum, name a voter and give `--quorum`.",
+     .note = RESUMABLE,
      .examples = {"member promote 3 4", "member promote 3 4 --quorum 4 --wait-s 3600"},
      .flags = {VOTER_FLAGS},
      .rejects = "--check --with",
@@ -709,7 +714,8 @@ const struct ctl_command ctl_commands[] = {
      MEMBER_INDEXES,
      .summary = "Make voters non-voters",
      .description = "Demotes the nodes in one change. They keep replicating and serving reads. A "
-                    "demoted leader transfers leadership." RESUMABLE,
+                    "demoted leader transfers leadership.",
+     .note = RESUMABLE,
      .examples = {"member demote 3 4"},
      .flags = {VOTER_FLAGS},
      .rejects = "--check --with",
@@ -719,7 +725,8 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Remove nodes from the cluster",
      .description = "Demotes the nodes that are voters, transfers leadership if necessary, and "
                     "removes them. A removed node exits and keeps its data, but cannot start on it "
-                    "again." RESUMABLE,
+                    "again.",
+     .note = RESUMABLE,
      .examples = {"member remove 3 4"},
      .flags = {VOTER_FLAGS},
      .rejects = "--check --with",
@@ -729,7 +736,8 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Replace a node with one that has another index",
      .description = "Adds the new node if necessary and waits until it has started and caught up. "
                     "If OLD is a voter, the two then swap roles in one change. Finally, OLD is "
-                    "removed." RESUMABLE,
+                    "removed.",
+     .note = RESUMABLE,
      .examples = {"member replace 1 --with 3"},
      .flags = {{"--with", "The index of the new node. Required."}, VOTER_FLAGS},
      .rejects = "--check",

@@ -33,6 +33,7 @@ struct ctl_command {
     const char *arguments; /* synopsis; NULL: the command takes none */
     const char *summary;   /* one line, without a period */
     const char *description;
+    const char *note; /* ends the description of several adjacent commands; may be NULL */
     const char *examples[CTL_COMMAND_EXAMPLES_MAX + 1]; /* at least one; without "maroonctl " */
     struct ctl_command_flag flags[CTL_COMMAND_FLAGS_MAX + 1];
     /* Flags that are an error rather than a warning, because the command would do something other than

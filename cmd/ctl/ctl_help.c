@@ -83,6 +83,8 @@ static void print_command(const struct ctl_command *command, FILE *out) {
     ctl_help_synopsis(command, out);
     fprintf(out, "\n%s.\n\n", command->summary);
     print_wrapped(command->description, 0, out);
+    if (command->note)
+        print_wrapped(command->note, 0, out);
     fprintf(out, "\nExample%s:\n", command->examples[1] ? "s" : "");
     for (const char *const *example = command->examples; *example; example++)
         fprintf(out, "  maroonctl %s\n", *example);
@@ -127,55 +129,126 @@ static void markdown_flag(const struct ctl_flag *flag, const char *text) {
            flag->value ? flag->value : "", text);
 }
 
-static void markdown_index(void) {
-    printf("\n| Command | Purpose |\n|---|---|\n");
-    for (const struct ctl_command *command = ctl_commands; command->name; command++) {
-        printf("| [`%s`](#maroonctl-", command->name);
-        for (const char *letter = command->name; *letter; letter++)
-            putchar(*letter == ' ' ? '-' : *letter);
-        printf(") | %s |\n", command->summary);
+/* The commands under one heading. The page states what they have in common only once. */
+struct section {
+    const struct ctl_command *begin, *end;
+};
+
+static struct section section_at(const struct ctl_command *begin) {
+    const struct ctl_command *end = begin + 1;
+    while (end->name && !end->section)
+        end++;
+    return (struct section){begin, end};
+}
+
+static bool same_text(const char *a, const char *b) {
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+/* The number of commands that take this flag with the same meaning. */
+static unsigned count_uses(struct section commands, const struct ctl_command_flag *flag) {
+    unsigned uses = 0;
+    for (const struct ctl_command *command = commands.begin; command < commands.end; command++)
+        for (const struct ctl_command_flag *own = command->flags; own->name; own++)
+            uses += same_text(own->name, flag->name) && same_text(own->text, flag->text);
+    return uses;
+}
+
+static void markdown_own_flag(const struct ctl_command_flag *own) {
+    const struct ctl_flag flag = describe_flag(own);
+    markdown_flag(&flag, flag.text);
+}
+
+static void markdown_notes(struct section section) {
+    for (const struct ctl_command *command = section.begin; command < section.end; command++) {
+        if (!command->note)
+            continue;
+        const bool first = command == section.begin || !same_text(command[-1].note, command->note);
+        printf("%s`%s`", first ? "\nFor " : ", ", command->name);
+        if (!same_text(command[1].note, command->note))
+            printf(": %s\n", command->note);
     }
 }
 
-static void markdown_command(const struct ctl_command *command) {
-    printf("\n### maroonctl %s\n\n```text\n", command->name);
-    print_usage(command, stdout);
-    printf("```\n\n%s\n%s", command->description,
-           command->flags[0].name ? MARKDOWN_FLAG_HEADING : "");
-    for (const struct ctl_command_flag *own = command->flags; own->name; own++) {
-        const struct ctl_flag flag = describe_flag(own);
-        markdown_flag(&flag, flag.text);
+static void markdown_repeated_flags(struct section section) {
+    unsigned listed = 0;
+    for (const struct ctl_command *command = section.begin; command < section.end; command++) {
+        const struct section earlier = {section.begin, command};
+        for (const struct ctl_command_flag *own = command->flags; own->name; own++) {
+            if (count_uses(section, own) == 1 || count_uses(earlier, own) > 0)
+                continue;
+            if (listed++ == 0)
+                printf("\n| Flag of several commands | Meaning |\n|---|---|\n");
+            markdown_own_flag(own);
+        }
     }
-    for (size_t i = 0, listed = 0; i < SET_COUNT; i++)
+}
+
+static void markdown_command(struct section section, const struct ctl_command *command) {
+    printf("\n### maroonctl %s\n\n", command->name);
+    if (command->arguments)
+        printf("Arguments: `%s`\n\n", command->arguments);
+    printf("%s\n", command->description);
+
+    unsigned rows = 0;
+    for (const struct ctl_command_flag *own = command->flags; own->name; own++) {
+        if (count_uses(section, own) > 1)
+            continue;
+        if (rows++ == 0)
+            fputs(MARKDOWN_FLAG_HEADING, stdout);
+        markdown_own_flag(own);
+    }
+
+    unsigned listed = 0;
+    for (const struct ctl_command_flag *own = command->flags; own->name; own++)
+        if (count_uses(section, own) > 1)
+            printf("%s`%s`", listed++ ? ", " : "\nAccepts: ", describe_flag(own).name);
+    for (size_t i = 0; i < SET_COUNT; i++)
         if (command->sets & SETS[i].set)
             printf("%s[%s](#%s)", listed++ ? ", " : "\nAccepts: ", SETS[i].title, SETS[i].anchor);
-    printf("%s\n```sh\n", command->sets ? ".\n" : "");
-    for (const char *const *example = command->examples; *example; example++)
-        printf("maroonctl %s\n", *example);
-    printf("```\n");
+    if (listed)
+        printf(".\n");
+}
+
+static void markdown_section(struct section section) {
+    printf("\n## %s\n", section.begin->section);
+    markdown_notes(section);
+    markdown_repeated_flags(section);
+    for (const struct ctl_command *command = section.begin; command < section.end; command++)
+        markdown_command(section, command);
+}
+
+static void markdown_set(enum ctl_flag_set set, const char *title) {
+    /* configuration.md describes these keys. */
+    const bool names_only = set == CTL_SET_STORE || set == CTL_SET_ETCD;
+    printf("\n### %s\n%s", title, names_only ? "" : MARKDOWN_FLAG_HEADING);
+
+    unsigned listed = 0;
+    for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++) {
+        if (flag->set != set)
+            continue;
+        if (names_only)
+            printf("%s`%s`", listed++ ? ", " : "\n", flag->name);
+        else
+            markdown_flag(flag, flag->text);
+    }
+    if (listed)
+        printf(".\n");
 }
 
 static void print_markdown(void) {
     printf("# maroonctl\n\n%s This page lists its commands. `make docs` generates it from "
-           "`cmd/ctl/ctl_commands.c`, and `maroonctl COMMAND --help` prints the same "
-           "text.\n\n%s\n\n%s "
+           "`cmd/ctl/ctl_commands.c`. `maroonctl help` prints an overview, and `maroonctl COMMAND "
+           "--help` adds examples.\n\n%s\n\n%s "
            "Long operations show their progress when standard error is a terminal.\n",
            PURPOSE, FLAG_RULES, EXIT_STATUS);
-    markdown_index();
-    for (const struct ctl_command *command = ctl_commands; command->name; command++) {
-        if (command->section)
-            printf("\n## %s\n", command->section);
-        markdown_command(command);
-    }
+    for (const struct ctl_command *first = ctl_commands; first->name; first = section_at(first).end)
+        markdown_section(section_at(first));
     printf("\n## Shared flags\n\nThe connection, object store and etcd flags, except `--to`, are "
            "[configuration keys](configuration.md), so they can also be set in the environment or "
            "in a file. Keys from those sources never cause a warning.\n");
-    for (size_t i = 0; i < SET_COUNT; i++) {
-        printf("\n### %s\n%s", SETS[i].title, MARKDOWN_FLAG_HEADING);
-        for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++)
-            if (flag->set == SETS[i].set)
-                markdown_flag(flag, flag->text);
-    }
+    for (size_t i = 0; i < SET_COUNT; i++)
+        markdown_set(SETS[i].set, SETS[i].title);
 }
 
 /* ---- commands ---- */
