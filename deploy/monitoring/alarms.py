@@ -39,7 +39,7 @@ class Group:
 
 
 def read_groups() -> list[Group]:
-    source = re.sub(r"\bPRIu64\b", '"u"', (ROOT / "lib/common/alarms.def").read_text())
+    source = re.sub(r"\bPRIu(32|64)\b", '"u"', (ROOT / "lib/common/alarms.def").read_text())
     groups: list[Group] = []
     for macro, body in re.findall(rf'^(ALARM|ALARM_GROUP)\(((?:{STRING}|[^")])*)\)', source, re.M):
         fields = {name: "".join(map(json.loads, re.findall(STRING, pieces)))
