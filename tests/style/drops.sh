@@ -5,7 +5,7 @@ set -u
 cd "${1:?project root}" || exit 2
 reasons=$(sed -n 's/^WIRE_DROP([A-Z_0-9]*, "\([a-z_0-9]*\)".*/\1/p' proto/wire_drops.def | sort)
 # shellcheck disable=SC2016
-listed=$(sed -n 's/^| `\([a-z_0-9]*\)` |.*/\1/p' docs/reference/dropped-packets.md | sort)
+listed=$(sed -n 's/^| \(`[^|]*`\) |.*/\1/p' docs/reference/dropped-packets.md | tr -d '`,' | tr ' ' '\n' | sort)
 [ -n "$reasons" ] || { echo "no reason found in proto/wire_drops.def"; exit 2; }
 status=0
 for reason in $reasons; do
