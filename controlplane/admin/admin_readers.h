@@ -1,7 +1,11 @@
-/* admin_readers: what a node does for maroon-reader (docs/reference/admin-api.md).
+/* admin_readers: what a node does for maroon-reader.
  *
  *   GET /v1/reader                        registers a reader, for which the node then retains epochs
  *   GET /v1/log-range?after=N&follow=1    streams epochs from memory as they are executed
+ *
+ * A stream has the records of proto/wire_record.h, and after a second without an epoch a keep-alive: a head
+ * alone. It also ends when the node loads a snapshot, or no longer accepts the client's credential. A node
+ * serves up to 32 readers.
  *
  * While there is no reader, the tap is closed and no timer runs. A reader that falls behind the recent log
  * loses its stream and catches up with ordinary log ranges, so it never holds memory or delays the node.

@@ -15,6 +15,8 @@
  *                                                        give up a compensation or an external call
  *         /v1/tasks/change?change=resolve&nonce=N&id=N&key=K&response=HEX (or &refused=CODE)
  *                                                        end an external call; HEX is protobuf
+ *         /v1/tasks/change?change=reconcile&nonce=N&id=N (or a filter)
+ *                                                        release what a restore has held
  *         /v1/tasks/change?change=repair&nonce=N&id=N (or a filter), optionally &at=M&request=HEX
  *                                                        continue calls in the active version
  *
