@@ -1,4 +1,10 @@
 /* The frames of secured clusters (protocol.md §11). wire_frame_next checks their lengths and values.
+ *
+ * A node's list of revoked names only grows, and its order holds for the life of the process. A gateway
+ * keeps the union of all lists, and adds names at once, even if earlier ones are missing. TRUST
+ * acknowledges the start of a list by a position, or by the size and digest of the gateway's set. The
+ * digest does not depend on order, so a restarted node sends no names that the gateway already has.
+ *
  * Threads: any. */
 #ifndef MAROON_WIRE_SECURITY_H
 #define MAROON_WIRE_SECURITY_H

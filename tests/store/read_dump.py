@@ -1,4 +1,4 @@
-"""Reads dumps of either format in a directory, by docs/internals/dump-format.md alone. It shares no code with the programs, and checks
+"""Reads dumps of either format in a directory, by docs/internals/dump-format.md and dump.proto. It shares no code with the programs, and checks
 every rule of that page that needs no execution.
 
     python3 read_dump.py DIRECTORY [KEY-FILE]      checks what a restore of the newest dump needs, and prints one JSON line about it"""
