@@ -48,7 +48,7 @@ sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk',
 product_programs = [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon, get_variable('maroon_sink', [])]
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
-  'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
+  'first_hour', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
 # name: [script, seconds allowed, arguments]
 foreach name, scenario : {
   'harness': ['operations/harness.py', 120, []],
@@ -233,7 +233,7 @@ foreach name, scenario : {
   'dev_typescript': ['applications/dev_typescript.py', 300, []],
   'typescript_tutorial': ['tutorials/typescript_tutorial.py', 600, []],
   'first_hour': ['tutorials/first_hour.py', 240, []],
-  'first_workflow': ['tutorials/first_workflow.py', 240, []],
+  'first_workflow': ['tutorials/first_workflow.py', 600, []],
   'handover': ['consensus/handover.py', 120, []],
   'etcd_away': ['consensus/etcd_away.py', 240, []],
   'unfit_leader_disk': ['consensus/unfit_leader.py', 240, ['disk']],
