@@ -98,7 +98,7 @@ def check_alarms(rules):
 def check_what_to_watch(rules, alarm_alerts):
     named = set()
     for row in table_rows(section("docs/how-to/monitor.md", "What to watch")):
-        alerts = re.findall(r"`(Maroon\w+)`", row[-1])
+        alerts = re.findall(r"`(Maroon\w+)`", row[0])
         assert alerts and set(alerts) <= set(rules), f"monitor.md: the row of {row[0]} names no existing rule"
         named.update(alerts)
     assert set(rules) <= named | set(alarm_alerts), f"monitor.md lacks {set(rules) - named - set(alarm_alerts)}"
