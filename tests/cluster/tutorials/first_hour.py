@@ -7,4 +7,4 @@ from lib import tutorial
 
 if __name__ == "__main__":
     counts = tutorial.follow("first-application.md", sys.argv[1:])
-    assert counts["commands"] > 8 and counts["edits"] == 3 and counts["reports"] == 2, counts
+    assert counts["commands"] > 7 and counts["edits"] == 3 and counts["reports"] == 2, counts

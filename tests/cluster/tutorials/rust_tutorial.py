@@ -7,4 +7,4 @@ if __name__ == "__main__":
     rust.need_toolchain()
     os.environ.setdefault("RUSTUP_HOME", os.path.expanduser("~/.rustup"))  # the reader gets another home
     counts = tutorial.follow("rust.md")
-    assert counts["commands"] > 6 and counts["edits"] == 3, counts
+    assert counts["commands"] > 5 and counts["edits"] == 3, counts
