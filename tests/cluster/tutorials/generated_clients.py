@@ -15,10 +15,8 @@ from lib.solo import Solo
 
 OPENAPI = c.ROOT / "tests/cluster/openapi_client"
 ROUTE_FILES = "google/api/annotations.proto google/api/http.proto"
-# The changes that the table in "Add credentials and TLS" describes.
-SECURING = (("http://", "https://"), ("createInsecure", "createSsl"),
-            ('{ "idempotency-key"', '{ authorization: "Bearer " + process.env.TOKEN, "idempotency-key"'),
-            ("metadata.set(", 'metadata.set("authorization", "Bearer " + process.env.TOKEN);\nmetadata.set('))
+# The changes that "Add credentials and TLS" describes.
+SECURING = (("http://", "https://"), ('{ "idempotency-key"', '{ authorization: "Bearer " + process.env.TOKEN, "idempotency-key"'))
 
 
 def add_secure_gateway(cluster, solo, project):
@@ -49,7 +47,7 @@ def follow(cluster, project, grpcurl):
     pinned = {name for manifest in manifests for name in manifest["devDependencies"]}
 
     secure, token = add_secure_gateway(cluster, solo, project)
-    environment = {**os.environ, "TOKEN": token, "NODE_EXTRA_CA_CERTS": "ca.pem", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": "ca.pem"}
+    environment = {**os.environ, "TOKEN": token, "NODE_EXTRA_CA_CERTS": "ca.pem"}
 
     def run(command):
         command = command.replace("npx ", "node_modules/.bin/").replace("grpcurl ", f"{grpcurl} ")
@@ -60,7 +58,7 @@ def follow(cluster, project, grpcurl):
 
     sources = []
     for before, language, text in tutorial.blocks("../how-to/generate-a-client.md"):
-        text = text.replace("localhost:5000", solo.address).replace("localhost:5443", secure)
+        text = text.replace("localhost:5000", solo.address)
         text = text.replace("/usr/include", str(c.ROOT / "include"))
         if language == "ts":
             sources.append(re.search(r"`(\S+)`:$", before)[1])
@@ -71,13 +69,10 @@ def follow(cluster, project, grpcurl):
         elif installs := re.match(r"npm install (.*)\n", text):
             assert set(installs[1].split()) <= pinned, installs[1]
             run(text[installs.end():])
-        elif secure in text:
-            if grpcurl or "grpcurl" not in text:
-                run(text)
         elif grpcurl:  # the client then uses the code from reflection
             run(f"test -s gen/counter_pb.ts -a -s gen/google/api/http_pb.ts; rm -r gen/*\n{text.strip()} {ROUTE_FILES}")
-    assert sources == ["connect.ts", "grpc.ts", "openapi.ts"], sources
-    for source, expected in zip(sources, ("connect is 4", "grpc is 6", "openapi is 8")):
+    assert sources == ["connect.ts", "openapi.ts"], sources
+    for source, expected in zip(sources, ("connect is 4", "openapi is 8")):
         text = (project / source).read_text().replace(solo.address, secure)
         for old, new in SECURING:
             text = text.replace(old, new)
