@@ -419,15 +419,6 @@ static bool complete_epoch(struct stage *s, uint64_t end_ns) {
     return !x->under_way;
 }
 
-/* Whether other nodes can fetch log ranges from this node's admin port. */
-static bool serves_peers(const struct config *config) {
-    const char *admin = config->admin;
-    bool is_local = strncmp(admin, "127.", 4) == 0 || strncmp(admin, "[::1]", 5) == 0 ||
-                    strncmp(admin, "localhost:", 10) == 0;
-    return strcmp(admin, "off") != 0 && (!is_local || config->admin_advertise[0] ||
-                                         config->node[config->index].ipv4 >> 24 == 127);
-}
-
 /* Only a replay brings the epochs below a snapshot back into memory, and a peer that cannot fetch them
  * would never catch up without that. */
 static bool would_strand_a_peer(const struct stage *s) {
@@ -437,7 +428,7 @@ static bool would_strand_a_peer(const struct stage *s) {
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         is_behind |= wire_nodes_have(facts.peers, i) &&
                      facts.peer_exec_seq[i] < runtime_exec_seq(s->execute.runtime);
-    return is_behind && !serves_peers(s->setup.config);
+    return is_behind && !config_serves_peers(s->setup.config);
 }
 
 void stage_state_save(struct stage *s) {

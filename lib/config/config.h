@@ -209,6 +209,9 @@ bool config_is_secured(const struct config *config);
 /* Whether plaintext is accepted without the operator having chosen it permanently: the mode is
  * `permissive`, or there is no identity, no `security = off` and no binding to loopback. */
 bool config_udp_is_open(const struct config *config);
+
+/* Whether other nodes can fetch log ranges and snapshots from this node's admin port. */
+bool config_serves_peers(const struct config *config);
 #define CONFIG_UDP_OPEN_WARNING                                                                    \
     "any host that reaches the UDP ports can submit transactions: set identity-file (see "         \
     "`maroonctl "                                                                                  \

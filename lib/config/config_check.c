@@ -277,14 +277,20 @@ static void register_address(struct config *config) {
              (int)strcspn(config->address, "/"), config->address);
 }
 
-static void default_admin(struct config *config) {
-    snprintf(config->admin, sizeof config->admin, "127.0.0.1:%" PRIu32, 9100 + config->index);
-    if (config->advertise[0] && !config->admin_advertise[0] &&
-        !is_loopback(config->node[config->index].ipv4))
+bool config_serves_peers(const struct config *config) {
+    const char *admin = config->admin;
+    const bool is_local = strncmp(admin, "127.", 4) == 0 || strncmp(admin, "[::1]", 5) == 0 ||
+                          strncmp(admin, "localhost:", 10) == 0;
+    return strcmp(admin, "off") != 0 && (!is_local || config->admin_advertise[0] ||
+                                         is_loopback(config->node[config->index].ipv4));
+}
+
+static void note_unreachable_admin(struct config *config, bool is_default) {
+    if ((config->node_count > 1 || config->advertise[0]) && !config_serves_peers(config))
         config_note(config,
-                    "admin defaults to %.32s, where other hosts cannot fetch snapshots or change "
-                    "the membership: set admin",
-                    config->admin);
+                    "admin %s %.32s, where other hosts cannot fetch snapshots or change the "
+                    "membership, so a node that falls behind cannot catch up: set admin",
+                    is_default ? "defaults to" : "is", config->admin);
 }
 
 static int check_node(struct config *config, char *error) {
@@ -307,8 +313,9 @@ static int check_node(struct config *config, char *error) {
                           config->node[i].port);
     take_port_of_nodes(config);
     derive_addresses(config);
-    if (config->admin[0] == '\0')
-        default_admin(config);
+    const bool has_default_admin = config->admin[0] == '\0';
+    if (has_default_admin)
+        snprintf(config->admin, sizeof config->admin, "127.0.0.1:%" PRIu32, 9100 + config->index);
     else if (strchr(config->admin, ',') != NULL)
         return refuse(error,
                       "admin = \"%.80s\": a node has one address, and a list is for maroonctl; "
@@ -317,6 +324,7 @@ static int check_node(struct config *config, char *error) {
     else if (strlen(config->admin) > ADMIN_NODE_BYTES)
         return refuse(error, "admin = \"%.120s\": at most %d bytes", config->admin,
                       ADMIN_NODE_BYTES);
+    note_unreachable_admin(config, has_default_admin);
     if (config->admin_token_for == CONFIG_TOKEN_DATA && config->admin_token_file[0] == '\0')
         return refuse(error, "admin-token-for = data needs admin-token-file");
     config->durability_auto = config->durability == CONFIG_DURABILITY_AUTO;

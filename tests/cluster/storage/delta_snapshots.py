@@ -252,7 +252,8 @@ def repair_from_peer(cluster):
 
 
 def restart_with_local_admin_ports(cluster):
-    """By default peers cannot reach a node's admin port, so they must find the epochs that they lack in its memory."""
+    """By default peers cannot reach a node's admin port, so they must find the epochs that they lack in its memory. Any snapshot
+    prevents that after a restart, so the journal gets its default size, and only a shutdown could write one."""
     def deposit(key):
         http.call_until(lambda answer: answer.status == 200, cluster.gateway_addresses[0], c.BANK, "Deposit", {"account": 1, "amount": 1},
                         {"idempotency-key": key}, 120)
@@ -260,7 +261,7 @@ def restart_with_local_admin_ports(cluster):
     cluster.wait_equal(120)
     for node in cluster.nodes:
         node.kill()
-        node.command = [word for word in node.command if not word.startswith("--admin=")]
+        node.command = [word for word in node.command if not word.startswith(("--admin=", "--snapshot-bytes="))]
     for index in (0, 2):
         cluster.nodes[index].start()
     deposit("without n1")

@@ -658,6 +658,22 @@ static int remove_file(void **state) {
 
 #define JOINER "--etcd-endpoints http://e:2379 --advertise /ip4/10.0.0.9/udp/3100 "
 
+#define TWO_HOSTS \
+    "--etcd-endpoints http://e:2379 --nodes /ip4/10.0.0.1/udp/3000,/ip4/10.0.0.2/udp/3000 "
+
+static void test_a_node_that_peers_cannot_fetch_from_warns(void **state) {
+    (void)state;
+    assert_int_equal(load(CONFIG_NODE, TWO_HOSTS), 0);
+    assert_non_null(strstr(config.notes, "admin defaults to 127.0.0.1:9100"));
+    assert_int_equal(load(CONFIG_NODE, TWO_HOSTS "--admin off"), 0);
+    assert_non_null(strstr(config.notes, "cannot catch up"));
+    assert_int_equal(load(CONFIG_NODE, TWO_HOSTS "--admin 0.0.0.0:9100"), 0);
+    assert_null(strstr(config.notes, "cannot catch up"));
+    assert_int_equal(
+        load(CONFIG_NODE, TWO_HOSTS "--nodes /ip4/127.0.0.1/udp/3000,/ip4/127.0.0.1/udp/3001"), 0);
+    assert_null(strstr(config.notes, "cannot catch up"));
+}
+
 static void test_advertise(void **state) {
     (void)state;
     assert_int_equal(load(CONFIG_NODE, JOINER "--index 6 --zone EU_west-1.a"), 0);
@@ -697,6 +713,7 @@ static void test_advertise(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_advertise),
+        cmocka_unit_test(test_a_node_that_peers_cannot_fetch_from_warns),
         cmocka_unit_test(test_defaults_are_a_single_node),
         cmocka_unit_test(test_a_cluster_keeps_what_it_acknowledges_on_disk),
         cmocka_unit_test(test_renamed_keys_keep_their_old_names),
