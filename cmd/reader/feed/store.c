@@ -17,6 +17,7 @@
 #include "reader/feed/store_private.h"
 
 #define SEGMENTS_PER_LIMIT 64
+#define SEGMENTS_KEPT_MIN 4 /* so that trim spares the segment that a current client is reading */
 #define SEGMENT_MAX_BYTES (UINT64_C(64) << 20)
 #define FLUSH_BYTES (256 << 10)
 #define WRITEBACK_BYTES (1 << 20) /* keeps store_sync short */
@@ -96,6 +97,8 @@ static bool make_room(struct store *store) {
     if ((errno != ENOSPC && errno != EDQUOT) || store->file_count < 2)
         return false;
     store->allowed_bytes = used_bytes(store) / 2;
+    if (store->allowed_bytes < SEGMENTS_KEPT_MIN * store->segment_bytes)
+        store->allowed_bytes = SEGMENTS_KEPT_MIN * store->segment_bytes;
     drop_oldest(store);
     trim(store);
     pthread_mutex_lock(&store->mutex);
@@ -106,15 +109,15 @@ static bool make_room(struct store *store) {
     return true;
 }
 
-/* Returns to the limit gradually, while the disk has more room than the store takes. */
+/* Returns toward the limit, but leaves as much of the disk free as the store may take. */
 static void regrow(struct store *store) {
     struct statvfs disk;
-    if (store->allowed_bytes == store->limit_bytes || fstatvfs(store->directory_fd, &disk) != 0 ||
-        (uint64_t)disk.f_bavail * disk.f_frsize < store->allowed_bytes + 4 * store->segment_bytes)
+    if (store->allowed_bytes == store->limit_bytes || fstatvfs(store->directory_fd, &disk) != 0)
         return;
-    store->allowed_bytes += store->segment_bytes;
-    if (store->allowed_bytes > store->limit_bytes)
-        store->allowed_bytes = store->limit_bytes;
+
+    const uint64_t half_bytes = ((uint64_t)disk.f_bavail * disk.f_frsize + used_bytes(store)) / 2;
+    if (half_bytes > store->allowed_bytes)
+        store->allowed_bytes = half_bytes < store->limit_bytes ? half_bytes : store->limit_bytes;
 }
 
 static int create_file(struct store *store, uint64_t after_epoch, const char *suffix) {

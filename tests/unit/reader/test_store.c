@@ -261,6 +261,19 @@ static void a_full_disk_shortens_the_retention(void **state) {
     assert_has(view().oldest_cursor, 410);
 }
 
+static void nothing_more_is_deleted_once_the_disk_has_room(void **state) {
+    uint64_t epoch = 0;
+    (void)state;
+    disk_bytes = 40000; /* less than three segments */
+    for (; view().full_disk_count == 0; epoch++)
+        publish(epoch + 1, epoch + 1);
+
+    const uint64_t oldest_cursor = view().oldest_cursor;
+    disk_bytes = 0;
+    publish(epoch + 1, epoch + 400);
+    assert_has(oldest_cursor, epoch + 400);
+}
+
 static void the_newest_lines_are_found_across_segments(void **state) {
     (void)state;
     publish(1, 100);
@@ -285,6 +298,7 @@ int main(void) {
         TEST(damage_is_reported_and_a_gap_is_never_served),
         TEST(the_oldest_segments_make_room),
         TEST(a_full_disk_shortens_the_retention),
+        TEST(nothing_more_is_deleted_once_the_disk_has_room),
         TEST(the_newest_lines_are_found_across_segments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
