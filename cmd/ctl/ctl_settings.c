@@ -272,21 +272,37 @@ static bool read_value(const char *name, const char *word, uint64_t *ret_value,
     return decimal_read(word, ret_value);
 }
 
-int ctl_set(const struct ctl_options *options) {
+/* A node that is down must not prevent a change: it gets the value from the log. If all are down, the
+ * list stays, so that the error names them. */
+static struct ctl_options responding(const struct ctl_options *listed) {
+    struct ctl_options options = *listed;
+    options.node_count = 0;
+    for (int i = 0; i < listed->node_count; i++) {
+        char *body = NULL;
+        if (ctl_http(listed->nodes[i], "GET", "/v1/settings", &body) != 0)
+            options.nodes[options.node_count++] = listed->nodes[i];
+        free(body);
+    }
+    return options.node_count > 0 ? options : *listed;
+}
+
+int ctl_set(const struct ctl_options *listed) {
     char text[CONFIG_ERROR_BYTES];
-    const char *name = options->words[1];
+    const char *name = listed->words[1];
     bool is_budget = strcmp(name, "memory-budget") == 0;
     uint64_t value = 0;
-    if (!(is_budget && strcmp(options->words[2], "auto") == 0) &&
-        !read_value(name, options->words[2], &value, text)) {
+    if (!(is_budget && strcmp(listed->words[2], "auto") == 0) &&
+        !read_value(name, listed->words[2], &value, text)) {
         (void)fprintf(stderr, "maroonctl: %s\n", text);
         return 2;
     }
+
+    const struct ctl_options options = responding(listed);
     if (is_budget) {
-        const int status = value == 0 ? set_auto(options) : -1;
-        return status >= 0 ? status : set_budget(options, value);
+        const int status = value == 0 ? set_auto(&options) : -1;
+        return status >= 0 ? status : set_budget(&options, value);
     }
-    if (!all_can(options, name, value) || change(options, name, value))
+    if (!all_can(&options, name, value) || change(&options, name, value))
         return 1;
     if (strcmp(name, "idempotency-span-s") == 0)
         (void)fprintf(stderr, "maroonctl: the span also applies to stored keys, so a retry of an "

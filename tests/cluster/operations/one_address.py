@@ -153,6 +153,7 @@ def check_failovers(cluster, module):
     cluster.nodes[leader].kill()
     maroonctl.deploy(module, admin=survivor)
     assert f"did not respond: node {leader}" in maroonctl.output("status", admin=survivor)
+    assert "is 78 now" in maroonctl.output("set", "dump-keep", 78, admin=f"{cluster.admin(leader)},{survivor}")
 
 
 def run(cluster):
