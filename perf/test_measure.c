@@ -102,7 +102,7 @@ static void test_a_closed_loop_counts_from_the_submission(void **state) {
     perf_load_close(&load);
 }
 
-/* What docs/internals/benchmarks.md says of its size: 22 bytes, the accounts' numbers being long. */
+/* A transfer takes 22 bytes if the account numbers are long. */
 static void test_a_transfer_has_the_size_that_is_told(void **state) {
     (void)state;
     struct perf_load load;

@@ -1,6 +1,6 @@
 /* retired: all that is kept of a sealed range, in 12 bytes: its number, the position at which it
  * ended, and a mark of whose holding ended there. A table of these is at most three quarters full,
- * so that one costs 16 bytes (docs/internals/benchmarks.md, row M2).
+ * so that one costs 16 bytes.
  *
  * The mark is 24 bits of the owner's random token, never 0; 0 stands for "not known". Owners of a
  * sealed range are only ever compared by marks, by every node: a new owner with the mark of the

@@ -132,7 +132,7 @@ struct range {
     uint32_t denied_mark : 24; /* claims the range, and the arbiter said no: counts for nothing
                                   until check_at_ns. 0: nobody */
 };
-static_assert(sizeof(struct range) == 152, "one of many: docs/internals/benchmarks.md, row M2");
+static_assert(sizeof(struct range) == 152, "a cluster may have very many");
 
 struct retired_table {
     struct retired *records;

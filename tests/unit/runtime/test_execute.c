@@ -494,7 +494,7 @@ static void test_beyond_the_extremes_is_refused(void **state) {
     feed_free(feed);
 }
 
-/* docs/internals/benchmarks.md, row M2, with all that a page of the state costs: its hash and marks. */
+/* That includes the hash and the marks of each page. */
 static void test_retired_record_costs_16_bytes(void **state) {
     (void)state;
     struct runtime_config config = small_config();
