@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sql/params.h"
 #include "sql/tokens.h"
 
 #define EQUALITIES "= == != <> is in"
@@ -34,7 +35,8 @@ struct edit {
 struct pass {
     struct sql_catalog *catalog;
     struct token *tokens;
-    struct edit *edits; /* one for each token */
+    struct edit *edits;        /* one for each token */
+    const json_t **parameters; /* the same; NULL unless the token is a parameter with a value */
     struct alias *aliases;
     uint32_t alias_count, depth;
     bool has_json_table, is_edited;
@@ -216,6 +218,78 @@ static void collect_aliases(struct pass *pass) {
     }
 }
 
+/* ---- constants ---- */
+
+/* A literal, or a parameter's value: the same rules apply to both. */
+struct constant {
+    enum { CONSTANT_NONE, CONSTANT_STRING, CONSTANT_NUMBER } kind;
+    const char *text;
+    size_t length_bytes;
+};
+
+#define NUMBER_TEXT_BYTES 32
+
+/* Numbers the parameters as SQLite does. */
+static void collect_parameters(struct pass *pass, sqlite3_stmt *statement, const json_t *params) {
+    int highest = 0;
+    for (const struct token *at = pass->tokens + 1; at->kind != TOKEN_NONE; at++) {
+        if (at->kind != TOKEN_VALUE || strchr("xX", *at->text) != NULL)
+            continue;
+        int position = highest + 1;
+        if (*at->text != '?') {
+            char *name = sqlite3_mprintf("%.*s", (int)at->length_bytes, at->text);
+            position = sqlite3_bind_parameter_index(statement, name);
+            sqlite3_free(name);
+        } else if (at->length_bytes > 1) {
+            position = (int)strtol(at->text + 1, NULL, 10);
+        }
+        highest = position > highest ? position : highest;
+        pass->parameters[at - pass->tokens] = params_value(statement, params, position);
+    }
+}
+
+static struct constant parameter_constant(const json_t *value, char digits[NUMBER_TEXT_BYTES]) {
+    const json_t *signed_text = json_object_get(value, "int64");
+    const json_t *text = signed_text != NULL ? signed_text : json_object_get(value, "uint64");
+    if (json_is_string(value))
+        return (struct constant){CONSTANT_STRING, json_string_value(value),
+                                 json_string_length(value)};
+    if (json_is_string(text))
+        return (struct constant){CONSTANT_NUMBER, json_string_value(text),
+                                 json_string_length(text)};
+    if (!json_is_number(value))
+        return (struct constant){CONSTANT_NONE, "", 0};
+    const int length = snprintf(digits, NUMBER_TEXT_BYTES, "%.17g", json_number_value(value));
+    return (struct constant){CONSTANT_NUMBER, digits, (size_t)length};
+}
+
+/* The value of the operand at `first`. Its text may point into `digits`. */
+static struct constant constant_of(const struct pass *pass, const struct token *first,
+                                   char digits[NUMBER_TEXT_BYTES]) {
+    const struct token *last = token_after_operand(first) - 1;
+    const struct token inner = token_unquoted(first);
+    if (last == first + token_is(first, "-") && last->kind == TOKEN_NUMBER)
+        return (struct constant){CONSTANT_NUMBER, first->text,
+                                 (size_t)(last->text - first->text) + last->length_bytes};
+    if (last == first && first->kind == TOKEN_STRING)
+        return (struct constant){CONSTANT_STRING, inner.text, inner.length_bytes};
+    return parameter_constant(last == first ? pass->parameters[first - pass->tokens] : NULL,
+                              digits);
+}
+
+static bool constant_is(struct constant value, const char *text) {
+    return strlen(text) == value.length_bytes && memcmp(text, value.text, value.length_bytes) == 0;
+}
+
+/* Returns the length of the message. */
+static int refuse_constant(struct pass *pass, struct constant value, const char *why) {
+    const char *quote = value.kind == CONSTANT_STRING ? "'" : "";
+    const int length =
+        value.length_bytes < QUOTED_MAX_BYTES ? (int)value.length_bytes : QUOTED_MAX_BYTES;
+    return snprintf(pass->error, SQL_ERROR_BYTES, "%s%.*s%s %s", quote, length, value.text, quote,
+                    why);
+}
+
 /* ---- conversions ---- */
 
 static int quoted_bytes(const struct token *first, const struct token *end) {
@@ -233,21 +307,20 @@ static void wrap(struct pass *pass, const struct token *first, const char *funct
 }
 
 /* A value without a name is its number, so only such a number can match. */
-static void check_enum_literal(struct pass *pass, const struct sql_column *column,
-                               const struct token *literal) {
+static void check_enum_value(struct pass *pass, const struct sql_column *column,
+                             struct constant value) {
     const ProtobufCEnumDescriptor *names = column->names;
-    const struct token value = token_unquoted(literal);
     char *end;
     const long long number = strtoll(value.text, &end, 10);
     if (end > value.text && end == value.text + value.length_bytes && number == (int32_t)number &&
         protobuf_c_enum_descriptor_get_value(names, (int)number) == NULL)
         return;
     for (unsigned i = 0; i < names->n_values; i++)
-        if (strlen(names->values[i].name) == value.length_bytes &&
-            memcmp(names->values[i].name, value.text, value.length_bytes) == 0)
+        if (constant_is(value, names->values[i].name))
             return;
-    int used = snprintf(pass->error, SQL_ERROR_BYTES, "%.*s is not a value of the enum %.100s; use",
-                        quoted_bytes(literal, literal + 1), literal->text, column->name);
+    int used = refuse_constant(pass, value, "is not a value of the enum");
+    used +=
+        snprintf(pass->error + used, SQL_ERROR_BYTES - (size_t)used, " %.100s; use", column->name);
     for (unsigned i = 0; i < names->n_values && used < ENUM_LIST_MAX_BYTES; i++)
         used += snprintf(pass->error + used, SQL_ERROR_BYTES - (size_t)used, "%s '%.100s'",
                          i > 0 ? "," : "", names->values[i].name);
@@ -259,19 +332,26 @@ static void check_enum_literal(struct pass *pass, const struct sql_column *colum
 static void convert(struct pass *pass, const struct token *first, struct type type,
                     bool is_equality) {
     const struct token *end = token_after_operand(first);
-    const struct token value = token_unquoted(first);
-    const bool is_string = first->kind == TOKEN_STRING && end == first + 1;
-    const bool is_number = first->kind == TOKEN_NUMBER && end == first + 1;
+    char digits[NUMBER_TEXT_BYTES];
     uint64_t number;
     if (end == first || token_is(first, "null true false") || token_is(end - 2, "collate"))
         return;
+    const struct constant value = constant_of(pass, first, digits);
     if (is_time(type) && operand_type(pass, first).kind != type.kind)
         wrap(pass, first, sql_types[type.kind].name);
-    else if (type.kind == SQL_UINT64 && is_string &&
+    else if (type.kind == SQL_UINT64 && value.kind == CONSTANT_STRING &&
              sql_uint64_parse(value.text, value.length_bytes, &number))
         wrap(pass, first, sql_types[type.kind].name);
-    else if (type.kind == SQL_ENUM && is_equality && (is_string || is_number))
-        check_enum_literal(pass, type.column, first);
+    else if (type.kind == SQL_FLOAT && value.kind != CONSTANT_NONE)
+        wrap(pass, first, SQL_ROUND_TO_FLOAT);
+    else if (type.kind == SQL_BOOL && value.kind == CONSTANT_STRING && !constant_is(value, "0") &&
+             !constant_is(value, "1"))
+        (void)refuse_constant(pass, value, "is text, not a bool; use true or false without quotes");
+    else if (type.kind == SQL_ENUM && is_equality && value.kind != CONSTANT_NONE)
+        check_enum_value(pass, type.column, value);
+    else if (type.kind == SQL_ENUM && value.kind == CONSTANT_NUMBER)
+        (void)refuse_constant(pass, value,
+                              "is a number, but an enum sorts by name; list the names with `in`");
 }
 
 static bool is_row_value(const struct token *first) {
@@ -395,13 +475,27 @@ static void check_arguments(struct pass *pass, const struct token *name) {
     if (!is_time(type) || token_next_item(name + 2) == NULL)
         return;
     for (const struct token *item = name + 2; item != NULL; item = token_next_item(item)) {
-        const struct token value = token_unquoted(item);
+        char digits[NUMBER_TEXT_BYTES];
+        const struct constant value = constant_of(pass, item, digits);
         struct known_time time;
         if (token_is(name, "min max nullif") ||
-            (item->kind == TOKEN_STRING &&
+            (value.kind == CONSTANT_STRING &&
              sql_time_read(type.kind, value.text, value.length_bytes, &time)))
             convert(pass, item, type, false);
     }
+}
+
+/* A result shows a timestamp with a T and a Z, which its value in SQL lacks. */
+static void check_pattern(struct pass *pass, const struct token *left) {
+    const struct token *sign = token_after_operand(left);
+    char digits[NUMBER_TEXT_BYTES];
+    sign += token_is(sign, "not");
+    if (!token_is(sign, "like glob") || operand_type(pass, left).kind != SQL_TIMESTAMP)
+        return;
+    const struct constant pattern = constant_of(pass, sign + 1, digits);
+    if (strcspn(pattern.text, "TtZz") < pattern.length_bytes)
+        (void)refuse_constant(pass, pattern,
+                              "matches no timestamp, which is text such as '2026-03-04 09:30:00'");
 }
 
 /* SQLite would compute with the year alone. */
@@ -483,11 +577,14 @@ static char *edited_statement(const struct pass *pass, const char *sql) {
     return sqlite3_str_finish(text);
 }
 
-static enum sql_status run_pass(struct pass *pass, const char *sql, char **ret_sql) {
+static enum sql_status run_pass(struct pass *pass, sqlite3_stmt *statement,
+                                const struct sql_query *query, char **ret_sql) {
+    collect_parameters(pass, statement, query->params);
     collect_aliases(pass);
     for (const struct token *at = pass->tokens + 1; at->kind != TOKEN_NONE; at++) {
         if (token_starts_operand(at)) {
             check_comparison(pass, at);
+            check_pattern(pass, at);
             check_arithmetic(pass, at);
         }
         if (token_is(at, "case"))
@@ -498,26 +595,30 @@ static enum sql_status run_pass(struct pass *pass, const char *sql, char **ret_s
             return SQL_INVALID;
     }
     mark_output_columns(pass);
-    if (pass->is_edited && (*ret_sql = edited_statement(pass, sql)) == NULL)
+    if (pass->is_edited && (*ret_sql = edited_statement(pass, query->sql)) == NULL)
         return SQL_OVER_LIMIT;
     return SQL_OK;
 }
 
-enum sql_status comparisons_rewrite(struct sql_catalog *catalog, const char *sql, char **ret_sql,
+enum sql_status comparisons_rewrite(struct sql_catalog *catalog, sqlite3_stmt *statement,
+                                    const struct sql_query *query, char **ret_sql,
                                     char ret_error[SQL_ERROR_BYTES]) {
-    struct pass pass = {.catalog = catalog, .tokens = tokens_split(sql), .error = ret_error};
+    struct pass pass = {.catalog = catalog, .tokens = tokens_split(query->sql), .error = ret_error};
     size_t count = 1;
     *ret_sql = NULL;
     ret_error[0] = '\0';
     while (pass.tokens != NULL && pass.tokens[count].kind != TOKEN_NONE)
         count++;
     pass.edits = calloc(count, sizeof *pass.edits);
+    pass.parameters = (const json_t **)calloc(count, sizeof(const json_t *));
     pass.aliases = calloc(2 * count, sizeof *pass.aliases); /* at most two for each token */
-    const enum sql_status status = pass.tokens != NULL && pass.edits != NULL && pass.aliases != NULL
-                                       ? run_pass(&pass, sql, ret_sql)
-                                       : SQL_OVER_LIMIT;
+    const enum sql_status status =
+        pass.tokens != NULL && pass.edits != NULL && pass.parameters != NULL && pass.aliases != NULL
+            ? run_pass(&pass, statement, query, ret_sql)
+            : SQL_OVER_LIMIT;
     sqlite3_free(pass.tokens);
     free(pass.edits);
+    free((void *)pass.parameters);
     free(pass.aliases);
     return status;
 }

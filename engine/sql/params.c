@@ -60,18 +60,23 @@ static int bind_value(sqlite3_stmt *statement, int position, const json_t *value
     return bind_typed(statement, position, value);
 }
 
+const json_t *params_value(sqlite3_stmt *statement, const json_t *params, int position) {
+    const char *name =
+        json_is_object(params) ? sqlite3_bind_parameter_name(statement, position) : NULL;
+    return name != NULL ? json_object_get(params, name + 1)
+                        : json_array_get(params, (size_t)position - 1);
+}
+
 bool params_bind(sqlite3_stmt *statement, const json_t *params, char ret_error[SQL_ERROR_BYTES]) {
     const int count = sqlite3_bind_parameter_count(statement);
     const size_t given =
         json_is_object(params) ? json_object_size(params) : json_array_size(params);
     for (int position = 1; position <= count; position++) {
-        const char *name = sqlite3_bind_parameter_name(statement, position);
-        const json_t *value = json_is_object(params) && name != NULL
-                                  ? json_object_get(params, name + 1)
-                                  : json_array_get(params, (size_t)position - 1);
+        const json_t *value = params_value(statement, params, position);
         const int code = value != NULL ? bind_value(statement, position, value) : SQLITE_RANGE;
         if (code == SQLITE_OK)
             continue;
+        const char *name = sqlite3_bind_parameter_name(statement, position);
         snprintf(ret_error, SQL_ERROR_BYTES, "parameter %d (%.100s) %s", position,
                  name != NULL ? name : "?",
                  value == NULL ? "has no value"

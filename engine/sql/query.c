@@ -199,8 +199,8 @@ static enum sql_status check_literals(struct session *session) {
 
 static enum sql_status rewrite(struct session *session) {
     char *sql;
-    const enum sql_status status =
-        comparisons_rewrite(session->catalog, session->query->sql, &sql, session->error);
+    const enum sql_status status = comparisons_rewrite(session->catalog, session->statement,
+                                                       session->query, &sql, session->error);
     if (sql == NULL)
         return status == SQL_OVER_LIMIT ? over_memory_limit(session) : status;
     session->original = session->statement;

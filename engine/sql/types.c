@@ -93,6 +93,24 @@ static void unquote_function(sqlite3_context *context, int count, sqlite3_value 
         sql_result_uint64(context, value);
 }
 
+/* ---- float ---- */
+
+/* Keeps a value that is no number, or that would become zero or infinite. */
+static void float_function(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    sqlite3_value *copy = sqlite3_value_dup(arguments[0]);
+    const int storage = copy != NULL ? sqlite3_value_numeric_type(copy) : SQLITE_NULL;
+    const bool is_number = storage == SQLITE_INTEGER || storage == SQLITE_FLOAT;
+    const float rounded = is_number ? (float)sqlite3_value_double(copy) : 0;
+    (void)count;
+    if (copy == NULL)
+        sqlite3_result_error_nomem(context);
+    else if (fpclassify(rounded) == FP_ZERO || isinf(rounded))
+        sqlite3_result_value(context, copy);
+    else
+        sqlite3_result_double(context, (double)rounded);
+    sqlite3_value_free(copy);
+}
+
 /* ---- sum ---- */
 
 struct sum {
@@ -337,6 +355,9 @@ int sql_types_register(sqlite3 *db) {
     if (code == SQLITE_OK)
         code =
             sqlite3_create_function(db, SQL_UNQUOTE, 1, flags, NULL, unquote_function, NULL, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_create_function(db, SQL_ROUND_TO_FLOAT, 1, flags, NULL, float_function, NULL,
+                                       NULL);
     if (code == SQLITE_OK)
         code = sqlite3_create_window_function(db, "sum", 1, flags, NULL, sum_step, sum_value,
                                               sum_value, sum_inverse, NULL);

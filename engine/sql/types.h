@@ -39,7 +39,9 @@ extern const struct sql_type_names sql_types[SQL_EXPRESSION];
 /* `declared` may be NULL. */
 enum sql_type sql_type_of_declared(const char *declared);
 
-#define SQL_UNQUOTE "maroon_unquote" /* a function for comparisons.h: '17' becomes 17 */
+/* Functions for comparisons.h. */
+#define SQL_UNQUOTE "maroon_unquote"      /* '17' becomes 17 */
+#define SQL_ROUND_TO_FLOAT "maroon_float" /* 19.99 becomes the float that is shown as 19.99 */
 
 /* Adds uint64(), timestamp(), duration(), the checked sum() and the collation. Returns an SQLite result code. */
 int sql_types_register(sqlite3 *db);

@@ -124,9 +124,10 @@ VALUES = {"site": ["", "1", "01", "a", "A", "ab", "abcd", "é"], "id": [str(n) f
 NUMBERS = ["0", "1", "-1", "17", "17.0", "16.5", "-0.0", "0.1", "'17'", "' 1'", "2147483648", "-2147483649", "16777217",
            "9007199254740993", "9223372036854775807", "-9223372036854775808", "9.3e18", "1e999", "-1e999", "'NaN'", "uint64('17')",
            "uint64('9223372036854775808')", "uint64('18446744073709551615')", "'99999999999999999999'", "cast(17 as integer)"]
-LITERALS = {**dict.fromkeys(("id", "small", "flag", "big", "ratio", "weight", "maybe"), NUMBERS),
+LITERALS = {**dict.fromkeys(("id", "small", "big", "ratio", "weight", "maybe"), NUMBERS),
+            "flag": [f"({number})" if number[0] == "'" else number for number in NUMBERS],
             "site": ["''", "'1'", "1", "'a'", "'a' collate nocase", "'abcd'", "'abcde'", "'é'", "'a' || char(0)"],
-            "color": ["'COLOR_RED'", "'COLOR_BLUE'", "'17'", "17", "('1')", "('none')"],
+            "color": ["'COLOR_RED'", "'COLOR_BLUE'", "'17'", "(17)", "('1')", "('none')"],
             "tag": ["x''", "x'00'", "x'0000'", "x'61'", "x'616263'", "x'61626300'", "x'ffffffff'"],
             "at": ["'2026-03-04'", "'2026-03'", "'2026-03-04 09:30'", "'2026-03-04T00:00:00.25Z'", "'2026-03-04T10:30:00+01:00'",
                    "'2026-03-04T00:00:00.250000001Z'", "'1969-12-31 23:59:59'", "'2026-03-04T09:30:00Z' collate timestamp"],
@@ -200,7 +201,7 @@ def random_query(rng):
 
     def literal(column):
         odd = rng.choice(["null", "x'61'", "'a'", "1.5"])
-        if column in CHECKED:  # an explicit collation turns the checks off
+        if column in (*CHECKED, "flag"):  # an explicit collation turns the checks off
             odd += f" collate {'timestamp' if column == 'at' else 'binary'}"
         return rng.choice(LITERALS[column]) if rng.random() < 0.9 else odd
     terms = [f"{column} = {literal(column)}" if rng.random() < 0.8 else f"{column} in ({literal(column)}, {literal(column)})"
@@ -336,16 +337,30 @@ class Sql(SharedCluster):
         assert distinct("at", "max(at, '2026-03-04T01:00:00Z') = at /* ' */ and at is not null") == times[3:]
         assert distinct("at", "at in (select value from json_each(?))", json.dumps(times[:2])) == times[:2]
 
-        assert distinct("big", "big in ('17', '18446744073709551615')") == ["17", str(2**64 - 1)]
-        for value in ("'RED'", "0"):
-            lab.refused(f"select 1 from lab_sample where color = {value}", "use 'COLOR_NONE', 'COLOR_RED', 'COLOR_BLUE'")
-
         exact = ["315575999999.000000001s", "315575999999.000000002s"]  # they are the same real number
         lab.call("Put", {"samples": [{"site": "long", "id": str(n), "span": span} for n, span in enumerate(exact)]})
         for columns in ("*", "id, span"):
             rows = lab.post(f"select {columns} from lab_sample where site = 'long' order by id", format="objects").json()
             assert [row["span"] for row in rows] == exact, rows
         assert lab.rows("select count(*) from lab_sample where span = 315575999999") == [[2]]
+
+    def test_literals_and_parameters(self):
+        """Both are converted and checked alike. A text is the expected error."""
+        lab, top, names = self.lab, str(2**64 - 1), "use 'COLOR_NONE', 'COLOR_RED', 'COLOR_BLUE'"
+        for column, sign, value, expected in (
+                ("big", "=", "17", ["17"]), ("big", "=", top, [top]), ("big", "<", "5", ["0", "1"]),
+                ("color", "=", "COLOR_RED", ["COLOR_RED"]), ("color", "=", 17, ["17"]), ("color", ">", "COLOR_NONE", ["COLOR_RED"]),
+                ("color", "=", "RED", names), ("color", "!=", 1, names), ("color", ">", 1, "sorts by name"),
+                ("weight", "=", 0.1, [0.1]), ("weight", "<=", "0.1", ["-Infinity", 0, 0.1]), ("weight", "=", -1e300, []),
+                ("flag", "=", False, [False]), ("flag", "=", "false", "not a bool"),
+                ("at", "like", "2026-03-04 09%", ["2026-03-04T09:30:00Z"]), ("at", "like", "2026-03-04T%", "matches no timestamp")):
+            for before, operand, params in (("1", repr(value), []), ("?2 = ?1", "?", [0, 0, value]), ("?", "?2", [1, value]),
+                                            (":a = :a", ":v", {"a": 0, "v": value}), (":a = :a", "?", [0, value])):
+                query = f"select distinct {column} from lab_sample where {before} and {column} {sign} {operand} order by 1"
+                if isinstance(expected, str):
+                    lab.refused(query, expected, params=params, wait=False)
+                else:
+                    assert lab.rows(query, params=params, wait=False) == [[one] for one in expected], (query, params)
 
     def test_pushdown(self):
         """A materialized copy with a LIMIT gets no conditions and no order from the outer query."""
