@@ -28,6 +28,7 @@ struct query {
     size_t response_bytes;
     struct query_view view; /* of `json`; its type is NULL if nothing was converted */
     char *json;
+    struct wire_hash json_hash;
     bool whole;
     size_t key_bytes;
     uint8_t key[]; /* service, method, caller and request */
@@ -241,6 +242,17 @@ void query_leave(struct query_member *member) {
     release(query);
 }
 
+void query_repeat(struct query_member *member) {
+    struct query *query = member->query;
+    const bool is_up_to_date = member->has_taken && !member->pending;
+    member->has_taken = false;
+    if (!query || !is_up_to_date)
+        return;
+    LIST_REMOVE(member, link);
+    LIST_INSERT_HEAD(&query->joining, member, link);
+    gateway_watch_refresh(all.gateway, query->watch, query->epoch_seq);
+}
+
 /* ---- responses ---- */
 
 void query_remove_cookies(const struct query_member *member,
@@ -276,6 +288,8 @@ static void convert(struct query *query, const struct query_view *view) {
     }
     if (error)
         query->json = NULL;
+    else
+        query->json_hash = wire_hash_blake2b(query->json, strlen(query->json));
 }
 
 const char *query_json(const struct query_member *member, const struct query_view *view,
@@ -288,7 +302,12 @@ const char *query_json(const struct query_member *member, const struct query_vie
     return query->json;
 }
 
+bool query_json_is_taken(const struct query_member *member) {
+    return !memcmp(&member->taken_json, &member->query->json_hash, sizeof member->taken_json);
+}
+
 void query_take(struct query_member *member) {
+    member->taken_json = member->query->json_hash;
     member->taken = member->query->hash;
     member->has_taken = true;
     set_pending(member, false);

@@ -32,6 +32,7 @@ struct query_member {
     LIST_ENTRY(query_member) link;
     uint64_t joined_seq; /* the newest epoch that the gateway knew when it joined */
     struct wire_hash taken;
+    struct wire_hash taken_json; /* of the text that query_json returned for that response */
     bool has_taken, pending;
 };
 
@@ -52,6 +53,8 @@ uint32_t queries_count(void);
 int query_join(struct query_member *member, const struct gateway_watch_request *request);
 /* Does nothing if the member is in no query. */
 void query_leave(struct query_member *member);
+/* Makes the member pending once more, even if the response stays the same. */
+void query_repeat(struct query_member *member);
 
 /* ---- for a pending member; results are valid until query_take ---- */
 
@@ -76,6 +79,9 @@ struct query_view { /* how a response is written as JSON */
  * same view share the text. */
 const char *query_json(const struct query_member *member, const struct query_view *view,
                        bool *ret_whole);
+
+/* Whether the text that query_json has just returned is the one that the member took last. */
+bool query_json_is_taken(const struct query_member *member);
 
 /* Records that the member has the response. */
 void query_take(struct query_member *member);

@@ -173,6 +173,8 @@ static void check_version(struct watch *w) {
         stream ? service->watches[stream - service->descriptor->methods] : NULL;
     w->view.generation = all.generation;
     w->view.type = method ? method->output : NULL;
+    if (w->request->json) /* the new type may show the same bytes differently */
+        query_repeat(&w->member);
     if (watched && watched != method)
         fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE",
              "a deployment has changed the method that this stream watches; connect again");
@@ -228,11 +230,13 @@ static bool find_message(struct watch *w, struct bytes *ret_message) {
     const char *json = query_json(&w->member, &w->view, &whole);
     if (!whole && clock_now_ms() - response.since_ms < SCHEMA_WAIT_MS && learn_soon())
         return false;
-    if (json)
-        *ret_message = pb_text(json);
-    else
+    if (!json)
         fail(w, MRN_CODE_INTERNAL, "RESULT_NOT_JSON", "the response cannot be shown as JSON");
-    return json != NULL;
+    else if (query_json_is_taken(&w->member))
+        query_take(&w->member);
+    else
+        *ret_message = pb_text(json);
+    return w->member.pending;
 }
 
 static bool next_piece(struct request *r) {

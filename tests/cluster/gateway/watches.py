@@ -312,7 +312,19 @@ class Watches(SharedCluster):
         assert "- stream" in plan and "+ stream of List" in plan, plan
         assert tightened.error()[0] == "permission_denied" and removed.error()[0] == "unimplemented"
         assert kept.next()["stars"] == 5
+
+        # A rename leaves the bytes as they are. Only a watch whose JSON changes gets an event.
+        same = self.watch("/shelves/11")
+        assert same.next() == []
+        proto.write_text(proto.read_text().replace("stars", "likes"))
+        source.write_text(source.read_text().replace("stars", "likes"))
+        self.solo.ctl("app", "deploy", "live", "--yes")
+        kept.last = None  # the epoch may be the same
+        assert kept.next()["likes"] == 5
+        self.put(11, "new", shelf=11)
+        assert kept.next()["text"] == "new" and len(same.next()) == 1
         kept.close()
+        same.close()
 
     def test_messenger(self):
         """The example, whose long poll must keep working for existing clients."""
