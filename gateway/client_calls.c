@@ -11,6 +11,7 @@
 
 #include "gateway/client_system.h"
 #include "proto/reasons.h"
+#include "proto/refusals.h"
 #include "proto/retired.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -200,15 +201,27 @@ int gateway_call_enqueue(struct mrn_gateway *g, struct call *call) {
     return 0;
 }
 
-static void set_key(struct call *call, const struct mrn_gateway_request *request,
-                    size_t derived_bytes) {
-    uint32_t names[2] = {call->service, call->method};
-    struct wire_hash hash = wire_hash_blake2b(request->key, request->key_bytes);
+static void hash_request(const struct call *call, const uint8_t *bytes, size_t length_bytes,
+                         uint8_t ret_hash[16]) {
+    const uint32_t names[2] = {call->service, call->method};
+    const struct wire_hash hash = wire_hash_blake2b_pair(names, sizeof names, bytes, length_bytes);
+    memcpy(ret_hash, hash.bytes, sizeof call->hash);
+}
+
+/* Older gateways know only the hash of the unsorted request. A new key is stored with that below level 10,
+ * where they may still get its retry. */
+static void set_key(const struct mrn_gateway *g, struct call *call,
+                    const struct mrn_gateway_request *request,
+                    const struct gateway_submit_options *options) {
+    const size_t length_bytes = request->length_bytes - options->derived_bytes;
+    const struct wire_hash hash = wire_hash_blake2b(request->key, request->key_bytes);
     call->has_key = true;
     memcpy(call->key, hash.bytes, sizeof call->key);
-    hash = wire_hash_blake2b_pair(names, sizeof names, request->bytes,
-                                  request->length_bytes - derived_bytes);
-    memcpy(call->hash, hash.bytes, sizeof call->hash);
+    hash_request(call, call->bytes, length_bytes, call->hash);
+    memcpy(call->other_hash, call->hash, sizeof call->hash);
+    if (options->sorted && memcmp(options->sorted, call->bytes, length_bytes) != 0)
+        hash_request(call, options->sorted, length_bytes,
+                     gateway_has_decisions(g) ? call->hash : call->other_hash);
 }
 
 static const struct gateway_submit_options NO_OPTIONS;
@@ -245,7 +258,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->system = system;
     call->cluster = options->cluster;
     if (request->key && !system)
-        set_key(call, request, options->derived_bytes);
+        set_key(g, call, request, options);
     return gateway_call_enqueue_as(g, caller, call);
 }
 
@@ -409,6 +422,27 @@ static void observe(struct mrn_gateway *g, const struct mrn_gateway_event *event
         g->config.observer(g->config.observer_user, event);
 }
 
+/* Returns whether the call was refused for its hash, and is submitted again with its other one. */
+static bool tries_other_hash(struct mrn_gateway *g, struct call *call,
+                             const struct gateway_core_done *done) {
+    if (done->code != MRN_CODE_FAILED_PRECONDITION || call->answered ||
+        !memcmp(call->hash, call->other_hash, sizeof call->hash) ||
+        done->length_bytes != strlen(REFUSAL_KEY_REUSED) ||
+        memcmp(done->bytes, REFUSAL_KEY_REUSED, done->length_bytes) != 0)
+        return false;
+
+    memcpy(call->hash, call->other_hash, sizeof call->hash);
+    call->id = MRN_GATEWAY_ID_NONE;
+    call->paced = NULL;
+    call->queued_us = g->now_us;
+    gateway_list_remove(&g->outstanding, call);
+    pthread_mutex_lock(&g->mutex);
+    gateway_list_push(&g->incoming, call);
+    pthread_mutex_unlock(&g->mutex);
+    sleeper_wake(&g->sleeper);
+    return true;
+}
+
 void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *done) {
     gateway_reads_saw(&g->reads, done->epoch_seq);
     if (done->epoch_seq) {
@@ -434,6 +468,8 @@ void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *d
     }
     struct call *call = done->user;
     gateway_schedule_done(g, call, done);
+    if (tries_other_hash(g, call, done))
+        return;
     if (call->answered && (g->late || g->late_as) && !call->system)
         tell_late(g, call, &answer);
     if (done->code == WIRE_CODE_BEGUN) {

@@ -50,6 +50,7 @@ struct call {
     uint64_t submitted_us;      /* of such a call: when the core took it */
     uint32_t service, method, length_bytes;
     uint8_t key[16], hash[16];
+    uint8_t other_hash[16]; /* to try if `hash` is refused; equal to it if there is none */
     mrn_gateway_callback callback;
     void *user;
     struct mrn_gateway_caller *caller; /* NULL: anonymous */

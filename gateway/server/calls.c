@@ -16,6 +16,7 @@
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include "schema/schema.h"
+#include "transcode/sorted.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 
@@ -194,21 +195,31 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
     return NULL;
 }
 
-static int submit(struct request *r, const struct mrn_gateway_request *call, uint64_t epoch_seq) {
+static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
+                  const struct mrn_gateway_request *call, uint64_t epoch_seq) {
     const struct mrn_gateway_read read = {.service = call->service,
                                           .method = call->method,
                                           .bytes = call->bytes,
                                           .length_bytes = call->length_bytes,
                                           .epoch_seq = epoch_seq,
                                           .timeout_us = call->timeout_us};
+    r->has_decisions = gateway_has_decisions(r->server->gateway);
+    if (r->reads)
+        return mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r);
+
+    uint8_t *sorted =
+        call->key ? transcode_sorted(type, call->bytes, call->length_bytes - r->rest.derived_bytes)
+                  : NULL;
+    if (call->key && !sorted)
+        return MRN_ERR_NO_MEMORY;
     const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,
                                                    .derived_bytes = r->rest.derived_bytes,
+                                                   .sorted = sorted,
                                                    .answer_when_accepted = r->respond_async,
                                                    .retries_bugs = r->retries_bugs};
-    r->has_decisions = gateway_has_decisions(r->server->gateway);
-    return r->reads
-               ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
-               : gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
+    int error = gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
+    free(sorted);
+    return error;
 }
 
 /* Watches have their own limit, so a crowded gateway accepts them. */
@@ -294,7 +305,7 @@ bool server_start_call(struct request *r, const struct target *target) {
     if (is_action)
         return server_start_action(r, target, bytes, call.length_bytes);
     server_hold(r);
-    int error = submit(r, &call, epoch_seq);
+    int error = submit(r, target->method->input, &call, epoch_seq);
     free(bytes);
     if (error)
         answer_now(r, error);

@@ -1,5 +1,5 @@
 """In 4dc02d02, `app config set` overwrites other values or crashes the nodes. Upgraded nodes replay both kinds of command, agree with
-that release, and change the configuration correctly before the level is raised."""
+that release, and change the configuration correctly before the level is raised. Keyed retries work across that step."""
 import concurrent.futures
 import json
 import random
@@ -25,10 +25,11 @@ message Config {
   optional uint32 fee = 7;
 }
 message Item { option (maroon.table) = {key: "id"}; uint32 id = 1; }
-service Shop { rpc Add(Item) returns (Item); }
+message Addition { uint32 id = 1; map<string, bool> tags = 2; }
+service Shop { rpc Add(Addition) returns (Item); }
 """
 SOURCE = """#include "shop.h"
-enum mrn_code shop_add(const struct shop_item *in, struct shop_item *out) {
+enum mrn_code shop_add(const struct shop_addition *in, struct shop_item *out) {
     shop_item_insert(&(struct shop_item){.id = in->id});
     out->id = (uint32_t)shop_item_count();
     return MRN_CODE_OK;
@@ -47,9 +48,13 @@ def agreed(cluster):
     return http.request(cluster.admin(1), "/v1/applications/config?name=shop").json()["values"]
 
 
-def add(cluster, number):
-    answer = http.call_until(http.has_result, cluster.gateway_addresses[0], "shop.v1.Shop", "Add", {"id": number},
-                             {"Idempotency-Key": f"add-{number}"})
+def try_add(cluster, number, tags):
+    return http.call_until(http.has_result, cluster.gateway_addresses[0], "shop.v1.Shop", "Add",
+                           {"id": number, "tags": dict.fromkeys(tags, True)}, {"Idempotency-Key": f"add-{number}"})
+
+
+def add(cluster, number, tags="cab"):
+    answer = try_add(cluster, number, tags)
     assert answer.json() == {"id": number}, answer
 
 
@@ -141,6 +146,10 @@ def run(cluster):
     cluster.restart()
     assert agreed(cluster) == {**wanted, "banner": "x" * 850}
     add(cluster, 4)
+    add(cluster, 3)  # stored at level 9
+    add(cluster, 5, "cab")
+    add(cluster, 5, "bca")
+    assert "used with another request" in try_add(cluster, 5, "cba_").json()["message"]
 
 
 if __name__ == "__main__":

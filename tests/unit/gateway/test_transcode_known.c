@@ -3,6 +3,7 @@
 
 #include "tests/unit/gateway/transcode_cases.h"
 #include "transcode/plan.h"
+#include "transcode/sorted.h"
 
 #include "tests/unit/gateway/shapes.pb-c.h"
 
@@ -162,6 +163,29 @@ static void unknown_fields_of_an_empty_message_are_kept(void **state) {
     free(bytes);
 }
 
+static void check_sorted(const char *json, const char *wanted) {
+    uint8_t *bytes;
+    size_t length;
+    char why[TRANSCODE_TEXT_BYTES], *back;
+    assert_int_equal(gateway_transcode_in(known, json, strlen(json), &bytes, &length, why), 0);
+    uint8_t *sorted = transcode_sorted(known, bytes, length);
+    assert_int_equal(gateway_transcode_out(known, sorted, length, &back), 0);
+    assert_string_equal(back, wanted);
+    free(back);
+    free(sorted);
+    free(bytes);
+}
+
+static void maps_are_sorted_at_any_depth(void **state) {
+    (void)state;
+    check_sorted("{}", "{}");
+    check_sorted(
+        "{\"object\":{\"b\":[2,1,{\"y\":1,\"x\":2}],\"aa\":0,\"\":0,\"a\":0},\"text\":\"t\"}",
+        "{\"object\":{\"\":0,\"a\":0,\"b\":[2,1,{\"x\":2,\"y\":1}],\"aa\":0},\"text\":\"t\"}");
+    check_sorted("{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"b\":1,\"a\":2}}}",
+                 "{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"a\":2,\"b\":1}}}");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times),
@@ -172,6 +196,7 @@ int main(void) {
         cmocka_unit_test(masks_are_names),
         cmocka_unit_test(unknown_fields_of_an_empty_message_are_kept),
         cmocka_unit_test(any_holds_types_of_the_request),
+        cmocka_unit_test(maps_are_sorted_at_any_depth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
