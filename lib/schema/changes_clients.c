@@ -9,6 +9,11 @@
 
 #define WELL_KNOWN "google.protobuf."
 
+/* A message does not name its version, and gateways learn of a deployment late. After a change with these
+ * marks, a message of the active version decodes to another value, without an error. */
+#define MISREAD (SCHEMA_BREAKS_CLIENTS | SCHEMA_NEEDS_STORED_VALUES)
+#define MISREAD_NOTE "calls in flight and protobuf clients get wrong values: "
+
 /* Returns the type's name if it has a JSON form of its own, as a Timestamp has; otherwise "". */
 static const char *special_json(const char *type) {
     static const char *const TYPES[] = {
@@ -53,10 +58,10 @@ static void compare_enums(struct changes *c, const struct schema_enum *active,
         const char *name =
             request ? declared->value[i]->name : changes_value_name(active, number, NULL);
         const char *now = changes_value_name(next, number, request ? name : NULL);
-        const Schema__EnumValue *renumbered = now == NULL ? value_named(next, name) : NULL;
-        if (renumbered != NULL)
-            changes_add(c, SCHEMA_BREAKS_CLIENTS, subject, "protobuf clients use the old number",
-                        "%s = %d -> %d", name, number, renumbered->number);
+        const Schema__EnumValue *named = value_named(next, name);
+        if (named != NULL && named->number != number)
+            changes_add(c, MISREAD, subject, MISREAD_NOTE "keep the numbers", "%s = %d -> %d", name,
+                        number, named->number);
         else if (now == NULL)
             changes_add(c, SCHEMA_BREAKS_CLIENTS, subject,
                         request ? "requests with it are refused" : "responses do not name it",
@@ -91,25 +96,28 @@ static bool is_number(enum schema_kind kind) {
            kind == SCHEMA_UINT64;
 }
 
+static bool is_misread(const struct schema_field *a, const struct schema_field *n, bool request) {
+    return n != NULL && (!changes_same_encoding(a, n) || (request && !changes_holds_numbers(n, a)));
+}
+
 /* Why clients that know `a` cannot work with `n`; NULL: they can. */
 static const char *field_breaks(const struct schema_field *a, const struct schema_field *n,
                                 bool request) {
     if (n == NULL)
         return request ? "requests with it are refused" : "responses do not have it";
+    if (is_misread(a, n, request))
+        return MISREAD_NOTE "add a field with a new name and number";
     if (strcmp(a->name, n->name) != 0)
         return "JSON has the name";
-    if (!changes_same_encoding(a, n))
-        return "requests and responses look different";
     if (request && !changes_holds_lengths(n, a))
         return "longer ones are refused";
-    if (request && is_number(changes_kind(a)) && is_number(changes_kind(n)) &&
-        changes_holds_numbers(n, a))
+    if (request && is_number(changes_kind(a)) && is_number(changes_kind(n)))
         return NULL; /* JSON may give a 64-bit integer as a number or as a string */
     if (json_form(changes_kind(a)) != json_form(changes_kind(n)))
         return "it looks different in JSON";
-    if (request)
-        return changes_holds_numbers(n, a) ? NULL : "other numbers are refused";
-    return changes_holds_numbers(a, n) ? NULL : "responses may have numbers that clients misread";
+    return request || changes_holds_numbers(a, n)
+               ? NULL
+               : "responses may have numbers that clients misread";
 }
 
 /* The field's json_name, which defaults to its name in lowerCamelCase. */
@@ -142,6 +150,23 @@ static void compare_json_names(struct changes *c, const struct schema_message *a
                 "%.60s json_name %.60s -> %.60s", n->name, was, now);
 }
 
+/* Reports a field whose name, in the schema or in JSON, now belongs to another number. */
+static void compare_numbers(struct changes *c, const struct schema_message *active,
+                            const struct schema_message *next, const struct schema_field *a) {
+    char buffers[2][SCHEMA_NAME_BYTES];
+    const char *was = json_name(active, a, buffers[0]);
+    const struct schema_field *same = join_find(next, a->number);
+    if (same != NULL && strcmp(a->name, same->name) == 0 &&
+        strcmp(was, json_name(next, same, buffers[1])) == 0)
+        return;
+    for (const struct schema_field *n = next->fields; n < next->fields + next->field_count; n++)
+        if (n != same &&
+            (strcmp(a->name, n->name) == 0 || strcmp(was, json_name(next, n, buffers[1])) == 0))
+            changes_add(c, MISREAD, changes_short_name(next->name),
+                        MISREAD_NOTE "keep the number, or use a new name too", "%.60s = %u -> %u",
+                        a->name, a->number, n->number);
+}
+
 static void compare_messages(struct changes *c, const struct schema_message *active,
                              const struct schema_message *next, enum changes_use use) {
     const char *subject = changes_short_name(next->name);
@@ -158,7 +183,9 @@ static void compare_messages(struct changes *c, const struct schema_message *act
             continue;
         const char *why = field_breaks(a, n, request);
         if (why != NULL && changes_field_text("", a, n, text))
-            changes_add(c, SCHEMA_BREAKS_CLIENTS, subject, why, "%s", text);
+            changes_add(c, is_misread(a, n, request) ? MISREAD : SCHEMA_BREAKS_CLIENTS, subject,
+                        why, "%s", text);
+        compare_numbers(c, active, next, a);
         if (n == NULL)
             continue;
         compare_json_names(c, active, next, a, request);

@@ -128,8 +128,9 @@ static void clients_break(void **state) {
     assert_int_equal(
         check(NULL, second, third,
               "  Order      max_rows 1000\n"
-              "! Order      customer uint64 -> uint32          it looks different in JSON; calls "
-              "stop at a row whose value does not fit\n"
+              "! Order      customer uint64 -> uint32          calls in flight and protobuf "
+              "clients get wrong values: add a field with a new name and number; calls stop at a "
+              "row whose value does not fit [--allow stored-values]\n"
               "  Order      lines.sku string 32 -> string 16   calls stop at a row whose value "
               "does not fit\n"
               "! Order      note -> remark                     JSON has the name\n"

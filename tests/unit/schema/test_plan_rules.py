@@ -171,7 +171,7 @@ class Rules(unittest.TestCase):
     def test_requests_count_as_stored_only_while_calls_wait(self):
         moved = "OPEN = 0; HELD = 1; PAID = 2;"
         self.check(0, "keep working", version(job="Stage a = 1;"), version(job="Stage a = 1;", stage=moved))
-        self.check(CLIENTS, "PAID -> HELD", version(3, query="Stage a = 1;"), version(query="Stage a = 1;", stage=moved))
+        self.check(CLIENTS | STORED, "PAID = 1 -> 2", version(3, query="Stage a = 1;"), version(query="Stage a = 1;", stage=moved))
         self.check(0, "Shop.Run - method", version(3, job="Stage a = 1;"), version(run="", stage=moved))  # the old code runs it
         self.check(REFUSED, "PAID = 1 -> 2", version(3, job="Stage a = 1;"), version(run=""), version(job="Stage a = 1;", stage=moved))
         charges = version(charge="Stage a = 1;"), version(charge="Stage a = 1;", stage=moved)
@@ -282,8 +282,6 @@ class Rules(unittest.TestCase):
                 ("reply", stamp, "google.protobuf.Duration a = 1;", "Timestamp -> google.protobuf.Duration"),
                 ("reply", "google.protobuf.Int64Value a = 1;", "message N { int64 value = 1; } N a = 1;", "Int64Value -> shop"),
                 ("reply", time, "message T { int64 seconds = 1; int32 nanos = 2; } T a = 1;", None),
-                ("query", "fixed32 a = 1;", "fixed64 a = 1;", "a fixed32 -> fixed64"),
-                ("query", "int32 a = 1;", "sint32 a = 1;", "a int32 -> sint32"),
                 ("reply", "uint32 a = 1;", "int32 a = 1;", "misread"),
                 ("query", "uint32 a = 1;", "uint64 a = 1;", None),
                 ("query", apart, joined, "joins a oneof"),
@@ -293,10 +291,28 @@ class Rules(unittest.TestCase):
                        version(**{where: after}), levels=(8,))
         self.check(CLIENTS, "Time -> google.protobuf.Timestamp", version(found="Time"), version(found="google.protobuf.Timestamp"))
         alias = "option allow_alias = true; OPEN = 0; SETTLED = 1; PAID = 1;"
-        self.check(CLIENTS, "Stage PAID = 1 -> 2 protobuf clients", version(reply="Stage a = 1;"),
-                   version(reply="Stage a = 1;", stage="OPEN = 0; PAID = 2;"))
         self.check(CLIENTS, "PAID -> SETTLED", version(reply="Stage a = 1;"), version(reply="Stage a = 1;", stage=alias))
         self.check(0, "keep working", version(query="Stage a = 1;"), version(query="Stage a = 1;", stage=alias))
+
+    def test_changes_that_clients_would_misread(self):
+        def check(line, before, after):
+            self.check_8(CLIENTS | STORED, f"! .*{line} calls in flight .*wrong values.*--allow stored-values", before, after)
+        two, named = "uint32 a = 1; uint32 b = 2;", 'uint32 a = 1 [json_name = "{}"]; uint32 b = 2 [json_name = "{}"];'
+        entries = "message E { string key = 1; uint32 value = 2; } repeated E a = 1;"
+        for where in ("query", "reply"):
+            for before, after, line in (
+                    ("int32 a = 1;", "sint32 a = 1;", "a int32 -> sint32"), ("fixed32 a = 1;", "fixed64 a = 1;", "fixed32 -> fixed64"),
+                    ("float a = 1;", "double a = 1;", "float -> double"), ("int32 a = 1;", "string b = 1;", "a -> b string"),
+                    ("map<string, uint32> a = 1;", entries, "-> repeated E"),
+                    ("map<bool, int32> a = 1;", "map<bool, sint32> a = 1;", "value int32 -> sint32"),
+                    (two, "uint32 b = 1; uint32 a = 2;", "a = 1 -> 2"), (two, "sint32 a = 3; uint32 b = 2;", "a = 1 -> 3"),
+                    (named.format("x", "y"), named.format("y", "x"), "a = 1 -> 2")):
+                check(line, wide(**{where: before}), wide(**{where: after}))
+            for stage in ("OPEN = 0; PAID = 2;", "OPEN = 0; HELD = 1; PAID = 2;"):
+                check("PAID = 1 -> 2", wide(**{where: "Stage a = 1;"}), wide(**{where: "Stage a = 1;"}, stage=stage))
+            self.check_8(CLIENTS, "! .*- a", wide(**{where: "int32 a = 1;"}), wide(**{where: "sint32 b = 2;"}))
+        for before, after in (("int64", "int32"), ("int32", "uint32"), ("uint32", "bool")):
+            check(f"{before} -> {after}", wide(query=f"{before} a = 1;"), wide(query=f"{after} a = 1;"))
 
     def check_8(self, *arguments, **options):
         self.check(*arguments, levels=(8,), **options)
@@ -380,13 +396,10 @@ class Rules(unittest.TestCase):
         self.check_8(0, "keep working", version("+2", reply=first), version(reply=first + "bool c = 3;"))
 
     def test_clients_of_spans(self):
-        entries = "message E { string key = 1; uint32 value = 2; } repeated E a = 1;"
         for where, before, after, line in (
                 ("query", "string<8> a = 1; Part[2] b = 2;", "string a = 1; repeated Part b = 2;", None),
                 ("query", "string a = 1;", "string<8> a = 1;", "longer ones are refused"),
                 ("query", "repeated string a = 1;", "string[2] a = 1;", "repeated string -> string x 2 longer"),
-                ("reply", "float a = 1;", "double a = 1;", "float -> double"),
-                ("reply", "map<string, uint32> a = 1;", entries, "map<string, uint32> -> repeated E"),
                 ("reply", "map<string, uint32> a = 1;", "map<string, uint64> a = 1;", "value uint32 -> uint64"),
                 ("reply", "google.protobuf.Struct a = 1;", "message S { map<string, google.protobuf.Value> fields = 1; } S a = 1;",
                  "google.protobuf.Struct -> shop"),
