@@ -173,8 +173,12 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
 
 void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask) {
     struct runtime *runtime = runtime_here();
+    const bool delays_cleanups = task->result == MRN_CODE_OK &&
+                                 tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) &&
+                                 !tasks_external_reads(task, ask);
     external_delete(ask);
-    if (!call_has_ended(task) && --task->asks == 0 && task->result != MRN_CODE_OK) {
+    if (!call_has_ended(task) && ((--task->asks == 0 && task->result != MRN_CODE_OK) ||
+                                  (delays_cleanups && !tasks_has_open_write(task)))) {
         call_wake(runtime, task, 0);
         return;
     }

@@ -2,7 +2,7 @@
  *
  * A *cleanup* is a compensation that also runs on success. A call that succeeds and has cleanups is
  * *finishing*: it has the stage of a failed call, but the result OK, and its response is stored. Its
- * children and external calls continue as after any success, and the cleanups do not wait for them.
+ * children and external calls continue as after any success. From level 10 on, the cleanups wait for its own writes.
  *
  * When the timeout of an external call or a child has passed, that call is *overdue*. Its caller still
  * waits for its outcome, which is DEADLINE_EXCEEDED only once none of its writes is in flight:

@@ -301,12 +301,14 @@ static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint
     return true;
 }
 
-/* A finishing call waits only for a cleanup's own request. */
+/* A finishing call does not wait for reads, and below level 10 only for a cleanup's own request. */
 static bool awaits_external(const struct maroon_task *task) {
+    const bool awaits_writes = tasks_has_rule(module_current->runtime, FEATURE_SETTLED_WRITES);
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     while (maroon_outside_next(&scan, &ask))
-        if (ask.undoes || task->result != MRN_CODE_OK)
+        if (ask.undoes || task->result != MRN_CODE_OK ||
+            (awaits_writes && !tasks_external_reads(task, &ask)))
             return true;
     return false;
 }

@@ -182,12 +182,26 @@ static void check_decision(int r) {
 
 /* ---- 3: sent writes settle first, and nothing else is waited for ---- */
 
-static void check_writes_settle(int r) {
-    uint32_t undoing_ms = 0;
+/* Returns when the call's first compensation or cleanup was tried, or 0. */
+static uint32_t first_undo_ms(int r) {
+    uint32_t first_ms = 0;
     EACH_OP_OF(n, r) {
         if (!precedes_move(n))
-            keep_first(&undoing_ms, ops[n].compensation.tried_ms);
+            keep_first(&first_ms, ops[n].compensation.tried_ms);
     }
+    return first_ms;
+}
+
+static void check_cleanups_follow_writes(int r) {
+    const uint32_t cleaning_ms = first_undo_ms(r);
+    EACH_OP_OF(n, r) {
+        if (cleaning_ms && is_write(n) && ops[n].request.landed_ms > cleaning_ms)
+            report_since(calls[r].returned_ms, WRITE_AFTER_CLEANUP, n);
+    }
+}
+
+static void check_writes_settle(int r) {
+    const uint32_t undoing_ms = first_undo_ms(r);
     EACH_OP(n) {
         if (!is_within(n / STRIDE, r))
             continue;
@@ -224,9 +238,10 @@ static uint32_t settled_ms(int r) {
         if (calls[n / STRIDE].paused_ms || op->compensation.in_doubt)
             return UINT32_MAX;
         last_ms = MAX(last_ms, op->compensation.answered_ms ? op->compensation.landed_ms : 0);
-        if (!has_failed(r) || !is_write(n) || !op->request.tried_ms)
+        if (!is_write(n) ||
+            !(has_failed(r) ? op->request.tried_ms : op->performed_ms && first_undo_ms(r)))
             continue;
-        if (op->request.held_ms)
+        if (op->request.held_ms || !op->request.tried_ms)
             return UINT32_MAX;
         last_ms = MAX(last_ms, MAX(op->request.answered_ms, op->request.last_tried_ms));
     }
@@ -477,6 +492,8 @@ uint64_t oracle_check(void) {
         check_decision(r);
         if (has_failed(r))
             check_writes_settle(r);
+        else
+            check_cleanups_follow_writes(r);
         if (scenario.routines[r].target == TARGET__SERIAL && calls[r].started_ms)
             check_slot(r);
         check_promptness(r);

@@ -21,6 +21,7 @@ enum frequency { NEVER, RARELY, OFTEN };
     X(RAN_CANCELED, NEVER, "2: a method runs after its cancellation")                     \
     X(WRITE_AFTER_FAILURE, OFTEN, "3: a write lands after its call's failure response")   \
     X(WRITE_AFTER_UNDO, NEVER, "3: a write lands after a compensation has started")       \
+    X(WRITE_AFTER_CLEANUP, OFTEN, "3: a successful call's cleanup overtakes its write")   \
     X(SLOT_SHARED, OFTEN, "3: a slot is released before its call's writes have landed")   \
     X(END_DELAYED, OFTEN, "3: a call's end waits, but not for a write")                   \
     X(SENT_AFTER_FAILURE, OFTEN, "3: a failed call sends a read or an unsent write")      \
