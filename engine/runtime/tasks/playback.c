@@ -201,18 +201,22 @@ expect_request(enum history_kind kind, const struct schema_method *method, const
     return entry;
 }
 
-/* A gateway encodes the response by the call's own version, and discards any other field. */
-static uint32_t playback_task_ask(uint32_t position, const void *request) {
-    const struct schema_method *method = method_at(position | MRN_OUTSIDE);
-    const struct history_entry *entry = expect_request(HISTORY_ASK, method, request);
+/* A gateway or a child encodes the response by the call's own version, so it has no other field. */
+static void expect_response(const struct schema_method *method) {
     const struct schema_method *own =
-        tasks_external_in(playback_here()->own->schema, entry->subject);
+        find_method(playback_here()->own->schema, tasks_method_ids(method));
     const struct schema_field *added =
         own != NULL ? history_added_field(own->response, method->response) : NULL;
     char name[NAME_BYTES];
     if (added != NULL)
         playback_differ("calls %s, whose response has the new or retyped field %s",
                         method_name(method, name), added->name);
+}
+
+static uint32_t playback_task_ask(uint32_t position, const void *request) {
+    const struct schema_method *method = method_at(position | MRN_OUTSIDE);
+    const struct history_entry *entry = expect_request(HISTORY_ASK, method, request);
+    expect_response(method);
     return (uint32_t)entry->result;
 }
 
@@ -224,6 +228,7 @@ static uint32_t playback_task_call(uint32_t position, const void *request) {
     char name[NAME_BYTES];
     if (own != NULL && strcmp(own->response->name, method->response->name) != 0)
         playback_differ("calls %s, whose response has another type", method_name(method, name));
+    expect_response(method);
     return (uint32_t)entry->result;
 }
 
@@ -298,6 +303,8 @@ static uint32_t playback_task_inherited(uint32_t method, uint32_t place) {
         playback_expect(HISTORY_INHERITED, tasks_method_ids(method_at(method)));
     if (entry->argument != place)
         playback_differ("asks for another inherited call");
+    if (entry->result == 2)
+        expect_response(method_at(method));
     return (uint32_t)entry->result - 1;
 }
 
