@@ -9,9 +9,10 @@
 
 bool adoption_fits(const struct runtime *runtime, const struct maroon_task *task,
                    const struct playback_result *played) {
-    const int64_t more_bytes = (int64_t)pieces_room(task->request_bytes + played->memory_bytes) -
-                               pieces_room(task->request_bytes + task->saved_bytes) +
-                               (int64_t)task->asks * pieces_room(sizeof(struct pin));
+    const int64_t more_bytes =
+        (int64_t)pieces_room(task->request_bytes + played->memory_bytes) -
+        pieces_room(task->request_bytes + task->saved_bytes) +
+        (int64_t)(task->asks + task->undos) * pieces_room(sizeof(struct pin));
     return more_bytes <= 0 || more_bytes <= runtime->state.budget_left_bytes;
 }
 

@@ -122,6 +122,41 @@ static void pin_compensations(const struct maroon_task *task, struct checkpoint 
     }
 }
 
+void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) {
+    const struct runtime *runtime = module_current->runtime;
+    if (code == 0 || !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES))
+        return;
+
+    for (uint32_t i = 0; i < task->undos; i++) {
+        struct maroon_on_failure undo;
+        (void)maroon_on_failure_get(task->id, i, &undo);
+        if (undo.names_bytes > 0)
+            continue;
+
+        const struct schema_method *method =
+            tasks_method_in(runtime->deployment->codes[code - 1], undo.service, undo.method);
+        const bool needs_pin = method == NULL || method->durable;
+        struct request_label label = compensation_label(&undo);
+        if (needs_pin == label.is_pinned)
+            continue;
+
+        if (needs_pin)
+            pin_store(undo.text, (struct pin){.code = task->code});
+        else
+            tasks_pin_delete(label);
+        label.is_pinned = needs_pin;
+        compensation_set_label(&undo, label);
+        maroon_on_failure_save(&undo);
+    }
+}
+
+uint32_t tasks_compensation_code(const struct runtime *runtime, const struct maroon_task *task,
+                                 const struct maroon_on_failure *undo) {
+    struct pin pin = {.code = task->code};
+    (void)tasks_pin_read(runtime, compensation_label(undo), &pin);
+    return (uint32_t)pin.code;
+}
+
 const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
                                            const struct maroon_outside *ask) {
     struct method_entry method;

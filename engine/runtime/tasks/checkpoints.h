@@ -19,6 +19,7 @@
  * Such a call can change its version and its places, so each of its external calls and external
  * compensations has a *pin*: a piece with the number in its idempotency key, and the version that
  * describes its request. A pin counts as a call of that version, and so keeps it from being deleted.
+ * From level 10 on, a compensation that is a method of the application has one while the call's version lacks it.
  *
  * Threads, determinism: as the runtime. Functions run within module_system or module_enter, unless
  * stated otherwise. */
@@ -78,6 +79,11 @@ void tasks_checkpoint_delete(const struct maroon_task *task);
 void tasks_pin_new(const struct maroon_task *task, uint64_t text);
 /* Pins an external call that has no pin. The caller saves it. */
 void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask);
+/* The call is about to change to this version. O(its compensations). */
+void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code);
+/* Returns the version that has the method of such a compensation. Anywhere. */
+uint32_t tasks_compensation_code(const struct runtime *runtime, const struct maroon_task *task,
+                                 const struct maroon_on_failure *undo);
 /* Returns false if there is no pin. Anywhere. */
 bool tasks_pin_read(const struct runtime *runtime, struct request_label label, struct pin *ret_pin);
 void tasks_pin_delete(struct request_label label);

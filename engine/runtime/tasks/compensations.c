@@ -145,7 +145,8 @@ static void write_name(const struct runtime *runtime, const struct maroon_task *
                        const struct maroon_on_failure *undo,
                        char ret_name[RUNTIME_OUTSIDE_NAME_BYTES]) {
     if (undo->names_bytes == 0)
-        tasks_method_name(runtime, task->code, undo->service, undo->method, ret_name);
+        tasks_method_name(runtime, tasks_compensation_code(runtime, task, undo), undo->service,
+                          undo->method, ret_name);
     else
         runtime_outside_name(runtime, undo->text, undo->names_bytes, ret_name);
 }
@@ -332,7 +333,7 @@ bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, 
 /* ---- running one compensation ---- */
 
 /* Uses the active version. If the method has been removed from it or has become durable, uses
- * the version that registered the compensation. */
+ * the call's last version that had it. */
 static enum mrn_code call(struct execution *execution, const struct compensating *u) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
@@ -340,7 +341,7 @@ static enum mrn_code call(struct execution *execution, const struct compensating
         runtime_method_find(runtime, u->undo.service, u->undo.method);
     struct maroon_task called = {.service = u->undo.service,
                                  .method = u->undo.method,
-                                 .code = u->task.code,
+                                 .code = tasks_compensation_code(runtime, &u->task, &u->undo),
                                  .steps = active != NULL && active->schema != NULL &&
                                           active->schema->durable};
     struct method_entry method;
@@ -363,6 +364,7 @@ static enum mrn_code call(struct execution *execution, const struct compensating
 static void run(struct execution *execution, struct compensating *u) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
+    const uint32_t version = tasks_compensation_code(runtime, &u->task, &u->undo);
     runtime_state_transaction_begin(&runtime->state);
     enum mrn_code code = call(execution, u);
     if (code == MRN_CODE_OK)
@@ -382,7 +384,7 @@ static void run(struct execution *execution, struct compensating *u) {
                                .code = (uint32_t)code,
                                .text = context->response + sizeof(uint32_t),
                                .text_bytes = code != MRN_CODE_OK ? context->response_bytes : 0},
-        u->task.code, u->undo.service, u->undo.method);
+        version, u->undo.service, u->undo.method);
     if (code == MRN_CODE_OK)
         return;
     failure_body_drop(context); /* a compensation has no client */

@@ -46,6 +46,13 @@ static void store_success(void *user) {
     tasks_reserve(e->runtime, e->task, 0);
     tasks_compensations_delete(e->task);
     store_result(e);
+
+    /* Its first step, or the first after a checkpoint, has run in the active version. */
+    const uint32_t version = e->runtime->context.method->application->code;
+    if (e->task->undos > 0 && version != e->task->code &&
+        tasks_has_rule(e->runtime, FEATURE_KEPT_OUTCOMES))
+        tasks_change_version(e->runtime, e->task, version);
+
     if (e->task->undos > 0)
         call_compensate(e->runtime, e->task, MRN_CODE_OK);
     else

@@ -98,6 +98,7 @@ static void count_living(struct runtime *runtime, const struct maroon_task *task
 }
 
 void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    tasks_pin_own_compensations(task, code);
     count_living(runtime, task, -1);
     task->code = code;
     count_living(runtime, task, 1);

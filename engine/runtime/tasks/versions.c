@@ -98,10 +98,24 @@ static void view_refresh(const struct runtime *runtime, struct row_application *
     }
 }
 
+/* Returns the older version whose code the call's next turn may run. */
+static uint32_t next_version(const struct runtime *runtime, const struct maroon_task *task) {
+    const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
+    const struct maroon_on_failure key = {.task = task->id, .number = task->undos - 1};
+    struct maroon_on_failure undo;
+    if (call_state_of(task) != CALL_COMPENSATING || !runtime_generations_read(undos, &key, &undo) ||
+        undo.names_bytes > 0)
+        return task->code;
+    return tasks_compensation_code(runtime, task, &undo);
+}
+
 bool tasks_version_load(struct runtime *runtime, uint64_t id) {
     struct maroon_task task;
-    return runtime_versions_head(runtime)->has_evicted == 0 || !tasks_read(runtime, id, &task) ||
-           task.code == 0 || runtime_version_load(runtime, task.code - 1);
+    if (runtime_versions_head(runtime)->has_evicted == 0 || !tasks_read(runtime, id, &task))
+        return true;
+
+    const uint32_t code = next_version(runtime, &task);
+    return code == 0 || runtime_version_load(runtime, code - 1);
 }
 
 /* ---- a call's method ---- */
