@@ -467,9 +467,10 @@ const struct ctl_command ctl_commands[] = {
     {.name = "task move",
      .summary = "Restart durable calls in the active version",
      .description = "Runs the calls' compensations, and then restarts each call from the beginning "
-                    "in the active version, with new idempotency keys.",
+                    "in the active version, with the same ID and new idempotency keys. To continue "
+                    "a call instead, use `task repair`.",
      .note = SELECTION,
-     .examples = {"task move shop.v1.Shop/Checkout"},
+     .examples = {"task move 4711"},
      TASK_CHANGE()},
     {.name = "task resolve",
      ARGUMENTS("ID", 1, 1),

@@ -110,8 +110,9 @@ static bool is_decision(const struct runtime *runtime, enum mrn_code code) {
 static bool is_accepted(const struct runtime *runtime, const struct maroon_task *task) {
     const bool keeps_queued =
         runtime_has(runtime, FEATURE_DECISIONS) && !MUTANT(saga_queued_call_fails);
-    return task->steps > 0 || (!report_is_scheduled_run(runtime, task) &&
-                               (keeps_queued || wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST));
+    return task->steps > 0 || tally_get(task, TALLY_IS_RESTARTED) ||
+           (!report_is_scheduled_run(runtime, task) &&
+            (keeps_queued || wire_tx_range(task->id) >= WIRE_TASK_RANGE_FIRST));
 }
 
 static bool pauses_for_bug(const struct runtime *runtime, const struct maroon_task *task,

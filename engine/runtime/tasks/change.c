@@ -85,6 +85,27 @@ static bool may_move(const struct runtime *runtime, const struct maroon_task *ta
     return !linked && !advanced;
 }
 
+static bool cancel(struct runtime *runtime, struct maroon_task *task) {
+    if (!may_cancel(runtime, task))
+        return false;
+    if (call_is_paused(task))
+        call_resume(runtime, task);
+    call_cancel(runtime, task, MRN_CODE_CANCELED);
+    return true;
+}
+
+/* Below level 10, a move also ends an operator's pause. */
+static bool move(struct runtime *runtime, struct maroon_task *task, bool named) {
+    if (is_ending(task) || !may_move(runtime, task, named))
+        return false;
+    if (call_is_paused(task) && !runtime_has(runtime, FEATURE_DECISIONS))
+        call_resume(runtime, task);
+    else if (call_state_of(task) == CALL_BLOCKED)
+        call_unblock(runtime, task);
+    call_move(runtime, task);
+    return true;
+}
+
 static bool retry(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
     bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task, request);
@@ -135,16 +156,8 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_RECONCILE:
     case MAROON_CHANGE_REPAIR:
     case MAROON_CHANGE_RESOLVE: return false;
-    case MAROON_CHANGE_CANCEL:
-    case MAROON_CHANGE_MOVE:
-        if (what == MAROON_CHANGE_CANCEL
-                ? !may_cancel(runtime, task)
-                : is_ending(task) || !may_move(runtime, task, request->id != 0))
-            return false;
-        if (call_is_paused(task))
-            call_resume(runtime, task);
-        call_cancel(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
-        return true;
+    case MAROON_CHANGE_CANCEL: return cancel(runtime, task);
+    case MAROON_CHANGE_MOVE: return move(runtime, task, request->id != 0);
     case MAROON_CHANGE_RETRY: return retry(runtime, task, request);
     case MAROON_CHANGE_PAUSE: return pause(runtime, task);
     case MAROON_CHANGE_RESUME: return resume(runtime, task);

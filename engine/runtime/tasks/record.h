@@ -64,7 +64,8 @@ static inline void call_set(struct maroon_task *task, enum call_field field, uin
 
 /* Task.skipped */
 #define TALLY_FIELDS(FIELD)                                                                      \
-    FIELD(TALLY_SKIPPED, 0, 16)        /* compensations and outcomes that an operator skipped */ \
+    FIELD(TALLY_SKIPPED, 0, 15)        /* compensations and outcomes that an operator skipped */ \
+    FIELD(TALLY_IS_RESTARTED, 15, 1)   /* by a move, from level 10 on */                         \
     FIELD(TALLY_HISTORY_BYTES, 16, 16) /* history.h */
 RECORD_WORD(tally_field, TALLY_FIELDS);
 

@@ -309,11 +309,25 @@ bool call_first_held_failure(const struct runtime *runtime, uint64_t *ret_id) {
     return first_with_turn(runtime, RECORD_TURN_UNRECONCILED, ret_id);
 }
 
-static void restart_in_active_version(struct runtime *runtime, struct maroon_task *task) {
+static void take_active_version(struct runtime *runtime, struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
     if (active != NULL && active->application->code != task->code)
         tasks_change_version(runtime, task, active->application->code);
     tasks_child_unlink(runtime, task->id);
+}
+
+void call_move(struct runtime *runtime, struct maroon_task *task) {
+    if (task->steps > 0 || !runtime_has(runtime, FEATURE_DECISIONS)) {
+        call_cancel(runtime, task, TASKS_MOVED);
+        return;
+    }
+    take_active_version(runtime, task);
+    tasks_store(runtime, task);
+}
+
+static void restart_in_active_version(struct runtime *runtime, struct maroon_task *task) {
+    take_active_version(runtime, task);
+    tally_set(task, TALLY_IS_RESTARTED, runtime_has(runtime, FEATURE_DECISIONS));
     call_start_at(runtime, task, call_turn_now(runtime));
 
     if (call_get(task, CALL_IS_MOVE_CANCELED))

@@ -72,6 +72,8 @@ bool call_first_blocked(const struct runtime *runtime, uint64_t *ret_id);
 void call_cancel(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* The same for a new child whose queue is full. */
 void call_refuse(struct runtime *runtime, struct maroon_task *task);
+/* The call compensates, and restarts in the active version. If it has not started, only its version changes. */
+void call_move(struct runtime *runtime, struct maroon_task *task);
 /* Records that the application has canceled it. */
 void call_blame_code(struct runtime *runtime, struct maroon_task *task);
 

@@ -394,6 +394,10 @@ static void control(uint8_t kind, uint64_t value) {
     run_epoch(NULL, 0);
 }
 
+uint32_t node_level(void) {
+    return runtime_level(feed->runtime);
+}
+
 void node_upgrade(void) {
     for (uint32_t level = runtime_level(feed->runtime); level < wire_level_newest; level++)
         control(WIRE_CONTROL_LEVEL, level + 1);

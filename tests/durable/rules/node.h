@@ -38,6 +38,7 @@ bool node_change(const void *request);
 void node_deploy(uint32_t version);
 void node_configure(bool flag);
 void node_upgrade(void);
+uint32_t node_level(void);
 /* Lowers state-bytes to little more than is in use, or restores it. */
 void node_limit_state(bool tight);
 

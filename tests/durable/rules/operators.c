@@ -38,12 +38,13 @@ static struct call_history *pick(const struct action *action, bool only_paused) 
 
 /* ---- calls ---- */
 
-/* Canceling or moving a call also ends its pause. */
+/* Canceling a call also ends its pause, and so does a move below level 10. */
 static bool stop(Maroon__V1__Change what, struct call_history *call) {
     const bool was_paused = call->paused;
-    call->paused = false;
+    const bool resumes = what == CHANGE(CANCEL) || node_level() < 10;
+    call->paused = was_paused && !resumes;
     const bool stopped = change(what, call->id);
-    call->paused = was_paused && !stopped;
+    call->paused = was_paused && !(stopped && resumes);
     return stopped;
 }
 

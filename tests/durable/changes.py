@@ -1,0 +1,102 @@
+"""Moves, repairs and checkpoints across a deployment, with the application in changes/. usage: changes.py DRIVER MODULE MODULE"""
+import sys
+import tempfile
+import unittest
+
+from offers import TASKS
+from repairs import MOVE, REPAIR
+from runtime import Runtime, decode, items
+from world import OK, PAUSE, PLAYS, RESUME, SECOND
+
+HOUR = 3600 * SECOND
+BLOCKED = 10  # the field of TaskLine
+
+
+class Changes(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cache = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(cache.cleanup)
+        cls.runtime = Runtime(sys.argv[1], cache.name, *sys.argv[2:])
+        cls.addClassCleanup(cls.runtime.close)
+
+    def setUp(self):
+        self.runtime.command("create")
+        self.now_us = SECOND
+
+    def epoch(self, after_us=SECOND):
+        self.now_us += after_us
+        return {call: data for call, _, data in self.runtime.command("epoch", self.now_us)}
+
+    def begin(self, method, counter, value=0):
+        call = self.runtime.submit(PLAYS, method, {1: counter, 2: value})
+        self.response = self.epoch(1000)[call]
+        return call
+
+    def change(self, what, call):
+        """Returns the number of changed calls."""
+        sent = self.runtime.submit(TASKS, "Change", {1: what, 2: call})
+        return decode(self.epoch()[sent])[1]
+
+    def count(self, counter):
+        return decode(self.runtime.read(PLAYS, "Look", {1: counter}))[2]
+
+    def calls(self):
+        return items(self.runtime.read(TASKS, "List", {}))
+
+    def deploy(self):
+        self.runtime.command("deploy", 2)
+
+    def prunes(self):
+        return self.runtime.command("prune")[0][1] == OK
+
+    def test_move_keeps_delay(self):
+        self.begin("Schedule", 1)
+        call = decode(self.response)[2]
+        self.deploy()
+        self.assertEqual(self.change(MOVE, call), 1)
+        self.epoch(HOUR // 2)
+        self.assertEqual(self.count(1), 0)
+        self.assertTrue(self.prunes())
+        self.epoch(HOUR // 2)
+        self.assertEqual(self.count(1), 1)
+
+    def test_move_keeps_pause(self):
+        call = self.begin("Hold", 1)
+        self.assertEqual([self.change(PAUSE, call), self.change(MOVE, call)], [1, 1])
+        self.epoch()
+        self.assertEqual(self.count(1), 1)
+        self.change(RESUME, call)
+        self.assertEqual(self.count(1), 2)
+
+    def test_bug_pauses_moved_scheduled_run(self):
+        self.epoch(12 * HOUR)
+        run, = self.calls()
+        self.assertEqual(self.change(MOVE, run[1]), 1)
+        self.assertEqual([call[BLOCKED] for call in self.calls()], [1])
+
+    def test_repair_skips_new_field_of_child(self):
+        parent, other = self.begin("Buy", 1), self.begin("Hold", 2)
+        self.deploy()
+        self.assertEqual([self.change(REPAIR, parent), self.change(REPAIR, other)], [0, 1])
+
+    def check_cleanup(self, is_removed):
+        self.begin("Lock", 1, is_removed)
+        self.deploy()
+        self.epoch(2 * SECOND)
+        self.assertEqual(self.count(1), 1, "it has passed its checkpoint")
+        self.assertEqual(self.prunes(), not is_removed)
+        self.runtime.command("crash")
+        self.epoch(HOUR)
+        self.assertEqual((self.count(1), self.calls()), (2, []))
+        self.assertTrue(self.prunes())
+
+    def test_removed_cleanup_keeps_version(self):
+        self.check_cleanup(True)
+
+    def test_kept_cleanup_frees_version(self):
+        self.check_cleanup(False)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1])
