@@ -7,5 +7,15 @@
 #define REFUSAL_NO_METHOD "no such service or method"
 #define REFUSAL_INTERNAL_METHOD "the system alone calls this method"
 #define REFUSAL_KEY_REUSED "the idempotency key was used with another request"
+#define REFUSAL_KEY_FORGOTTEN                                                                  \
+    "the idempotency key is unknown, but it may have expired or been lost in a restore since " \
+    "the first attempt"
+#define REFUSAL_RESULT_LOST                                                                   \
+    "a request with this idempotency key has been executed, but its result was lost to disk " \
+    "damage"
+
+/* A gateway puts this in place of a result. */
+#define REFUSAL_RESULT_TOO_LONG \
+    "executed, but its result is longer than this gateway takes: raise its max-transaction-bytes"
 
 #endif

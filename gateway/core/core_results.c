@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/refusals.h"
+
 /* With which an id of this gateway is asked for. */
 static uint32_t mark_of(const struct gateway_core *c, uint64_t id) {
     uint32_t mark = own_mark(c);
@@ -208,8 +210,7 @@ static enum wire_drop asked_result(struct gateway_core *c, uint64_t now_us, uint
 
 /* A result that has no room here takes the place of none: what waits for it would wait for ever,
  * and in the end everybody with it. */
-static const char too_long[] = "executed, but its result is longer than this gateway takes: raise "
-                               "its max-transaction-bytes";
+static const char too_long[] = REFUSAL_RESULT_TOO_LONG;
 
 enum wire_drop gateway_results_frame(struct gateway_core *c, uint64_t now_us,
                                      const struct wire_frame *frame) {

@@ -10,6 +10,7 @@
 #include "common/text.h"
 #include "proto/actions.h"
 #include "proto/levels.h"
+#include "proto/refusals.h"
 #include "transcode/json_tokens.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -171,7 +172,10 @@ static uint32_t code_of_status(long status) {
 /* What an error response says, in the terms of the outcome table. */
 struct error {
     uint32_t code;
-    bool leaves_outcome_open, is_refusal;
+    bool leaves_outcome_open;
+    /* It is the result of the work. An error about the request, such as 400 or 422, may instead come from
+     * a rate limit or a check of the key, while an earlier attempt has succeeded. */
+    bool is_decision;
 };
 
 static bool leaves_outcome_open(uint32_t code) {
@@ -208,9 +212,8 @@ static struct error read_connect_error(const struct judge_reply *r, struct judge
     json_tokens_free(&all);
     return (struct error){.code = code ? code : code_of_status(r->status),
                           .leaves_outcome_open = leaves_outcome_open(code),
-                          .is_refusal =
-                              code && (r->status == 400 || code == MRN_CODE_FAILED_PRECONDITION ||
-                                       code == MRN_CODE_NOT_FOUND)};
+                          .is_decision =
+                              code == MRN_CODE_FAILED_PRECONDITION || code == MRN_CODE_NOT_FOUND};
 }
 
 static uint32_t code_of_rest_status(long status) {
@@ -275,10 +278,9 @@ static struct error read_rest_error(const struct judge_reply *r, const struct po
     struct json_tokens all;
     struct token *body = parse_body(r, has_json_type(r), &all);
     uint32_t code = r->outcome ? code_in(body) : MRN_CODE_OK;
-    const struct error error = {
-        .code = code ? code : code_of_rest_status(r->status),
-        .leaves_outcome_open = leaves_outcome_open(code),
-        .is_refusal = body && (r->status == 400 || r->status == 402 || r->status == 422)};
+    const struct error error = {.code = code ? code : code_of_rest_status(r->status),
+                                .leaves_outcome_open = leaves_outcome_open(code),
+                                .is_decision = body && r->status == 402};
     read_rest_message(r, body, policy->error_message, v);
     json_tokens_free(&all);
     return error;
@@ -301,6 +303,18 @@ static bool is_misdirected(const struct judge_reply *r) {
     return r->status == 421 && header_is(r->outcome, "none");
 }
 
+/* A maroon cluster has, or may have, executed a request with this key, and cannot return its result. No
+ * `status` can make that final, nor the `refused` of older gateways. */
+static bool is_unknowable(const struct judge_reply *r, const char *message) {
+    return r->outcome &&
+           (!strcmp(message, REFUSAL_KEY_REUSED) || !strcmp(message, REFUSAL_KEY_FORGOTTEN));
+}
+
+/* The service has stored this error under the key, so every attempt has had the same result. */
+static bool is_replayed(const struct judge_reply *r) {
+    return is_rejected(r) && header_is(r->replayed, "true");
+}
+
 static bool is_turned_away(const struct judge_reply *r) {
     long status = r->status;
     return status == 301 || status == 307 || status == 308 || status == 501 || status == 505 ||
@@ -319,7 +333,10 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
     uint32_t code = error.code;
     long index = r->status - POLICY_STATUS_FIRST;
     uint32_t declared = index >= 0 && index < POLICY_STATUS_COUNT ? policy->statuses[index] : 0;
-    if (is_misdirected(r))
+    v->unknowable = is_unknowable(r, v->message);
+    if (v->unknowable)
+        classify(v, JUDGE_UNKNOWN, code);
+    else if (is_misdirected(r))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (declared == 1 + MRN_CODE_OK || (r->status == 304 && r->conditional)) {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
@@ -332,7 +349,7 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
         classify(v, JUDGE_UNKNOWN, code);
     else if (is_not_started(r) || (declared && !r->transaction))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
-    else if (error.is_refusal && !header_is(r->outcome, "none"))
+    else if ((error.is_decision || is_replayed(r)) && !header_is(r->outcome, "none"))
         classify(v, class_of_refusal(r), code);
     else
         classify(v, is_turned_away(r) ? JUDGE_TURNED_AWAY : JUDGE_UNKNOWN, code);
@@ -491,6 +508,8 @@ struct judge_report judge_conclude(struct judge_call *call, const struct policy 
     call->may_be_done |= !call->reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
     struct judge_report report = {.action = judge_after(call, policy, v->class),
                                   .counts = !v->excused};
+    if (v->unknowable && !call->reads)
+        report.action = JUDGE_HOLD_UNKNOWABLE;
     if (report.action == JUDGE_SEND || report.action == JUDGE_RETURN)
         report.retry_after_ms = jittered_pause_ms(call, policy, v);
     if (report.action == JUDGE_RETURN && report.retry_after_ms < RETURN_PAUSE_MIN_MS)
@@ -514,6 +533,7 @@ enum judge_outcome judge_outcome_of(const struct judge_call *call, enum judge_ac
     case JUDGE_HOLD_UNUSABLE:
     case JUDGE_HOLD_EXPIRED:
     case JUDGE_HOLD_KEYLESS:
+    case JUDGE_HOLD_UNKNOWABLE:
     case JUDGE_KEEP_HELD: break;
     }
     return JUDGE_OUTCOME_UNKNOWN;

@@ -38,6 +38,7 @@ struct judge_reply {
      * NULL if absent. */
     const char *type, *encoding, *retry_after, *date, *location, *outcome, *transaction;
     const char *remaining, *reset; /* X-RateLimit-Remaining and X-RateLimit-Reset, or NULL */
+    const char *replayed;          /* Idempotent-Replayed, or NULL */
     const char *body;
     size_t body_bytes;
     bool ended_by_close;     /* nothing but the end of the connection marked the end of the body */
@@ -64,6 +65,7 @@ struct judge_verdict {
     bool of_key;    /* NOT_STARTED: the service is up, and may admit other queue keys */
     bool timed_out;
     bool crashed;            /* UNKNOWN: the connection to the worker broke during the attempt */
+    bool unknowable;         /* UNKNOWN: no retry would reveal the outcome */
     bool unsendable;         /* TURNED_AWAY: the gateway cannot make this request */
     bool excused;            /* a raised limit got it throttled, so the attempt does not count */
     uint64_t retry_after_ms; /* 0 if the service asked for no delay */
@@ -108,8 +110,9 @@ enum judge_action {
     JUDGE_FAIL_IF_UNSENT, /* it gets the error, unless the nodes know of another gateway's attempt */
     JUDGE_RETURN,         /* the nodes hand the call out again later, in doubt */
     JUDGE_HOLD_UNUSABLE,
-    JUDGE_HOLD_EXPIRED, /* in doubt, and the service may have forgotten the key */
-    JUDGE_HOLD_KEYLESS, /* in doubt, and the service cannot recognize a retry */
+    JUDGE_HOLD_EXPIRED,    /* in doubt, and the service may have forgotten the key */
+    JUDGE_HOLD_KEYLESS,    /* in doubt, and the service cannot recognize a retry */
+    JUDGE_HOLD_UNKNOWABLE, /* the service has the key for another request, or has forgotten it */
     JUDGE_KEEP_HELD,
 };
 

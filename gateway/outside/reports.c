@@ -292,6 +292,7 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
                           : HELD_IN_DOUBT ", and idempotency-header is none; last attempt: ",
                       last);
         break;
+    case JUDGE_HOLD_UNKNOWABLE: describe_hold(call, HELD_IN_DOUBT ": ", last); break;
     case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
     }
     call->report.retry_after_ms = retry_after_ms;

@@ -56,8 +56,15 @@ static struct reason_mark split(const struct mrn_gateway_answer *answer,
                 : (struct reason_mark){.kind = REASON_UNMARKED};
 }
 
-static bool says(struct bytes message, const char *text) {
-    return pb_length(message) == strlen(text) && !memcmp(message.at, text, strlen(text));
+static bool is_refusal(struct bytes message) {
+    static const char *const texts[] = {REFUSAL_NO_METHOD,   REFUSAL_INTERNAL_METHOD,
+                                        REFUSAL_KEY_REUSED,  REFUSAL_KEY_FORGOTTEN,
+                                        REFUSAL_RESULT_LOST, REFUSAL_RESULT_TOO_LONG};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        if (pb_length(message) == strlen(texts[i]) &&
+            !memcmp(message.at, texts[i], pb_length(message)))
+            return true;
+    return false;
 }
 
 enum failure_origin failure_origin(const struct request *r) {
@@ -77,14 +84,15 @@ enum failure_origin failure_origin(const struct request *r) {
         !r->has_decisions && a->code == MRN_CODE_RESOURCE_EXHAUSTED && !a->permanent;
     if (a->no_room || may_lack_room || mrn_gateway_is_misdirected(a))
         return FAILURE_CLUSTER;
+    if (mark.kind == REASON_DETAIL && a->code == MRN_CODE_INVALID_ARGUMENT)
+        return FAILURE_REQUEST;
     if (mark.kind == REASON_DETAIL || mark.kind == REASON_HIDDEN)
         return FAILURE_BUG;
     if (a->permanent)
         return a->code == MRN_CODE_RESOURCE_EXHAUSTED ? FAILURE_LIMIT : FAILURE_REQUEST;
-    if (says(message, REFUSAL_NO_METHOD) || says(message, REFUSAL_INTERNAL_METHOD) ||
-        caller_is_denial(r->service, message.at, pb_length(message)))
-        return FAILURE_CLUSTER;
-    return says(message, REFUSAL_KEY_REUSED) ? FAILURE_REQUEST : FAILURE_DECISION;
+    return is_refusal(message) || caller_is_denial(r->service, message.at, pb_length(message))
+               ? FAILURE_CLUSTER
+               : FAILURE_DECISION;
 }
 
 void failure_view(const struct request *r, const struct mrn_gateway_answer *answer,

@@ -28,8 +28,8 @@ enum failure_origin {
     FAILURE_DECISION, /* the method's own error, or the end of an accepted call */
     FAILURE_BUG,      /* the method was stopped by a trap, an exception, a limit or a constraint */
     FAILURE_LIMIT,    /* a limit without a mark, which may have refused the request before it ran */
-    FAILURE_REQUEST,  /* any other final error of the runtime, such as a reused idempotency key */
-    FAILURE_CLUSTER   /* nothing is known to be stored under the key, so a retry may succeed */
+    FAILURE_REQUEST,  /* any other final error of the runtime, such as a value that is too long */
+    FAILURE_CLUSTER /* not the result of the call: another attempt may succeed, or have succeeded */
 };
 
 /* Returns who has caused the error in r->answer. */

@@ -81,7 +81,7 @@ const routes = {
 
 async function serve(request, response) {
   const body = await text(request).catch(() => undefined);
-  const reply = (status, json) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(json));
+  const reply = (status, json, headers) => response.writeHead(status, { "Content-Type": "application/json", ...headers }).end(JSON.stringify(json));
   if (body === undefined) return;
   if (routes[request.url]) return reply(200, await routes[request.url](body));
 
@@ -94,7 +94,7 @@ async function serve(request, response) {
   if (fault === "500 after") return reply(500, broken);
   if (fault === "lose") return request.socket.destroy();
   if (fault === "hold") await new Promise((resume) => held.push(resume));
-  reply(result.status, result.body);
+  reply(result.status, result.body, result.headers);
 }
 
 https.createServer({ cert, key: readFileSync(keyFile) }, serve).listen(port, "127.0.0.1", deliver);

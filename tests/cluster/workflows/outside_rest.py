@@ -25,7 +25,8 @@ DROP = None
 BEFORE = (DROP, (429, {}), (500, {}), (502, "<p>bad gateway"))
 AFTER = (DROP, (500, {"error": {"message": "oops"}}), (504, "<p>timeout"))
 # A retry may also meet these. They would end a first attempt with an error.
-ON_RETRY = ((409, {"error": {"message": "the key is in use"}}), (404, "<p>no route"), (400, "<p>bad request"), (403, {}))
+ON_RETRY = ((409, {"error": {"message": "the key is in use"}}), (404, "<p>no route"), (400, "<p>bad request"), (403, {}),
+            (422, {"message": "already in progress"}))
 
 
 class Provider(mock.Server):

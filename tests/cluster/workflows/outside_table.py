@@ -92,9 +92,10 @@ REST_ROWS = {
     **{row: ROWS[row] for row in ("closed", "declared error", "declared ok", "201", "204", "out of bounds", "429", "401", "409 later")},
     "hal": (reply(200, b'{"text":12.50,"next":null}', {"Content-Type": "application/hal+json"}), "success", "12.50"),
     "array": (reply(200, b"[]", JSON), "unusable", None),
-    "400": (coded(400, "canceled"), "refused", "invalid_argument"),
+    "400": (coded(400, "canceled"), "turned away", "invalid_argument"),
+    "400 replayed": (coded(400, "canceled", {"Idempotent-Replayed": "true"}), "refused", "invalid_argument"),
     "402": (reply(402, b'{"error":{"message":"declined"}}', JSON), "refused", "failed_precondition"),
-    "422": (reply(422, b'{"title":"no"}', PROBLEM), "refused", "invalid_argument"),
+    "422": (reply(422, b'{"title":"no"}', PROBLEM), "turned away", "invalid_argument"),
     "400 page": (reply(400, b"<p>no", {"Content-Type": "text/html"}), "turned away", "invalid_argument"),
     "404": (coded(404, "not_found"), "turned away", "not_found"),
     "409": (reply(409, b'{"detail":"key in use"}', PROBLEM), "turned away", "aborted"),
@@ -392,6 +393,7 @@ def as_a_server(test):
         assert [call("Call", {"name": code}, code) for _ in range(2)] == [(status, outcome)] * 2, code
     test.scripts["fine"] = []
     assert call("Call", {"name": "fine"}, "fine") == (200, None)
+    assert call("Call", {"name": "other"}, "fine") == (400, "none")
     assert call("Call", {"nmae": "typo"}, "typo") == (400, "none")
     assert call("Missing", {}, "missing") == (404, "none")
     test.scripts["slow"] = [HANG]
@@ -408,7 +410,7 @@ def put_without_keys(test):
     """A PUT is retried in doubt, and a refusal of the retry does not show that the first attempt did nothing."""
     section = f"[courier.v1.Keyless]\nurl = http://127.0.0.1:{test.service.port}\nidempotency-header = none\npause-ms = 10\n{PROTOCOL}"
     test.site.configure(test.file("idempotency-header = none") + section)
-    put = test.begin("put", [DROP, ROWS["400"][0], DROP], route="KEYLESS")
+    put = test.begin("put", [DROP, ROWS["402"][0], DROP], route="KEYLESS")
     refused = test.begin("put refused", [ROWS["400"][0]], route="KEYLESS")
     post = test.begin("post", [DROP])
     assert [test.outcome(put), test.outcome(refused)] == ["done", "invalid_argument"]

@@ -350,8 +350,8 @@ static void test_too_long_a_response_is_held(void **state) {
 static void test_the_nodes_refuse_a_report(void **state) {
     (void)state;
     static const char *const script[] = {
-        OK "{}", "HTTP/1.1 400 No\r\nContent-Type: application/json\r\n\r\n{\"code\":\"aborted\"}",
-        NULL};
+        OK "{}",
+        "HTTP/1.1 400 No\r\nContent-Type: application/json\r\n\r\n{\"code\":\"not_found\"}", NULL};
     static const char *const messages[] = {"unusable: the nodes refused the response: full",
                                            "the nodes refused the service's error: full"};
     struct shelf shelf;

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "gateway/outside/judge.h"
+#include "proto/refusals.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
@@ -66,7 +67,11 @@ static void test_rest_classes(void **state) {
         {{REST(200, "application/vnd.api+json; ext=a", "{}")}, JUDGE_SUCCESS, MRN_CODE_OK},
         {{REST(200, "text/html", " \n")}, JUDGE_SUCCESS, MRN_CODE_OK},
         {{REST(200, "text/plain", "OK")}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
-        {{REST(400, JSON, "{\"code\":\"canceled\"}")}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, JSON, "{\"code\":\"canceled\"}")},
+         JUDGE_TURNED_AWAY,
+         MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, JSON, "{}"), .replayed = "true"}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(500, JSON, "{}"), .replayed = "true"}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
         {{REST(200, "text/plain", "OK"), .unread = true, .ended_by_close = true},
          JUDGE_SUCCESS,
          MRN_CODE_OK},
@@ -75,15 +80,19 @@ static void test_rest_classes(void **state) {
          MRN_CODE_OK},
         {{REST(500, "text/plain", "OK"), .unread = true}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
         {{REST(402, JSON, "{}")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
-        {{REST(422, "application/problem+json", "[]")}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
-        {{REST(400, JSON, "{")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
-        {{REST(400, "text/html", "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
-        {{REST(400, JSON, "{}"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(422, "application/problem+json", "[]")},
+         JUDGE_TURNED_AWAY,
+         MRN_CODE_INVALID_ARGUMENT},
+        {{REST(402, JSON, "{")}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(402, "text/html", "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(402, JSON, "{}"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
         {{CODED(404, "not_found"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
         {{CODED(409, "aborted"), .outcome = "refused", .keyless = true},
          JUDGE_TURNED_AWAY,
          MRN_CODE_ABORTED},
-        {{REST(400, JSON, "{}"), .outcome = "none"}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(402, JSON, "{}"), .outcome = "none"},
+         JUDGE_TURNED_AWAY,
+         MRN_CODE_FAILED_PRECONDITION},
         {{REST(404, JSON, "{\"code\":\"not_found\"}")}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
         {{REST(409, JSON, "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
         {{REST(409, JSON, "{\"code\":\"already_exists\"}"), .outcome = "refused"},
@@ -113,6 +122,26 @@ static void test_wrong_partition(void **state) {
     check_rows(rows, COUNT(rows), &defaults);
     check_rows(rows, COUNT(rows), &declares);
     assert_int_equal(verdict_of((struct judge_reply){.status = 421}).class, JUDGE_TURNED_AWAY);
+}
+
+/* Older gateways report a reused key as `refused`. */
+static void test_unknowable_outcomes_are_held(void **state) {
+    (void)state;
+    static const char *const bodies[] = {
+        "{\"code\":\"failed_precondition\",\"message\":\"" REFUSAL_KEY_REUSED "\"}",
+        "{\"code\":\"failed_precondition\",\"message\":\"" REFUSAL_KEY_FORGOTTEN "\"}"};
+    struct policy declares = defaults;
+    declares.statuses[400 - POLICY_STATUS_FIRST] = 1 + MRN_CODE_INVALID_ARGUMENT;
+    for (unsigned n = 0; n < 16; n++) {
+        const struct judge_reply reply = {.status = 400,
+                                          .type = JSON,
+                                          .body = bodies[n & 1],
+                                          .outcome = n & 2 ? "refused" : "none",
+                                          .rest = n & 4};
+        const struct judge_verdict v = verdict_with(reply, &declares);
+        struct judge_call call = {.attempts = 1, .in_doubt = n & 8};
+        assert_int_equal(judge_conclude(&call, &declares, &v).action, JUDGE_HOLD_UNKNOWABLE);
+    }
 }
 
 static void test_rest_messages(void **state) {
@@ -175,7 +204,7 @@ static void test_incomplete_responses(void **state) {
           .ended_by_close = true},
          JUDGE_SUCCESS,
          MRN_CODE_OK},
-        {{CODED(400, "aborted"), .ended_by_close = true}, JUDGE_REFUSED, MRN_CODE_ABORTED},
+        {{CODED(400, "aborted"), .ended_by_close = true}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
         /* Too long to read. */
         {{.error = MRN_ERR_TOO_LARGE, .status = 201, .type = JSON},
          JUDGE_UNUSABLE,
@@ -280,7 +309,7 @@ static void test_every_code(void **state) {
     static const struct row rows[] = {
         {{CODED(499, "canceled")}, JUDGE_UNKNOWN, MRN_CODE_CANCELED},
         {{CODED(500, "unknown")}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
-        {{CODED(400, "invalid_argument")}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{CODED(400, "invalid_argument")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
         {{CODED(504, "deadline_exceeded")}, JUDGE_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
         {{CODED(404, "not_found")}, JUDGE_REFUSED, MRN_CODE_NOT_FOUND},
         {{CODED(409, "already_exists")}, JUDGE_TURNED_AWAY, MRN_CODE_ALREADY_EXISTS},
@@ -288,7 +317,7 @@ static void test_every_code(void **state) {
         {{CODED(429, "resource_exhausted")}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
         {{CODED(400, "failed_precondition")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
         {{CODED(409, "aborted")}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
-        {{CODED(400, "out_of_range")}, JUDGE_REFUSED, MRN_CODE_OUT_OF_RANGE},
+        {{CODED(400, "out_of_range")}, JUDGE_TURNED_AWAY, MRN_CODE_OUT_OF_RANGE},
         {{CODED(501, "unimplemented")}, JUDGE_TURNED_AWAY, MRN_CODE_UNIMPLEMENTED},
         {{CODED(500, "internal")}, JUDGE_UNKNOWN, MRN_CODE_INTERNAL},
         {{CODED(503, "unavailable")}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
@@ -552,6 +581,7 @@ int main(void) {
         cmocka_unit_test(test_rest_classes),
         cmocka_unit_test(test_rest_messages),
         cmocka_unit_test(test_wrong_partition),
+        cmocka_unit_test(test_unknowable_outcomes_are_held),
         cmocka_unit_test(test_action_classes),
         cmocka_unit_test(test_only_a_worker_ends_an_action),
         cmocka_unit_test(test_incomplete_responses),

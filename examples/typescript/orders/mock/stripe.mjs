@@ -32,7 +32,8 @@ export class MockStripe {
   handle({ method, url, headers }, body) {
     if (headers.authorization !== `Bearer ${API_KEY}`) return refusal(401, "api_key_invalid", "Invalid API key.");
     const key = method === "POST" && headers["idempotency-key"];
-    const response = this.responses.get(key) ?? structuredClone(this.route(`${method} ${url}`, new URLSearchParams(body)));
+    if (this.responses.has(key)) return { ...this.responses.get(key), headers: { "Idempotent-Replayed": "true" } };
+    const response = structuredClone(this.route(`${method} ${url}`, new URLSearchParams(body)));
     if (key) this.responses.set(key, response);
     return response;
   }
@@ -123,8 +124,8 @@ if (realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
   const stripe = new MockStripe(deliver);
   const port = process.env.STRIPE_PORT ?? 12111;
   createServer(async (request, response) => {
-    const { status, body } = stripe.handle(request, await text(request).catch(() => ""));
+    const { status, headers, body } = stripe.handle(request, await text(request).catch(() => ""));
     console.log(`${request.method} ${request.url}: ${status}`);
-    response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(body));
+    response.writeHead(status, { "Content-Type": "application/json", ...headers }).end(JSON.stringify(body));
   }).listen(port, "127.0.0.1", () => console.log(`The mock of Stripe is listening on port ${port}`));
 }
