@@ -248,6 +248,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->answer_when_sent = request->answer_when_sent;
     call->answer_when_accepted = options->answer_when_accepted;
     call->retries_bugs = options->retries_bugs;
+    call->first_attempt_us = options->first_attempt_us;
     call->length_bytes = (uint32_t)request->length_bytes;
     if (request->length_bytes)
         memcpy(call->bytes, request->bytes, request->length_bytes);

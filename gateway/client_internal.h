@@ -43,6 +43,7 @@ struct call {
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
     uint64_t cluster;          /* of a system call: the only one that may get it; 0: any */
+    uint64_t first_attempt_us; /* with retries_bugs */
     uint64_t since_us, timeout_us, repeat_us;
     uint64_t queued_us; /* since then it waits to be sent */
     struct fair_item item;

@@ -107,7 +107,7 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
     }
     const bool retries_bugs = call->retries_bugs && call->has_key && gateway_has_decisions(g);
     return gateway_core_submit_traced(
-        g->core, g->now_us, call->caller, trace, retries_bugs ? WIRE_BODY_RETRIES_BUGS : 0,
+        g->core, g->now_us, call->caller, trace, retries_bugs ? &call->first_attempt_us : NULL,
         call->service, call->method, call->bytes, call->length_bytes,
         call->has_key ? call->key : NULL, call->hash, call, &call->id);
 }

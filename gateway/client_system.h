@@ -25,8 +25,9 @@ struct gateway_submit_options {
     const uint8_t *sorted;
     /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
     bool answer_when_accepted;
-    bool retries_bugs; /* from level 10 on, a bug is not stored under the key */
-    uint64_t cluster;  /* see gateway_submit_system */
+    bool retries_bugs;         /* from level 10 on, a bug is not stored under the key */
+    uint64_t first_attempt_us; /* with retries_bugs: see wire_body_caller_at */
+    uint64_t cluster;          /* see gateway_submit_system */
 };
 
 /* As mrn_gateway_submit_as. */

@@ -84,7 +84,8 @@ void gateway_core_allow(struct gateway_core *c, uint32_t transaction_max_bytes,
 /* ---- submitting ---- */
 
 static void part_fill(struct part *p, struct wire_body_header header, const uint8_t *key,
-                      const uint8_t *hash, const struct mrn_gateway_caller *caller,
+                      const uint8_t *hash, const uint64_t *first_attempt_us,
+                      const struct mrn_gateway_caller *caller,
                       const struct wire_trace_context *trace, const uint8_t *payload,
                       uint32_t bytes) {
     header.flags |= key ? WIRE_BODY_EXTENDED : 0;
@@ -95,6 +96,10 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         memcpy(p->bytes + at, key, 16);
         memcpy(p->bytes + at + 16, hash, 16);
         at += sizeof(struct wire_body_extension);
+    }
+    if (header.flags & WIRE_BODY_RETRIES_BUGS) {
+        memcpy(p->bytes + at, first_attempt_us, sizeof *first_attempt_us);
+        at += sizeof *first_attempt_us;
     }
     if (header.flags & WIRE_BODY_TRACE) {
         memcpy(p->bytes + at, trace, wire_trace_context_bytes(trace));
@@ -117,8 +122,9 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
 }
 
 #define PART_ROOM_BYTES (WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header))
-_Static_assert(sizeof(struct wire_body_extension) + sizeof(struct wire_trace_context) +
-                       sizeof(uint16_t) + MRN_CALLER_MAX_BYTES <=
+_Static_assert(sizeof(struct wire_body_extension) + sizeof(uint64_t) +
+                       sizeof(struct wire_trace_context) + sizeof(uint16_t) +
+                       MRN_CALLER_MAX_BYTES <=
                    PART_ROOM_BYTES,
                "all that precedes the payload fits the first part");
 
@@ -139,13 +145,15 @@ static bool trace_fits(const struct gateway_core *c, const struct wire_trace_con
 
 static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_header header,
                   const struct mrn_gateway_caller *caller, const struct wire_trace_context *trace,
-                  const void *payload, uint32_t length_bytes, const uint8_t *key,
-                  const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+                  const uint64_t *first_attempt_us, const void *payload, uint32_t length_bytes,
+                  const uint8_t *key, const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     if (length_bytes > c->config.transaction_max_bytes)
         return MRN_ERR_TOO_LARGE;
     if (c->left)
         return MRN_ERR_UNAVAILABLE;
     uint32_t first = PART_ROOM_BYTES - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
+    if (first_attempt_us)
+        first -= (uint32_t)sizeof *first_attempt_us;
     if (header.flags & WIRE_BODY_CALLER)
         first -= caller_prefix_bytes(caller);
     if (trace && trace_fits(c, trace, length_bytes, first)) {
@@ -171,7 +179,8 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         uint32_t bytes = i ? PART_ROOM_BYTES : first;
         bytes = bytes < length_bytes ? bytes : length_bytes;
         header.parts_following = (uint16_t)(parts - 1 - i);
-        part_fill(p, header, i ? NULL : key, request_hash, caller, trace, at, bytes);
+        part_fill(p, header, i ? NULL : key, request_hash, first_attempt_us, caller, trace, at,
+                  bytes);
         cache_fetch(part_at(c, c->end + PARTS_AHEAD)->bytes, p->length_bytes);
         part_new(p, now_us, i ? NULL : user, i == 0);
         header.flags = 0; /* nodes refuse these flags on any part but the first */
@@ -189,22 +198,23 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
                         const void *payload, uint32_t length_bytes, const uint8_t *key,
                         const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {.service = service, .method = method};
-    return submit(c, now_us, header, NULL, NULL, payload, length_bytes, key, request_hash, user,
-                  ret_id);
+    return submit(c, now_us, header, NULL, NULL, NULL, payload, length_bytes, key, request_hash,
+                  user, ret_id);
 }
 
 int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
-                               const struct wire_trace_context *trace, uint16_t flags,
-                               uint32_t service, uint32_t method, const void *payload,
-                               uint32_t length_bytes, const uint8_t *key,
+                               const struct wire_trace_context *trace,
+                               const uint64_t *first_attempt_us, uint32_t service, uint32_t method,
+                               const void *payload, uint32_t length_bytes, const uint8_t *key,
                                const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {
         .service = service,
         .method = method,
-        .flags = flags | (caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0)};
-    return submit(c, now_us, header, caller, trace, payload, length_bytes, key, request_hash, user,
-                  ret_id);
+        .flags = (first_attempt_us ? WIRE_BODY_RETRIES_BUGS : 0) |
+                 (caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0)};
+    return submit(c, now_us, header, caller, trace, first_attempt_us, payload, length_bytes, key,
+                  request_hash, user, ret_id);
 }
 
 int gateway_core_submit_system(struct gateway_core *c, uint64_t now_us, uint32_t service,
@@ -212,7 +222,8 @@ int gateway_core_submit_system(struct gateway_core *c, uint64_t now_us, uint32_t
                                void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {
         .service = service, .method = method, .flags = WIRE_BODY_SYSTEM};
-    return submit(c, now_us, header, NULL, NULL, payload, length_bytes, NULL, NULL, user, ret_id);
+    return submit(c, now_us, header, NULL, NULL, NULL, payload, length_bytes, NULL, NULL, user,
+                  ret_id);
 }
 
 bool gateway_core_keep_id(struct gateway_core *c, uint64_t id) {

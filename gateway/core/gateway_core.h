@@ -128,13 +128,13 @@ int gateway_core_submit(struct gateway_core *core, uint64_t now_us, uint32_t ser
 
 /* The same with a caller and a trace context. Each may be NULL; otherwise a node must have said
  * WIRE_VECTOR_CALLERS or WIRE_VECTOR_TRACES, and WIRE_VECTOR_TRACE_STATE for a context with a state.
- * The context is left out if it could keep the transaction from being executed. `flags` is 0 or,
- * with a key, WIRE_BODY_RETRIES_BUGS. */
+ * The context is left out if it could keep the transaction from being executed. `first_attempt_us`
+ * is NULL or, with a key, the time that goes with WIRE_BODY_RETRIES_BUGS. */
 int gateway_core_submit_traced(struct gateway_core *core, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
-                               const struct wire_trace_context *trace, uint16_t flags,
-                               uint32_t service, uint32_t method, const void *payload,
-                               uint32_t length_bytes, const uint8_t *key,
+                               const struct wire_trace_context *trace,
+                               const uint64_t *first_attempt_us, uint32_t service, uint32_t method,
+                               const void *payload, uint32_t length_bytes, const uint8_t *key,
                                const uint8_t *request_hash, void *user, uint64_t *ret_id);
 
 /* The same for what the gateway does by itself (WIRE_BODY_SYSTEM): never for what a client sends. */

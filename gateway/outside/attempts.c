@@ -91,10 +91,8 @@ static uint64_t seconds_since(const struct outside_call *call, uint64_t since_us
 }
 
 static void update_age(struct outside_call *call) {
-    const Maroon__V1__Ask *ask = call->ask;
-    call->state.age_s =
-        seconds_since(call, ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us);
-    call->state.waited_s = seconds_since(call, ask->begun_us);
+    call->state.age_s = seconds_since(call, outside_first_attempt_us(call));
+    call->state.waited_s = seconds_since(call, call->ask->begun_us);
 }
 
 /* ---- after an attempt ---- */
@@ -102,7 +100,7 @@ static void update_age(struct outside_call *call) {
 /* Logs the first failure of a service, and its recovery. */
 static void log_service(struct outside_call *call, const struct judge_verdict *v) {
     struct outside_queue *queue = call->queue;
-    bool away = v->class == JUDGE_UNKNOWN || v->class == JUDGE_NOT_STARTED;
+    bool away = (v->class == JUDGE_UNKNOWN && !v->unknowable) || v->class == JUDGE_NOT_STARTED;
     if (!queue->limit || away == queue->away)
         return;
     queue->away = away;
@@ -255,6 +253,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         .transaction = http_answer_header(a, "Maroon-Tx-Id"),
         .remaining = http_answer_header(a, "X-RateLimit-Remaining"),
         .reset = http_answer_header(a, "X-RateLimit-Reset"),
+        .replayed = http_answer_header(a, "Idempotent-Replayed"),
         .body = a->body,
         .body_bytes = a->body_bytes,
         .ended_by_close = a->ended_by_close,
@@ -446,13 +445,10 @@ static void send_connect(struct outside_call *call, struct services_entry *servi
         send_attempt(call, service);
 }
 
-/* Another version of the application may have another route. */
 static void send_rest(struct outside_call *call, struct services_entry *service) {
     const struct http_rule *route = call->messages.route;
     if (!call->messages.catalog)
         return_undeclared(call);
-    else if (!call->messages.exact)
-        leave(call, "the gateway knows no version of the application that matches the request");
     else if (!route || route->error) {
         const char *why = route ? route->error
                                 : "the service has protocol = rest, but the method has no route; "
@@ -464,12 +460,27 @@ static void send_rest(struct outside_call *call, struct services_entry *service)
         send_attempt(call, service);
 }
 
-/* Another version may be safe to repeat where the call's own is not. */
-static void send_action(struct outside_call *call, const struct services_entry *service) {
-    if (call->messages.exact)
-        send_attempt(call, service);
-    else
-        leave(call, "the gateway knows no version of the application that matches the request");
+/* Another version may have other routes or JSON names, or be safe to repeat where the call's own is not.
+ * Below level 10, nodes may never list the call's version, so Connect settles for the closest one. */
+static bool lacks_version(const struct outside_call *call) {
+    return call->messages.catalog && !call->messages.exact &&
+           (call->messages.action || call->format.rest ||
+            (call->ask->task_version && level_has(call->ask->level, FEATURE_LINES)));
+}
+
+static void leave_for_version(struct outside_call *call) {
+    static const char why[] =
+        "the gateway knows no version of the application that matches the request";
+    const uint64_t now_ns = loop_now_ns(call->of->loop);
+    if (now_ns >= call->queue->quiet_until_ns) {
+        call->queue->quiet_until_ns = now_ns + LOG_GAP_NS;
+        mrn_log_warning("outside_version_unknown",
+                        "service=%s call=%" PRIu64 " version=%" PRIu64
+                        " why=%s do=\"if this persists, upgrade the nodes and the gateway\"",
+                        call->ask->service, call->ask->task, call->ask->task_version,
+                        mrn_log_quote(why));
+    }
+    leave(call, why);
 }
 
 /* Workers remember no keys, so only the action's declaration makes a retry safe. */
@@ -543,8 +554,10 @@ static void attempt(void *context) {
         outside_call_give_back(call);
     else if (probe_delay_ms(call))
         loop_timer_set(call->of->loop, &call->timer, probe_delay_ms(call), attempt, call);
+    else if (lacks_version(call))
+        leave_for_version(call);
     else if (call->messages.action)
-        send_action(call, service);
+        send_attempt(call, service);
     else if (call->format.rest)
         send_rest(call, service);
     else

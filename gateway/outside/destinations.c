@@ -2,10 +2,14 @@
  * its retries. */
 #include "gateway/outside/internal.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "gateway/server/catalog.h"
 #include "schema/schema.h"
+#include <maroon/error.h>
 
 #define PLACEHOLDER "{partition}"
 
@@ -53,8 +57,28 @@ void outside_destination_fill(char *url, size_t base_bytes, uint32_t destination
     }
 }
 
-/* All partitions run the same applications, so this cluster's span and schemas stand in for the
- * receiver's. */
+/* A bug there must not fail the call here. With the time of the first attempt, the partition refuses a
+ * retry whose key it may have forgotten. An operator's retry overrides that. */
+int outside_destination_add_preferences(const struct outside_call *call,
+                                        struct outside_request *request) {
+    char prefer[64] = "Prefer: retry-bugs";
+    if (call->state.in_doubt && !call->state.forced)
+        snprintf(prefer, sizeof prefer, "Prefer: retry-bugs, first-attempt=%" PRIu64,
+                 outside_first_attempt_us(call));
+
+    size_t end = 0;
+    while (request->field_headers && request->field_headers[end])
+        end += strlen(request->field_headers + end) + 1;
+    char *headers = realloc(request->field_headers, end + strlen(prefer) + 2);
+    if (!headers)
+        return MRN_ERR_NO_MEMORY;
+    stpcpy(headers + end, prefer)[1] = '\0';
+    request->field_headers = headers;
+    return 0;
+}
+
+/* Below level 10, a partition ignores `first-attempt`. All partitions run the same applications, so this
+ * cluster's span and schemas stand in for the receiver's. */
 static uint32_t key_span_s(const struct outside_call *call, const struct services_entry *service) {
     const struct catalog *catalog = call->messages.catalog;
     uint32_t span_s = call->of->idempotency_span_s;

@@ -188,6 +188,11 @@ static inline uint64_t outside_now_ms(const struct outside *o) {
     return loop_now_ns(o->loop) / OUTSIDE_NS_PER_MS;
 }
 
+/* Returns the logical time from which the service may have seen the call's key. */
+static inline uint64_t outside_first_attempt_us(const struct outside_call *call) {
+    return call->ask->first_claimed_us ? call->ask->first_claimed_us : call->ask->begun_us;
+}
+
 /* ---- attempts.c ---- */
 
 /* Starts work on a call whose lease began at `claimed_ns` or later, or returns it unless the service
@@ -268,6 +273,9 @@ bool outside_destinations_add(struct outside *o, const struct catalog *catalog);
 /* Replaces "{partition}" in the first `base_bytes` of `url`, which are the service's url. Without a
  * destination, the number is the cluster's own. */
 void outside_destination_fill(char *url, size_t base_bytes, uint32_t destination);
+/* Adds the header Prefer to a request for a partition. Returns 0 or MRN_ERR_NO_MEMORY. */
+int outside_destination_add_preferences(const struct outside_call *call,
+                                        struct outside_request *request);
 /* Lowers the call's `retry-for-s`, so that no retry arrives after a partition has forgotten the key. */
 void outside_destination_limit_retries(struct outside_call *call,
                                        const struct services_entry *service);

@@ -123,6 +123,8 @@ int outside_request_make(const struct outside_call *call, const struct services_
     snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway is out of memory");
     int error = call->format.rest ? make_rest(call, service, ret_request, ret_error)
                                   : make_connect(call, service, ret_request);
+    if (!error && call->queue->destination != DESTINATION_NONE)
+        error = outside_destination_add_preferences(call, ret_request);
     if (error)
         outside_request_free(ret_request);
     else
@@ -208,8 +210,6 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         .tls = &tls,
         .done = done,
         .context = call};
-    if (call->queue->destination != DESTINATION_NONE && !call->format.rest)
-        options.more_headers = "Prefer: retry-bugs\0"; /* a bug there must not fail the call here */
     size_t count = 1;
     for (size_t i = 0; i < request->header_count; i++)
         options.headers[count++] = request->headers[i];

@@ -100,11 +100,16 @@ static const char *preference(const struct request *r, const char *name) {
     return p.found;
 }
 
+/* Returns 0 if the preference is absent, or has no number. */
+static uint64_t preferred_number(const struct request *r, const char *name) {
+    const char *value = preference(r, name);
+    value = value ? value + strspn(value, " \t=\"") : "";
+    return *value >= '0' && *value <= '9' ? strtoull(value, NULL, 10) : 0;
+}
+
 /* "wait=10": until when; 0: not at all. */
 static uint64_t wait_until_ms(const struct request *r) {
-    const char *wait = preference(r, "wait");
-    wait = wait ? wait + strspn(wait, " \t=\"") : "";
-    uint64_t seconds = *wait >= '0' && *wait <= '9' ? strtoull(wait, NULL, 10) : 0;
+    uint64_t seconds = preferred_number(r, "wait");
     seconds = seconds < WAITS_MAX_S ? seconds : WAITS_MAX_S;
     return seconds ? clock_now_ms() + seconds * 1000 : 0;
 }
@@ -182,6 +187,16 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
                                                  ret_length_bytes, text)
                           : gateway_transcode_check(m->input, (const uint8_t *)r->body,
                                                     r->body_bytes, &bytes, ret_length_bytes, text);
+    if (!error && r->retries_bugs && !r->route && !r->json &&
+        !gateway_transcode_whole(m->input, (const uint8_t *)r->body, r->body_bytes)) {
+        /* Another partition has a newer version, and relies on these fields. */
+        snprintf(text, sizeof text,
+                 "the request has fields that %.100s lacks in this partition; "
+                 "deploy the same version in all partitions",
+                 m->input->name);
+        free(bytes);
+        error = MRN_ERR_MALFORMED;
+    }
     if (!error)
         return bytes;
     r->routes_again = error == MRN_ERR_MALFORMED && server_look(r);
@@ -216,7 +231,9 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
                                                    .derived_bytes = r->rest.derived_bytes,
                                                    .sorted = sorted,
                                                    .answer_when_accepted = r->respond_async,
-                                                   .retries_bugs = r->retries_bugs};
+                                                   .retries_bugs = r->retries_bugs,
+                                                   .first_attempt_us =
+                                                       preferred_number(r, "first-attempt")};
     int error = gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
     free(sorted);
     return error;
@@ -322,6 +339,25 @@ static bool owner_named(struct request *r, uint32_t *ret_mark) {
     return !text || (digits && digits <= 6 && !text[digits] && *ret_mark);
 }
 
+/* Ids repeat across partitions. Returns true, with the answer made, unless ?partition= is absent or names
+ * this one. */
+static bool refuse_other_partition(struct request *r) {
+    const char *named = server_argument(r, "partition");
+    if (!named)
+        return false;
+    char own[16];
+    struct catalog *catalog = catalog_take();
+    const bool known = catalog && catalog->partitions > 0;
+    snprintf(own, sizeof own, "%u", known ? catalog->partition : 0);
+    catalog_give(catalog);
+    if (!known)
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "no node has reported its partition yet");
+    else if (strcmp(named, own) != 0)
+        server_refuse(r, MRN_CODE_UNIMPLEMENTED, 421,
+                      "the transaction belongs to another partition; send the request there");
+    return server_has_response(r);
+}
+
 /* What came late is here; of the rest the nodes know. */
 static bool is_kept(struct request *r) {
     struct mrn_gateway_answer kept;
@@ -363,7 +399,7 @@ bool server_start_query(struct request *r, const char *text) {
                       "owner is one to six hexadecimal digits, as Location names them");
         return false;
     }
-    if (server_has_response(r) || server_refuse_crowded(r))
+    if (server_has_response(r) || refuse_other_partition(r) || server_refuse_crowded(r))
         return false;
     r->query = true;
     if (is_kept(r))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/state/key_horizon.h"
 #include "runtime/upcalls.h"
 #include "schema/queue.h"
 
@@ -275,6 +276,7 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
     if (error != 0 || outcome->code != MRN_CODE_OK)
         return error;
     runtime_prune_job_cancel(runtime, code->application - 1);
+    runtime_key_horizon_activate(runtime, runtime->deployment->codes[place]);
     code->status = RUNTIME_CODE_ACTIVE;
     if (application->active != 0) {
         struct code_record *replaced = runtime_code_record_change(runtime, application->active - 1);

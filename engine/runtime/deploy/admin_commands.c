@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/state/key_horizon.h"
 #include "runtime/state/secret.h"
 #include "runtime/upcalls.h"
 #include "wasm/wasm.h"
@@ -102,6 +103,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         runtime_secret_set(runtime,
                            (const uint8_t *)epoch->order + offsetof(struct wire_order_secret, key));
         tasks_ids_raise(runtime, outcome->nonce);
+        runtime_key_horizon_settle(runtime, outcome->nonce);
         outcome->seq = 0; /* so that it displaces no operator's outcome */
         return 0;
     }

@@ -13,6 +13,7 @@
 #include "runtime/exec/partition.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
+#include "runtime/state/key_horizon.h"
 #include "runtime/state/key_sealing.h"
 #include "runtime/state/members.h"
 #include "runtime/upcalls.h"
@@ -30,6 +31,7 @@ enum { BODIES_AHEAD = 2 }; /* a body is fetched into the cache so many before it
 struct request {
     struct wire_body_header header;
     struct wire_body_extension extension;
+    uint64_t first_attempt_us; /* only with WIRE_BODY_RETRIES_BUGS */
     bool keyed;
     const uint8_t *bytes;
     uint32_t length_bytes;
@@ -102,8 +104,14 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
         request->keyed = memcmp(request->extension.idempotency_key, none, sizeof none) != 0;
         at += (uint32_t)sizeof request->extension;
         if ((request->header.flags & WIRE_BODY_RETRIES_BUGS) &&
-            runtime_has(runtime, FEATURE_DECISIONS))
+            runtime_has(runtime, FEATURE_DECISIONS)) {
+            if (body->length_bytes < at + sizeof request->first_attempt_us)
+                return "a body is shorter than its extension";
+            memcpy(&request->first_attempt_us, (const uint8_t *)body->bytes + at,
+                   sizeof request->first_attempt_us);
+            at += (uint32_t)sizeof request->first_attempt_us;
             known_flags |= WIRE_BODY_RETRIES_BUGS;
+        }
     }
     if ((request->header.flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
         if (body->length_bytes < at + sizeof(struct wire_trace))
@@ -261,7 +269,15 @@ execute_unlisted(struct execution *execution, uint64_t id, const struct request 
     return code;
 }
 
-/* Gateways must report all of these as unsettled (FAILURE_BUG and FAILURE_LIMIT). */
+static bool may_be_forgotten(const struct runtime *runtime, const struct method_entry *method,
+                             const struct request *request) {
+    return (request->header.flags & WIRE_BODY_RETRIES_BUGS) && request->first_attempt_us != 0 &&
+           !runtime_key_horizon_covers(runtime, method != NULL ? method->schema : NULL,
+                                       request->first_attempt_us);
+}
+
+/* Gateways must report all of these as unsettled (FAILURE_BUG and FAILURE_LIMIT). A value that exceeds its
+ * bound is a refusal of the request. */
 static bool is_retried_bug(const struct mrn_context *context, const struct request *request,
                            enum mrn_code code) {
     if (!(request->header.flags & WIRE_BODY_RETRIES_BUGS) || code == MRN_CODE_OK ||
@@ -269,7 +285,7 @@ static bool is_retried_bug(const struct mrn_context *context, const struct reque
         return false;
     const uint8_t *message = context->response + sizeof(uint32_t);
     const enum reason_mark_kind mark = reason_mark_of(message, context->response_bytes).kind;
-    return mark == REASON_DETAIL || mark == REASON_HIDDEN ||
+    return (mark == REASON_DETAIL && code != MRN_CODE_INVALID_ARGUMENT) || mark == REASON_HIDDEN ||
            (code == MRN_CODE_RESOURCE_EXHAUSTED &&
             reason_number(message, context->response_bytes) != 0);
 }
@@ -297,7 +313,9 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
                                       request->length_bytes);
     }
     enum mrn_code code;
-    if (request->keyed && runtime_idempotency_answer(runtime, &request->extension, &code)) {
+    if (request->keyed &&
+        runtime_idempotency_answer(runtime, &request->extension,
+                                   may_be_forgotten(runtime, method, request), &code)) {
         runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
         return code;
     }

@@ -97,7 +97,7 @@ static enum mrn_code repeat_from_ring(struct runtime *runtime, const struct key_
 }
 
 bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_extension *key,
-                                enum mrn_code *ret_code) {
+                                bool may_be_forgotten, enum mrn_code *ret_code) {
     const struct key_record *record = runtime_keys_find(runtime, key->idempotency_key);
     struct stored_key stored;
     struct maroon_joined joined;
@@ -106,15 +106,16 @@ bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_
             *ret_code = repeat_from_ring(runtime, record);
     } else if (runtime_key_store_find(runtime, key->idempotency_key, &stored)) {
         if (stored.code == KEY_CODE_LOST)
-            *ret_code = runtime_fail(&runtime->context, MRN_CODE_DATA_LOSS,
-                                     "a request with this idempotency key has been executed, but "
-                                     "its result was lost to disk damage");
+            *ret_code = runtime_fail(&runtime->context, MRN_CODE_DATA_LOSS, REFUSAL_RESULT_LOST);
         else if (is_retry(runtime, key, stored.request_hash, ret_code))
             *ret_code = repeat(runtime, &stored);
     } else if (runtime->deployment != NULL &&
                tasks_joined(runtime, key->idempotency_key, &joined)) {
         if (is_retry(runtime, key, &joined.hash_low, ret_code))
             *ret_code = join(runtime, joined.task);
+    } else if (may_be_forgotten) {
+        *ret_code =
+            runtime_fail(&runtime->context, MRN_CODE_FAILED_PRECONDITION, REFUSAL_KEY_FORGOTTEN);
     } else {
         *ret_code = check_room_for_key(runtime);
         return *ret_code != MRN_CODE_OK;

@@ -1,5 +1,6 @@
 /* Settings of the cluster, in the state. */
 #include "runtime/internal.h"
+#include "runtime/state/key_horizon.h"
 
 #define WAS_SET 0 /* no setting has this number; its slot has a bit for each one that was set */
 
@@ -138,9 +139,13 @@ static int apply(struct runtime *runtime, enum wire_setting setting, uint64_t va
     case WIRE_SETTING_ranges_retired_max:
         runtime_growth_allow_entries(runtime, &runtime->retired, value);
         break;
+    case WIRE_SETTING_idempotency_span_s:
+        if (value > runtime->rules.idempotency_span_s &&
+            region(runtime)->logical_time_us > runtime->span_us)
+            runtime_key_horizon_raise(runtime, region(runtime)->logical_time_us - runtime->span_us);
+        break;
     case WIRE_SETTING_max_transaction_bytes:
-    case WIRE_SETTING_results_kept:
-    case WIRE_SETTING_idempotency_span_s: break;
+    case WIRE_SETTING_results_kept: break;
     }
     return 0;
 }
