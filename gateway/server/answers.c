@@ -116,10 +116,14 @@ void server_add_id(struct request *r) {
 }
 
 static void add_location(struct request *r) {
-    char text[64];
+    char text[80];
     int end = snprintf(text, sizeof text, "/v1/tx/%" PRIu64, r->answer.id);
     if (r->answer.owner_mark) /* else it is a durable call that another gateway began */
-        snprintf(text + end, sizeof text - (size_t)end, "?owner=%06" PRIx32, r->answer.owner_mark);
+        end += snprintf(text + end, sizeof text - (size_t)end, "?owner=%06" PRIx32,
+                        r->answer.owner_mark);
+    if (r->catalog && r->catalog->partitions > 1) /* ids repeat across partitions */
+        snprintf(text + end, sizeof text - (size_t)end, "%cpartition=%u",
+                 r->answer.owner_mark ? '&' : '?', r->catalog->partition);
     server_header(r, "Location", text);
 }
 

@@ -1,12 +1,14 @@
 """examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled.
-With --limits: retries that end before keys expire, a full key store, and a gateway of ec82abc2."""
+With --limits: retries that end before keys expire or after a restore, a full key store, and a gateway of ec82abc2."""
+import itertools
 import re
+import shutil
 import sys
 import time
 from concurrent import futures
 
-from lib import apps, http, local, released, scenario
-from lib.banks import OPENED, Banks, account
+from lib import apps, http, local, maroonctl, released, scenario
+from lib.banks import BANK, OPENED, Banks, account
 from lib.process import Process, wait_until
 
 WAITING_CALLS, AT_ONCE = 100, 16
@@ -32,6 +34,19 @@ def grow(banks):
             assert bank.send(account(source, "ann"), account(target, "eve"), 9).expect(404).json()["message"] == "no such account"
     assert [bank.balance(account(number, "bob")) - OPENED for number, bank in enumerate(banks)] == [8, 6, 9]
     assert banks.audit() == 10
+
+    place = banks[1].send("p1.ann", "eve", 1, Prefer="respond-async").expect(202).headers["location"]
+    assert http.request(banks[1].address, place, headers={"Prefer": "wait=60"}, timeout=120).json()["code"] == "not_found"
+    assert [http.request(bank.address, place).status for bank in banks] == [421, 200, 421]
+
+
+def newer_fields(banks):
+    """A partition ignores no field of another partition's request."""
+    def status(more, **headers):
+        return http.request(banks[0].address, f"/{BANK}/Balance", "POST", b"\x0a\x03ann" + more,
+                            {"Content-Type": "application/proto", **headers}, 120).status
+    unknown = b"\xf8\x07\x01"
+    assert [status(unknown), status(b"", Prefer="retry-bugs"), status(unknown, Prefer="retry-bugs")] == [200, 200, 400]
 
 
 def hang(banks):
@@ -92,6 +107,10 @@ def refusals_and_bugs(banks):
         assert first.send("ann", "p1.bob", code).headers["maroon-outcome"] == "refused", code
     assert banks.balances() == before
 
+    too_long = banks[1].request("Receive", {"payee": "p1." + "x" * 99}, Prefer="retry-bugs", **{"Idempotency-Key": "long"})
+    assert too_long.expect(400).headers["maroon-outcome"] == "refused", too_long
+    assert "another request" in banks[1].request("Receive", {"payee": "p1.x"}, **{"Idempotency-Key": "long"}).json()["message"]
+
     first.send("ann", "too long" * 99, 1, Prefer="respond-async").expect(400)
     first.send("p1.ann", "bob", 1, Prefer="respond-async").expect(421)
 
@@ -112,12 +131,23 @@ def transfer(cluster):
     banks = Banks(cluster)
     banks.configure(banks.url, "timeout-ms = 600000\n")  # no timeout makes room for the other calls
     grow(banks)
+    newer_fields(banks)
     hang(banks)
     cancel(banks)
     refusals_and_bugs(banks)
 
 
 # ---- --limits ----
+
+def store(banks):
+    return f"dir:{banks.cluster.workdir / 'store'}"
+
+
+def retry_if_held(bank, task):
+    """A retry makes one attempt, which may time out too."""
+    if task in bank.ctl("task", "held").stdout:
+        bank.ctl("task", "retry", task, "--yes")
+
 
 def hold(banks, pool):
     """A call in doubt is held long before the default retry-for-s. Its request arrives afterwards."""
@@ -132,13 +162,7 @@ def hold(banks, pool):
     task, name = held.split()[:2]
     assert name == "transfer.v1.Partner@1/Receive" and "retry-for-s" in held, held
     assert f"POST http://{second.address}/" in first.gateway.log_path.read_text(), first.gateway.tail()
-
-    def retried():
-        """A retry makes one attempt, which may time out too."""
-        if task in first.ctl("task", "held").stdout:
-            first.ctl("task", "retry", task, "--yes")  # the receiver's span is longer in this test
-        return call.done()
-    wait_until(retried, 120, "the call ends")
+    wait_until(lambda: retry_if_held(first, task) or call.done(), 120, "the call ends")  # the receiver's span is longer in this test
     call.result().expect(200)
     assert second.balance("p1.bob") == before + 3
 
@@ -153,6 +177,40 @@ def retries_end(banks, pool):
     schema.write_text(schema.read_text().replace(receive, receive + " option (maroon.idempotency_span_s) = 4;"))
     first.deploy(apps.build(schema.parent))
     hold(banks, pool)
+
+
+def receiver_forgets(banks, _):
+    """The receiver refuses a retry whose key it may have lost, whatever the sender expects of it."""
+    first, second = banks
+    keys = (f"probe {n}" for n in itertools.count())
+
+    def takes_retry(first_attempt_s):
+        answer = second.request("Deposit", {"account": "p1.ann"}, **{
+            "Idempotency-Key": next(keys), "Prefer": f"retry-bugs, first-attempt={int(first_attempt_s * 1e6)}"})
+        assert answer.status == 200 or ("may have expired" in answer.json()["message"] and answer.headers["maroon-outcome"] == "none")
+        return answer.status == 200
+
+    assert takes_retry(time.time() - 1000) and not takes_retry(time.time() - 86400)
+    second.ctl("set", "idempotency-span-s", 900)
+    second.ctl("set", "idempotency-span-s", 86400)
+    assert takes_retry(time.time()) and not takes_retry(time.time() - 1000)
+
+    before = second.balance("p1.bob")
+    second.ctl("dump", "now")
+    second.gateway.pause()
+    task = first.send("ann", "p1.bob", 2, Prefer="respond-async").expect(202).json()["id"]
+    wait_until(lambda: in_flight(first, 1), 120, "the credit is sent")
+    second.gateway.kill()
+    second.node.kill()
+    shutil.rmtree(second.workdir / "data")
+    maroonctl.run("restore", "--store-url", store(banks), "--applications", "echo", second.workdir / "data")
+    second.node.start()
+    second.gateway.start()
+    held = wait_until(lambda: first.ctl("task", "held").stdout.splitlines()[1:], 120, "the call is held")[0]
+    assert "outcome unknown: the idempotency key is unknown" in held and second.balance("p1.bob") == before, held
+    wait_until(lambda: retry_if_held(first, task) or first.is_idle(), 120, "the call ends")
+    assert second.balance("p1.bob") == before + 2
+    wait_until(lambda: takes_retry(time.time()), 300, "newer calls can be retried")
 
 
 def keys_fill(banks, pool):
@@ -187,13 +245,14 @@ def old_gateway(banks, pool):
 def limits(cluster):
     banks = Banks(cluster)
     banks.configure(banks.url, "timeout-ms = 500\npause-ms = 50\npause-max-ms = 200\n")
+    (cluster.workdir / "store").mkdir()
     banks.add()
-    banks.add()
+    banks.add("--store-url", store(banks), "--dump-interval-s", 0)
     banks.announce()
     pool = futures.ThreadPoolExecutor(1)
-    for check in (keys_fill, retries_end, old_gateway):
+    for check in (keys_fill, receiver_forgets, retries_end, old_gateway):
         check(banks, pool)
-    assert banks.audit() == 4
+    assert banks.audit() == 5
 
 
 if __name__ == "__main__":
