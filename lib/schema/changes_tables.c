@@ -28,7 +28,7 @@ static const char *field_note(const struct schema_field *active, const struct sc
                         : "zero or empty values read as unset";
 }
 
-/* A type inside a span is compared once per table, under the first path that leads to it. */
+/* A type is compared once per outermost span, under the first path that leads to it. */
 static void compare_fields(struct changes *c, const char *table,
                            const struct schema_message *active, const struct schema_message *next,
                            const char *path, bool in_span) {
@@ -44,6 +44,8 @@ static void compare_fields(struct changes *c, const char *table,
         if (changes_message(a) == NULL || changes_message(n) == NULL)
             continue;
         snprintf(text, sizeof text, "%.100s%.60s.", path, n->name);
+        if (!in_span)
+            c->seen_count = 0;
         /* NOLINTNEXTLINE(misc-no-recursion): CHANGES_DEPTH_MAX */
         compare_fields(c, table, changes_message(a), changes_message(n), text,
                        in_span || n->kind == SCHEMA_SPAN);
@@ -97,7 +99,6 @@ static void compare_table(struct changes *c, const struct changes_table *t) {
         changes_add(c, 0, t->name, "", "- max_rows");
     else if (t->active->max_rows != t->next->max_rows)
         changes_add(c, 0, t->name, "", "max_rows %u", t->next->max_rows);
-    c->seen_count = 0;
     compare_fields(c, t->name, t->active->message, t->next->message, "", false);
     compare_indexes(c, t);
 }

@@ -334,6 +334,8 @@ class Rules(unittest.TestCase):
             self.check_8(REFUSED, "PAID = 1 -> 2", first, place("Stage s = 4;", stage=moved))
             self.check_8(REFUSED, "a = 5 -> 6 .* is b", first, place("uint32 a = 6; uint32 b = 5;"))
             self.check_8(REFUSED, "c = 5 .*removed field a:", first, without, place("uint32 c = 5;"))
+        both = "repeated Part parts = 2; map<string, Part> named = 3;"
+        self.check_8(0, r"\+ parts.a bool\n Order \+ named.value.a bool", wide(row=both), wide(row=both, part="bool a = 1;"))
         listed = self.span_places()[0]
         self.check_8(0, "- parts.a hidden; its number cannot be used again", listed("uint32 a = 5;"), listed(""))
         self.check_8(REFUSED, "even after a prune", listed("uint32 a = 5;"), listed(""), listed("uint32 c = 5;"))
