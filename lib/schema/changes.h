@@ -124,6 +124,7 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t);
 void changes_stored_requests(struct changes *c);
 void changes_waiting(struct changes *c, const struct changes_table *t); /* indexes and limits */
 void changes_compensations(struct changes *c);                          /* in changes_waiting.c */
+void changes_exclusions(struct changes *c);                             /* in changes_queues.c */
 void changes_clients(struct changes *c);
 void changes_actions(struct changes *c);
 void changes_routes(struct changes *c); /* c->active may be NULL */

@@ -58,3 +58,47 @@ void changes_queue(struct changes *c, const char *name, const struct schema_meth
         changes_add(c, 0, name, "refused while either queue has calls",
                     "queue now follows that of %.100s", overtaker->name);
 }
+
+/* ---- renamed methods ---- */
+
+static bool has_queue(const struct schema_method *method) {
+    return method != NULL && method->queue != NULL;
+}
+
+/* Only the runs of a durable method can overlap. */
+static bool has_schedule(const struct schema_method *method) {
+    return method != NULL && method->durable && *method->every != '\0';
+}
+
+/* Queues and schedules go by the name of their method. So one that arrives may be the successor of any
+ * that c->old has and the next version lacks. */
+static void check_successors(struct changes *c, bool (*has)(const struct schema_method *method),
+                             const char *what) {
+    const struct schema *old = c->old->schema, *active = c->active, *next = c->next;
+    char name[SCHEMA_SUBJECT_BYTES], successor[SCHEMA_SUBJECT_BYTES], note[SCHEMA_ERROR_BYTES];
+    for (const struct schema_method *n = next->methods; n < next->methods + next->method_count;
+         n++) {
+        if (!has(n) || has(changes_find_method(active->methods, active->method_count, n)))
+            continue;
+        changes_method_name(n, successor);
+        snprintf(note, sizeof note, "if %s replaces it, old and new calls can run at once",
+                 successor);
+        for (const struct schema_method *o = old->methods; o < old->methods + old->method_count;
+             o++) {
+            changes_method_name(o, name);
+            if (has(o) && changes_find_method(next->methods, next->method_count, o) == NULL)
+                changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, name, note, "- %s", what);
+        }
+    }
+}
+
+void changes_exclusions(struct changes *c) {
+    for (uint32_t i = 0; i < c->basis->version_count; i++) {
+        c->old = &c->basis->versions[i];
+        if (c->old->calls == 0)
+            continue;
+        check_successors(c, has_queue, "queue");
+        check_successors(c, has_schedule, "schedule");
+    }
+    c->old = NULL;
+}

@@ -196,6 +196,18 @@ class Rules(unittest.TestCase):
         self.check(WAITING, "a joins a oneof", version(1, job="uint32 a = 1; uint32 b = 2;"),
                    version(job="oneof one { uint32 a = 1; uint32 b = 2; }"))
 
+    def test_renamed_queues_and_schedules(self):
+        for option, what in (("(maroon.queue) = {concurrency: 1}", "queue"), ('(maroon.every) = "* * * * *"', "schedule")):
+            def named(name, calls=0, option=option):
+                options = f"option (maroon.durable) = true; option (maroon.internal) = true; option {option};"
+                text, _ = wide(run=f"rpc {name}(Nothing) returns (Nothing) {{ {options} }}" if name else "")
+                return text.replace("enum Stage", "option (maroon.semantics) = 2; enum Stage"), calls
+            line = f"! Shop.Pay - {what} if Shop.Send replaces it, .*waiting-calls: 2 calls"
+            self.check(WAITING, line, named("Pay", 2), named("Send"), levels=[9])
+            self.check(WAITING, line, named("Pay", 2), named(None), named("Send"), levels=[9])
+            self.check(0, "Shop.Pay - method", named("Pay"), named("Send"), levels=[9])
+            self.check(0, "Shop.Pay - method", named("Pay", 2), named(None), levels=[9])
+
     def test_external_responses(self):
         first = version(2, receipt="uint32 a = 1;")
         self.check(WAITING, "Receipt - a .*no longer get it", first, version())
