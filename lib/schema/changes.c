@@ -44,6 +44,10 @@ static void count_calls(const struct changes *c, struct schema_change *change) {
 
 struct schema_change *changes_add(struct changes *c, uint32_t marks, const char *subject,
                                   const char *note, const char *format, ...) {
+    if (c->clients_wait) {
+        marks = SCHEMA_NEEDS_WAITING_CALLS;
+        note = "waiting calls use it between partitions";
+    }
     struct schema_change like = {.marks = marks, .rows = SCHEMA_NO_ROWS};
     va_list arguments;
     va_start(arguments, format);

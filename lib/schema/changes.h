@@ -36,6 +36,7 @@ struct changes {
     const struct schema *before, *after; /* stored schemas; `after` is NULL if there can be none */
     struct schema_stored made;           /* the bytes of `after`, and where its tables came from */
     bool rollback;
+    bool clients_wait; /* the clients being checked are the waiting calls of `old` */
     const struct schema_plan_version *old; /* the version being compared, or NULL */
     struct changes_seen *seen;
     uint32_t seen_count, seen_capacity;
@@ -126,6 +127,7 @@ void changes_waiting(struct changes *c, const struct changes_table *t); /* index
 void changes_compensations(struct changes *c);                          /* in changes_waiting.c */
 void changes_exclusions(struct changes *c);                             /* in changes_queues.c */
 void changes_clients(struct changes *c);
+void changes_partners(struct changes *c); /* in changes_clients.c */
 void changes_actions(struct changes *c);
 void changes_routes(struct changes *c); /* c->active may be NULL */
 void changes_access(struct changes *c); /* also for a first version */

@@ -302,6 +302,59 @@ static void compare_outside(struct changes *c) {
     }
 }
 
+/* ---- calls between partitions ---- */
+
+/* Only the gateways know the name of the receiving service. */
+static const struct schema_method *find_keyed(const struct schema_method *methods, uint32_t count,
+                                              const char *name) {
+    for (uint32_t i = 0; i < count; i++)
+        if (methods[i].partition_key != NULL && strcmp(methods[i].name, name) == 0)
+            return &methods[i];
+    return NULL;
+}
+
+static void compare_partner(struct changes *c, const struct schema_method *a,
+                            const struct schema_method *n) {
+    if (a == NULL || n == NULL)
+        return;
+    compare_messages(c, a->request, n->request, CHANGES_CLIENT_REQUEST);
+    compare_messages(c, a->response, n->response, CHANGES_CLIENT_RESPONSE);
+}
+
+/* All partitions get the next version, and the waiting calls of c->old remain their clients. The
+ * declaration of the external service stands in for a receiver in another application. */
+static void compare_partners(struct changes *c) {
+    const struct schema *old = c->old->schema, *active = c->active, *next = c->next;
+    char name[SCHEMA_SUBJECT_BYTES];
+    for (const struct schema_method *o = old->outside; o < old->outside + old->outside_count; o++) {
+        if (o->partition_key == NULL || o->action)
+            continue;
+        compare_partner(c, changes_find_method(active->outside, active->outside_count, o),
+                        changes_find_method(next->outside, next->outside_count, o));
+
+        const struct schema_method *a = find_keyed(active->methods, active->method_count, o->name);
+        if (a == NULL)
+            continue;
+        const struct schema_method *n = changes_find_method(next->methods, next->method_count, a);
+        changes_method_name(a, name);
+        if (n == NULL || (n->internal && !a->internal))
+            changes_add(c, SCHEMA_BREAKS_CLIENTS, name, "", n == NULL ? "- method" : "+ internal");
+        compare_partner(c, a, n);
+    }
+}
+
+void changes_partners(struct changes *c) {
+    c->clients_wait = true;
+    for (uint32_t i = 0; i < c->basis->version_count; i++) {
+        c->old = &c->basis->versions[i];
+        c->seen_count = 0;
+        if (changes_old_code_runs(c))
+            compare_partners(c);
+    }
+    c->old = NULL;
+    c->clients_wait = false;
+}
+
 /* ---- declared streams ---- */
 
 /* Returns the method that a version's stream watches, or NULL if it has no stream of this name. */

@@ -112,6 +112,7 @@ static void check_all(struct changes *c) {
         changes_stored_requests(c);
         changes_compensations(c);
         changes_clients(c);
+        changes_partners(c);
         changes_exclusions(c);
         changes_actions(c);
     }

@@ -208,6 +208,21 @@ class Rules(unittest.TestCase):
             self.check(0, "Shop.Pay - method", named("Pay"), named("Send"), levels=[9])
             self.check(0, "Shop.Pay - method", named("Pay", 2), named(None), levels=[9])
 
+    def test_waiting_calls_are_clients_of_partitions(self):
+        def bank(calls=0, request="uint32 amount = 2;", response="uint32 amount = 1;", key=" [(maroon.partition_key) = true]", name="Pay"):
+            text, _ = wide(charge=f"string payee = 1{key}; {request}", receipt=response,
+                           run=f"rpc {name}(Charge) returns (Receipt);" if name else "")
+            return text.replace("enum Stage", "option (maroon.semantics) = 2; enum Stage"), calls
+        for change, line in (({"request": "uint32 cents = 2;"}, "Charge amount -> cents"),
+                             ({"response": "uint32 cents = 1;"}, "Receipt amount -> cents"),
+                             ({"response": 'uint32 amount = 1 [json_name = "sum"];'}, "json_name amount -> sum"),
+                             ({"name": "Receive"}, "Shop.Pay - method")):
+            self.check(CLIENTS | WAITING, line + " waiting calls use it between partitions.*: 2 calls", bank(2), bank(**change), levels=[9])
+            self.check(CLIENTS, line, bank(), bank(**change), levels=[9])
+            self.check(CLIENTS, line, bank(2, key=""), bank(key="", **change), levels=[9])
+        self.check(WAITING, "Receipt amount -> cents", bank(2, name=None), bank(response="uint32 cents = 1;", name=None), levels=[9])
+        self.check(0, "keep working", bank(2), bank(request="uint32 amount = 2; uint32 tip = 3;"), levels=[9])
+
     def test_external_responses(self):
         first = version(2, receipt="uint32 a = 1;")
         self.check(WAITING, "Receipt - a .*no longer get it", first, version())
