@@ -258,6 +258,8 @@ static const char *hazard(const struct walk *w, const struct schema_field *old,
         return child_hazard(old, next);
     if (w->use == CHANGES_EXTERNAL_RESPONSE && next == NULL)
         return "waiting calls no longer get it from the external service";
+    if (w->use == CHANGES_STORED_REQUEST && next == NULL)
+        return "stored requests of waiting calls lose its value";
     if (next == NULL)
         return NULL;
     if (w->use == CHANGES_EXTERNAL_RESPONSE)

@@ -116,6 +116,20 @@ struct attempt {
     struct playback_result played;
 };
 
+/* Returns a field of the call's request that has a value, and that the active version lacks; or NULL. */
+static const struct schema_field *find_lost_field(struct runtime *runtime,
+                                                  const struct maroon_task *task) {
+    struct method_entry own;
+    if (!runtime_has(runtime, FEATURE_HISTORIES) || is_current(runtime, task) ||
+        !tasks_method(runtime, task, &own))
+        return NULL;
+
+    uint8_t *request = module_scratch(task->request_bytes + 1);
+    pieces_read(runtime, task->id, PIECE_TASK, 0, request, task->request_bytes);
+    return history_misfit(own.schema->request, own_target(runtime, task)->schema->request,
+                          bytes_of(request, task->request_bytes));
+}
+
 /* Returns the final verdict, which is never REPAIR_RECORDED. */
 static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_task *task,
                                    struct attempt *ret_attempt) {
@@ -126,6 +140,14 @@ static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_
     struct playback_result *played = &ret_attempt->played;
     struct method_entry own;
     *ret_attempt = (struct attempt){0};
+    const struct schema_field *lost =
+        may_move || verdict == MAROON_REPAIR_POSSIBLE ? find_lost_field(runtime, task) : NULL;
+    if (lost != NULL) {
+        snprintf(played->difference, sizeof played->difference,
+                 "its request has a value in %.60s, which the active version lacks", lost->name);
+        return MAROON_REPAIR_DIFFERS;
+    }
+
     if (may_move && tasks_method(runtime, task, &own)) {
         ret_attempt->target = own_target(runtime, task);
         ret_attempt->history = history_load(runtime, task);

@@ -162,6 +162,21 @@ def changed_target(site):
     assert "result" in site.end(call)
 
 
+def removed_field(site):
+    """A repair drops no value of a request."""
+    def deploy(fields, *flags):
+        proto = "option (maroon.semantics) = 2;\n" + OLD_PROTO.replace("uint32 id = 1;", fields)
+        site.deploy(site.write("dues", proto, OLD_SOURCE.replace("old_", "dues_").replace("DELAY", "3600000000")), *flags)
+
+    deploy("uint32 id = 1; uint32 cents = 2;")
+    with_value, without = (site.begin("Run", {"id": 1, "cents": cents}, "dues.v1.Jobs") for cents in (700, 0))
+    wait_until(lambda: all(site.show(call)["stage"] == "waiting" for call in (with_value, without)), 120, "the calls wait")
+    deploy("uint32 id = 1; reserved 2;", "--allow", "waiting-calls")
+    assert "its request has a value in cents" in site.refused("repair", with_value)
+    site.ctl("task", "repair", without)
+    assert [site.show(call)["version"] for call in (with_value, without)] == ["1", "2"]
+
+
 def run(cluster):
     bank, outside = Bank(), cluster.workdir / "outside.conf"
     outside.write_text(f"[buggy.v1.Bank]\nurl = {bank.url}\nprotocol = rest\npause-max-ms = 1000\n")
@@ -169,6 +184,7 @@ def run(cluster):
     repair_calls(site, bank, *pause_calls(site, bank))
     older_application(site)
     changed_target(site)
+    removed_field(site)
 
 
 if __name__ == "__main__":

@@ -156,10 +156,11 @@ class Rules(unittest.TestCase):
     def test_field_numbers(self):
         for place in self.places():
             first = place("uint32 a = 5; uint32 b = 6;")
+            lost = {"request": WAITING, "nested_request": WAITING}.get(place.__name__, 0)
             self.check(REFUSED, "a = 5 -> 6 .* is b", first, place("uint32 a = 6; uint32 b = 5;"))
             self.check(0, "keep working", first, place("uint32 c = 5; uint32 b = 6;"))
-            self.check(STORED, "a = 5 -> 7 .*reads as empty", first, place("uint32 a = 7; uint32 b = 6;"))
-            self.check(0, "keep working", first, place("string<3> a = 7; uint32 b = 6;"), levels=(8,))
+            self.check(STORED | lost, "a = 5 -> 7 .*reads as empty", first, place("uint32 a = 7; uint32 b = 6;"))
+            self.check(lost, "keep working", first, place("string<3> a = 7; uint32 b = 6;"), levels=(8,))
             self.check(REFUSED, "c = 5 .*removed field a:", first, place("uint32 b = 6;"), place("uint32 c = 5; uint32 b = 6;"))
             self.check(0, "keep working", first, place("uint32 b = 6;"), place("uint32 b = 6; uint32 a = 5;"))
         first = version(row="uint32 a = 2;")
@@ -195,6 +196,14 @@ class Rules(unittest.TestCase):
             self.check(0, "keep working", version(3, job=f"{before} a = 1;"), version(job=f"{after} a = 1;"), levels=(8,))
         self.check(WAITING, "a joins a oneof", version(1, job="uint32 a = 1; uint32 b = 2;"),
                    version(job="oneof one { uint32 a = 1; uint32 b = 2; }"))
+
+    def test_fields_that_stored_requests_lose(self):
+        line = r"- cents stored requests .*lose its value \[--allow waiting-calls: 3 calls\]"
+        for place in self.places()[3:5]:
+            first, second = place("int64 cents = 2;"), place("reserved 2; Time amount = 3;")
+            self.check_8(WAITING, line, first, second)
+            self.check_8(0, "keep working", (first[0], 0), second)
+            self.check_8(0, "keep working", first, second, place("reserved 2; Time amount = 3; bool b = 4;"))
 
     def test_renamed_queues_and_schedules(self):
         for option, what in (("(maroon.queue) = {concurrency: 1}", "queue"), ('(maroon.every) = "* * * * *"', "schedule")):
@@ -358,9 +367,9 @@ class Rules(unittest.TestCase):
             first = place("Stage s = 4; uint32 a = 5; uint32 b = 6;")
             without = place("Stage s = 4; uint32 b = 6;")
             self.check_8(0, "keep working", first, without, first)
-            self.check_8(REFUSED, "PAID = 1 -> 2", first, place("Stage s = 4;", stage=moved))
-            self.check_8(REFUSED, "a = 5 -> 6 .* is b", first, place("uint32 a = 6; uint32 b = 5;"))
-            self.check_8(REFUSED, "c = 5 .*removed field a:", first, without, place("uint32 c = 5;"))
+            self.check_8(REFUSED, "PAID = 1 -> 2", first, place("Stage s = 4; uint32 a = 5; uint32 b = 6;", stage=moved))
+            self.check_8(REFUSED, "a = 5 -> 6 .* is b", first, place("Stage s = 4; uint32 a = 6; uint32 b = 5;"))
+            self.check_8(REFUSED, "c = 5 .*removed field a:", first, without, place("Stage s = 4; uint32 c = 5; uint32 b = 6;"))
         both = "repeated Part parts = 2; map<string, Part> named = 3;"
         self.check_8(0, r"\+ parts.a bool\n Order \+ named.value.a bool", wide(row=both), wide(row=both, part="bool a = 1;"))
         listed = self.span_places()[0]
