@@ -13,6 +13,7 @@ enum changes_use {
     CHANGES_CLIENT_REQUEST,
     CHANGES_CLIENT_RESPONSE,
     CHANGES_ROW,
+    CHANGES_ELEMENT,        /* of a list in a row */
     CHANGES_OLDER_ROW,      /* as the waiting calls of an old version see it */
     CHANGES_STORED_REQUEST, /* written by an old version, read by the next one */
     CHANGES_EXTERNAL_REQUEST,
@@ -122,6 +123,7 @@ bool changes_same_index(const struct schema_index *a, const struct schema_index 
 
 void changes_tables(struct changes *c, const struct changes_table *t); /* fields and indexes */
 void changes_stored_rows(struct changes *c, const struct changes_table *t);
+void changes_elements(struct changes *c, const struct changes_table *t);
 void changes_stored_requests(struct changes *c);
 void changes_waiting(struct changes *c, const struct changes_table *t); /* indexes and limits */
 void changes_compensations(struct changes *c);                          /* in changes_waiting.c */

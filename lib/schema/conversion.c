@@ -439,32 +439,121 @@ __attribute__((noinline)) static bool put_value(const struct step *step, const u
 static const struct schema_field *run(const struct step *step, uint32_t count, const uint8_t *from,
                                       uint8_t *to, bool over, const struct schema_values *values);
 
+static bool is_zero(const uint8_t *at, size_t length_bytes) {
+    return length_bytes == 0 || (*at == 0 && memcmp(at, at + 1, length_bytes - 1) == 0);
+}
+
+static bool is_set(const struct schema_field *field, const uint8_t *whole) {
+    return (field->has_offset != SCHEMA_NOWHERE && whole[field->has_offset] != 0) ||
+           (field->count_offset != SCHEMA_NOWHERE &&
+            !is_zero(whole + field->count_offset, sizeof(uint32_t))) ||
+           (field->length_offset != SCHEMA_NOWHERE && bytes_length(field, whole) != 0) ||
+           !is_zero(whole + field->offset, field->value_bytes);
+}
+
+/* Whether the stored values at `at` may hold one that the active version sees, and `code` does not. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
+static bool has_newer_values(const struct schema_field *code, const struct schema_field *stored,
+                             const uint8_t *at) {
+    if (stored->kind != SCHEMA_MESSAGE)
+        return stored->element != NULL && (schema_value_traits(code, stored) & SCHEMA_VALUE_OLDER);
+
+    for (uint32_t i = 0; i < stored->message->field_count; i++) {
+        const struct schema_field *theirs = &stored->message->fields[i];
+        const struct schema_field *ours = join_find(code->message, theirs->number);
+        for (uint32_t e = 0; !schema_is_hidden(theirs) && (e == 0 || e < stored->max_count); e++) {
+            const uint8_t *whole = at + (size_t)e * stored->value_bytes;
+            if (is_set(theirs, whole) &&
+                (ours == NULL || has_newer_values(ours, theirs, whole + theirs->offset)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* The elements that a bounded list had before a save. */
+struct elements {
+    uint8_t bytes[ELEMENT_MAX_BYTES];
+    uint8_t taken[ELEMENT_MAX_BYTES / 8]; /* a bit for each */
+    uint32_t count, taken_count;
+    uint32_t next; /* where the next search starts */
+};
+
+/* Puts the stored element `index` at `to`. Returns whether `from` is that element, as far as it knows. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
+static bool try_element(const struct step *step, const struct elements *before, uint32_t index,
+                        const uint8_t *from, uint8_t *to, const struct schema_values *values) {
+    const uint8_t *stored = before->bytes + (size_t)index * step->to_bytes;
+    memcpy(to, stored, step->to_bytes);
+    return run(step + 1, step->inner, from, to, true, values) == NULL &&
+           memcmp(stored, to, step->to_bytes) == 0;
+}
+
+/* Searches for the stored element that `from` is. One with slots cannot move, because blobs do not. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
+static bool take_element(const struct step *step, struct elements *before, const uint8_t *from,
+                         uint8_t *to, const struct schema_values *values) {
+    const bool moves =
+        values != NULL && values->matches_elements && !step->to_field->message->spans;
+    const uint32_t first = before->next++;
+    for (uint32_t i = 0; i < (moves ? before->count : 1); i++) {
+        const uint32_t index = moves ? (first + i) % before->count : first;
+        if ((before->taken[index / 8] >> index % 8 & 1) ||
+            !try_element(step, before, index, from, to, values))
+            continue;
+        before->taken[index / 8] |= (uint8_t)(1 << index % 8);
+        before->taken_count += index < before->count;
+        before->next = index + 1;
+        return true;
+    }
+    return false;
+}
+
 /* An element that is as `from` knows it keeps the rest; one that is not gets defaults. */
-static const struct schema_field *put_element(const struct step *step, const uint8_t *from,
-                                              uint8_t *to, bool over,
-                                              const struct schema_values *values) {
-    uint8_t before[ELEMENT_MAX_BYTES];
-    over = over && step->knows_less;
-    if (over)
-        memcpy(before, to, step->to_bytes);
-    /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
-    const struct schema_field *wrong = run(step + 1, step->inner, from, to, over, values);
-    if (!over || wrong != NULL || memcmp(before, to, step->to_bytes) == 0)
-        return wrong;
-    memset(to, 0, step->to_bytes);
-    return run(step + 1, step->inner, from, to, false, values); /* NOLINT(misc-no-recursion) */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
+__attribute__((noinline)) static const struct schema_field *
+merge_each(const struct step *step, const uint8_t *from, uint8_t *to,
+           const struct schema_values *values) {
+    struct elements before;
+    uint32_t count;
+    before.taken_count = before.next = 0;
+    memcpy(&before.count, to + step->to_mark, sizeof before.count);
+    memcpy(before.bytes, to + step->to, (size_t)step->most * step->to_bytes);
+    memset(before.taken, 0, sizeof before.taken);
+    if (!put_count(step, from, to, &count))
+        return step->to_field;
+
+    memset(to + step->to, 0, (size_t)step->most * step->to_bytes);
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t *written = from + step->from + (size_t)i * step->from_bytes;
+        uint8_t *element = to + step->to + (size_t)i * step->to_bytes;
+        if (take_element(step, &before, written, element, values))
+            continue;
+        memset(element, 0, step->to_bytes);
+        const struct schema_field *wrong =
+            run(step + 1, step->inner, written, element, false, values);
+        if (wrong != NULL)
+            return wrong;
+    }
+    const bool replaces = before.taken_count < smaller(count, before.count);
+    return replaces && values != NULL && values->matches_elements &&
+                   has_newer_values(step->from_field, step->to_field, before.bytes)
+               ? step->to_field
+               : NULL;
 }
 
 static const struct schema_field *put_each(const struct step *step, const uint8_t *from,
                                            uint8_t *to, bool over,
                                            const struct schema_values *values) {
     uint32_t count;
+    if (over && step->knows_less)
+        return merge_each(step, from, to, values); /* NOLINT(misc-no-recursion) */
     if (!put_count(step, from, to, &count))
         return step->to_field;
     for (uint32_t i = 0; i < count; i++) {
         const struct schema_field *wrong = /* NOLINTNEXTLINE(misc-no-recursion) */
-            put_element(step, from + step->from + (size_t)i * step->from_bytes,
-                        to + step->to + (size_t)i * step->to_bytes, over, values);
+            run(step + 1, step->inner, from + step->from + (size_t)i * step->from_bytes,
+                to + step->to + (size_t)i * step->to_bytes, false, values);
         if (wrong != NULL)
             return wrong;
     }
@@ -535,11 +624,6 @@ const struct schema_field *schema_convert(const struct schema_conversion *conver
                                           const void *from, void *ret_to) {
     memset(ret_to, 0, conversion->to_bytes);
     return run(conversion->steps, conversion->count, from, ret_to, false, NULL);
-}
-
-const struct schema_field *schema_convert_over(const struct schema_conversion *conversion,
-                                               const void *from, void *to) {
-    return run(conversion->steps, conversion->count, from, to, true, NULL);
 }
 
 const struct schema_field *schema_convert_key(const struct schema_conversion *conversion,

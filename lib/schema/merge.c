@@ -48,7 +48,8 @@ static void compare_messages(struct comparison *c, const struct schema_message *
         if (c->pairs[i][0] == code && c->pairs[i][1] == stored)
             return;
     if (c->pair_count == PAIRS_MAX) { /* every trait is safe to assume */
-        c->traits = SCHEMA_VALUE_PARTIAL | SCHEMA_VALUE_NARROW | SCHEMA_VALUE_BOUNDED;
+        c->traits =
+            SCHEMA_VALUE_PARTIAL | SCHEMA_VALUE_NARROW | SCHEMA_VALUE_BOUNDED | SCHEMA_VALUE_OLDER;
         return;
     }
     c->pairs[c->pair_count][0] = code;
@@ -61,6 +62,8 @@ static void compare_messages(struct comparison *c, const struct schema_message *
             c->traits |= SCHEMA_VALUE_PARTIAL;
         if (ours != NULL)
             compare_elements(c, ours, theirs);
+        else if (!schema_is_hidden(theirs))
+            c->traits |= SCHEMA_VALUE_OLDER;
     }
 }
 
@@ -77,6 +80,7 @@ struct walk {
     uint32_t depth;
     uint8_t *at, *end; /* the output of a merge */
     bool failed;
+    bool *erases; /* NULL: not checked */
 };
 
 struct record {
@@ -289,7 +293,7 @@ struct elements {
     const struct schema_message *identity; /* the fields by which elements are matched */
     struct bytes records;
     struct element *list;
-    uint32_t *buckets, mask;
+    uint32_t *buckets, mask, unmatched_count;
 };
 
 static bool index_elements(struct walk *w, struct elements *e) {
@@ -298,6 +302,7 @@ static bool index_elements(struct walk *w, struct elements *e) {
     uint64_t address;
     for (struct bytes in = e->records; next_record(w, &in, &record);)
         count++;
+    e->unmatched_count = count;
     while (e->mask < count)
         e->mask = 2 * e->mask + 1;
     e->list = w->memory->alloc(w->memory->user, count * sizeof e->list[0], &address);
@@ -327,11 +332,33 @@ static bool take_match(struct walk *w, struct elements *e, struct bytes wanted,
         if (element->hash == hash && next_record(w, &in, ret_record) &&
             looks_same(w, e->identity, ret_record->payload, wanted)) {
             *link = element->next;
+            e->unmatched_count--;
             return true;
         }
         link = &element->next;
     }
     return false;
+}
+
+/* Whether one of these records holds a message with a value that the active version sees, and this one
+ * does not. */
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX */
+static bool has_newer_values(struct walk *w, const struct schema_message *code,
+                             const struct schema_message *stored, struct bytes records) {
+    struct record outer, record;
+    bool found = ++w->depth > DEPTH_MAX;
+    while (!found && next_record(w, &records, &outer))
+        while (!found && next_record(w, &outer.payload, &record)) {
+            const struct schema_field *ours = join_find(code, record.number);
+            const struct schema_field *theirs = join_find(stored, record.number);
+            if (theirs == NULL || schema_is_hidden(theirs))
+                continue;
+            found = ours == NULL || (element_of(ours)->message != NULL &&
+                                     has_newer_values(w, element_of(ours)->message,
+                                                      element_of(theirs)->message, record.whole));
+        }
+    w->depth--;
+    return found;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX */
@@ -340,15 +367,18 @@ static void merge_elements(struct walk *w, const struct merging *m, bool is_map)
         is_map ? message_around(&m->code->fields[m->code->by_number[0]]) : *m->code;
     struct elements elements = {.identity = &key, .records = m->before};
     struct record before, written;
+    bool adds = false;
     w->failed |= !index_elements(w, &elements);
     for (struct bytes in = m->written; !w->failed && next_record(w, &in, &written);) {
-        if (!take_match(w, &elements, written.payload, &before))
-            put(w, written.whole);
-        else if (is_map)
+        const bool matches = take_match(w, &elements, written.payload, &before);
+        adds |= !matches;
+        if (matches && is_map)
             merge_nested(w, m, &before, &written);
         else
-            put(w, before.whole);
+            put(w, matches ? before.whole : written.whole);
     }
+    if (w->erases != NULL && !is_map && adds && elements.unmatched_count > 0)
+        *w->erases |= has_newer_values(w, m->code, m->stored, m->before);
 }
 
 /* Whether the version has set a member of this oneof. */
@@ -417,9 +447,10 @@ static void merge_message(struct walk *w, struct merging m) {
 
 size_t schema_value_merge(const struct schema_value *value, struct schema_bytes stored,
                           struct schema_bytes written, const struct schema_memory *memory,
-                          uint8_t *buffer, size_t room_bytes) {
+                          uint8_t *buffer, size_t room_bytes, bool *ret_erases) {
     const struct schema_message code = type_of(value->code), type = type_of(value->stored);
     struct walk w = {.memory = memory, .at = buffer, .end = buffer + room_bytes};
+    w.erases = value->traits & SCHEMA_VALUE_OLDER ? ret_erases : NULL;
     merge_message(&w, (struct merging){&code, &type, range_of(stored), range_of(written)});
     return w.failed ? SIZE_MAX : (size_t)(w.at - buffer);
 }

@@ -49,6 +49,7 @@ static bool check_table(struct changes *c, uint32_t place) {
     if (t.before != NULL) {
         changes_stored_rows(c, &t);
         changes_waiting(c, &t);
+        changes_elements(c, &t);
     }
     return changes_table_size(c, &t, c->plan->count > lines);
 }

@@ -52,6 +52,11 @@ static inline uint32_t schema_slot_room_bytes(const struct schema_field *field) 
     return field->value_bytes - SCHEMA_SLOT_HEAD_BYTES;
 }
 
+/* Whether the active version lacks this field of the stored schema. */
+static inline bool schema_is_hidden(const struct schema_field *stored) {
+    return strchr(stored->name, '#') != NULL;
+}
+
 /* The size of a message once it is stored, with a slot in place of each span. */
 uint32_t schema_stored_bytes(const struct schema_message *message);
 
@@ -71,7 +76,8 @@ const struct schema_field *schema_settle_oneofs(const struct schema_message *mes
 enum schema_value_trait {
     SCHEMA_VALUE_PARTIAL = 1, /* the stored type has fields that the version lacks */
     SCHEMA_VALUE_NARROW = 2,  /* the version has narrower integers */
-    SCHEMA_VALUE_BOUNDED = 4  /* the version declares bounds */
+    SCHEMA_VALUE_BOUNDED = 4, /* the version declares bounds */
+    SCHEMA_VALUE_OLDER = 8    /* it lacks fields that the active version has */
 };
 
 /* One slot, and the field that a version has for it: a span, or a bounded string or bytes. */
@@ -91,12 +97,17 @@ struct schema_values {
     /* Replaces a slot's value by that of `value->code` in the version's struct. */
     void (*take)(void *user, const struct schema_value *value, const uint8_t *from, uint8_t *slot);
     void *user;
+    bool matches_elements; /* of bounded lists, wherever they have moved */
 };
 
-/* As schema_convert and schema_convert_over, which handle only inline values and no spans. */
+/* As schema_convert, which handles only inline values and no spans. */
 const struct schema_field *schema_convert_values(const struct schema_conversion *conversion,
                                                  const void *from, void *ret_to,
                                                  const struct schema_values *values);
+
+/* Converts over an existing row, and keeps the fields that `from` lacks. Elements of lists have no
+ * identity, so a changed one loses them. With `matches_elements`, returns a list in which an element
+ * was replaced, if the list has values in fields that the active version has and `from` lacks. */
 const struct schema_field *schema_convert_values_over(const struct schema_conversion *conversion,
                                                       const void *from, void *to,
                                                       const struct schema_values *values);
@@ -123,10 +134,11 @@ bool schema_value_unchanged(const struct schema_value *value, struct schema_byte
 /* Writes `written` to the start of a buffer, together with the fields of `stored` that the version
  * lacks. Messages keep them, and so do map entries with the same key and unchanged elements of lists,
  * wherever they have moved. Returns the length, or SIZE_MAX if there is no room or no memory. The
- * buffer needs SCHEMA_MERGE_SPARE_BYTES more than the result. */
+ * buffer needs SCHEMA_MERGE_SPARE_BYTES more than the result. Unless `ret_erases` is NULL, sets it if
+ * there is a list as schema_convert_values_over would return it. */
 #define SCHEMA_MERGE_SPARE_BYTES 4096
 size_t schema_value_merge(const struct schema_value *value, struct schema_bytes stored,
                           struct schema_bytes written, const struct schema_memory *memory,
-                          uint8_t *buffer, size_t room_bytes);
+                          uint8_t *buffer, size_t room_bytes, bool *ret_erases);
 
 #endif

@@ -6,7 +6,7 @@
  * state. Each version's code sees rows as its own .proto declares them.
  *
  *   stored schema + next version --schema_stored_next--> the next stored schema, or a refusal
- *   stored row --schema_convert--> the version's row --schema_convert_over--> stored row
+ *   stored row --schema_convert--> the version's row --schema_convert_values_over--> stored row
  *
  * A table of the stored schema has the key and the indexes of the active version, in that version's
  * order; a table that this version does not have is hidden. Indexes that are kept for older versions
@@ -95,11 +95,6 @@ void schema_conversion_spill(struct schema_conversion *conversion, bool spills);
  * not fit, or NULL. */
 const struct schema_field *schema_convert(const struct schema_conversion *conversion,
                                           const void *from, void *ret_to);
-
-/* Converts over an existing row, and keeps the fields that `from` lacks. A list element loses
- * those fields if it is changed or moved. */
-const struct schema_field *schema_convert_over(const struct schema_conversion *conversion,
-                                               const void *from, void *to);
 
 /* Converts only the key at the start of a row. */
 const struct schema_field *schema_convert_key(const struct schema_conversion *conversion,

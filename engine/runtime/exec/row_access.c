@@ -451,10 +451,7 @@ static bool take_row(const struct row_table *table, const void *from, struct wri
     bool there = runtime_generations_look(&table->rows, key, ret->before, &ret->place);
     memcpy(ret->row, ret->before, table->schema->message->bytes);
     ret->scratch_mark = module_scratch_mark();
-    if (table->schema->message->spans || table->schema->message->chooses)
-        module_slots_take(table, fresh, ret->before, ret->row);
-    else
-        (void)schema_convert_over(table->to_rows, fresh, ret->row); /* which is as wide or wider */
+    module_slots_take(table, fresh, ret->before, ret->row);
     return there;
 }
 

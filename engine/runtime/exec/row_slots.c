@@ -55,6 +55,15 @@ _Noreturn static void stop_too_large(const struct schema_value *value) {
                        SCHEMA_VALUE_MAX_BYTES, value->message->name, value->code->name);
 }
 
+_Noreturn static void stop_erasing(const struct schema_message *message,
+                                   const struct schema_field *field) {
+    module_stop_reason(REASON_ELEMENT_CHANGED, NULL, "%.200s.%.100s", message->name, field->name);
+}
+
+static bool protects_elements(void) {
+    return runtime_has(module_current->runtime, FEATURE_DECISIONS);
+}
+
 /* Returns the bytes to store for a field of the version's struct. */
 static struct schema_bytes encode_field(const struct row_reader *reader,
                                         const struct schema_value *value, const uint8_t *from) {
@@ -102,7 +111,11 @@ static bool merge_unknown(const struct row_reader *reader, const struct schema_v
     if (schema_value_unchanged(value, stored, *bytes, &memory))
         return false;
     uint8_t *buffer = module_scratch(room_bytes);
-    size_t length_bytes = schema_value_merge(value, stored, *bytes, &memory, buffer, room_bytes);
+    bool erases = false;
+    size_t length_bytes = schema_value_merge(value, stored, *bytes, &memory, buffer, room_bytes,
+                                             protects_elements() ? &erases : NULL);
+    if (erases)
+        stop_erasing(value->message, value->code);
     if (length_bytes > SCHEMA_VALUE_MAX_BYTES)
         stop_too_large(value);
     *bytes = (struct schema_bytes){buffer, length_bytes};
@@ -133,8 +146,12 @@ void module_slots_take(const struct row_table *table, const void *from, const vo
                        void *row) {
     const struct schema_message *message = table->schema->message;
     struct row_reader reader = reader_of(table);
-    const struct schema_values values = {.take = take_value, .user = &reader};
-    (void)schema_convert_values_over(table->to_rows, from, row, &values); /* as wide or wider */
+    const struct schema_values values = {
+        .take = take_value, .user = &reader, .matches_elements = protects_elements()};
+    const struct schema_field *list =
+        schema_convert_values_over(table->to_rows, from, row, &values);
+    if (list != NULL) /* stored fields are as wide or wider, so no value is too large */
+        stop_erasing(table->code->message, list);
     const struct schema_field *member =
         message->chooses ? schema_settle_oneofs(message, before, row) : NULL;
     if (member != NULL)

@@ -54,6 +54,7 @@ struct row_application {
     uint32_t table_count;     /* including hidden tables */
     struct table *changes;    /* its only entry is the last change number */
     bool narrow;              /* runtime_rows_narrow */
+    bool has_older_spans;     /* it is not the active version, and its rows have spans */
     uint32_t code;            /* module slot + 1; 0: a built-in application */
     void *instance; /* the first argument of the functions of `machine`; NULL: not compiled yet */
     struct runtime_machine machine; /* runs its methods */

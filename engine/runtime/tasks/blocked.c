@@ -26,6 +26,8 @@ static bool rows_migrate(const struct runtime *runtime) {
 bool tasks_may_block(const struct runtime *runtime, const struct row_application *application) {
     if (tasks_pauses_on_bugs(runtime, application->schema))
         return true;
+    if (application->has_older_spans && runtime_has(runtime, FEATURE_DECISIONS))
+        return true;
     return (application->narrow || rows_migrate(runtime)) &&
            runtime_has(runtime, FEATURE_BLOCKED_CALLS);
 }
@@ -128,7 +130,7 @@ static bool is_caused_by_deployment(const struct runtime *runtime, uint32_t reas
         reason == REASON_NO_ROOM_TO_WAIT)
         return rows_migrate(runtime); /* growing rows have taken the room */
     return reason == REASON_VALUE_TOO_WIDE || reason == REASON_INDEX_GONE ||
-           reason == REASON_REQUEST_TOO_WIDE;
+           reason == REASON_REQUEST_TOO_WIDE || reason == REASON_ELEMENT_CHANGED;
 }
 
 struct blocking {

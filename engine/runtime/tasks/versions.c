@@ -74,6 +74,7 @@ static struct row_application *view_open(const struct runtime *runtime, uint32_t
     }
     for (uint32_t i = 0; done && i < schema->table_count; i++) {
         const struct row_table *today = table_today(application, schema, i);
+        view->has_older_spans |= schema->tables[i].message->spans;
         done = today != NULL && table_open(runtime, &view->tables[i], &schema->tables[i], today);
     }
     if (done) {

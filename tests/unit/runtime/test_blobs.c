@@ -442,6 +442,52 @@ static void a_waiting_call_keeps_the_values_that_it_does_not_know(void **state) 
     }
 }
 
+/* `before` and `after` are as the new version sees them. */
+static bool edits_items(uint32_t level, const struct document *before,
+                        const struct document *after) {
+    char reason[RUNTIME_BLOCKED_BYTES];
+    uint64_t id;
+    documents_open(DOCUMENTS_OLD, 16 * MIB);
+    orders_raise_level(documents_feed, level);
+    documents_start_waiting();
+    deploy(DOCUMENTS_NEW);
+    save(before);
+    const bool is_saved =
+        documents_wake(edit_job, &(struct edit){before, after, MRN_CODE_OK}) != NULL;
+    assert_int_equal(tasks_first_blocked(documents_feed->runtime, &id, reason), !is_saved);
+    if (!is_saved)
+        assert_string_equal(reason, "[maroon:48 ELEMENT_CHANGED] documents.v1.Document.items");
+    assert_stored(is_saved ? after : before);
+    documents_close();
+    return is_saved;
+}
+
+static void a_waiting_call_pauses_before_it_erases_newer_values_of_elements(void **state) {
+    const uint32_t level = level_of(FEATURE_DECISIONS);
+    struct document changed = FULL, removed = FULL, added = FULL;
+    (void)state;
+    changed.items[0] = (struct item){.name = FULL.items[0].name, .count = 1};
+    assert_true(edits_items(level - 1, &FULL, &changed));
+    assert_false(edits_items(level, &FULL, &changed));
+
+    removed.items[0] = FULL.items[--removed.item_count];
+    assert_true(edits_items(level, &FULL, &removed));
+    added.items[added.item_count++] = changed.items[0];
+    assert_true(edits_items(level, &FULL, &added));
+
+    struct document plain = {.id = 1, .item_count = 1, .items = {{.count = 1}}}, other = plain;
+    other.items[0].count = 2;
+    assert_true(edits_items(level, &plain, &other));
+
+    documents_open(DOCUMENTS_OLD, 16 * MIB); /* the active version is never stopped */
+    orders_raise_level(documents_feed, level);
+    deploy(DOCUMENTS_NEW);
+    save(&FULL);
+    deploy(DOCUMENTS_OLD);
+    save(&changed);
+    documents_close();
+}
+
 /* The slots were never wider than usual, so the call's bounded values go into blobs. */
 static void a_waiting_call_with_bounds_reads_and_writes_blobs(void **state) {
     struct document after = FULL;
@@ -777,6 +823,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_new_member_of_a_oneof_replaces_the_stored_one),
         cmocka_unit_test(rows_have_one_nan),
         cmocka_unit_test(a_waiting_call_keeps_the_values_that_it_does_not_know),
+        cmocka_unit_test(a_waiting_call_pauses_before_it_erases_newer_values_of_elements),
         cmocka_unit_test(a_waiting_call_with_bounds_reads_and_writes_blobs),
         cmocka_unit_test(a_waiting_call_saves_a_row_that_has_no_slots_yet),
         cmocka_unit_test(a_waiting_call_pauses_at_a_value_beyond_its_bound),

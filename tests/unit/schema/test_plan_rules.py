@@ -156,7 +156,7 @@ class Rules(unittest.TestCase):
     def test_field_numbers(self):
         for place in self.places():
             first = place("uint32 a = 5; uint32 b = 6;")
-            lost = {"request": WAITING, "nested_request": WAITING}.get(place.__name__, 0)
+            lost = {"listed": WARNS, "request": WAITING, "nested_request": WAITING}.get(place.__name__, 0)
             self.check(REFUSED, "a = 5 -> 6 .* is b", first, place("uint32 a = 6; uint32 b = 5;"))
             self.check(0, "keep working", first, place("uint32 c = 5; uint32 b = 6;"))
             self.check(STORED | lost, "a = 5 -> 7 .*reads as empty", first, place("uint32 a = 7; uint32 b = 6;"))
@@ -373,12 +373,23 @@ class Rules(unittest.TestCase):
         both = "repeated Part parts = 2; map<string, Part> named = 3;"
         self.check_8(0, r"\+ parts.a bool\n Order \+ named.value.a bool", wide(row=both), wide(row=both, part="bool a = 1;"))
         listed = self.span_places()[0]
-        self.check_8(0, "- parts.a hidden; its number cannot be used again", listed("uint32 a = 5;"), listed(""))
+        self.check_8(WARNS, "- parts.a .*hidden; its number cannot be used again", listed("uint32 a = 5;"), listed(""))
         self.check_8(REFUSED, "even after a prune", listed("uint32 a = 5;"), listed(""), listed("uint32 c = 5;"))
         self.check_8(REFUSED, "another type or encoding", listed("int32 a = 5;"), listed("sint32 a = 5;"))
         self.check_8(WAITING, "parts.a uint32 -> uint64 .*paused", listed("uint32 a = 5;", 2), listed("uint64 a = 5;"))
         for field in ("repeated Stage a = 2;", "map<uint32, Stage> a = 2;"):
             self.check_8(STORED, "Stage - PAID", wide(row=field), wide(row=field, stage="OPEN = 0;"))
+
+    def test_fields_of_list_elements(self):
+        for row in ("repeated Part parts = 2;", "Part[2] parts = 2;", "message N { repeated Part parts = 1; } map<bool, N> n = 2;"):
+            older, newer = (wide(row=row, part="uint32 a = 1;" + more) for more in ("", "int64 tax = 2;"))
+            self.check_8(WAITING, r"\+ .*parts.tax int64 waiting calls are paused .*: 2 calls", (older[0], 2), newer)
+            self.check_8(0, "parts.tax", older, newer)
+            self.check_8(0, "keep working", (older[0], 2), newer, wide(row=row, part="uint32 a = 1; int64 tax = 2;", job="bool b = 1;"))
+            self.check_8(STORED, "- .*parts.tax a change of an element erases it", older, newer, older)
+            self.check_8(WARNS, "- .*parts.tax a change of an element erases it", newer, older)
+        for row in ("map<bool, Part> parts = 2;", "Part part = 2;"):
+            self.check_8(0, "tax", wide(2, row=row), wide(row=row, part="int64 tax = 2;"))
 
     def test_bounds(self):
         bounded, unbounded = "string<100> a = 2;", "string a = 2;"

@@ -11,7 +11,8 @@
 #include <cmocka.h>
 
 #include "schema/descriptor.pb-c.h"
-#include "schema/stored.h"
+#include "schema/join.h"
+#include "schema/slots.h"
 
 #define ROUNDS 1000
 #define VERSIONS 4
@@ -224,7 +225,7 @@ static bool by_protobuf(const struct schema_message *from, const void *row,
 struct history {
     struct schema *versions[VERSIONS], *stored[VERSIONS];
     struct schema_conversion *to_code[VERSIONS], *to_rows[VERSIONS]; /* of the last stored schema */
-    uint32_t misfits;
+    uint32_t misfits, refusals;
 };
 
 static const struct schema_table *last(const struct history *h) {
@@ -280,7 +281,7 @@ static void check_there_and_back(const struct history *h, uint32_t i, uint64_t *
     uint64_t row[ROW_BYTES / 8], other[ROW_BYTES / 8], key[ROW_BYTES / 8];
     draw_row(code, row);
     memset(ret_stored, 0, ROW_BYTES);
-    assert_null(schema_convert_over(h->to_rows[i], row, ret_stored));
+    assert_null(schema_convert_values_over(h->to_rows[i], row, ret_stored, NULL));
     assert_true(by_protobuf(code->message, row, last(h)->message, other));
     assert_memory_equal(ret_stored, other, last(h)->message->bytes);
     if (i == VERSIONS - 1)
@@ -317,14 +318,14 @@ static void check_other_code(struct history *h, uint32_t i, const uint64_t *stor
     if (schema_convert(h->to_code[i], stored, row) != NULL) {
         h->misfits++;
     } else {
-        assert_null(schema_convert_over(h->to_rows[i], row, other));
+        assert_null(schema_convert_values_over(h->to_rows[i], row, other, NULL));
         assert_memory_equal(other, stored, last(h)->message->bytes);
         assert_true(by_protobuf(last(h)->message, stored, code->message, other));
         assert_memory_equal(other, row, code->message->bytes);
     }
     memcpy(other, stored, sizeof other);
     draw_row(code, row);
-    assert_null(schema_convert_over(h->to_rows[i], row, other));
+    assert_null(schema_convert_values_over(h->to_rows[i], row, other, NULL));
     for (uint32_t f = 0; f < last(h)->message->field_count; f++) {
         const struct schema_field *field = &last(h)->message->fields[f];
         bool known = false;
@@ -341,6 +342,50 @@ static void check_other_code(struct history *h, uint32_t i, const uint64_t *stor
     check_elements(last(h)->message, stored, other, fresh);
     assert_null(schema_convert(h->to_code[i], other, other + ROW_BYTES / 16));
     assert_memory_equal(other + ROW_BYTES / 16, row, code->message->bytes);
+}
+
+static void swap_elements(const struct schema_field *list, void *row) {
+    uint8_t first[ROW_BYTES], *at = (uint8_t *)row + list->offset;
+    memcpy(first, at, list->value_bytes);
+    memcpy(at, at + list->value_bytes, list->value_bytes);
+    memcpy(at + list->value_bytes, first, list->value_bytes);
+}
+
+/* Version `i` swaps the two elements of a list, which keep what it does not know. Then it makes them
+ * equal, which is refused if the active version would lose a value. */
+static void check_matching(struct history *h, uint32_t i, const uint64_t *stored,
+                           const struct schema_field *list) {
+    const struct schema_values values = {.matches_elements = true};
+    const struct schema_field *theirs = join_find(last(h)->message, list->number);
+    const struct schema_field *active =
+        join_find(h->versions[VERSIONS - 1]->tables[0].message, list->number);
+    uint64_t row[ROW_BYTES / 8], saved[ROW_BYTES / 8];
+    uint8_t *first = (uint8_t *)row + list->offset, *second = first + list->value_bytes;
+    if (schema_convert(h->to_code[i], stored, row) != NULL ||
+        ((const uint8_t *)row)[list->count_offset] != 2 ||
+        memcmp(first, second, list->value_bytes) == 0)
+        return;
+
+    swap_elements(list, row);
+    memcpy(saved, stored, sizeof saved);
+    assert_null(schema_convert_values_over(h->to_rows[i], row, saved, &values));
+    swap_elements(theirs, saved);
+    assert_memory_equal(saved, stored, last(h)->message->bytes);
+
+    memcpy(second, first, list->value_bytes);
+    if (schema_convert_values_over(h->to_rows[i], row, saved, &values) != NULL) {
+        assert_true(active != NULL && i != VERSIONS - 1);
+        h->refusals++;
+        return;
+    }
+    for (uint32_t f = 0; active != NULL && f < active->message->field_count; f++) {
+        static const uint8_t ZEROS[ROW_BYTES];
+        const struct schema_field *field =
+            join_find(theirs->message, active->message->fields[f].number);
+        if (join_find(list->message, field->number) == NULL)
+            assert_memory_equal((const uint8_t *)stored + theirs->offset + field->offset, ZEROS,
+                                field->value_bytes);
+    }
 }
 
 /* Rows of an earlier stored schema move to the last one. */
@@ -364,7 +409,7 @@ static void check_move(const struct history *h, uint32_t i) {
 
 static void rows_keep_their_values(void **state) {
     (void)state;
-    uint32_t misfits = 0;
+    uint32_t misfits = 0, refusals = 0;
     for (uint32_t round = 0; round < ROUNDS; round++) {
         struct history h = {.misfits = 0};
         open_history(&h);
@@ -373,13 +418,20 @@ static void rows_keep_their_values(void **state) {
             check_move(&h, i);
             for (uint32_t n = 0; n < ROWS; n++) {
                 check_there_and_back(&h, i, stored);
-                check_other_code(&h, draw(VERSIONS), stored);
+                const uint32_t other = draw(VERSIONS);
+                const struct schema_field *list =
+                    join_find(h.versions[other]->tables[0].message, 9);
+                check_other_code(&h, other, stored);
+                if (list != NULL) /* of messages */
+                    check_matching(&h, other, stored, list);
             }
         }
         misfits += h.misfits;
+        refusals += h.refusals;
         close_history(&h);
     }
     assert_true(misfits > ROUNDS); /* values that do not fit were among them */
+    assert_true(refusals > 0);
 }
 
 int main(void) {
