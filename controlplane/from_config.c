@@ -56,7 +56,6 @@ static int count_file(const char *path, const struct stat *status, int kind, str
     return 0;
 }
 
-/* The free space, plus what the node already uses. A tmpfs is memory, and does not count. */
 /* A reader stores as much as a node. Its default directory is the node's, with this suffix. */
 static bool shares_disk_with_reader(const char *data_dir, dev_t device) {
     char path[MAILBOX_PATH_MAX + sizeof "-reader"];
@@ -65,6 +64,7 @@ static bool shares_disk_with_reader(const char *data_dir, dev_t device) {
     return stat(path, &status) == 0 && status.st_dev == device;
 }
 
+/* The free space, plus what the node already uses. A tmpfs is memory, and does not count. */
 static struct control_pool measure_disk(const char *data_dir, uint64_t host_id) {
     char parent[MAILBOX_PATH_MAX];
     struct statfs disk;

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/decimal.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_deploy.h"
 
@@ -28,10 +27,9 @@ static unsigned submit(const struct admin_setup *setup, struct wire_order_head o
 }
 
 static enum MHD_Result command(struct admin *admin, struct admin_request *request, uint16_t kind) {
-    const char *text = admin_request_argument(request, "nonce");
     uint64_t nonce = 0;
     char *body;
-    if (!text || !decimal_read(text, &nonce) || !nonce)
+    if (!admin_request_number(request, "nonce", &nonce) || !nonce)
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "nonce is missing, or no number above 0");
     unsigned status = submit(&admin->setup, (struct wire_order_head){kind, nonce}, &body);

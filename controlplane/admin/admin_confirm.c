@@ -1,19 +1,13 @@
 #include "controlplane/admin/admin_confirm.h"
 
-#include "common/decimal.h"
 #include "controlplane/admin/admin_deploy.h"
-
-static bool read_number(struct admin_request *request, const char *name, uint64_t *ret_number) {
-    const char *text = admin_request_argument(request, name);
-    return text && decimal_read(text, ret_number);
-}
 
 enum MHD_Result admin_confirm_archive(struct admin *admin, struct admin_request *request) {
     uint64_t cluster_id, id, seq;
     unsigned status;
     char *body;
-    if (!read_number(request, "cluster", &cluster_id) || !read_number(request, "id", &id) ||
-        !read_number(request, "epoch", &seq))
+    if (!admin_request_number(request, "cluster", &cluster_id) ||
+        !admin_request_number(request, "id", &id) || !admin_request_number(request, "epoch", &seq))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "cluster, id and epoch must be numbers");
     /* After a restore, the same epochs have other entries. */

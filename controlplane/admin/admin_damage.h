@@ -17,7 +17,4 @@ json_t *admin_damage_dump_json(const struct admin_setup *setup);
 void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
                          struct alarms *alarms);
 
-/* POST /v1/accept-loss, as older releases of maroonctl send it. Refused from level 10. */
-enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request);
-
 #endif

@@ -19,9 +19,8 @@ static const char *const STEPS[] = {
 
 /* Returns 0 for an argument that is absent or malformed. */
 static uint64_t number(struct admin_request *request, const char *name) {
-    const char *text = admin_request_argument(request, name);
     uint64_t value = 0;
-    return text && decimal_read(text, &value) ? value : 0;
+    return admin_request_number(request, name, &value) ? value : 0;
 }
 
 static enum loss_step step_of(struct admin_request *request) {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/decimal.h"
 #include "controlplane/admin/admin_reason.h"
 
 #define TLS_RECORD_BYTES 16384
@@ -11,6 +12,11 @@
 const char *admin_request_argument(void *context, const char *name) {
     const struct admin_request *request = context;
     return MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+bool admin_request_number(struct admin_request *request, const char *name, uint64_t *ret_number) {
+    const char *text = admin_request_argument(request, name);
+    return text && decimal_read(text, ret_number);
 }
 
 enum MHD_Result admin_queue(struct MHD_Connection *connection, unsigned status,

@@ -63,6 +63,8 @@ typedef enum MHD_Result admin_handler(struct admin *admin, struct admin_request 
 
 /* The value of a query argument, or NULL. It has the type admin_argument. */
 const char *admin_request_argument(void *request, const char *name);
+/* Returns false if the argument is absent, or is not a decimal number. */
+bool admin_request_number(struct admin_request *request, const char *name, uint64_t *ret_number);
 
 /* The body of a route that takes JSON; the caller owns the reference. NULL if it is malformed or longer
  * than ADMIN_JSON_MAX_BYTES. */

@@ -22,6 +22,7 @@
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_loss.h"
+#include "controlplane/admin/admin_loss_legacy.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
@@ -111,13 +112,12 @@ static enum MHD_Result await_stretch(struct admin_request *request) {
 }
 
 static enum MHD_Result get_salvage(struct admin *admin, struct admin_request *request) {
-    const char *after = admin_request_argument(request, "after");
     const char *hex = admin_request_argument(request, "hash");
     struct wire_hash hash;
     uint64_t seq;
     if (request->answered)
         return reply_stretch(request);
-    if (!after || !decimal_read(after, &seq) || !hex || strlen(hex) != 2 * sizeof hash ||
+    if (!admin_request_number(request, "after", &seq) || !hex || strlen(hex) != 2 * sizeof hash ||
         sodium_hex2bin(hash.bytes, sizeof hash, hex, strlen(hex), NULL, NULL, NULL))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "after must be a number, and hash 64 hexadecimal digits");
@@ -129,12 +129,10 @@ static enum MHD_Result get_salvage(struct admin *admin, struct admin_request *re
 
 static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *request) {
     uint64_t after = 0;
-    const char *text =
-        MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, "after");
     struct mailbox_facts facts;
     if (request->answered)
         return reply_stretch(request);
-    if (!text || !decimal_read(text, &after))
+    if (!admin_request_number(request, "after", &after))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "after is not a number");
     enum MHD_Result result;
@@ -488,7 +486,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */
     {ADMIN_GET, "/v1/salvage", IDENTITY_ROLE_DATA, get_salvage},
-    {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, admin_damage_accept},
+    {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, admin_loss_legacy_accept},
     {ADMIN_POST, "/v1/loss", IDENTITY_ROLE_OPERATE, admin_loss_step},
     {ADMIN_GET, "/v1/loss/state", IDENTITY_ROLE_DATA, admin_loss_state},
     {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
