@@ -21,7 +21,7 @@ struct access {
     struct legacy_config_memory legacy;
 };
 
-static void copy_field(const struct schema_field *field, void *to, const void *from) {
+void runtime_app_config_copy_field(const struct schema_field *field, void *to, const void *from) {
     const struct {
         uint32_t offset, bytes;
     } parts[] = {
@@ -42,7 +42,7 @@ static void copy_named_fields(const struct access *access, const struct schema_t
         const struct schema_field *field = join_find(layout->message, number);
         if (field == NULL || field->offset < layout->key_bytes)
             module_stop(MRN_CODE_INVALID_ARGUMENT, MALFORMED);
-        copy_field(field, to, from);
+        runtime_app_config_copy_field(field, to, from);
     }
 }
 
@@ -74,40 +74,10 @@ static void write_row(void *user) {
 
 static void complete_order(void *user) {
     const struct access *access = user;
-    const struct schema_message *message = module_table(access->table)->code->message;
-    struct wire_order_configure order = access->order;
-    uint8_t bytes[WIRE_ORDER_MAX_BYTES], values[WIRE_ORDER_MAX_BYTES];
-    uint8_t *end =
-        mempcpy(bytes + sizeof order, access->numbers, order.field_count * sizeof(uint32_t));
-    size_t value_bytes = access->value_bytes;
     uint64_t row[ROW_WORDS];
-    memcpy(values, access->values, value_bytes);
     read_other_fields(access, row);
-
-    for (uint32_t i = 0; i < message->field_count; i++) {
-        const struct schema_field *field = &message->fields[i];
-        if (field->kind != SCHEMA_SPAN && !(field->kind == SCHEMA_MESSAGE && field->message->spans))
-            continue;
-        uint64_t alone[ROW_WORDS] = {0};
-        uint32_t length_bytes;
-        copy_field(field, alone, row);
-        const uint8_t *value = module_encode_spans(message, alone, module_memory(), &length_bytes);
-        if (length_bytes == 0)
-            continue;
-        if ((size_t)(end - bytes) + sizeof(uint32_t) + value_bytes + length_bytes > sizeof bytes)
-            module_stop(MRN_CODE_FAILED_PRECONDITION,
-                        "nothing was changed: below level 10, a command must also carry the "
-                        "strings, lists and maps that it keeps, and has only about 900 bytes; run "
-                        "`maroonctl upgrade` first");
-        end = mempcpy(end, &field->number, sizeof(uint32_t));
-        memcpy(values + value_bytes, value, length_bytes);
-        value_bytes += length_bytes;
-        order.field_count++;
-    }
-
-    memcpy(bytes, &order, sizeof order);
-    end = mempcpy(end, values, value_bytes);
-    (void)mrn_respond_bytes(module_current->context, bytes, (size_t)(end - bytes));
+    legacy_config_complete(access->order, access->numbers, access->values, access->value_bytes,
+                           module_table(access->table)->code->message, row);
 }
 
 static void read_row(void *user) {

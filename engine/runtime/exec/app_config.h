@@ -15,8 +15,12 @@
 #define RUNTIME_APP_CONFIG_COMPLETE "maroon.CompleteConfiguration"
 
 struct method_entry;
+struct schema_field;
 
 /* Returns NULL unless `method` is the id of one of these names. */
 const struct method_entry *runtime_app_config_reader(uint32_t method);
+
+/* Copies a field between two structs of its message. */
+void runtime_app_config_copy_field(const struct schema_field *field, void *to, const void *from);
 
 #endif

@@ -1,5 +1,8 @@
 #include "runtime/exec/app_config_legacy.h"
 
+#include <string.h>
+
+#include "runtime/exec/app_config.h"
 #include "runtime/exec/module.h"
 
 /* Like an address from mmap, which the release used: a value can overwrite just the low bytes. */
@@ -26,4 +29,37 @@ static void *resolve(void *user, uint64_t address, uint64_t length_bytes) {
 
 void legacy_config_memory_init(struct legacy_config_memory *legacy) {
     *legacy = (struct legacy_config_memory){.memory = {allocate, resolve, NULL, legacy}};
+}
+
+void legacy_config_complete(struct wire_order_configure order, const uint8_t *numbers,
+                            const uint8_t *named_values, size_t value_bytes,
+                            const struct schema_message *message, const void *row) {
+    uint8_t bytes[WIRE_ORDER_MAX_BYTES], values[WIRE_ORDER_MAX_BYTES];
+    uint8_t *end = mempcpy(bytes + sizeof order, numbers, order.field_count * sizeof(uint32_t));
+    memcpy(values, named_values, value_bytes);
+
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        if (field->kind != SCHEMA_SPAN && !(field->kind == SCHEMA_MESSAGE && field->message->spans))
+            continue;
+        uint64_t alone[ROW_WORDS] = {0};
+        uint32_t length_bytes;
+        runtime_app_config_copy_field(field, alone, row);
+        const uint8_t *value = module_encode_spans(message, alone, module_memory(), &length_bytes);
+        if (length_bytes == 0)
+            continue;
+        if ((size_t)(end - bytes) + sizeof(uint32_t) + value_bytes + length_bytes > sizeof bytes)
+            module_stop(MRN_CODE_FAILED_PRECONDITION,
+                        "nothing was changed: below level 10, a command must also carry the "
+                        "strings, lists and maps that it keeps, and has only about 900 bytes; run "
+                        "`maroonctl upgrade` first");
+        end = mempcpy(end, &field->number, sizeof(uint32_t));
+        memcpy(values + value_bytes, value, length_bytes);
+        value_bytes += length_bytes;
+        order.field_count++;
+    }
+
+    memcpy(bytes, &order, sizeof order);
+    end = mempcpy(end, values, value_bytes);
+    (void)mrn_respond_bytes(module_current->context, bytes, (size_t)(end - bytes));
 }

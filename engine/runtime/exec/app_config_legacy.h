@@ -8,6 +8,7 @@
 #ifndef MAROON_RUNTIME_APP_CONFIG_LEGACY_H
 #define MAROON_RUNTIME_APP_CONFIG_LEGACY_H
 
+#include "proto/wire_orders.h"
 #include "schema/spans.h"
 
 struct legacy_config_memory {
@@ -18,5 +19,10 @@ struct legacy_config_memory {
 
 /* The struct must not move afterwards. The transaction must not have used scratch memory yet. */
 void legacy_config_memory_init(struct legacy_config_memory *legacy);
+
+/* Responds with a command that has the fields of this one, and all values of variable length in `row`. */
+void legacy_config_complete(struct wire_order_configure order, const uint8_t *numbers,
+                            const uint8_t *named_values, size_t value_bytes,
+                            const struct schema_message *message, const void *row);
 
 #endif
