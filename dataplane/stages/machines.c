@@ -62,10 +62,8 @@ static time_t now_s(void) {
 
 static void make(struct machines *machines, struct machine *m) {
     const struct machines_maker *maker = &machines->maker;
-    enum machines_verdict verdict = maker->check(m->file, m->file_bytes, m->error);
-    m->refused = verdict == MACHINES_REFUSED;
-    if (verdict == MACHINES_RIGHT)
-        m->made = maker->open(m->file, m->file_bytes, machines->directory, m->error);
+    m->made = maker->open(m->file, m->file_bytes, machines->directory, m->error);
+    m->refused = !m->made && maker->check(m->file, m->file_bytes, m->error) == MACHINES_REFUSED;
     if (m->made || m->refused) {
         free(m->file);
         m->file = NULL;

@@ -24,7 +24,8 @@ enum machines_verdict {
     MACHINES_LATER    /* it could not be checked */
 };
 
-/* The compiler's interface; see wasm/wasm.h. */
+/* The compiler's interface; see wasm/wasm.h. `open` fails for an invalid module, and `check` tells
+ * that from other failures. It leaves the error of a valid module alone. */
 struct machines_maker {
     enum machines_verdict (*check)(const void *file, size_t file_bytes,
                                    char ret_error[MACHINES_ERROR_BYTES]);

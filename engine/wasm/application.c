@@ -63,16 +63,20 @@ static bool find_schema(struct application *application, const void *file, size_
     return true;
 }
 
-bool application_open(struct application *application, const void *file, size_t file_bytes) {
+bool application_parse(struct application *application, const void *file, size_t file_bytes) {
     *application = (struct application){0};
     return module_open(&application->module, file, file_bytes) && find_call(application) &&
-           find_schema(application, file, file_bytes) && translate(&application->module, NULL);
+           find_schema(application, file, file_bytes);
+}
+
+bool application_check_functions(struct application *application) {
+    return translate(&application->module, NULL);
 }
 
 bool application_open_code(struct application *application, const void *file, size_t file_bytes) {
     *application = (struct application){0};
     return module_open(&application->module, file, file_bytes) && find_call(application) &&
-           translate(&application->module, NULL);
+           application_check_functions(application);
 }
 
 bool application_translate(struct application *application, FILE *out) {

@@ -15,9 +15,10 @@ struct application {
     uint32_t stack_pointer; /* global index; UINT32_MAX: unknown */
 };
 
-/* Validates the file. Close the application even on failure. */
-bool application_open(struct application *application, const void *file, size_t file_bytes);
-/* The same for a file without a schema, which can be translated but not run. */
+/* Validates all of the file except its function bodies. Close the application even on failure. */
+bool application_parse(struct application *application, const void *file, size_t file_bytes);
+bool application_check_functions(struct application *application);
+/* Both for a file without a schema, which can be translated but not run. */
 bool application_open_code(struct application *application, const void *file, size_t file_bytes);
 /* Translates a valid application to C, once. Returns false without memory. */
 bool application_translate(struct application *application, FILE *out);

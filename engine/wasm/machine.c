@@ -408,9 +408,14 @@ static void *load_code(struct wasm_machine *machine, const struct compile_source
     return object;
 }
 
-/* Translates the module, and compiles it unless the cache has its code. */
+/* Validates and translates the functions, and compiles them unless the cache has their code. */
 static void compile_code(struct wasm_machine *machine, struct application *application,
                          const struct recipe *recipe, char ret_error[WASM_ERROR_BYTES]) {
+    if (!application_check_functions(application)) {
+        memcpy(ret_error, application->module.error, WASM_ERROR_BYTES);
+        return;
+    }
+
     char *text = NULL;
     size_t text_bytes = 0;
     FILE *out = open_memstream(&text, &text_bytes);
@@ -479,7 +484,7 @@ static struct wasm_machine *open_file(const void *file, size_t file_bytes,
                                       char ret_error[WASM_ERROR_BYTES]) {
     struct application application;
     struct wasm_machine *machine = NULL;
-    if (application_open(&application, file, file_bytes))
+    if (application_parse(&application, file, file_bytes))
         machine = make(&application, recipe, ret_error);
     else
         memcpy(ret_error, application.module.error, WASM_ERROR_BYTES);
@@ -540,7 +545,8 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes,
                              char ret_error[WASM_ERROR_BYTES]) {
     struct application application;
     enum wasm_verdict verdict = WASM_RIGHT;
-    if (!application_open(&application, file, file_bytes)) {
+    if (!application_parse(&application, file, file_bytes) ||
+        !application_check_functions(&application)) {
         memcpy(ret_error, application.module.error, WASM_ERROR_BYTES);
         verdict = application.module.no_memory ? WASM_NO_MEMORY : WASM_WRONG;
     }

@@ -1,6 +1,6 @@
 /* shared_code: lets a large module use the machine code of an open machine with the same functions,
- * without translating them again. All TypeScript versions of one release have the same functions, so
- * a node can load an old one quickly.
+ * without validating or translating them again. All TypeScript versions of one release have the same
+ * functions, so a node can load an old one quickly.
  *
  * Threads: any but the one that executes calls. Errors: none; without a match, the caller compiles. */
 #ifndef MAROON_WASM_SHARED_CODE_H
@@ -19,7 +19,8 @@ struct shared_code {
     struct shared_code *next;
 };
 
-/* Hashes all that a valid module's translation depends on, and how it is compiled. */
+/* Hashes all that the validation and translation of a module's functions depend on, and how they are
+ * compiled. With an omission, a node that has a match would accept a module that the others refuse. */
 struct wire_hash shared_code_key(const struct application *application,
                                  const struct compiler *compilers, const char *directory,
                                  enum wasm_start start);

@@ -2,6 +2,7 @@
 the same results. test_abi_2.py WASM_RUN TRICKS_WASM"""
 import fcntl
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -216,6 +217,13 @@ def large_modules(bench):
     other = version(3, "(i64.const 4) (i64.add)")  # an open machine lends its code only to a module with the same functions
     for module, outcome in ((second, "2"), (other, "7")):
         assert bench.run("quick", module, [0], cache="beside", env={**gcc.env, "BESIDE": first})[0].outcome == outcome
+
+    invalid = bench.work / "invalid.wasm"  # it has the same function bodies, which read a global of another type
+    wide, count = re.subn(rb"(\x06.\x02)\x7f\x00\x41", lambda found: found[1] + b"\x7e\x00\x42", second.read_bytes())
+    invalid.write_bytes(wide)
+    refused = subprocess.run([bench.runner, "quick", bench.work / "beside", invalid], env={**gcc.env, "BESIDE": first}, text=True,
+                             capture_output=True, check=False)
+    assert count == 1 and refused.returncode == 1 and refused.stderr.splitlines() == bench.check([invalid]), refused
 
     with start(BESIDE=second) as process:  # the compilation outlives the machine that started it
         before, tcc_stack = call(process)
