@@ -21,6 +21,8 @@ static int next_letter(const char **at, const char *end) {
         const unsigned char c = (unsigned char)*(*at)++;
         if (c == 0xc2 && *at < end && **at == '\xa0') /* a no-break space */
             ++*at;
+        else if (c == 0xef && end - *at >= 2 && !memcmp(*at, "\xbb\xbf", 2)) /* a byte order mark */
+            *at += 2;
         else if (c >= 'A' && c <= 'Z')
             return c - 'A' + 'a';
         else if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c >= 0x80)

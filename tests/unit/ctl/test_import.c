@@ -294,6 +294,7 @@ static void nothing_is_misread(void **state) {
         ROWS("id,name\n,x", "part of the table's key", ),
         ROWS("id,name\n1", "the row has 1 cell", ),
         ROWS("id,name\n1,a\nID,Name\n", "line 3: the header is repeated", ),
+        ROWS("name,id\na,1\n\xef\xbb\xbfname,id\n", "line 3: the header is repeated", ),
         ROWS("id,nmae\n1,x", "line 1, column 2 (\"nmae\"): the table has no such field", ),
         ROWS("id,name,Name\n", "column 2 has the same field", ),
         ROWS("id,\n1,x", "--ignore-columns 2", ),
