@@ -158,10 +158,15 @@ bool known_duration_write(struct known_time time, char text[KNOWN_TIME_BYTES]) {
 
 /* ---- field masks ---- */
 
+static bool is_path_symbol(char symbol, size_t path_bytes) {
+    return is_digit(symbol) || is_lower(symbol) || symbol == '.' ||
+           (symbol == '*' && path_bytes == 1); /* all fields, as in AIP-134 */
+}
+
 bool known_path_read(const char *text, size_t bytes, uint8_t *to, size_t *ret_bytes) {
     uint8_t *first = to;
     for (size_t i = 0; i < bytes; i++) {
-        if (!is_digit(text[i]) && !is_lower(text[i]) && !is_upper(text[i]) && text[i] != '.')
+        if (!is_path_symbol(text[i], bytes) && !is_upper(text[i]))
             return false;
         if (is_upper(text[i]))
             *to++ = '_';
@@ -176,8 +181,7 @@ bool known_path_write(const char *path, size_t bytes, char *to, size_t *ret_byte
     for (size_t i = 0; i < bytes; i++) {
         bool up = path[i] == '_'; /* only what is read back as it was */
         i += up;
-        if (i == bytes ||
-            (up ? !is_lower(path[i]) : !is_digit(path[i]) && !is_lower(path[i]) && path[i] != '.'))
+        if (i == bytes || (up ? !is_lower(path[i]) : !is_path_symbol(path[i], bytes)))
             return false;
         *to++ = (char)(up ? path[i] - 32 : path[i]);
     }

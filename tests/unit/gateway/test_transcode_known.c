@@ -117,6 +117,7 @@ static void masks_are_names(void **state) {
     (void)state;
     TRANSCODE_CASES(known, SAME("{\"mask\":\"\"}"), SAME("{\"mask\":\"amount,user.displayName\"}"),
                     {"{\"mask\":\"user_name\"}", "!names"}, {"{\"mask\":\"a,\"}", "!names"},
+                    SAME("{\"mask\":\"*\"}"), {"{\"mask\":\"a*\"}", "!names"},
                     {"{\"mask\":\"a b\"}", "!names"}, {"{\"mask\":[\"a\"]}", "!names"});
     static const char *const paths[] = {"fooBar", "foo__bar", "foo_", "foo_3"};
     for (size_t i = 0; i < 4; i++) { /* would be read as another path */
