@@ -2,10 +2,14 @@
  * This service has no .proto, so a gateway can use it before it knows any schema. Transactions
  * cannot call it.
  *
- *   Applications   request:  the hash of the client's list, or empty
- *                  response: wire_served_head, then `count` entries, unless the hashes are equal
+ *   Applications   request:  wire_served_request
+ *                  response: wire_served_head, then the `count` entries of one page, unless the
+ *                            hashes are equal. Only the last page is not full.
  *   Schema         request:  wire_schema_request
  *                  response: up to WIRE_SCHEMA_PIECE_BYTES of the set, from that offset
+ *
+ * Before 0.4.0, an Applications request was only a hash, or empty, and nodes refused any other. Such
+ * a request gets a list that is cut to one page.
  *
  * Purity: types only. All integers are little-endian. */
 #ifndef MAROON_WIRE_SERVED_H
@@ -17,7 +21,7 @@
 #define WIRE_SERVED_APPLICATIONS "Applications"
 #define WIRE_SERVED_SCHEMA "Schema"
 
-#define WIRE_SERVED_MAX 128 /* applications */
+#define WIRE_SERVED_MAX 128 /* entries in a page */
 #define WIRE_SERVED_NAME_BYTES 64
 #define WIRE_SERVED_SERVICES_MAX 16
 #define WIRE_SCHEMA_PIECE_BYTES 32768
@@ -25,8 +29,13 @@
 
 #pragma pack(push, 1)
 
+struct wire_served_request {
+    struct wire_hash known; /* of the client's list, or zeros */
+    uint32_t from_index;
+};
+
 struct wire_served_head {
-    struct wire_hash hash; /* of the entries */
+    struct wire_hash hash; /* of the whole list */
     uint16_t count;
     uint16_t entry_bytes; /* the stride; later releases may extend an entry */
 };
@@ -56,6 +65,7 @@ struct wire_schema_request {
 
 #pragma pack(pop)
 
+WIRE_SIZE(wire_served_request, 36);
 WIRE_SIZE(wire_served_head, 36);
 WIRE_SIZE(wire_served, 218);
 WIRE_SIZE(wire_schema_request, 40);

@@ -32,19 +32,20 @@ static void name_services(const struct mrn_application *application, struct wire
     }
 }
 
-/* Deployed versions are listed in three passes over their slots: the active ones, then older ones with
- * durable calls, of which those that ran recently come first, because the list may not hold them all. */
+/* Deployed versions are listed in passes over their slots: the active ones, then older ones with
+ * durable calls. In a list that is cut, those that ran recently come first. A whole list ignores
+ * that, so that it does not change whenever a version is loaded. */
 enum { PASS_ACTIVE, PASS_LOADED, PASS_OTHERS, PASSES };
 
 /* Its code names its descriptor set. */
-static bool deployed_at(const struct served *served, uint32_t place, struct wire_served *ret_entry,
-                        const void **ret_schema) {
+static bool deployed_at(const struct served *served, bool is_cut, uint32_t place,
+                        struct wire_served *ret_entry, const void **ret_schema) {
     struct runtime_code code;
     const uint32_t slots = runtime_code_slots(served->runtime);
     if (!runtime_code_at(served->runtime, place % slots, &code))
         return false;
     const bool older = code.status != RUNTIME_CODE_ACTIVE;
-    const uint32_t pass = !older ? PASS_ACTIVE : code.loaded ? PASS_LOADED : PASS_OTHERS;
+    const uint32_t pass = !older ? PASS_ACTIVE : is_cut && code.loaded ? PASS_LOADED : PASS_OTHERS;
     if (pass != place / slots || (older && !code.calls))
         return false;
     *ret_entry = (struct wire_served){.schema = code.hash,
@@ -60,12 +61,13 @@ static bool deployed_at(const struct served *served, uint32_t place, struct wire
 
 /* The next application: its entry and where its descriptor set is. Begins with *place 0. False: there
  * are no more. */
-static bool served_next(const struct served *served, uint32_t *place, struct wire_served *ret_entry,
-                        const void **ret_schema) {
+static bool served_next(const struct served *served, bool is_cut, uint32_t *place,
+                        struct wire_served *ret_entry, const void **ret_schema) {
     for (; *place >= served->application_count; ++*place) {
         if (*place - served->application_count >= PASSES * runtime_code_slots(served->runtime))
             return false;
-        if (deployed_at(served, *place - served->application_count, ret_entry, ret_schema)) {
+        if (deployed_at(served, is_cut, *place - served->application_count, ret_entry,
+                        ret_schema)) {
             ++*place;
             return true;
         }
@@ -88,23 +90,32 @@ static enum mrn_code refuse(enum mrn_code code, const char *text, uint8_t *buffe
     return code;
 }
 
-static void list(const struct served *served, const struct wire_hash *known, uint8_t *buffer,
-                 uint32_t *ret_bytes) {
+static struct wire_hash chain(const struct wire_hash *before, const struct wire_served *entry) {
+    uint8_t bytes[sizeof *before + sizeof *entry];
+    memcpy(bytes, before, sizeof *before);
+    memcpy(bytes + sizeof *before, entry, sizeof *entry);
+    return wire_hash_blake2b(bytes, sizeof bytes);
+}
+
+static void list(const struct served *served, const struct wire_served_request *request,
+                 bool is_cut, uint8_t *buffer, uint32_t *ret_bytes) {
     struct wire_served_head head = {.entry_bytes = sizeof(struct wire_served)};
-    uint8_t *entries = buffer + sizeof head;
     struct wire_served entry;
     const void *schema;
     uint32_t place = 0;
     struct wire_setting_fact partition, partitions;
     runtime_setting_fact(served->runtime, WIRE_SETTING_PARTITION, &partition);
     runtime_setting_fact(served->runtime, WIRE_SETTING_PARTITIONS, &partitions);
-    while (head.count < WIRE_SERVED_MAX && served_next(served, &place, &entry, &schema)) {
+    const uint32_t count_max = is_cut ? WIRE_SERVED_MAX : UINT32_MAX;
+    for (uint32_t i = 0; i < count_max && served_next(served, is_cut, &place, &entry, &schema);
+         i++) {
         entry.partition = (uint8_t)partition.value;
         entry.partitions = (uint8_t)partitions.value;
-        memcpy(entries + head.count++ * sizeof entry, &entry, sizeof entry);
+        head.hash = chain(&head.hash, &entry);
+        if (i >= request->from_index && head.count < WIRE_SERVED_MAX)
+            memcpy(buffer + sizeof head + head.count++ * sizeof entry, &entry, sizeof entry);
     }
-    head.hash = wire_hash_blake2b(entries, head.count * sizeof entry);
-    if (known && !memcmp(known, &head.hash, sizeof head.hash))
+    if (!memcmp(&request->known, &head.hash, sizeof head.hash))
         head.count = 0;
     memcpy(buffer, &head, sizeof head);
     *ret_bytes = (uint32_t)(sizeof head + head.count * sizeof entry);
@@ -116,7 +127,7 @@ static enum mrn_code give_schema(const struct served *served,
     struct wire_served entry;
     const void *schema;
     uint32_t place = 0;
-    while (served_next(served, &place, &entry, &schema)) {
+    while (served_next(served, false, &place, &entry, &schema)) {
         const uint64_t schema_bytes = entry.schema_bytes + entry.abi_3_schema_bytes;
         if (memcmp(&entry.schema, &request->schema, sizeof entry.schema) != 0 ||
             request->from_bytes > schema_bytes)
@@ -133,16 +144,16 @@ static enum mrn_code give_schema(const struct served *served,
 enum mrn_code served_answer(const struct served *served, uint32_t method, const void *request,
                             size_t request_bytes, uint8_t *buffer, uint32_t *ret_bytes) {
     struct wire_schema_request schema;
-    struct wire_hash known;
+    struct wire_served_request page = {0};
     if (method_is(method, WIRE_SERVED_SCHEMA) && request_bytes == sizeof schema) {
         memcpy(&schema, request, sizeof schema);
         return give_schema(served, &schema, buffer, ret_bytes);
     }
-    if (method_is(method, WIRE_SERVED_APPLICATIONS) &&
-        (request_bytes == 0 || request_bytes == sizeof known)) {
+    const bool is_cut = request_bytes == 0 || request_bytes == sizeof page.known;
+    if (method_is(method, WIRE_SERVED_APPLICATIONS) && (is_cut || request_bytes == sizeof page)) {
         if (request_bytes > 0)
-            memcpy(&known, request, request_bytes);
-        list(served, request_bytes ? &known : NULL, buffer, ret_bytes);
+            memcpy(&page, request, request_bytes);
+        list(served, &page, is_cut, buffer, ret_bytes);
         return MRN_CODE_OK;
     }
     return refuse(MRN_CODE_INVALID_ARGUMENT, "no such question, or not of its length", buffer,

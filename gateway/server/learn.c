@@ -13,6 +13,7 @@
 #include "gateway/client_system.h"
 #include "gateway/server/server.h"
 #include "proto/wire_served.h"
+#include <maroon/code.h>
 
 #define LOOK_MS 1000
 #define LOOK_AGAIN_MS 20 /* at the start, and between looks that requests ask for */
@@ -26,19 +27,20 @@
 
 struct known { /* an application of the cluster */
     struct wire_served entry;
+    uint32_t services[WIRE_SERVED_SERVICES_MAX]; /* an aligned copy of the entry's */
     uint8_t *schema;
 };
 
 struct list {
     struct wire_hash hash;
     uint32_t count;
-    struct known applications[WIRE_SERVED_MAX];
+    struct known *applications;
 };
 
 struct question {
     pthread_mutex_t mutex;
     pthread_cond_t cond;
-    bool done, good;
+    bool done, refused;
     uint8_t *bytes;
     size_t length_bytes;
 };
@@ -57,6 +59,7 @@ static _Atomic bool settled;
 /* Is held while a catalog is made and put to use. The thread alone changes `current`, so it reads that without the mutex. */
 static pthread_mutex_t catalog_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct list *current;
+static struct list *unfinished; /* keeps the schemas that a failed look has fetched */
 static bool hides_built_in;
 
 /* ---- what is here already ---- */
@@ -118,8 +121,8 @@ bool learn_settled(void) {
 static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     struct question *q = user;
     pthread_mutex_lock(&q->mutex);
-    q->good = !answer->error && !answer->code;
-    q->bytes = q->good ? malloc(answer->length_bytes + 1) : NULL;
+    q->refused = !answer->error && answer->code == MRN_CODE_INVALID_ARGUMENT;
+    q->bytes = !answer->error && !answer->code ? malloc(answer->length_bytes + 1) : NULL;
     if (q->bytes) {
         memcpy(q->bytes, answer->bytes, answer->length_bytes);
         q->length_bytes = answer->length_bytes;
@@ -129,9 +132,9 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     pthread_mutex_unlock(&q->mutex);
 }
 
-/* The answer, for the caller to free; NULL: there is none. */
+/* The answer, for the caller to free; NULL: there is none. ret_refused may be NULL. */
 static uint8_t *ask(const char *method, const void *request, size_t request_bytes,
-                    size_t *ret_bytes) {
+                    size_t *ret_bytes, bool *ret_refused) {
     struct question q = {.mutex = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER};
     const struct mrn_gateway_read read = {.service = WIRE_SERVED_SERVICE,
                                           .method = method,
@@ -146,6 +149,8 @@ static uint8_t *ask(const char *method, const void *request, size_t request_byte
         pthread_cond_wait(&q.cond, &q.mutex);
     pthread_mutex_unlock(&q.mutex);
     *ret_bytes = q.length_bytes;
+    if (ret_refused)
+        *ret_refused = q.refused;
     return q.bytes;
 }
 
@@ -154,84 +159,136 @@ static uint8_t *ask(const char *method, const void *request, size_t request_byte
 static void list_free(struct list *list) {
     for (uint32_t i = 0; list && i < list->count; i++)
         free(list->applications[i].schema);
+    free(list ? list->applications : NULL);
     free(list);
 }
 
-static bool fetch_schema(struct known *known) {
-    struct wire_schema_request request = {.schema = known->entry.schema};
-    uint64_t length = known->entry.schema_bytes;
-    known->schema = length <= SCHEMA_MAX_BYTES ? malloc(length + 1) : NULL;
-    while (known->schema && request.from_bytes < length) {
+static uint8_t *fetch_schema(const struct wire_served *entry) {
+    struct wire_schema_request request = {.schema = entry->schema};
+    uint64_t length = entry->schema_bytes;
+    uint8_t *schema = length <= SCHEMA_MAX_BYTES ? malloc(length + 1) : NULL;
+    while (schema && request.from_bytes < length) {
         size_t got = 0;
-        uint8_t *piece = ask(WIRE_SERVED_SCHEMA, &request, sizeof request, &got);
+        uint8_t *piece = ask(WIRE_SERVED_SCHEMA, &request, sizeof request, &got, NULL);
         bool good = piece && got && got <= length - request.from_bytes;
         if (good)
-            memcpy(known->schema + request.from_bytes, piece, got);
+            memcpy(schema + request.from_bytes, piece, got);
         free(piece);
-        if (!good)
-            return false;
+        if (!good) {
+            free(schema);
+            return NULL;
+        }
         request.from_bytes += got;
     }
-    return known->schema != NULL;
+    return schema;
 }
 
-/* What was there before is copied, the rest is asked for. */
-static bool take_schema(struct known *known) {
-    for (uint32_t i = 0; current && i < current->count; i++) {
-        const struct known *old = &current->applications[i];
-        if (memcmp(&old->entry.schema, &known->entry.schema, sizeof old->entry.schema) != 0)
+/* `list` may be NULL. */
+static uint8_t *copy_schema(const struct list *list, const struct wire_served *entry) {
+    for (uint32_t i = 0; list && i < list->count; i++) {
+        const struct known *old = &list->applications[i];
+        if (!old->schema || memcmp(&old->entry.schema, &entry->schema, sizeof entry->schema) != 0)
             continue;
-        known->schema = malloc(old->entry.schema_bytes + 1);
-        if (known->schema)
-            memcpy(known->schema, old->schema, old->entry.schema_bytes);
-        return known->schema != NULL;
+        uint8_t *schema = malloc(old->entry.schema_bytes + 1);
+        return schema ? memcpy(schema, old->schema, old->entry.schema_bytes) : NULL;
     }
-    return fetch_schema(known);
+    return NULL;
 }
 
-static struct list *read_list(const struct wire_served_head *head, const uint8_t *entries) {
-    struct list *list = calloc(1, sizeof *list);
+/* Returns whether every entry has its schema. After a failure it only copies. */
+static bool take_schemas(struct list *list) {
+    bool complete = true;
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct known *known = &list->applications[i];
+        known->schema = copy_schema(current, &known->entry);
+        if (!known->schema)
+            known->schema = copy_schema(unfinished, &known->entry);
+        if (!known->schema && complete)
+            known->schema = fetch_schema(&known->entry);
+        complete &= known->schema != NULL;
+    }
+    return complete;
+}
+
+static bool add_entries(struct list *list, const struct wire_served_head *head,
+                        const uint8_t *entries) {
     uint32_t entry_bytes = head->entry_bytes < sizeof(struct wire_served)
                                ? head->entry_bytes
                                : (uint32_t)sizeof(struct wire_served);
-    if (!list)
-        return NULL;
+    struct known *larger =
+        realloc(list->applications, ((size_t)list->count + head->count + 1) * sizeof *larger);
+    if (!larger)
+        return false;
+    list->applications = larger;
     list->hash = head->hash;
-    while (list->count < head->count && list->count < WIRE_SERVED_MAX) {
-        struct known *known = &list->applications[list->count];
-        memcpy(&known->entry, entries + (size_t)list->count * head->entry_bytes, entry_bytes);
+    for (size_t i = 0; i < head->count; i++) {
+        struct known *known = &list->applications[list->count++];
+        *known = (struct known){0};
+        memcpy(&known->entry, entries + i * head->entry_bytes, entry_bytes);
+        memcpy(known->services, known->entry.services, sizeof known->services);
         known->entry.schema_bytes += known->entry.abi_3_schema_bytes;
         known->entry.name[sizeof known->entry.name - 1] = '\0';
-        list->count++;
-        if (!take_schema(known)) {
+    }
+    return true;
+}
+
+/* Appends the next page. Fails if that belongs to another list than the pages before it. */
+static bool read_page(struct list *list, bool *ret_is_last) {
+    struct wire_served_request request = {.from_index = list->count};
+    struct wire_served_head head = {.count = 0};
+    size_t length = 0;
+    bool is_cut = false;
+    if (current)
+        request.known = current->hash;
+    uint8_t *answer = ask(WIRE_SERVED_APPLICATIONS, &request, sizeof request, &length, &is_cut);
+    if (is_cut) /* the node predates pages */
+        answer = ask(WIRE_SERVED_APPLICATIONS, &request.known, sizeof request.known, &length, NULL);
+    bool good = answer && length >= sizeof head;
+    if (good)
+        memcpy(&head, answer, sizeof head);
+    good = good && length >= sizeof head + (size_t)head.count * head.entry_bytes &&
+           (!list->count || !memcmp(&head.hash, &list->hash, sizeof head.hash)) &&
+           add_entries(list, &head, answer + sizeof head);
+    free(answer);
+    *ret_is_last = is_cut || head.count < WIRE_SERVED_MAX;
+    return good;
+}
+
+/* Returns the entries without their schemas, or NULL. It has none if the hash is that of `current`. */
+static struct list *read_list(void) {
+    struct list *list = calloc(1, sizeof *list);
+    for (bool is_last = false; list && !is_last;)
+        if (!read_page(list, &is_last)) {
             list_free(list);
             return NULL;
         }
-    }
     return list;
 }
 
 static struct catalog *catalog_of(const struct list *list, char *ret_text) {
     static const struct wire_hash none;
-    struct catalog_application sources[WIRE_SERVED_MAX];
-    uint32_t services[WIRE_SERVED_MAX][WIRE_SERVED_SERVICES_MAX];
+    struct catalog_application *sources = calloc(list->count + 1, sizeof *sources);
+    if (!sources) {
+        snprintf(ret_text, CATALOG_TEXT_BYTES, "no memory");
+        return NULL;
+    }
     for (uint32_t i = 0; i < list->count; i++) {
         const struct wire_served *entry = &list->applications[i].entry;
         const struct known *known = &list->applications[i];
         bool deployed = memcmp(&entry->code, &none, sizeof none) != 0;
-        memcpy(services[i], entry->services, sizeof services[i]);
         sources[i] = (struct catalog_application){.name = entry->name,
                                                   .version = entry->version,
                                                   .code = deployed ? entry->code.bytes : NULL,
                                                   .schema = known->schema,
                                                   .schema_bytes = entry->schema_bytes,
-                                                  .services = services[i]};
+                                                  .services = known->services};
         while (sources[i].service_count < WIRE_SERVED_SERVICES_MAX &&
-               services[i][sources[i].service_count])
+               known->services[sources[i].service_count])
             sources[i].service_count++;
     }
     struct catalog *catalog = catalog_of_sources(sources, list->count, ret_text);
-    if (catalog) {
+    free(sources);
+    if (catalog && list->count) {
         catalog->partition = list->applications[0].entry.partition;
         catalog->partitions = list->applications[0].entry.partitions;
     }
@@ -271,22 +328,20 @@ bool learn_hide_built_in(void) {
 
 /* Returns whether a node said what there is. */
 static bool look(void) {
-    size_t length = 0;
-    struct wire_served_head head = {.count = 0};
-    uint8_t *answer = ask(WIRE_SERVED_APPLICATIONS, current ? &current->hash : NULL,
-                          current ? sizeof current->hash : 0, &length);
-    bool good = answer && length >= sizeof head;
-    if (good)
-        memcpy(&head, answer, sizeof head);
-    good = good && length >= sizeof head + (size_t)head.count * head.entry_bytes;
-    if (good && (!current || memcmp(&head.hash, &current->hash, sizeof head.hash) != 0)) {
-        struct list *list = read_list(&head, answer + sizeof head);
-        good = list != NULL;
-        if (list)
-            use(list);
+    struct list *list = read_list();
+    if (!list)
+        return false;
+    if (current && !memcmp(&list->hash, &current->hash, sizeof list->hash)) {
+        list_free(list);
+        return true;
     }
-    free(answer);
-    return good;
+
+    const bool complete = take_schemas(list);
+    list_free(unfinished);
+    unfinished = complete ? NULL : list;
+    if (complete)
+        use(list);
+    return complete;
 }
 
 /* ---- the thread ---- */
@@ -360,7 +415,8 @@ static void *run(void *argument) {
     }
     resume_all(taken, false);
     list_free(current);
-    current = NULL;
+    list_free(unfinished);
+    current = unfinished = NULL;
     return NULL;
 }
 
