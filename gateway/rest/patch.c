@@ -40,18 +40,21 @@ static void walk_object(struct walk *walk, const struct plan_type *type, struct 
         const ProtobufCFieldDescriptor *field = &type->shape.fields[index];
         const struct plan_type *inner = type->fields[index].type;
         struct token *value = key + 1;
+        const bool is_mask = !names_bytes && walk->mask_field && field->id == walk->mask_field->id;
+        if (is_mask && value->kind == TOKEN_NULL)
+            continue;
+
         buffer_printf(&walk->names, "%s%s", dot, field->name);
         buffer_printf(&walk->numbers, "%s%u", dot, field->id);
         buffer_printf(&walk->given, "%s,", buffer_text(&walk->numbers));
 
-        const bool is_mask = !names_bytes && walk->mask_field && field->id == walk->mask_field->id;
         const bool has_fields = inner && inner->kind == PLAN_MESSAGE &&
                                 field->label != PROTOBUF_C_LABEL_REPEATED && value->span > 1;
         if (has_fields)
             walk_object(walk, inner, value);
         else if (!is_mask)
             add_to_mask(walk);
-        else if (value->kind != TOKEN_NULL) /* the client's own mask wins */
+        else /* the client's own mask wins */
             walk->mask_field = NULL;
         walk->names.length_bytes = names_bytes;
         walk->numbers.length_bytes = numbers_bytes;

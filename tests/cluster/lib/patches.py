@@ -8,6 +8,7 @@ message Item {
   option (maroon.table) = {key: "id"};
   message Place { string zip_code = 1; repeated string lines = 2; }
   uint32 id = 1; string title = 2; optional string phone = 3; repeated string tags = 4; Place place = 5; map<string, bool> flags = 6;
+  oneof price { uint32 cents = 7; string ask = 8; }
 }
 message Rename { uint32 id = 1; optional string title = 2 [(maroon.max_bytes) = 8]; }
 message Masked { google.protobuf.FieldMask update_mask = 1; Item item = 2; }
@@ -17,6 +18,7 @@ service Store {
     ANYONE option (maroon.durable) = true; option (google.api.http) = {patch: "/retitle/{id}" body: "*"};
   }
   rpc Mask(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/mask/{item.id}" body: "item"}; }
+  rpc Merge(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/merge/{item.id}" body: "*"}; }
   rpc Wrap(Masked) returns (Item) { ANYONE option (google.api.http) = {patch: "/wrap/{item.id}" body: "*"}; }
 }
 """
@@ -36,6 +38,17 @@ STEPS = [  # the method, the body, and fields of the response
     ("wrap", {"item": {"phone": None, "title": "a"}}, {"tags": ["phone", "title"]}),
     ("inspect", {"phone": None, "title": ""}, {"tags": ["id", "phone", "title"]}),
 ]
+STALE = {"title": "Old", "phone": "0", "tags": ["old"], "place": {"zipCode": "0", "lines": ["old"]}, "ask": "old"}
+MASKED_STEPS = [  # the client's mask, its item, and fields of the response
+    ("*", {**FULL, "cents": 5}, {**FULL, "cents": 5}),
+    ("title", {"title": "Tea"}, {**FULL, "cents": 5}),
+    ("title", STALE, {**FULL, "title": "Old", "cents": 5, "ask": None}),
+    ("ask,place.zipCode", STALE, {"phone": "555", "place": {"zipCode": "0", "lines": ["a"]}, "cents": None, "ask": "old"}),
+    ("phone,tags,place.zipCode", {}, {"title": "Old", "phone": None, "tags": [], "place": {"zipCode": "", "lines": ["a"]}}),
+    ("place", {"place": {}}, {"place": {"zipCode": "", "lines": []}, "ask": "old"}),
+    ("*", {}, {"title": "", "place": None, "ask": None}),
+]
+STEPS += [("merge", {"updateMask": mask, "item": item}, wanted) for mask, item, wanted in MASKED_STEPS]
 
 CODE = {"src/index.ts": """import { type Item, items, type Masked, type Rename, sleep } from "../gen";
 
@@ -52,11 +65,14 @@ export async function retitle(patch: Rename) {
 }
 export const mask = ({ updateMask }: Masked) => ({ tags: updateMask });
 export const wrap = mask;
+export const merge = ({ item }: Masked) => update(item!);
 """, "src/actions.ts": """export const inspect = (patch: object) => ({ tags: Object.keys(patch).sort() });
 """, "test/risk.test.ts": """
 test("patches", async (t) => {
   const { store, front } = await start(t);
-  const methods = { ...store, ...front, mask: (item: object) => store.mask({ item }) };
+  const merge = ({ item, updateMask }: { item?: object; updateMask?: string }) =>
+    store.merge({ item, updateMask: updateMask!.replace("zipCode", "zip_code").split(",") });
+  const methods = { ...store, ...front, mask: (item: object) => store.mask({ item }), merge };
   const steps: [keyof typeof methods, object, object][] = STEPS;
   for (const [method, body, wanted] of steps) {
     const response = await methods[method](Object.assign(body, { id: 0 }) as object);
@@ -79,6 +95,10 @@ def check(solo):
     for method, body, wanted in STEPS:
         response = send(f"/{method}/0", "PATCH", body)
         assert {name: response.get(name) for name in wanted} == wanted, (method, body, response)
+
+    for mask, item, wanted in MASKED_STEPS:
+        response = send("/risk.v1.Store/Merge", "POST", {"updateMask": mask, "item": item})
+        assert {name: response.get(name) for name in wanted} == wanted, (mask, item, response)
 
     error = send("/retitle/0", "PATCH", {"title": "much too long"}, 400)
     assert error["message"].startswith("risk.v1.Rename.title has 13 bytes"), error
