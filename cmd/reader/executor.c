@@ -108,12 +108,13 @@ bool executor_prepare(struct executor *executor) {
 /* ---- loading ---- */
 
 static int open_runtime(struct executor *executor, const struct snapshot_head *head,
-                        struct runtime **ret_runtime, char ret_error[READER_ERROR_BYTES]) {
+                        const struct wire_hash *genesis_hash, struct runtime **ret_runtime,
+                        char ret_error[READER_ERROR_BYTES]) {
     struct runtime_config config;
     runtime_config_defaults(&config);
     runtime_config_of_snapshot(head, &config);
     config.configuration_id = head->configuration_id;
-    config.genesis_hash = head->origin;
+    config.genesis_hash = genesis_hash ? *genesis_hash : head->origin;
     config.applications = applications_list(&config.application_count);
     config.machine = runtime_wasm_machine(machines_find, machines_refused, executor->machines);
     config.key_files = executor->reader->key_files;
@@ -156,8 +157,8 @@ static int load_key_files(struct reader *reader, struct snapshot_chain *chain,
 }
 
 static int read_state(struct executor *executor, struct snapshot_chain *chain,
-                      struct runtime **ret_runtime, struct runtime_snapshot_info *ret_info,
-                      char ret_error[READER_ERROR_BYTES]) {
+                      const struct wire_hash *genesis_hash, struct runtime **ret_runtime,
+                      struct runtime_snapshot_info *ret_info, char ret_error[READER_ERROR_BYTES]) {
     const struct snapshot_head head = snapshot_chain_tip(chain)->head;
     if (memcmp(head.magic, SNAPSHOT_MAGIC, sizeof head.magic) != 0) {
         snprintf(ret_error, READER_ERROR_BYTES, "the file is not a snapshot");
@@ -169,7 +170,7 @@ static int read_state(struct executor *executor, struct snapshot_chain *chain,
                  head.format_version);
         return MRN_ERR_UNSUPPORTED;
     }
-    int error = open_runtime(executor, &head, ret_runtime, ret_error);
+    int error = open_runtime(executor, &head, genesis_hash, ret_runtime, ret_error);
     if (error)
         return error;
     error = runtime_restore_chain(*ret_runtime, chain, ret_info);
@@ -193,7 +194,8 @@ static int attach_recorder(struct reader *reader, bool resume, char ret_error[RE
     return recorder_attach(reader->recorder, reader->runtime, &reader->executed, ret_error);
 }
 
-int executor_load(struct executor *executor, const char *path, uint64_t cluster_id, bool resume,
+int executor_load(struct executor *executor, const char *path, uint64_t cluster_id,
+                  const struct wire_hash *genesis_hash, bool resume,
                   char ret_error[READER_ERROR_BYTES]) {
     struct reader *reader = executor->reader;
     struct runtime *runtime = NULL;
@@ -207,7 +209,7 @@ int executor_load(struct executor *executor, const char *path, uint64_t cluster_
                  error == MRN_ERR_UNSUPPORTED ? "it has a newer format; upgrade this reader"
                                               : mrn_error_text(error));
     else
-        error = read_state(executor, chain, &runtime, &info, ret_error);
+        error = read_state(executor, chain, genesis_hash, &runtime, &info, ret_error);
     snapshot_chain_release(chain);
     if (error) {
         runtime_close(runtime);

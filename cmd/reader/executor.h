@@ -15,8 +15,10 @@ struct executor *executor_open(struct reader *reader); /* NULL without memory */
 void executor_close(struct executor *executor);        /* accepts NULL */
 
 /* Loads a snapshot file and starts to serve it. With `resume`, the recorder keeps what it has up to that
- * epoch; otherwise it is emptied. UNSUPPORTED: the state has another level or other applications. */
-int executor_load(struct executor *executor, const char *path, uint64_t cluster_id, bool resume,
+ * epoch; otherwise it is emptied. `genesis_hash` is NULL if it is unknown.
+ * UNSUPPORTED: the state has another level or other applications. */
+int executor_load(struct executor *executor, const char *path, uint64_t cluster_id,
+                  const struct wire_hash *genesis_hash, bool resume,
                   char ret_error[READER_ERROR_BYTES]);
 
 /* Frees the state. The reader must no longer be in the phase READER_FOLLOWING. */

@@ -18,6 +18,7 @@
 #include "reader/checkpoints.h"
 #include "reader/reader_private.h"
 #include "reader/verifier.h"
+#include "runtime/snapshot/snapshot_format.h"
 
 #define TICK_MS 50
 #define PUBLISH_MS 20       /* the longest that executed epochs stay invisible during a catch-up */
@@ -270,6 +271,18 @@ static bool may_ask_for_snapshot(const struct follower *f) {
            clock_now_ms() - f->snapshot_ms >= f->snapshot_pause_ms;
 }
 
+/* Returns NULL if no node of that cluster has reported it, now or before a restart. */
+static const struct wire_hash *find_genesis(const struct nodes_view *view, uint64_t cluster_id) {
+    for (uint32_t i = 0; i < view->count; i++)
+        if (view->node[i].cluster_id == cluster_id &&
+            !snapshot_hash_is_zero(&view->node[i].genesis_hash))
+            return &view->node[i].genesis_hash;
+    const struct membership *saved = &view->membership;
+    return saved->cluster_id == cluster_id && !snapshot_hash_is_zero(&saved->genesis_hash)
+               ? &saved->genesis_hash
+               : NULL;
+}
+
 static void load_snapshot(struct follower *f, uint32_t node) {
     char address[CONFIG_ENTRY_BYTES];
     memcpy(address, f->view.slot[node].address, sizeof address);
@@ -278,7 +291,8 @@ static void load_snapshot(struct follower *f, uint32_t node) {
                      address);
     int error = MRN_ERR_UNAVAILABLE;
     if (download_snapshot(f, node) && cluster_id == f->view.cluster_id && !f->stopped_cluster_id)
-        error = executor_load(f->executor, f->download_path, cluster_id, false, f->message);
+        error = executor_load(f->executor, f->download_path, cluster_id,
+                              find_genesis(&f->view, cluster_id), false, f->message);
     else
         snprintf(f->message, sizeof f->message, "%s did not send a snapshot: %s", address,
                  f->failure);
@@ -308,7 +322,8 @@ static bool load_checkpoint(struct follower *f) {
         return false;
     }
     reader_set_phase(f->reader, READER_LOADING, "the reader is loading its checkpoint");
-    int error = executor_load(f->executor, path, cluster_id, true, f->message);
+    int error = executor_load(f->executor, path, cluster_id, find_genesis(&f->view, cluster_id),
+                              true, f->message);
     if (error == MRN_ERR_CORRUPT || error == MRN_ERR_MISMATCH) {
         start_over(f, f->message);
         return false;

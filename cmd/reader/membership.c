@@ -5,6 +5,7 @@
 
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/arbiter/json_file.h"
+#include "controlplane/dump/dump_object.h"
 #include "maroon/error.h"
 
 #define MEMBERS_FILE "members.json"
@@ -51,8 +52,15 @@ struct wire_lineage membership_parse_lineage(const json_t *json) {
     return valid ? lineage : (struct wire_lineage){0};
 }
 
+struct wire_hash membership_parse_genesis(const json_t *json) {
+    const char *text = json_string_value(json_object_get(json, "genesisHash"));
+    struct wire_hash hash;
+    return text && dump_name_of_text(text, &hash) ? hash : (struct wire_hash){{0}};
+}
+
 bool membership_equal(const struct membership *a, const struct membership *b) {
     return a->cluster_id == b->cluster_id && a->lineage.origin == b->lineage.origin &&
+           !memcmp(&a->genesis_hash, &b->genesis_hash, sizeof a->genesis_hash) &&
            a->generation == b->generation && a->members == b->members && a->voters == b->voters &&
            !memcmp(a->admin, b->admin, sizeof a->admin);
 }
@@ -67,8 +75,10 @@ bool membership_load(const struct config *config, struct membership *ret_members
     bool loaded = configured && !strcmp(configured, config->admin) &&
                   !arbiter_json_u64(json, "clusterId", UINT64_MAX, &cluster_id) &&
                   membership_parse(json, cluster_id, ret_membership);
-    if (loaded)
+    if (loaded) {
         ret_membership->lineage = membership_parse_lineage(json);
+        ret_membership->genesis_hash = membership_parse_genesis(json);
+    }
     json_decref(json);
     free(text);
     return loaded;
@@ -84,9 +94,11 @@ int membership_save(const struct config *config, const struct membership *member
                 json_array_append_new(members, json_pack("{si ss ss}", "index", i, "role", role,
                                                          "admin", membership->admin[i]));
     }
+    char genesis[65];
+    dump_name_text(&membership->genesis_hash, genesis);
     json_t *json =
-        json_pack("{ss so so so so so}", "configured", config->admin, "clusterId",
-                  arbiter_json_number(membership->cluster_id), "origin",
+        json_pack("{ss ss so so so so so}", "configured", config->admin, "genesisHash", genesis,
+                  "clusterId", arbiter_json_number(membership->cluster_id), "origin",
                   arbiter_json_number(membership->lineage.origin), "founding",
                   arbiter_json_number(membership->lineage.founding), "committedGeneration",
                   arbiter_json_number(membership->generation), "members", members);

@@ -16,8 +16,9 @@
 struct membership {
     uint64_t cluster_id;
     struct wire_lineage lineage;
-    uint64_t generation;     /* the committed one */
-    uint8_t members, voters; /* masks by index; during a change, the voters of both sets */
+    struct wire_hash genesis_hash; /* all zero: unknown */
+    uint64_t generation;           /* the committed one */
+    uint8_t members, voters;       /* masks by index; during a change, the voters of both sets */
     char admin[WIRE_NODES_MAX][CONTROL_ADDRESS_MAX]; /* HOST:PORT; "": unknown */
 };
 
@@ -26,6 +27,8 @@ bool membership_parse(const json_t *json, uint64_t cluster_id, struct membership
 
 /* The lineage in a response of GET /v1/reader, or in a saved list. */
 struct wire_lineage membership_parse_lineage(const json_t *json);
+/* The same for the genesis hash. Nodes of older releases do not report it. */
+struct wire_hash membership_parse_genesis(const json_t *json);
 
 bool membership_equal(const struct membership *a, const struct membership *b);
 

@@ -166,6 +166,7 @@ static bool parse_state(const json_t *json, struct node_state *ret_state) {
     ret_state->level = (uint32_t)number_of(json, "level");
     ret_state->cluster_id = number_of(json, "clusterId");
     ret_state->lineage = membership_parse_lineage(json);
+    ret_state->genesis_hash = membership_parse_genesis(json);
     ret_state->executed_epoch = number_of(json, "execSeq");
     ret_state->newest_epoch = committed > executing ? committed : executing;
     return true;
@@ -209,6 +210,7 @@ static void take_members(struct probe *probe, const struct http_answer *answer,
     bool is_valid = index >= 0 && index < WIRE_NODES_MAX &&
                     membership_parse(json, view->node[probe->slot].cluster_id, &membership);
     membership.lineage = view->node[probe->slot].lineage;
+    membership.genesis_hash = view->node[probe->slot].genesis_hash;
     pthread_mutex_lock(&nodes->mutex);
     view->slot[probe->slot].lacks_members = answer->status == 404;
     if (is_valid)

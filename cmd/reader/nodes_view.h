@@ -23,7 +23,8 @@ struct node_state {
     uint32_t level;
     uint64_t cluster_id;
     struct wire_lineage lineage;
-    uint64_t newest_epoch; /* committed, or being executed */
+    struct wire_hash genesis_hash; /* all zero: unknown */
+    uint64_t newest_epoch;         /* committed, or being executed */
     uint64_t executed_epoch;
     struct wire_hash result_hash; /* at executed_epoch */
 };

@@ -281,12 +281,14 @@ static bool parse_registration(struct admin_request *request, struct registratio
 /* The members have the names that they have in /v1/status. */
 static char *describe_node(const struct admin_setup *setup, uint64_t executing) {
     struct mailbox_facts facts;
-    char hash[2 * sizeof facts.result_hash.bytes + 1];
+    char hash[2 * sizeof facts.result_hash.bytes + 1], genesis[sizeof hash];
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     sodium_bin2hex(hash, sizeof hash, facts.result_hash.bytes, sizeof facts.result_hash.bytes);
-    json_t *root = json_pack("{ss sb si ss si}", "role", admin_role_name(facts.role), "durable",
+    sodium_bin2hex(genesis, sizeof genesis, setup->identity->genesis_hash.bytes,
+                   sizeof setup->identity->genesis_hash);
+    json_t *root = json_pack("{ss sb si ss ss si}", "role", admin_role_name(facts.role), "durable",
                              setup->config->durable, "level", (int)facts.level, "resultHash", hash,
-                             "revokedNames",
+                             "genesisHash", genesis, "revokedNames",
                              (int)revocations_count(security_revocations(setup->config->security)));
     const char *name = setup->config->cluster;
     struct wire_lineage lineage = wire_lineage_make(&setup->identity->origin_hash, name,

@@ -231,6 +231,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "node", json_integer(setup->config->node_index));
     set(root, "cluster", json_string(setup->config->cluster));
     admin_number(root, "clusterId", setup->identity->cluster_id);
+    set(root, "genesisHash", hex(&setup->identity->genesis_hash));
     admin_number(root, "configurationId", setup->identity->configuration_id);
     admin_number(root, "incarnation", setup->identity->incarnation);
     admin_number(root, "processToken", setup->identity->process_token);

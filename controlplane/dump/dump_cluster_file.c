@@ -6,21 +6,23 @@
 
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/arbiter/json_file.h"
+#include "controlplane/dump/dump_object.h"
 #include "maroon/error.h"
 
 #define FORMAT "maroon cluster 1"
 #define FILE_MAX_BYTES 4096
 
 static char *encode(const struct config *config, const struct control_identity *identity) {
-    char key[2 * sizeof identity->digest_key + 1], origin[2 * sizeof identity->origin_hash + 1];
+    char key[2 * sizeof identity->digest_key + 1], origin[65], genesis[65];
     (void)sodium_bin2hex(key, sizeof key, identity->digest_key.bytes, sizeof identity->digest_key);
-    (void)sodium_bin2hex(origin, sizeof origin, identity->origin_hash.bytes,
-                         sizeof identity->origin_hash);
+    dump_name_text(&identity->origin_hash, origin);
+    dump_name_text(&identity->genesis_hash, genesis);
     json_t *root =
-        json_pack("{s:s, s:s, s:o, s:o, s:o, s:s, s:s}", "format", FORMAT, "cluster",
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:s, s:s, s:s}", "format", FORMAT, "cluster",
                   config->cluster, "clusterId", arbiter_json_number(identity->cluster_id),
                   "configurationId", arbiter_json_number(identity->configuration_id), "restoredSeq",
-                  arbiter_json_number(identity->restored_seq), "digestKey", key, "origin", origin);
+                  arbiter_json_number(identity->restored_seq), "digestKey", key, "origin", origin,
+                  "genesisHash", genesis);
     int failed = root == NULL;
 #define CONTROL_LIMIT(field, name, key) \
     failed |= json_object_set_new(root, name, arbiter_json_number(config->field));
@@ -44,13 +46,15 @@ static bool decode_bytes(const char *hex, uint8_t *ret_bytes, size_t length_byte
 }
 
 static bool decode(json_t *root, struct dump_cluster_file *file) {
-    const char *format, *cluster, *key, *origin;
-    if (json_unpack(root, "{s:s, s:s, s:s, s:s}", "format", &format, "cluster", &cluster,
-                    "digestKey", &key, "origin", &origin) ||
+    const char *format, *cluster, *key, *origin, *genesis = NULL;
+    if (json_unpack(root, "{s:s, s:s, s:s, s:s, s?s}", "format", &format, "cluster", &cluster,
+                    "digestKey", &key, "origin", &origin, "genesisHash", &genesis) ||
         strcmp(format, FORMAT) != 0 || strlen(cluster) >= sizeof file->cluster)
         return false;
     snprintf(file->cluster, sizeof file->cluster, "%s", cluster);
-    int failed = arbiter_json_u64(root, "clusterId", UINT64_MAX, &file->cluster_id) ||
+    file->genesis_hash = (struct wire_hash){{0}};
+    int failed = (genesis && !dump_name_of_text(genesis, &file->genesis_hash)) ||
+                 arbiter_json_u64(root, "clusterId", UINT64_MAX, &file->cluster_id) ||
                  arbiter_json_u64(root, "configurationId", UINT64_MAX, &file->configuration_id) ||
                  arbiter_json_u64(root, "restoredSeq", UINT64_MAX, &file->restored_seq);
 #define CONTROL_LIMIT(field, name, key) \

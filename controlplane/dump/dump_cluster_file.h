@@ -17,6 +17,7 @@ struct dump_cluster_file {
     uint64_t restored_seq; /* 0: the cluster started empty */
     struct wire_digest_key digest_key;
     struct wire_hash origin_hash;
+    struct wire_hash genesis_hash; /* all zero in a file of release 0.3.0 */
     struct control_limits limits;
 };
 

@@ -252,6 +252,8 @@ static int encode_inner(const struct dump_manifest *manifest, struct lists *list
     message.previous_path = (char *)(uintptr_t)manifest->previous_path;
     message.cluster = (char *)(uintptr_t)manifest->cluster;
     message.cluster_id = manifest->cluster_id;
+    if (!hash_none(&manifest->genesis_hash))
+        message.genesis_hash = binary(&manifest->genesis_hash, sizeof manifest->genesis_hash);
     message.snapshot_head = binary(&manifest->head, sizeof manifest->head);
     if (!manifest->is_log_only)
         message.snapshot_tail = binary(&manifest->tail, sizeof manifest->tail);
@@ -414,6 +416,8 @@ static int take_inner(const Dump__V1__Manifest *message, struct dump_manifest *m
     memcpy(manifest->cluster, message->cluster, strlen(message->cluster) + 1);
     if (message->previous.len)
         memcpy(&manifest->previous, message->previous.data, sizeof manifest->previous);
+    if (message->genesis_hash.len == sizeof manifest->genesis_hash)
+        memcpy(&manifest->genesis_hash, message->genesis_hash.data, sizeof manifest->genesis_hash);
     manifest->previous_seq = message->previous_seq;
     manifest->cluster_id = message->cluster_id;
     manifest->node = message->node;

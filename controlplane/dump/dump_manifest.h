@@ -57,6 +57,7 @@ struct dump_manifest {
     char path[DUMP_NAME_MAX]; /* where it was read; "": nowhere yet */
     char cluster[DUMP_CLUSTER_MAX];
     uint64_t cluster_id;
+    struct wire_hash genesis_hash; /* all zero: unknown */
     struct snapshot_head head;
     struct snapshot_tail tail;
     struct dump_chunk *chunks;

@@ -302,6 +302,7 @@ void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head
     struct dump_manifest *manifest = &upload->state->manifest;
     snprintf(manifest->cluster, sizeof manifest->cluster, "%s", writer->cluster);
     manifest->cluster_id = writer->cluster_id;
+    manifest->genesis_hash = writer->genesis_hash;
     manifest->head = *head;
     manifest->number = number;
     manifest->wall_us = clock_read_us(CLOCK_REALTIME);

@@ -77,7 +77,8 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
     runtime_config_defaults(&config);
     runtime_config_of_snapshot(head, &config);
     config.configuration_id = head->configuration_id;
-    config.genesis_hash = head->origin;
+    config.genesis_hash =
+        snapshot_hash_is_zero(&code->genesis_hash) ? head->origin : code->genesis_hash;
     config.applications = applications_list(&config.application_count);
     config.machine = runtime_wasm_machine(find, refused, code);
     const struct key_files_config files = {.directory = code->keys_directory,

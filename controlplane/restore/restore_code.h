@@ -18,7 +18,8 @@ struct restore_code {
     /* Set these after restore_code_open. NULL: no lookup needs a file that is not there. */
     key_files_fetch *fetch_key_file;
     void *fetch_context;
-    bool keeps_key_files; /* for another attempt, until restore_code_discard */
+    bool keeps_key_files;          /* for another attempt, until restore_code_discard */
+    struct wire_hash genesis_hash; /* of the cluster whose epochs it executes; all zero: unknown */
 };
 
 /* The temporary directories are placed next to the file `beside`. */

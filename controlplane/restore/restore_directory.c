@@ -130,6 +130,7 @@ static int read_origin(struct restore_directory *directory, const struct dump_cl
     struct dump_manifest *origin = &directory->origin;
     snprintf(origin->cluster, sizeof origin->cluster, "%s", file->cluster);
     origin->cluster_id = file->cluster_id;
+    origin->genesis_hash = file->genesis_hash;
     origin->digest_key = file->digest_key;
     if (*directory->snapshot) {
         const int error = restore_state_head(directory->snapshot, &origin->head, text);

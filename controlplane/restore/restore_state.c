@@ -211,6 +211,7 @@ static int start(struct restore_state *state, const char *file, const struct res
     restore_code_open(&state->code, file);
     state->code.fetch_key_file = state->base ? fetch_key_file : hooks->fetch_key_file;
     state->code.fetch_context = state->base ? state : hooks->fetch_context;
+    state->code.genesis_hash = state->any->genesis_hash;
     state->code.keeps_key_files = hooks->key_progress != NULL;
     state->epoch_hash = state->any->head.origin;
     return open_runtime(state, text);

@@ -52,6 +52,7 @@ struct region_header {
     struct wire_hash origin;
     uint32_t level; /* 0: WIRE_LEVEL_FIRST, which had no such field */
     uint32_t reserved;
+    uint64_t cluster; /* see tasks_cluster; 0 below level 10 */
 };
 static_assert(sizeof(struct region_header) <= REGION_TABLES_OFFSET, "heads follow the header");
 static_assert(REGION_TABLES_OFFSET + (REGION_TABLES_ALL + 3) * sizeof(struct table_head) <=

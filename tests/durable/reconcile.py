@@ -1,7 +1,7 @@
 """An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice.
 
-With the argument "released", it only checks a late response at level 9. With a number, it instead releases that many held calls with one
-command, and prints how long that takes."""
+With the argument "released", it only checks a late response and replays, from level 9 on. With a number, it instead releases that many
+held calls with one command, and prints how long that takes."""
 import collections
 import concurrent.futures
 import json
@@ -17,6 +17,7 @@ from lib import cluster as c  # noqa: E402
 from lib import http, mock, released, scenario, secrets  # noqa: E402
 from lib.local import free_port  # noqa: E402
 from lib.process import wait_until  # noqa: E402
+from lib.reader import READER, Reader  # noqa: E402
 from lib.solo import Solo  # noqa: E402
 
 PROTO = """option (maroon.semantics) = 2;
@@ -135,8 +136,13 @@ class Shop(Solo):
 
     def restore_node(self):
         self.node.kill()
+        self.ctl("restore", "--applications", "echo", "--store-url", f"dir:{self.store}", "restored")
+        self.start_from("restored")
+
+    def start_from(self, directory):
+        self.node.kill()
         shutil.rmtree(self.workdir / "data")
-        self.ctl("restore", "--applications", "echo", "--store-url", f"dir:{self.store}", self.workdir / "data")
+        (self.workdir / directory).rename(self.workdir / "data")
         shutil.rmtree(self.store)
         self.store.mkdir()
         self.node.start()
@@ -300,7 +306,11 @@ def reconcile(cluster):
 
     shop.set(50, 1)
     shop.held(50)
+    paused = shop.begin("Renew", 65)
+    shop.task("pause", paused)
     said = shop.task("resume", "--all", "--reconciled", "--yes").stdout
+    assert shop.stage(paused) == "paused"
+    shop.task("cancel", paused)
     assert "restored calls: 2, of which 1 wait for no held request" in said, said
     shop.set(50, 3)
     shop.set(60)
@@ -312,12 +322,45 @@ def reconcile(cluster):
     late_response(shop)
 
 
-def late_response_at_level_9(cluster):
+def replays(shop, number):
+    """The payroll began at level 9 in the first cluster, so only the cluster's identity shows that it is marked. Every program that
+    executes the log of a restored cluster must hold its payment, as the node does."""
+    shop.ctl("dump", "now")
+    shop.go_back()
+    shop.ctl("dump", "now")
+    reader = Reader(shop.cluster, shop)
+    shop.ctl("upgrade")
+    shop.task("resume", "--all", "--yes")
+    shop.set(number)
+    held = shop.held(number + 1)[0]
+    epoch = http.request(shop.admin, "/v1/status").json()["execSeq"]
+    shop.begin("Charge", number + 9)
+    shop.done(number + 9)
+
+    reader.wait_current()
+    query = "select idempotency_key from maroon_external_calls where state = 'held'"
+    assert held["key"] in shop.ctl("sql", "--reader", reader.address, query).stdout
+    reader.process.kill()
+    shop.ctl("app", "replay", shop.workdir / "shop")
+    shop.ctl("dump", "now")
+    shop.node.kill()
+    for name, source in (("log", ("--from-dir", "data")), ("dumps", ("--store-url", f"dir:{shop.store}"))):
+        shop.ctl("restore", "--applications", "echo", *source, "--to-epoch", epoch, "--yes", name)
+    for name in ("log", "dumps"):
+        shop.start_from(name)
+        wait_until(lambda: shop.task("held", check=False).returncode == 0, 300, "the node has compiled the application")
+        assert shop.held(number + 1)[0]["key"] == held["key"]
+
+
+def restores_at_level_9(cluster):
     """The ids of requests have no floor there, so the new call's payment gets the id of the lost one."""
     shop = Shop(cluster, node=released.programs("4dc02d02")[0])
+    shop.begin("Payroll", 100)
+    wait_until(lambda: "Payroll" in shop.task("list").stdout, 120, "the call waits")
     shop.node.command[0] = str(c.absolute(c.NODE))
     late_response(shop)
     assert http.request(shop.admin, "/v1/status").json()["level"] == 9
+    replays(shop, 100)
 
 
 def release_many(cluster):
@@ -342,5 +385,5 @@ def release_many(cluster):
 
 
 if __name__ == "__main__":
-    main = {"": reconcile, "released": late_response_at_level_9}.get("".join(sys.argv[1:]), release_many)
-    scenario.main(main, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    main = {"": reconcile, "released": restores_at_level_9}.get("".join(sys.argv[1:]), release_many)
+    scenario.main(main, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)

@@ -34,6 +34,7 @@ static bool read_status(const char *address, struct history_node *ret_node) {
         const bool good =
             said && !sodium_hex2bin(ret_node->result_hash.bytes, sizeof ret_node->result_hash, hash,
                                     strlen(hash), NULL, NULL, NULL);
+        (void)dump_name_of_text(ctl_said(said, "genesisHash"), &ret_node->genesis_hash);
         snprintf(ret_node->store_url, sizeof ret_node->store_url, "%s",
                  ctl_said(json_object_get(said, "dumps"), "store"));
         ret_node->relays_dumps =
@@ -235,6 +236,7 @@ bool history_node_open(struct history *history, const struct ctl_options *option
                                     span->older);
     history->node = offer.node;
     history->head = offer.head;
+    history->code.genesis_hash = offer.node.genesis_hash;
     history->state_bytes = offer.bytes;
     if (!history_fits(history))
         return false;

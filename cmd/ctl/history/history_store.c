@@ -232,6 +232,7 @@ static bool open_dumps(struct history *history, const struct ctl_options *option
     if (!choose_base(history, end))
         return false;
     history->head = (state->base ? state->base : state->any)->head;
+    history->code.genesis_hash = state->any->genesis_hash;
     history->span =
         (struct history_span){.base_epoch = state->base ? history->head.seq : 0,
                               .base_time_us = state->base ? history->head.logical_time_us : 0,

@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/state/key_horizon.h"
 #include "runtime/state/secret.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/restored.h"
 
 /* Retires the last active range of the table: the others keep their places. */
 static int retire_one(struct runtime *runtime) {
@@ -32,8 +33,10 @@ int runtime_found(struct runtime *runtime, uint64_t configuration_id,
     if (runtime->deployment != NULL)
         tasks_found(runtime);
     runtime_secret_erase(runtime);
+    runtime_key_horizon_raise(runtime, KEY_HORIZON_RESTORED);
     struct region_header *header = region_change(runtime);
     header->configuration_id = runtime->config.configuration_id = configuration_id;
     header->epoch_hash = runtime->config.genesis_hash = *genesis_hash;
+    tasks_cluster_store(runtime);
     return 0;
 }

@@ -1,6 +1,7 @@
 #include "runtime/tasks/restored.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
@@ -15,6 +16,25 @@
 
 /* In tasks_head.restores, beside their number: the last restore follows the rule of level 10. */
 #define RESTORES_MARK_ALL (UINT64_C(1) << 63)
+
+/* ---- the cluster ---- */
+
+static uint64_t cluster_of(const struct wire_hash *genesis_hash) {
+    uint64_t cluster;
+    memcpy(&cluster, genesis_hash->bytes, sizeof cluster);
+    return cluster;
+}
+
+/* Below level 10 the state lacks it, so a program that replays epochs needs the nodes' genesis hash. */
+uint64_t tasks_cluster(const struct runtime *runtime) {
+    const uint64_t stored = region(runtime)->cluster;
+    return stored != 0 ? stored : cluster_of(&runtime->config.genesis_hash);
+}
+
+void tasks_cluster_store(struct runtime *runtime) {
+    if (runtime_has(runtime, FEATURE_MARKED_CALLS))
+        region_change(runtime)->cluster = cluster_of(&runtime->config.genesis_hash);
+}
 
 /* ---- eras ---- */
 
@@ -36,6 +56,7 @@ void tasks_mark_all(struct runtime *runtime) {
 }
 
 void tasks_marks_adopt(struct runtime *runtime) {
+    tasks_cluster_store(runtime);
     if (tasks_head(runtime)->resumed_us == UINT64_MAX)
         runtime_catalogue_change(runtime)->tasks.restores |= RESTORES_MARK_ALL;
     else if (tasks_legacy_restore_is_pending(runtime))

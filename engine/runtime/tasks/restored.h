@@ -33,6 +33,8 @@ static inline bool tasks_is_unreconciled(const struct maroon_task *task) {
     return call_get(task, CALL_IS_UNRECONCILED);
 }
 
+/* From level 10 on, copies the cluster's identity from the runtime's configuration into the state. */
+void tasks_cluster_store(struct runtime *runtime);
 /* Starts an era. All calls must be paused. */
 void tasks_mark_all(struct runtime *runtime);
 /* At the step to level 10: applies its rule to a restore whose calls have not been resumed yet. */

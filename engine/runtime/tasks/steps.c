@@ -24,12 +24,6 @@
 
 #define COMPARED_MIN_BYTES 1024 /* a smaller saved call is written as a whole */
 
-uint64_t tasks_cluster(const struct runtime *runtime) {
-    uint64_t cluster;
-    memcpy(&cluster, runtime->config.genesis_hash.bytes, sizeof cluster);
-    return cluster;
-}
-
 /* ---- suspending a method ---- */
 
 struct task_step *tasks_step_new(void) {
