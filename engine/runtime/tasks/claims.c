@@ -14,6 +14,7 @@
 #include "runtime/tasks/lines.h"
 #include "runtime/tasks/offers.h"
 #include "runtime/tasks/queues.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
 #include "schema/external_routes.h"
@@ -207,11 +208,14 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
     return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, external_service(ask));
 }
 
+/* It also returns false if it holds the call because of a restore. */
 bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
     struct runtime *runtime = runtime_here();
     const bool paused = tasks_external_is_paused(runtime, ask) || ask->id >= RUNTIME_FRESH_NUMBER;
     if (ask->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
         tasks_claim_ended(ask, 0, true);
+    if (!paused && tasks_hold_restored(ask))
+        return false;
 
     const uint64_t now_us = tasks_service_us(runtime);
     const uint64_t due_us = paused ? now_us + PAUSED_US : tasks_queue_take_turn(runtime, ask);

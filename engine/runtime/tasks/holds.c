@@ -106,12 +106,9 @@ bool tasks_holds_release(const struct maroon_task *task,
         if (!tasks_is_held(runtime, &ask) || !is_selected(runtime, request, task, &ask))
             continue;
 
-        /* The release belongs to this era. The request stays in doubt, and as old as it is. */
-        if (runtime_has(runtime, FEATURE_MARKED_CALLS) &&
-            tasks_external_is_restored(runtime, &ask)) {
-            external_set_era(&ask, tasks_era(runtime));
-            ask.claimed_us = ask.begun_us;
-        }
+        /* The release belongs to this era. */
+        if (runtime_has(runtime, FEATURE_MARKED_CALLS) && tasks_external_is_restored(runtime, &ask))
+            tasks_external_restamp(runtime, &ask);
         external_release(&ask, true);
         any = true;
     }

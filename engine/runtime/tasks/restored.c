@@ -117,6 +117,11 @@ bool tasks_external_is_restored(const struct runtime *runtime, const struct maro
                                   : ask->cluster != tasks_cluster(runtime);
 }
 
+void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask) {
+    external_set_era(ask, tasks_era(runtime));
+    ask->claimed_us = ask->begun_us;
+}
+
 bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask) {
     const struct runtime *runtime = module_current->runtime;
     const bool holds = tasks_holds_writes(runtime, task);
@@ -136,6 +141,19 @@ void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outsi
     external_hold(ask, stored);
 }
 
+bool tasks_hold_restored(struct maroon_outside *ask) {
+    const struct runtime *runtime = module_current->runtime;
+    struct maroon_task task;
+    if (!marks_all(runtime) || !tasks_external_is_restored(runtime, ask) ||
+        !tasks_read(runtime, ask->task, &task) || !tasks_holds_writes(runtime, &task) ||
+        tasks_external_reads(&task, ask))
+        return false;
+
+    tasks_external_restamp(runtime, ask);
+    tasks_hold_unreconciled(&task, ask);
+    return true;
+}
+
 /* If the request was held before the last restore, the old cluster's operator may have sent it. */
 bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct maroon_outside *ask) {
     return external_state_of(ask) == EXTERNAL_HELD &&
@@ -145,7 +163,7 @@ bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct mar
 
 /* ---- reconciling ---- */
 
-/* The operator has found that the held requests were never sent. Returns the rows that it read. */
+/* The operator has found that nothing was done for the held requests since the restore point. Returns the rows that it read. */
 static uint32_t reconcile_call(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
@@ -153,6 +171,12 @@ static uint32_t reconcile_call(struct runtime *runtime, struct maroon_task *task
     for (; maroon_outside_next(&scan, &ask); rows++) {
         if (!tasks_awaits_reconciliation(runtime, &ask))
             continue;
+
+        if (ask.claimed_us != 0) { /* it is older, so it stays in doubt and is not forced */
+            external_release(&ask, true);
+            tasks_claim_ended(&ask, 0, true);
+            continue;
+        }
 
         /* A failed call has kept the request only because a held one counts as sent. */
         external_release(&ask, false);

@@ -1,9 +1,10 @@
 /* restored: keeps a restored cluster from repeating external work.
  *
  * The old cluster may have run on after the restore point. So a restore *marks* every call and schedule, and the
- * calls that they start inherit the mark. Each new write of a marked call is held until an operator settles it, or
- * reconciles the call, which clears the mark. A request that was open at the restore point keeps its key and is in
- * doubt, so gateways resend it only if that is safe.
+ * calls that they start inherit the mark. Each write of a marked call is held until an operator settles it, or
+ * reconciles the call, which clears the mark. That includes a write that was open at the restore point: the service
+ * may have refused its key, and then have accepted the same work under another. Such a write stays in doubt, so even
+ * after the reconciliation, gateways resend it only if that is safe.
  *
  * A marked call that fails may never reach a write that the old cluster has made for it, and then cannot compensate
  * that write. So its failure is held too, after its compensations.
@@ -44,7 +45,7 @@ uint32_t tasks_era(const struct runtime *runtime);
 
 /* Returns the origin for the calls that `task` starts; 0: it is not marked. */
 uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task);
-/* Whether the call's new writes are held. */
+/* Whether the call's writes are held. */
 bool tasks_holds_writes(const struct runtime *runtime, const struct maroon_task *task);
 /* Whether the call must be reconciled before it ends with this result. */
 bool tasks_holds_failure(const struct runtime *runtime, const struct maroon_task *task,
@@ -61,9 +62,13 @@ bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct mar
 void tasks_origin_store(struct maroon_task *task, uint64_t origin);
 void tasks_origin_delete(struct maroon_task *task);
 
+/* Moves a held request from before the restore into this era. It stays in doubt, and as old as it is. */
+void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask);
 /* Records the era of a new request. Returns whether the request must be held once it is stored. */
 bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask);
 void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask);
+/* Before a gateway gets the request: holds it if it is a marked call's write from before the restore. */
+bool tasks_hold_restored(struct maroon_outside *ask);
 
 /* One batch of CHANGE_RECONCILE. */
 enum mrn_code tasks_reconcile(const struct maroon_change_request *request,

@@ -247,6 +247,8 @@ def is_restored(site):
     site.expect(names, [("ok", 1, 1)] * 3)
     solo.restore(site.store)
     solo.ctl("task", "resume", "--all", "--yes")
+    site.expect(names, [("held", 1, 1), ("held", 1, 1), ("ok", 2, 1)])
+    solo.ctl("task", "resume", "--all", "--reconciled", "--yes")
     site.expect(names, [("held", 1, 1), ("ok", 2, 1), ("ok", 2, 1)])
 
 

@@ -139,9 +139,14 @@ static void book(struct http_call *call) {
     const bool refunds = call->target == TARGET__REFUND;
     if (TARGETS[call->target].keyed && is_repeat(call))
         return;
-    call->next_booked = booked;
-    booked = call;
-    if (scenario.ops[call->effect->op].refused && !(refunds && entry->refused_ms)) {
+
+    /* As after a 401, a refused refund may leave no record of its key, which a restore could send again. */
+    const bool refuses = scenario.ops[call->effect->op].refused && !(refunds && entry->refused_ms);
+    if (!(refuses && refunds && scenario.restores)) {
+        call->next_booked = booked;
+        booked = call;
+    }
+    if (refuses) {
         show(call, "is refused");
         keep_first(&entry->refused_ms, now_ms);
         return;
