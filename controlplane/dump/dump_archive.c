@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "controlplane/dump/dump_check.h"
+#include "controlplane/dump/dump_expire.h"
 #include "controlplane/dump/dump_keys.h"
 #include "maroon/error.h"
 
@@ -328,6 +329,14 @@ static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
     return publish(upload, outcome);
 }
 
+/* A manifest whose upload failed may still arrive, unless the store has refused it. */
+static bool may_have_manifest(const struct dump_upload *upload, int error) {
+    const char *path = upload->state->path;
+    return *path &&
+           (error != MRN_ERR_NO_SPACE ||
+            dump_store_head(upload->writer->store, path, &(uint64_t){0}) != MRN_ERR_NOT_FOUND);
+}
+
 int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
                       const struct dump_interlude *interlude, struct dump_outcome *ret_outcome,
                       char *text) {
@@ -337,6 +346,9 @@ int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
     dump_upload_start(&base.upload, writer, &state, text);
     const int error = write_base(&base.upload, chain, ret_outcome);
     dump_upload_finish(&base.upload, error, &ret_outcome->report);
+    /* No other attempt can use its chunks, and they would take the room that the log needs. */
+    if (error && state.manifest.number && !may_have_manifest(&base.upload, error))
+        dump_expire_failed_base(writer->store, &state.manifest);
     dump_state_free(&state);
     if (!error)
         dump_manifest_free(&writer->stored_keys);

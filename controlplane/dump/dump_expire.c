@@ -34,13 +34,9 @@ static int compare_objects(const void *left, const void *right) {
     return strcmp(((const struct object *)left)->path, ((const struct object *)right)->path);
 }
 
-/* `cluster_id` is 0 for a folder of format 1. */
-static int list(struct expiry *expiry, const char *folder, uint64_t cluster_id,
-                const struct object **ret_objects, size_t *ret_count) {
-    char prefix[DUMP_NAME_MAX];
-    expiry->prefix_bytes = (size_t)(cluster_id ? snprintf(prefix, sizeof prefix,
-                                                          "%s/%016" PRIx64 "/", folder, cluster_id)
-                                               : snprintf(prefix, sizeof prefix, "%s/", folder));
+static int list_prefix(struct expiry *expiry, const char *prefix, const struct object **ret_objects,
+                       size_t *ret_count) {
+    expiry->prefix_bytes = strlen(prefix);
     expiry->objects.count = 0;
     const int error = dump_store_list(expiry->store, prefix, add_object, expiry);
 
@@ -49,6 +45,17 @@ static int list(struct expiry *expiry, const char *folder, uint64_t cluster_id,
     if (*ret_count > 0)
         qsort(expiry->objects.at, *ret_count, sizeof(struct object), compare_objects);
     return !error && expiry->has_no_memory ? MRN_ERR_NO_MEMORY : error;
+}
+
+/* `cluster_id` is 0 for a folder of format 1. */
+static int list(struct expiry *expiry, const char *folder, uint64_t cluster_id,
+                const struct object **ret_objects, size_t *ret_count) {
+    char prefix[DUMP_NAME_MAX];
+    if (cluster_id)
+        snprintf(prefix, sizeof prefix, "%s/%016" PRIx64 "/", folder, cluster_id);
+    else
+        snprintf(prefix, sizeof prefix, "%s/", folder);
+    return list_prefix(expiry, prefix, ret_objects, ret_count);
 }
 
 static int remove_object(struct expiry *expiry, const struct object *object) {
@@ -196,6 +203,19 @@ static int expire(struct expiry *expiry, const struct dump_listed *dumps, uint32
     if (!error)
         error = dump_store_clean(expiry->store, grace_s);
     return error == MRN_ERR_UNSUPPORTED ? 0 : error; /* the store cannot list unfinished uploads */
+}
+
+void dump_expire_failed_base(struct dump_store *store, const struct dump_manifest *base) {
+    struct expiry expiry = {.store = store};
+    const struct object *objects;
+    size_t count;
+    char prefix[DUMP_NAME_MAX];
+    snprintf(prefix, sizeof prefix, "bases/%016" PRIx64 "/%016" PRIx64 "-%016" PRIx64 "/",
+             base->cluster_id, base->head.seq, base->wall_us);
+    int error = list_prefix(&expiry, prefix, &objects, &count);
+    for (size_t i = 0; !error && i < count; i++)
+        error = remove_object(&expiry, &objects[i]);
+    dump_bytes_free(&expiry.objects);
 }
 
 int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,

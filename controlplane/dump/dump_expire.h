@@ -18,4 +18,8 @@ int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t c
                 uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
                 char *text);
 
+/* Deletes the chunks and indexes of a base whose manifest is not stored and never will be. If that fails,
+ * dump_expire deletes them later. */
+void dump_expire_failed_base(struct dump_store *store, const struct dump_manifest *base);
+
 #endif

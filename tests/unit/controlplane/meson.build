@@ -40,7 +40,7 @@ foreach name : ['s3_sign', 'store_dir', 'store_s3', 'store_faults', 'store_crede
 endforeach
 test('controlplane-dump_archive',
   executable('test_controlplane_dump_archive', 'test_dump_archive.c', link_with: [store_fixture, controlplane_fixture],
-    link_args: ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=object_store_list'],
+    link_args: ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=object_store_list', '-Wl,--wrap=object_store_put'],
     dependencies: [controlplane_dep, config_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 300)
 test('store-install', find_program('python3'), args: files('../../store/test_install.py'), suite: 'unit', timeout: 120)

@@ -48,6 +48,7 @@ static struct dump_key key;
 static struct site own, other;
 static _Atomic time_t clock_shift_s;
 static _Atomic uint32_t listings;
+static const char *full_at; /* the store has no room for objects whose names contain this */
 
 /* ---- wrapped functions ---- */
 
@@ -59,6 +60,10 @@ int __real_object_store_list(struct object_store *store, const char *prefix, eac
                              object_store_done done, void *context);
 int __wrap_object_store_list(struct object_store *store, const char *prefix, each_entry *each,
                              object_store_done done, void *context);
+int __real_object_store_put(struct object_store *store, const char *name, const void *bytes,
+                            size_t count, bool skip_if_same, object_store_done done, void *context);
+int __wrap_object_store_put(struct object_store *store, const char *name, const void *bytes,
+                            size_t count, bool skip_if_same, object_store_done done, void *context);
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *now) {
     const int result = __real_clock_gettime(clock, now);
@@ -70,6 +75,14 @@ int __wrap_object_store_list(struct object_store *store, const char *prefix, eac
                              object_store_done done, void *context) {
     listings++;
     return __real_object_store_list(store, prefix, each, done, context);
+}
+
+int __wrap_object_store_put(struct object_store *store, const char *name, const void *bytes,
+                            size_t count, bool skip_if_same, object_store_done done,
+                            void *context) {
+    return full_at && strstr(name, full_at)
+               ? MRN_ERR_NO_SPACE
+               : __real_object_store_put(store, name, bytes, count, skip_if_same, done, context);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
@@ -529,6 +542,20 @@ static void test_prune_keeps_whole_generations(void **state) {
     assert_int_equal(expire(99, 1, 0), MRN_ERR_NOT_FOUND);
 }
 
+static void test_failed_base_frees_its_room(void **state) {
+    static const char *const PLACES[] = {"/indexes/", "log/", "dumps/", "pointers/"};
+    (void)state;
+    base(&own, 10);
+    for (uint64_t i = 0; i < 4; i++) {
+        full_at = PLACES[i];
+        assert_int_equal(try_base(&own, 20 + i, 0), MRN_ERR_NO_SPACE);
+        full_at = NULL;
+        assert_int_equal(count_files("bases/*/*/*/*"), i < 3 ? 2 : 4); /* the last has a manifest */
+    }
+    append(&own, 30);
+    assert_int_equal(count_damaged(), 0);
+}
+
 static void test_unfinished_base_has_a_grace_period(void **state) {
     (void)state;
     base(&own, 10);
@@ -713,6 +740,7 @@ int main(void) {
         TEST(test_diverged_history_is_refused),
         TEST(test_unrelated_cluster_is_refused),
         TEST(test_prune_keeps_whole_generations),
+        TEST(test_failed_base_frees_its_room),
         TEST(test_unfinished_base_has_a_grace_period),
         TEST(test_format_1_is_continued_and_pruned),
         TEST(test_restored_cluster_keeps_the_store),
