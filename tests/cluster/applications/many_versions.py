@@ -94,7 +94,8 @@ def many_versions(cluster):
     send_requests(solo)
     solo.call(SERVICE, "Open", {}, {"Idempotency-Key": "open"}).expect(200)
     for version, call in calls.items():
-        wait_until(lambda at=f"/v1/tx/{call}": http.request(solo.address, at).status == 200, 300, f"the call of version {version} ends")
+        wait_until(lambda at=f"/v1/tx/{call}": http.request(solo.address, at).json()["state"] == "executed", 300,
+                   f"the call of version {version} ends")
         answer = http.request(solo.address, f"/v1/tx/{call}")
         assert answer.json()["result"] == {"n": str(version)}, answer
     wait_until(lambda: len(versions()) == 64 + 2, 60, "unused versions are evicted")
