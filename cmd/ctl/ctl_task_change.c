@@ -437,6 +437,18 @@ static bool check_method(const struct ctl_options *options, const char *method, 
     return walked == CTL_WALKED_SOME;
 }
 
+/* Returns false if the node does not respond. */
+static bool fetch_global_pause(const struct ctl_options *options, bool *ret_is_paused) {
+    const struct ctl_options one = ctl_task_newest_node(options);
+    json_t *status = ctl_task_ask(&one, "/v1/status", true);
+    if (!status)
+        return false;
+    *ret_is_paused =
+        json_is_true(json_object_get(json_object_get(status, "durableCalls"), "paused"));
+    json_decref(status);
+    return true;
+}
+
 static int change_many(const struct ctl_options *options, const char *change, const char *method) {
     char query[CTL_TASK_PATH_BYTES], question[QUESTION_BYTES];
     struct batch batch = {options, change, 0};
@@ -462,6 +474,14 @@ static int change_many(const struct ctl_options *options, const char *change, co
              options->reconciled ? ", and send the external calls that the restore held" : "");
     if (!ctl_agreed(options, question) || (options->reconciled && !reconcile(options, query)))
         return 1;
+
+    /* Reconciling ends the restore's pause of all calls, but not the pause of a single one. */
+    bool is_paused = false;
+    if (options->reconciled && !*query && !fetch_global_pause(options, &is_paused))
+        return 1;
+    if (options->reconciled && !is_paused)
+        return 0;
+
     ctl_progress(PROGRESS_LABEL, 0, 0, "changed");
     struct ctl_task_walk walk = {
         .query = query, .method = method, .loud = true, .visit = change_listed, .user = &batch};
