@@ -45,8 +45,9 @@ enum mrn_code shop_checkout(struct mrn_task *task, const struct shop_buy_request
         return code;
     struct shop_order_key key = {.id = order->id};
     shop_release_on_failure(task, &key);
-    if (shop_order_wait(task, order, 10 * MRN_SECOND))
-        return mrn_fail(MRN_CODE_ABORTED, "cancelled by the customer");
+    while (shop_order_wait(task, order, 10 * MRN_SECOND))
+        if (order->stage == SHOP_STAGE_CANCELLED)
+            return mrn_fail(MRN_CODE_ABORTED, "cancelled by the customer");
 
     order->stage = SHOP_STAGE_PAYING;
     shop_order_save(order);

@@ -30,9 +30,9 @@ WAITS, PAID, REFUSED = 1, 2, 3
 
 C_EDITS = {
     "    uint32_t payment =": "    if (request->count == 3)\n        payments_refund_on_failure(task, &refund);\n    uint32_t payment =",
-    "    if (shop_order_wait(task, order, 10 * MRN_SECOND))": """    for (int i = 0; request->count == 2 && i < 8; i++)
+    "    while (shop_order_wait(task, order, 10 * MRN_SECOND))": """    for (int i = 0; request->count == 2 && i < 8; i++)
         mrn_sleep(task, MRN_SECOND / 20);
-    if (shop_order_wait(task, order, request->count == 1 ? 3600 * MRN_SECOND : MRN_SECOND / 4))""",
+    while (shop_order_wait(task, order, request->count == 1 ? 3600 * MRN_SECOND : MRN_SECOND / 4))""",
     "    shop_order_insert(response);\n": """    shop_order_insert(response);
     mrn_log(item.stock < 10 ? MRN_LOG_WARNING : MRN_LOG_INFO, "sold %u of %s", request->count, item.sku);\n""",
     "    shop_customer_insert(response);":

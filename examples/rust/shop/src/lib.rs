@@ -43,8 +43,10 @@ impl Shop for App {
     fn checkout(task: &mut Task, request: BuyRequest) -> Result<Order> {
         let mut order = Self::buy(request)?;
         shop::release::on_failure(task, &OrderKey { id: order.id });
-        if order.changed(task, Duration::from_secs(10)) {
-            return Err(Status::aborted("cancelled by the customer"));
+        while order.changed(task, Duration::from_secs(10)) {
+            if order.stage == Stage::Cancelled {
+                return Err(Status::aborted("cancelled by the customer"));
+            }
         }
 
         order.stage = Stage::Paying;

@@ -24,9 +24,10 @@ export function buy({ customer, sku, count }: BuyRequest): Order {
 export async function checkout(request: BuyRequest): Promise<Order> {
   const order = buy(request);
   shop.release.onFailure({ id: order.id });
-  if (await orders.changed(order, 10_000)) throw new Failure(Code.Aborted, "cancelled by the customer");
+  const cancelled = await orders.until(order.id, ({ stage }) => stage === Stage.Cancelled, 10_000);
+  if (cancelled) throw new Failure(Code.Aborted, "cancelled by the customer");
 
-  orders.save({ ...order, stage: Stage.Paying });
+  orders.save({ ...orders.get(order.id)!, stage: Stage.Paying });
   const payment = payments.pay({ order: order.id, cents: order.cents });
   payments.refund.onFailureOf(payment, { order: order.id }, { paymentId: "reference" });
   const { reference } = await payment.catch((error: Failure) => {
