@@ -152,8 +152,7 @@ static uint64_t newest_term(const struct restore_state *state) {
 }
 
 static bool is_lost(int error) {
-    return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE ||
-           error == MRN_ERR_DENIED; /* a sealed object that is damaged */
+    return dump_is_damage(error) || error == MRN_ERR_DENIED; /* a sealed object that is damaged */
 }
 
 /* Continues with an earlier base of the same epoch. Returns false if there is none. */

@@ -32,10 +32,6 @@ static int take_pointer(const char *pointer, const char *cluster, struct dump_ba
     return error;
 }
 
-static bool is_damage(int error) {
-    return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE;
-}
-
 int dump_base_check_cluster(struct dump_store *store, const struct dump_key *key, const char *path,
                             uint64_t configuration_id, uint64_t *ret_wall_ms, char *text) {
     struct dump_manifest manifest;
@@ -67,7 +63,7 @@ static int load(struct dump_store *store, const struct dump_key *key, const char
     dump_state_free(state);
     int error = dump_manifest_get(store, key, path, &manifest, text);
     if (error) {
-        int mine = is_damage(error) ? take_pointer(pointer, cluster, base, text) : error;
+        int mine = dump_is_damage(error) ? take_pointer(pointer, cluster, base, text) : error;
         return mine ? mine : MRN_ERR_CORRUPT;
     }
     error = take_manifest(&manifest, head, base, text);
@@ -75,7 +71,7 @@ static int load(struct dump_store *store, const struct dump_key *key, const char
     if (error)
         return error;
     error = dump_state_load(store, key, path, state, text);
-    return is_damage(error) || error == MRN_ERR_DENIED ? MRN_ERR_CORRUPT : error;
+    return dump_is_damage(error) || error == MRN_ERR_DENIED ? MRN_ERR_CORRUPT : error;
 }
 
 int dump_base_load(struct dump_store *store, const struct dump_key *key, const char *cluster,
@@ -91,7 +87,7 @@ int dump_base_load(struct dump_store *store, const struct dump_key *key, const c
         snprintf(store->lie, sizeof store->lie, "the pointer `latest` cannot be read");
     }
     if (error == MRN_ERR_NOT_FOUND ||
-        is_damage(error)) { /* nothing that could be read: from the beginning */
+        dump_is_damage(error)) { /* nothing that could be read: from the beginning */
         dump_state_free(state);
         *ret_base = base;
         return dump_state_new(pages, state);

@@ -96,8 +96,7 @@ int dump_check_object(struct dump_store *store, const struct dump_key *key,
     else
         error = dump_object_open(kind, key, name, object.at, object.count, &payload, why);
     bool had = object.count > 0;
-    bool damaged = error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND ||
-                   error == MRN_ERR_TOO_LARGE || (had && error == MRN_ERR_DENIED);
+    bool damaged = dump_is_damage(error) || (had && error == MRN_ERR_DENIED);
     if (!error)
         store->checked_bytes += object.count;
     else if (damaged)

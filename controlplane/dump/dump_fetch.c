@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "controlplane/dump/dump_fetch_legacy.h"
 #include "controlplane/dump/dump_history.h"
 #include "maroon/error.h"
 
@@ -41,26 +42,6 @@ static void take_over(const char *directory, const char *name) {
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
     }
     closedir(dir);
-}
-
-/* The manifest first: that a pointer names one that a prune has removed, or that is another
- * cluster's, is known before anything is written. */
-static int choose(const struct dump_fetch *fetch, const char *path, uint64_t seq, char *text) {
-    struct dump_manifest manifest;
-    if (seq <= fetch->newer_than) {
-        snprintf(text, DUMP_TEXT_BYTES, "the newest dump is not newer than what is here");
-        return MRN_ERR_NOT_FOUND;
-    }
-    int error = dump_manifest_get(fetch->store, fetch->key, path, &manifest, text);
-    if (error)
-        return error;
-    if (fetch->configuration_id && manifest.head.configuration_id != fetch->configuration_id) {
-        snprintf(text, DUMP_TEXT_BYTES, "the store holds dumps of another cluster (%.63s)",
-                 manifest.cluster);
-        error = MRN_ERR_MISMATCH;
-    }
-    dump_manifest_free(&manifest);
-    return error;
 }
 
 static int fetch_state(const struct dump_fetch *fetch, const char *path, char ret_file[512],
@@ -117,8 +98,7 @@ static int fetch_log(const struct dump_fetch *fetch, const struct dump_history *
 }
 
 static bool is_damage(int error) {
-    return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_DENIED ||
-           error == MRN_ERR_TOO_LARGE;
+    return dump_is_damage(error) || error == MRN_ERR_DENIED;
 }
 
 /* Takes the newest base that is intact and newer than the node's state, or else the log. */
@@ -149,7 +129,6 @@ int dump_fetch(const struct dump_fetch *fetch, char ret_file[512], uint64_t *ret
     char path[DUMP_NAME_MAX];
     struct dump_listed *list;
     uint32_t count;
-    uint64_t seq;
     snprintf(path, sizeof path, "dumps/%016" PRIx64 "/", fetch->cluster_id);
     int error = dump_catalog_list(fetch->store, path, &list, &count, text);
     if (error)
@@ -158,17 +137,6 @@ int dump_fetch(const struct dump_fetch *fetch, char ret_file[512], uint64_t *ret
     if (count > 0)
         return fetch_archive(fetch, ret_file, ret_seq, text);
 
-    error = MRN_ERR_NOT_FOUND;
-    text[0] = '\0';
-    if (*fetch->pointer &&
-        !dump_pointer_read(fetch->pointer, strlen(fetch->pointer), path, &seq, text))
-        error = choose(fetch, path, seq, text);
-    if (error == MRN_ERR_NOT_FOUND) {
-        error = dump_latest(fetch->store, path, &seq, text);
-        if (error == MRN_ERR_UNSUPPORTED) /* the dumps of the cluster that this one replaces */
-            return MRN_ERR_NOT_FOUND;
-        if (!error)
-            error = choose(fetch, path, seq, text);
-    }
+    error = dump_fetch_legacy_choose(fetch, path, text);
     return error ? error : fetch_state(fetch, path, ret_file, ret_seq, text);
 }

@@ -1,12 +1,11 @@
 /* dump_fetch: the newest dump becomes a snapshot file, for a node that lacks the state.
  *
- * In format 2 that is the newest base. A node that has reached it gets a file of log records instead. Format 1:
+ * In format 2 that is the newest base. A node that has reached it gets a file of log records instead.
+ * For format 1, see dump_fetch_legacy.h.
  *
- *   pointer given (of etcd) --its manifest is gone--> the store's pointer --> DIR/fetch-<name>
- *
- * The file is named after its manifest: a try after kill -9 takes up the pages that are there; one
- * for another dump takes it over, and gets what differs: dumps that come quicker than a node gets
- * one do not make it begin anew.
+ * The file, DIR/fetch-<name>, is named after its manifest: a try after kill -9 takes up the pages that are
+ * there; one for another dump takes it over, and gets what differs: dumps that come quicker than a node
+ * gets one do not make it begin anew.
  *
  * Threads: one that may wait.
  * Errors, with words in `text` (DUMP_TEXT_BYTES): NOT_FOUND (no dump above newer_than), MISMATCH (a

@@ -25,7 +25,7 @@ int dump_newest(struct dump_store *store, const struct dump_key *key, char *ret_
     char none[DUMP_TEXT_BYTES];
     int error = dump_pointer_get(store, ret_pointer, room, ret_path, ret_seq, text);
     *ret_lost = false;
-    if (error != MRN_ERR_NOT_FOUND && error != MRN_ERR_CORRUPT && error != MRN_ERR_TOO_LARGE)
+    if (!dump_is_damage(error))
         return error;
     bool unreadable = error != MRN_ERR_NOT_FOUND;
     int listed = dump_catalog_list(store, "manifests/", &list, &count, text);

@@ -189,6 +189,10 @@ int dump_object_open(enum dump_kind kind, const struct dump_key *key, const stru
                : wrong(text, MRN_ERR_NO_MEMORY, "no memory");
 }
 
+bool dump_is_damage(int error) {
+    return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE;
+}
+
 /* ---- names ---- */
 
 void dump_name_text(const struct wire_hash *name, char ret_text[65]) {

@@ -63,6 +63,10 @@ int dump_object_view(enum dump_kind kind, const struct dump_key *key, const stru
                      const void *object, size_t count, struct dump_bytes *room,
                      struct dump_bytes *ret_view, char *text);
 
+/* Whether an error from reading an object means that it is missing or damaged. DENIED means that too, but
+ * only to a caller who knows that the key is right. */
+bool dump_is_damage(int error);
+
 /* 64 hex digits and a 0; back again: false when it is no name. */
 void dump_name_text(const struct wire_hash *name, char ret_text[65]);
 bool dump_name_of_text(const char *text, struct wire_hash *ret_name);

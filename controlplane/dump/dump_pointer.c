@@ -18,10 +18,6 @@ static const char *path_of(const struct dump_writer *writer, char ret_path[DUMP_
     return ret_path;
 }
 
-static bool is_damage(int error) {
-    return error == MRN_ERR_NOT_FOUND || error == MRN_ERR_CORRUPT || error == MRN_ERR_TOO_LARGE;
-}
-
 /* ---- the text ---- */
 
 static json_t *number_json(uint64_t number) {
@@ -136,7 +132,7 @@ static int derive(struct dump_writer *writer, struct dump_pointer *pointer, char
         const bool is_last = i + 1 == count || list[i + 1].cluster_id != list[i].cluster_id;
         if (is_last || list[i].cluster_id == writer->cluster_id)
             error = take_manifest(writer, list[i].path, pointer, text);
-        error = is_damage(error) ? 0 : error;
+        error = dump_is_damage(error) ? 0 : error;
     }
     free(list);
     return error;
@@ -144,7 +140,7 @@ static int derive(struct dump_writer *writer, struct dump_pointer *pointer, char
 
 int dump_pointer_find(struct dump_writer *writer, struct dump_pointer *ret_pointer, char *text) {
     const int error = dump_pointer_load(writer, ret_pointer, text);
-    return is_damage(error) ? derive(writer, ret_pointer, text) : error;
+    return dump_is_damage(error) ? derive(writer, ret_pointer, text) : error;
 }
 
 /* ---- writing ---- */
@@ -200,7 +196,7 @@ int dump_pointer_advance(struct dump_writer *writer, struct dump_pointer *pointe
     for (int i = 0;; i++) {
         struct dump_pointer stored;
         int error = dump_pointer_load(writer, &stored, text);
-        if (error && !is_damage(error))
+        if (error && !dump_is_damage(error))
             return error;
         if (!merge(&stored, pointer)) {
             *pointer = stored;
@@ -222,7 +218,7 @@ int dump_pointer_drop_base(struct dump_writer *writer, const char *base, char *t
     struct dump_pointer stored;
     const int error = dump_pointer_load(writer, &stored, text);
     if (error || strcmp(stored.base, base) != 0)
-        return is_damage(error) ? 0 : error;
+        return dump_is_damage(error) ? 0 : error;
     stored.base[0] = '\0';
     return put(writer, &stored, text);
 }

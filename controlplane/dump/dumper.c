@@ -156,8 +156,7 @@ static void look(struct dumper *dumper) {
     struct dump_pointer pointer;
     int error = dump_pointer_load(&dumper->writer, &pointer, text);
     const bool has_format_1 = error == MRN_ERR_NOT_FOUND && look_at_format_1(dumper);
-    if (!has_format_1 &&
-        (error == MRN_ERR_NOT_FOUND || error == MRN_ERR_CORRUPT || error == MRN_ERR_TOO_LARGE))
+    if (!has_format_1 && dump_is_damage(error))
         error = dump_pointer_find(&dumper->writer, &pointer, text);
 
     pthread_mutex_lock(&dumper->lock);
