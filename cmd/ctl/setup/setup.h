@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "ctl/ctl.h"
+#include "ctl/ctl_deploy.h"
 
 #define SETUP_BUNDLE_FORMAT 1
 #define SETUP_ETC "/etc/maroon"
@@ -29,8 +30,7 @@ const char *setup_format(const char *format, ...)
 /* Prints an error, and returns false. */
 bool setup_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* These return "" for a value that is missing or not a string. */
-const char *setup_text(const json_t *object, const char *name);
+/* Like ctl_said, for an element of an array. */
 const char *setup_item(const json_t *array, size_t index);
 
 bool setup_exists(const char *path);

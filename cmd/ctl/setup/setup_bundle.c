@@ -102,7 +102,7 @@ static bool set_secret(const struct setup *setup, json_t *values, const char *na
 static bool set_common(const struct setup *setup, json_t *values) {
     const size_t count = json_array_size(setup->hosts);
     const bool has_domain = json_object_get(values, "domain") != NULL;
-    const char *store = setup_text(values, "store-url");
+    const char *store = ctl_said(values, "store-url");
     set(values, "directory", setup->directory);
     set(values, "admin", join(setup->hosts, 0, count, ",", admin_address));
     set(values, "node-urls", join(setup->hosts, 0, count, ",", node_url));
@@ -160,11 +160,11 @@ static bool add_generated(const struct setup *setup, const json_t *values, json_
     for (size_t i = 0; i < sizeof FILES / sizeof *FILES; i++) {
         if (FILES[i].condition && !json_object_get(values, FILES[i].condition))
             continue;
-        const char *text = FILES[i].template_name
-                               ? setup_render(FILES[i].template_name, values)
-                               : setup_read(setup_format(
-                                     "%s/%s", setup->directory,
-                                     setup_format(FILES[i].source, setup_text(values, "host"))));
+        const char *text =
+            FILES[i].template_name
+                ? setup_render(FILES[i].template_name, values)
+                : setup_read(setup_format("%s/%s", setup->directory,
+                                          setup_format(FILES[i].source, ctl_said(values, "host"))));
         if (!text)
             return false;
         set(files, FILES[i].path, text);
@@ -186,7 +186,7 @@ static bool add_shared(const struct setup *setup, json_t *files) {
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name, *path = setup_format(SETUP_ETC "/%s", name);
         const char *text = setup_read(setup_format("%s/%s", etc, name));
-        const char *start = setup_text(files, path);
+        const char *start = ctl_said(files, path);
         if (text && *start && strncmp(text, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
             text += 3;
         if (!text)
@@ -202,12 +202,12 @@ static bool add_shared(const struct setup *setup, json_t *files) {
 static bool write_bundle(const struct setup *setup, json_t *values, size_t index) {
     json_t *files = ctl_must(json_object());
     json_t *bundle = ctl_must(json_pack(
-        "{si ss sI sO sO so}", "format", SETUP_BUNDLE_FORMAT, "id", setup_text(values, "id"),
-        "index", (json_int_t)index, "hosts", setup->hosts, "founderCount",
+        "{si ss sI sO sO so}", "format", SETUP_BUNDLE_FORMAT, "id", ctl_said(values, "id"), "index",
+        (json_int_t)index, "hosts", setup->hosts, "founderCount",
         json_object_get(setup->settings, "founderCount"), "files", files));
     set_host(setup, values, index);
     set(bundle, "storeDirectory", json_string_value(json_object_get(values, "store-directory")));
-    const char *path = setup_format("%s/%s.bundle", setup->directory, setup_text(values, "host"));
+    const char *path = setup_format("%s/%s.bundle", setup->directory, ctl_said(values, "host"));
     const bool written = add_generated(setup, values, files) && add_shared(setup, files) &&
                          setup_write_json(path, bundle);
     json_decref(bundle);

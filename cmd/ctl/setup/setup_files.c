@@ -35,11 +35,6 @@ bool setup_fail(const char *format, ...) {
     return false;
 }
 
-const char *setup_text(const json_t *object, const char *name) {
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 const char *setup_item(const json_t *array, size_t index) {
     const char *text = json_string_value(json_array_get(array, index));
     return text ? text : "";
@@ -114,7 +109,7 @@ const char *setup_sha256(const char *text) {
 
 bool setup_update(json_t *written, const char *path, const char *text, mode_t mode, gid_t group) {
     const bool exists = setup_exists(path);
-    const char *current = exists ? setup_read(path) : "", *before = setup_text(written, path);
+    const char *current = exists ? setup_read(path) : "", *before = ctl_said(written, path);
     const char *hash = setup_sha256(text);
     if (!current)
         return false;

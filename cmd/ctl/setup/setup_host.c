@@ -146,8 +146,8 @@ static enum step take_step(const struct joiner *joiner, const json_t *members,
     const json_t *member;
     json_array_foreach(members, i, member) {
         const bool is_own = has_own_url(joiner, member), has_run = *client_url_of(member) != '\0';
-        const char *id = setup_text(member, "ID");
-        if (is_own ? has_run : strcmp(setup_text(member, "name"), joiner->name) == 0) {
+        const char *id = ctl_said(member, "ID");
+        if (is_own ? has_run : strcmp(ctl_said(member, "name"), joiner->name) == 0) {
             if (has_run && request(setup_format("%s/v3/maintenance/status", client_url_of(member)),
                                    "{}", ret_response) == 200) {
                 setup_fail("the host that this one replaces still serves %s; stop it first",

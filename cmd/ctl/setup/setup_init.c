@@ -98,7 +98,7 @@ static bool is_plain(const char *what, const char *text) {
 
 static bool check_store(void) {
     static const char *const HIDDEN[] = {"/home/", "/root/", "/tmp/", "/var/tmp/", "/run/user/"};
-    const char *url = setup_text(setup.settings, "store-url");
+    const char *url = ctl_said(setup.settings, "store-url");
     if (strncmp(url, "s3://", 5) == 0 && url[5] != '\0' && url[5] != '/')
         return json_object_get(setup.settings, "store-credentials-file") ||
                json_object_get(setup.settings, "store-metadata-url") ||
@@ -143,7 +143,7 @@ static bool read_store(const struct config *config) {
 
 static bool read_flags(const struct ctl_options *options) {
     const bool names_cluster = config_source_of(options->config, "cluster") == CONFIG_SOURCE_FLAG;
-    const char *cluster = setup_text(setup.settings, "cluster");
+    const char *cluster = ctl_said(setup.settings, "cluster");
     if (!earlier_hosts)
         set("cluster", names_cluster ? options->config->cluster : "main");
     else if (names_cluster && strcmp(cluster, options->config->cluster) != 0)
@@ -257,7 +257,7 @@ static bool open_issuer(const char *directory, struct issuer **ret_issuer) {
 
     (void)mkdir(directory, 0700);
     if (is_new)
-        failed = issuer_create(setup_text(setup.settings, "cluster"), ret_issuer, error) ||
+        failed = issuer_create(ctl_said(setup.settings, "cluster"), ret_issuer, error) ||
                  issuer_save(*ret_issuer, key, error);
     else
         failed = issuer_load(key, ret_issuer, error);
@@ -365,7 +365,7 @@ static void print_next(const char *directory) {
     const size_t earlier_count = earlier_hosts ? json_array_size(earlier_hosts) : count;
     const size_t kept_count = count < earlier_count ? count : earlier_count;
     printf("%s has the keys of the cluster \"%s\". Back it up, and keep it secret.\n", directory,
-           setup_text(setup.settings, "cluster"));
+           ctl_said(setup.settings, "cluster"));
     if (!json_object_get(setup.settings, "store-url"))
         printf("The cluster will have no backups until you add --store-url.\n");
 

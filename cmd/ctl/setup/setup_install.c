@@ -74,13 +74,13 @@ static bool check_packages(void) {
 }
 
 static bool check_host(void) {
-    const char *host = setup_text(record, "host");
+    const char *host = ctl_said(record, "host");
     if (!setup_own_address(own_host()))
         return setup_fail("this bundle is for %s, which is not an address of this host",
                           own_host());
     if (!*host)
         return true;
-    if (strcmp(setup_text(record, "id"), setup_text(bundle, "id")) != 0)
+    if (strcmp(ctl_said(record, "id"), ctl_said(bundle, "id")) != 0)
         return setup_fail(
             "this host belongs to a cluster from another directory of `maroonctl "
             "init`; to discard that cluster's data, purge the package and delete " SETUP_ETC);
@@ -108,7 +108,7 @@ static bool replace_own_name(void) {
     if (!address)
         return setup_fail("this host cannot resolve or reach the other hosts");
     for (size_t i = 0; i < COUNT(PATHS); i++) {
-        const char *text = setup_text(files(), PATHS[i]), *at = strstr(text, name);
+        const char *text = ctl_said(files(), PATHS[i]), *at = strstr(text, name);
         if (at)
             json_object_set_new(files(), PATHS[i],
                                 json_string(setup_format("%.*s/ip4/%s/%s", (int)(at - text), text,
@@ -144,7 +144,7 @@ static bool check_files(void) {
 
 /* An empty directory, such as a new mount point, is given to the nodes' user. */
 static bool prepare_store(void) {
-    const char *directory = setup_text(bundle, "storeDirectory");
+    const char *directory = ctl_said(bundle, "storeDirectory");
     struct stat status;
     if (!*directory)
         return true;
@@ -206,8 +206,8 @@ static bool update_files(void) {
     const char *path;
     json_object_foreach(files(), path, text) {
         const char *current = setup_exists(path) ? setup_read(path) : NULL;
-        if (current && strcmp(setup_sha256(current),
-                              setup_text(json_object_get(record, "written"), path)) == 0)
+        if (current &&
+            strcmp(setup_sha256(current), ctl_said(json_object_get(record, "written"), path)) == 0)
             json_object_set_new(earlier, path, json_string(current));
     }
     const bool updated = write_files(files()) && check_configuration();
@@ -267,7 +267,7 @@ static bool start_services(void) {
         return false;
     for (size_t i = 0; i < COUNT(SERVICES); i++) {
         const char *unit = SERVICES[i].unit, *hash = hash_files(SERVICES[i].files);
-        if (strcmp(hash, setup_text(started, unit)) == 0)
+        if (strcmp(hash, ctl_said(started, unit)) == 0)
             continue;
         if (!(SERVICES[i].is_in_target ? RUN("systemctl", "stop", unit)
                                        : RUN("systemctl", "try-restart", "--no-block", unit)))
