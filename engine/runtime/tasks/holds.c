@@ -115,23 +115,6 @@ bool tasks_holds_release(const struct maroon_task *task,
     return any;
 }
 
-static void adopt(void *user) {
-    struct maroon_outside *ask = user;
-    external_hold(ask, ask->message);
-}
-
-/* If there is no room for a row of Delivery, the call keeps its message: the next gateway that claims
- * it returns it unsent, which holds it. */
-void tasks_holds_adopt(struct runtime *runtime) {
-    const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
-    for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
-        runtime_generations_at(asks, i, &ask);
-        if (external_is_open(&ask) && tasks_has_hold_message(&ask))
-            (void)tasks_try(runtime, adopt, &ask);
-    }
-}
-
 /* ---- Holds ---- */
 
 /* Pages go from the last row to the first. Deleting a row moves the last one into its slot, so this
