@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/files.h"
 #include "controlplane/arbiter/arbiter_embedded.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
@@ -122,14 +123,6 @@ int restore_cluster_directory_done(const char *dir, char *text) {
     return unlink(path) ? wrong(text, MRN_ERR_IO, path, strerror(errno)) : 0;
 }
 
-int restore_cluster_sync(const char *dir) {
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) ? MRN_ERR_IO : 0;
-    if (fd >= 0)
-        close(fd);
-    return error;
-}
-
 int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text) {
     char folder[PATH_BYTES], half[PATH_BYTES + 32], whole[PATH_BYTES + 32];
     snprintf(folder, sizeof folder, "%.500s/snapshots", dir);
@@ -138,7 +131,7 @@ int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runt
     if (mkdir(folder, 0700) && errno != EEXIST)
         return wrong(text, MRN_ERR_IO, folder, strerror(errno));
     int error = restore_state_save(runtime, half, text);
-    if (!error && (rename(half, whole) || restore_cluster_sync(folder)))
+    if (!error && (rename(half, whole) || files_sync(folder)))
         return wrong(text, MRN_ERR_IO, whole, strerror(errno));
     return error;
 }

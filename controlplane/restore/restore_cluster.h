@@ -66,8 +66,6 @@ void restore_cluster_plan_in_place(const struct restore_look *look,
 int restore_cluster_snapshot(const char *dir, uint64_t seq, struct runtime *runtime, char *text);
 int restore_cluster_journal(const struct arbiter_genesis *genesis, const char *dir,
                             uint64_t segment_bytes, char *text);
-/* Makes a directory's entries stable. Returns 0 or MRN_ERR_IO. */
-int restore_cluster_sync(const char *dir);
 
 /* Makes data directory `dir` for node `index`: number, journal, and the runtime's state (founded
  * already) as its snapshot. `dir` is absent, empty, or what a killed restore left. */

@@ -1,12 +1,12 @@
 #include "controlplane/restore/restore_code.h"
 
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "applications/applications.h"
+#include "common/files.h"
 #include "controlplane/dump/dump_object.h"
 #include "maroon/error.h"
 #include "proto/wire_record.h"
@@ -26,18 +26,11 @@ void restore_code_open(struct restore_code *code, const char *beside) {
     snprintf(code->keys_directory, sizeof code->keys_directory, "%s-keys", beside);
 }
 
-static int remove_one(const char *path, const struct stat *facts, int kind, struct FTW *walk) {
-    (void)facts;
-    (void)kind;
-    (void)walk;
-    return remove(path);
-}
-
 void restore_code_close(struct restore_code *code) {
     for (uint32_t i = 0; i < code->count; i++)
         wasm_close(code->machines[i].made);
     if (code->count)
-        (void)nftw(code->directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+        files_remove_tree(code->directory);
     key_files_close(code->key_files);
     free(code->machines);
     memset(code, 0, sizeof *code);
@@ -46,7 +39,7 @@ void restore_code_close(struct restore_code *code) {
 void restore_code_discard(const char *beside) {
     struct restore_code code;
     restore_code_open(&code, beside);
-    (void)nftw(code.keys_directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    files_remove_tree(code.keys_directory);
     (void)remove(beside);
 }
 

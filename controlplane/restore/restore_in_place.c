@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/files.h"
 #include "common/io.h"
 #include "controlplane/catchup/key_sources.h"
 #include "controlplane/catchup/peer_request.h"
@@ -48,8 +49,8 @@ static int make_directories(const struct restore_in_place *restore) {
             return fail(restore, MRN_ERR_UNSUPPORTED, path,
                         "it is a link or a mount point; use `maroonctl restore --from-dir`");
     }
-    if (restore_cluster_sync(make_path(restore, LOSS_DIRECTORY, path)) ||
-        restore_cluster_sync(restore->config->data_dir))
+    if (files_sync(make_path(restore, LOSS_DIRECTORY, path)) ||
+        files_sync(restore->config->data_dir))
         return fail(restore, MRN_ERR_IO, path, strerror(errno));
     return 0;
 }
@@ -240,7 +241,7 @@ int restore_in_place_fetch(const struct restore_in_place *restore) {
 
     make_path(restore, LOSS_DIRECTORY "/snapshots", folder);
     snprintf(whole, sizeof whole, "%s/snapshot-%016" PRIx64, folder, head.seq);
-    if (rename(half, whole) || restore_cluster_sync(folder))
+    if (rename(half, whole) || files_sync(folder))
         return fail(restore, MRN_ERR_IO, whole, strerror(errno));
     return 0;
 }

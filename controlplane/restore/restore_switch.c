@@ -1,6 +1,5 @@
 /* Switches a data directory to the state of a restore in place (restore_in_place.h). */
 #include <errno.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +22,7 @@ static int move(const char *name, const char *from_dir, const char *to_dir) {
     char from[PATH_BYTES + 16], to[PATH_BYTES + 16];
     snprintf(from, sizeof from, "%s/%s", from_dir, name);
     snprintf(to, sizeof to, "%s/%s", to_dir, name);
-    return rename(from, to) || restore_cluster_sync(to_dir) || restore_cluster_sync(from_dir)
+    return rename(from, to) || files_sync(to_dir) || files_sync(from_dir)
                ? files_failed(from, "move")
                : 0;
 }
@@ -109,13 +108,8 @@ int restore_in_place_switch(const struct control_config *config, uint64_t segmen
     return error;
 }
 
-static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *walk) {
-    (void)facts, (void)kind, (void)walk;
-    return remove(path);
-}
-
 void restore_in_place_discard(const struct control_config *config) {
     char path[PATH_BYTES];
     snprintf(path, sizeof path, "%s/" LOSS_DIRECTORY, config->data_dir);
-    (void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    files_remove_tree(path);
 }

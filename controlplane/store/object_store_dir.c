@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/files.h"
 #include "common/io.h"
 #include "controlplane/store/object_store_internal.h"
 #include "maroon/error.h"
@@ -83,15 +84,6 @@ static void path_of(const struct dir_store *dir, const char *name, char ret_path
     snprintf(ret_path, PATH_BYTES_MAX, "%s/%s", dir->root, name);
 }
 
-static bool sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool synced = fsync(fd) == 0;
-    close(fd);
-    return synced;
-}
-
 /* The directories above path, below root; each new one is synced into its parent. */
 static bool make_parents(const struct dir_store *dir, char *path) {
     for (char *slash = path + strlen(dir->root) + 1; (slash = strchr(slash, '/')); slash++) {
@@ -101,7 +93,7 @@ static bool make_parents(const struct dir_store *dir, char *path) {
         if (made) {
             char *above = strrchr(path, '/');
             *above = '\0';
-            good = sync_directory(path);
+            good = files_sync(path) == 0;
             *above = '/';
         }
         *slash = '/';
@@ -161,7 +153,7 @@ static void do_put(struct dir_store *dir, const struct operation *operation,
         good = rename(temporary, path) == 0;
         number = errno;
         *slash = '\0';
-        if (good && !(good = sync_directory(path)))
+        if (good && !(good = files_sync(path) == 0))
             number = errno;
         *slash = '/';
     }

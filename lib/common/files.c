@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -100,6 +101,23 @@ int files_replace(const char *dir, const char *name, const void *bytes, size_t c
         return error;
     }
     return sync_directory(dir);
+}
+
+int files_sync(const char *dir) {
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd < 0 || fsync(fd) ? MRN_ERR_IO : 0;
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk) {
+    (void)status, (void)kind, (void)walk;
+    return remove(path);
+}
+
+void files_remove_tree(const char *dir) {
+    (void)nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
 int files_lock(const char *dir, const char *name, int *ret_fd) {

@@ -19,6 +19,12 @@ int files_read(const char *dir, const char *name, size_t max_bytes, char **ret_t
  * MRN_ERR_IO from the directory's sync, either). */
 int files_replace(const char *dir, const char *name, const void *bytes, size_t count);
 
+/* Makes a directory's entries stable. Logs nothing. MRN_ERR_IO: errno says why. */
+int files_sync(const char *dir);
+
+/* Removes a directory and all below it, as far as it can. Does not follow links, and logs nothing. */
+void files_remove_tree(const char *dir);
+
 /* Makes and locks dir/name for the life of the returned fd. MRN_ERR_EXISTS: another process has
  * it. MRN_ERR_IO: errno says why. */
 int files_lock(const char *dir, const char *name, int *ret_fd);

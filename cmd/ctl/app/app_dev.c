@@ -3,7 +3,6 @@
  * The data is deleted at the end, unless the project has the directory APP_DEV_DATA. */
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
@@ -19,6 +18,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/files.h"
 #include "ctl/app/app_cache.h"
 #include "ctl/app/app_language.h"
 #include "ctl/app/app_process.h"
@@ -107,13 +107,6 @@ static void end(pid_t *pid) {
     *pid = 0;
 }
 
-static int remove_entry(const char *path, const struct stat *file, int kind, struct FTW *place) {
-    (void)file;
-    (void)kind;
-    (void)place;
-    return remove(path);
-}
-
 /* And what the node wrote: the next one may have other tables. */
 static void stop(struct dev *dev) {
     end(&dev->reader);
@@ -122,7 +115,7 @@ static void stop(struct dev *dev) {
     end(&dev->node);
     app_worker_stop(&dev->worker);
     dev->active = false;
-    (void)nftw(dev->store, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    files_remove_tree(dev->store);
 }
 
 /* Who answers there already would be taken for ours, and be given the application. */
@@ -573,7 +566,7 @@ static bool find_kept_data(struct dev *dev, bool reset) {
 
     snprintf(dev->kept, sizeof dev->kept, "%.950s/node", path);
     if (reset)
-        (void)nftw(dev->kept, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+        files_remove_tree(dev->kept);
     else if (access(dev->kept, F_OK) == 0)
         printf("continuing with the data in %s; --reset deletes it\n", path);
     return true;
