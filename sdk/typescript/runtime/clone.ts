@@ -1,4 +1,5 @@
 // structuredClone. Unlike the standard one, it keeps a row's change number and a Timestamp's nanoseconds.
+import { extraNsOf, withExtraNs } from "./dates";
 import { native } from "./native";
 import { defineOmitted, omitted } from "./patches";
 
@@ -11,14 +12,6 @@ function refuse(what: string): never {
   throw Object.assign(new Error(`structuredClone: ${what} cannot be cloned`), { name: "DataCloneError" });
 }
 
-function cloneDate(date: Date): Date {
-  const copy = new Date(date.getTime());
-  for (const key of [native.readMs, native.extraNs]) {
-    if (key in date) Object.defineProperty(copy, key, { value: (date as unknown as Properties)[key] });
-  }
-  return copy;
-}
-
 function cloneError(error: Error, copies: Map<object, unknown>): Error {
   const copy = new (ERRORS.find((type) => type.name === error.name) ?? Error)(error.message);
   if (error.stack !== undefined) copy.stack = error.stack;
@@ -29,7 +22,7 @@ function cloneError(error: Error, copies: Map<object, unknown>): Error {
 
 /** Returns undefined for an object that holds other values. */
 function cloneLeaf(value: object, copies: Map<object, unknown>): object | undefined {
-  if (value instanceof Date) return cloneDate(value);
+  if (value instanceof Date) return withExtraNs(native, new Date(value.getTime()), extraNsOf(native, value));
   if (value instanceof RegExp) return new RegExp(value.source, value.flags);
   if (value instanceof ArrayBuffer) return value.slice(0);
   if (value instanceof Error) return cloneError(value, copies);

@@ -1,5 +1,6 @@
 // Installs the globals that environment.d.ts declares. The generated main.ts imports this file first.
 import { structuredClone } from "./clone";
+import { keepDigitsInJson } from "./dates";
 import { atob, btoa, TextDecoder, TextEncoder } from "./encoding";
 import { format } from "./inspect";
 import { native } from "./native";
@@ -33,6 +34,8 @@ for (const { prototype } of [Number, BigInt, Date, String, Array, Object.getProt
     };
   }
 }
+
+keepDigitsInJson(native);
 
 Object.assign(native, { shapes: commonShapes() });
 

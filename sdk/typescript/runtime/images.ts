@@ -3,6 +3,7 @@
 // protobuf.ts shares the functions that concern only values.
 import { Buffer } from "node:buffer";
 import { inspect } from "node:util";
+import { extraNsOf, keepDigitsInJson, withExtraNs } from "./dates";
 import type { Field, Layout, Message } from "./layout";
 
 export const SPAN_DEPTH_MAX = 32;
@@ -17,21 +18,19 @@ const INTEGERS = {
 /** The fields of google.protobuf.Value, by the `typeof` of their values. */
 const JSON_FIELDS: Record<string, string> = { number: "numberValue", string: "stringValue", boolean: "boolValue", object: "structValue" };
 
-/** What a Date cannot hold of a Timestamp, so that a test can pass one back unchanged. */
-const extraNs = new WeakMap<Date, { timeMs: number; ns: number }>();
+/** Registered symbols, because a process may load the generated code of several applications. */
+const DATE_KEYS = { readMs: Symbol.for("maroon.readMs"), extraNs: Symbol.for("maroon.extraNs") };
+keepDigitsInJson(DATE_KEYS);
 
 /** Returns a Date that stands for a Timestamp with nanoseconds. */
 export function dateOfNs(timeNs: bigint): Date {
   const ns = Number(((timeNs % 1_000_000n) + 1_000_000n) % 1_000_000n);
-  const date = new Date(Number((timeNs - BigInt(ns)) / 1_000_000n));
-  extraNs.set(date, { timeMs: date.getTime(), ns });
-  return date;
+  return withExtraNs(DATE_KEYS, new Date(Number((timeNs - BigInt(ns)) / 1_000_000n)), ns);
 }
 
 /** Returns the nanoseconds since 1970 of a Date, with all digits if it is an unchanged Timestamp. */
 export function nsOfDate(date: Date): bigint {
-  const extra = extraNs.get(date);
-  return BigInt(date.getTime()) * 1_000_000n + BigInt(extra?.timeMs === date.getTime() ? extra.ns : 0);
+  return BigInt(date.getTime()) * 1_000_000n + BigInt(extraNsOf(DATE_KEYS, date));
 }
 
 export type Properties = Record<string, unknown>;

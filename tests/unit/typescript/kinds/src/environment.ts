@@ -1,4 +1,4 @@
-import { signalsTable, sleepUntil } from "../gen";
+import { everythings, signalsTable, sleepUntil } from "../gen";
 
 let calls = 0;
 const builtAtMs = Date.now();
@@ -23,6 +23,16 @@ export const environment = {
   renamed: () => [deepest()],
   localized: ([name, locale]: [string, string?]) => localized[name]!(locale),
   sleepUntilInvalid: () => sleepUntil(new Date("nope")),
+  datesInJson(text: string) {
+    class Day extends Date {}
+    everythings.insert({ id: 1, time: new Date(text) });
+    const stored = structuredClone(everythings.get(1)!.time!);
+    everythings.delete(1);
+    const rounded = new Date(text);
+    rounded.setUTCMilliseconds(rounded.getUTCMilliseconds());
+    const isStandard = new Day(0) instanceof Day && stored.constructor === Date && Date.name === "Date" && typeof Date() === "string";
+    return [...JSON.parse(JSON.stringify([stored, new Day(text), rounded, new Date("nope")])), isStandard];
+  },
   topLevel: () => [++calls, builtAtMs],
   clock: () => [Date.now(), new Date().toISOString(), new Date().getTimezoneOffset(), Math.random(), Math.random()],
   log() {

@@ -104,6 +104,15 @@ test("a Date keeps its nanoseconds until it is changed", async (t) => {
   assert.equal(nsOfDate((await kinds.nextDay({ time: dateOfNs(5n) })).time!), 86_400_000_000_000n);
 });
 
+test("a Date keeps its nanoseconds in JSON", async (t) => {
+  const { kinds } = await start(t);
+  for (const text of ["2026-01-01T00:00:00.123Z", "2026-01-01T00:00:00.000001Z", "1969-12-31T23:59:59.999999999Z"]) {
+    assert.deepEqual(await kinds.run({ name: "datesInJson", argument: text }), [text, text, `${text.slice(0, 23)}Z`, null, true]);
+    assert.equal(JSON.stringify((await kinds.store({ time: new Date(text) })).time), `"${text}"`);
+  }
+  assert.equal(nsOfDate(new Date("1970-01-01T01:00:00.0015+01:00")), 1_500_000n);
+});
+
 test("a malformed value names its field", async (t) => {
   const { kinds } = await start(t);
   const expected: Record<string, string> = {
