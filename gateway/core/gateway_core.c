@@ -97,11 +97,11 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         memcpy(p->bytes + at + 16, hash, 16);
         at += sizeof(struct wire_body_extension);
     }
-    if (header.flags & WIRE_BODY_RETRIES_BUGS) {
+    if (key && first_attempt_us) {
         memcpy(p->bytes + at, first_attempt_us, sizeof *first_attempt_us);
         at += sizeof *first_attempt_us;
     }
-    if (header.flags & WIRE_BODY_TRACE) {
+    if (trace && (header.flags & WIRE_BODY_TRACE)) {
         memcpy(p->bytes + at, trace, wire_trace_context_bytes(trace));
         at += wire_trace_context_bytes(trace);
     }

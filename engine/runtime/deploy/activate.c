@@ -276,12 +276,13 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
     if (error != 0 || outcome->code != MRN_CODE_OK)
         return error;
     runtime_prune_job_cancel(runtime, code->application - 1);
-    runtime_key_horizon_activate(runtime, runtime->deployment->codes[place]);
     code->status = RUNTIME_CODE_ACTIVE;
     if (application->active != 0) {
         struct code_record *replaced = runtime_code_record_change(runtime, application->active - 1);
         replaced->status = RUNTIME_CODE_REPLACED;
         replaced->changed_us = logical_time_us;
+        runtime_key_horizon_activate(runtime, runtime->deployment->codes[application->active - 1],
+                                     runtime->deployment->codes[place]);
         runtime_version_keep_loaded(runtime, application->active - 1);
     }
     code->changed_us = logical_time_us;

@@ -29,14 +29,16 @@ void runtime_key_horizon_settle(struct runtime *runtime, uint64_t wall_us) {
 }
 
 /* Stored keys keep the span of their version, so even the newest may expire early. */
-void runtime_key_horizon_activate(struct runtime *runtime, const struct schema *schema) {
-    for (uint32_t i = 0; schema != NULL && i < schema->method_count; i++) {
-        const struct schema_method *method = &schema->methods[i];
-        const struct method_entry *active =
-            runtime_method_find(runtime, wire_name_id(method->service, strlen(method->service)),
-                                wire_name_id(method->name, strlen(method->name)));
-        if (active != NULL && span_us(runtime, method) > span_us(runtime, active->schema))
-            runtime_key_horizon_raise(runtime, region(runtime)->logical_time_us);
+void runtime_key_horizon_activate(struct runtime *runtime, const struct schema *before,
+                                  const struct schema *after) {
+    for (uint32_t i = 0; before != NULL && after != NULL && i < after->method_count; i++) {
+        const struct schema_method *method = &after->methods[i];
+        for (uint32_t j = 0; j < before->method_count; j++) {
+            const struct schema_method *old = &before->methods[j];
+            if (span_us(runtime, method) > span_us(runtime, old) &&
+                strcmp(method->name, old->name) == 0 && strcmp(method->service, old->service) == 0)
+                runtime_key_horizon_raise(runtime, region(runtime)->logical_time_us);
+        }
     }
 }
 

@@ -21,8 +21,9 @@ struct schema_method;
 void runtime_key_horizon_raise(struct runtime *runtime, uint64_t time_us);
 /* Takes the horizon out of the future. `wall_us` is the leader's clock, behind which logical time can lag. */
 void runtime_key_horizon_settle(struct runtime *runtime, uint64_t wall_us);
-/* Call before this version becomes active. */
-void runtime_key_horizon_activate(struct runtime *runtime, const struct schema *schema);
+/* Call when a version replaces another. */
+void runtime_key_horizon_activate(struct runtime *runtime, const struct schema *before,
+                                  const struct schema *after);
 
 /* Whether the key of a request with this first attempt would still be stored. `method` may be NULL. */
 bool runtime_key_horizon_covers(const struct runtime *runtime, const struct schema_method *method,
