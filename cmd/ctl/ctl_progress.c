@@ -1,6 +1,7 @@
 #include "ctl/ctl_progress.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -103,4 +104,15 @@ void ctl_progress_logged(const char *label, uint64_t done, uint64_t total, const
 void ctl_progress_end(void) {
     display.label = NULL;
     ctl_terminal_status(NULL);
+}
+
+bool ctl_fail(const char *format, ...) {
+    va_list arguments;
+    ctl_progress_end();
+    va_start(arguments, format);
+    fputs("maroonctl: ", stderr);
+    vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    return false;
 }

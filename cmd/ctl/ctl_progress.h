@@ -22,4 +22,7 @@ void ctl_progress_logged(const char *label, uint64_t done, uint64_t total, const
 /* Erases the line. */
 void ctl_progress_end(void);
 
+/* Ends any progress line, and prints "maroonctl: " and an error. Returns false. */
+__attribute__((format(printf, 1, 2))) bool ctl_fail(const char *format, ...);
+
 #endif

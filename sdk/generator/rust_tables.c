@@ -87,11 +87,11 @@ static void write_rows(struct table_writer *w) {
                    rust_format(rust, "unsafe { internal::delete::<Self>(%s) }", key.closure));
     write_function(w, "The number of rows.", "count", "", "u64", "internal::count::<Self>()");
     write_function(w,
-                   "Waits until the stored row differs from this copy, and reads it again. Returns "
+                   "Waits for any write to the row since this copy, and reads it again. Returns "
                    "false on timeout.",
                    "changed", "&mut self, task: &mut maroon::Task, timeout: std::time::Duration",
                    "bool", "internal::changed(task, self, timeout)");
-    write_function(w, "Ends the next `Task::wait_any` when the stored row differs from this copy.",
+    write_function(w, "Ends the next `Task::wait_any` after any write to the row since this copy.",
                    "watch", "&self, task: &mut maroon::Task", "maroon::Event",
                    "internal::watch(task, self)");
 }

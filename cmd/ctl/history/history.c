@@ -1,7 +1,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -19,17 +18,6 @@
 
 #define CLOCK_SKEW_S 60
 #define PROGRAM_BYTES (UINT64_C(128) << 20) /* compilers, buffers and a range of the log */
-
-bool history_fail(const char *format, ...) {
-    va_list arguments;
-    ctl_progress_end();
-    va_start(arguments, format);
-    fputs("maroonctl: ", stderr);
-    vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
-    va_end(arguments);
-    return false;
-}
 
 /* ---- the start ---- */
 
@@ -56,11 +44,11 @@ static bool read_time(const char *text, uint64_t *ret_s) {
 bool history_read_time(const char *text, uint64_t *ret_time_us) {
     uint64_t time_s = 0;
     if (!read_time(text, &time_s))
-        return history_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
-                            "or a UTC time such as \"2026-01-31 14:05\"",
-                            text);
+        return ctl_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
+                        "or a UTC time such as \"2026-01-31 14:05\"",
+                        text);
     if (time_s > (uint64_t)time(NULL) + CLOCK_SKEW_S)
-        return history_fail("\"%.100s\" is in the future; times are in UTC", text);
+        return ctl_fail("\"%.100s\" is in the future; times are in UTC", text);
     *ret_time_us = time_s * 1000000;
     return true;
 }
@@ -68,9 +56,9 @@ bool history_read_time(const char *text, uint64_t *ret_time_us) {
 bool history_read_start(const struct ctl_options *options, const char *since,
                         struct history_request *request) {
     if (since && options->epoch != UINT64_MAX)
-        return history_fail("give either a time or --epoch");
+        return ctl_fail("give either a time or --epoch");
     if (options->epoch == 0)
-        return history_fail("--epoch 0: the first epoch is 1");
+        return ctl_fail("--epoch 0: the first epoch is 1");
     request->time_us = 0;
     request->epoch = options->epoch != UINT64_MAX ? options->epoch : 0;
     return !since || history_read_time(since, &request->time_us);
@@ -82,9 +70,9 @@ bool history_precedes(const struct history_request *request, uint64_t epoch, uin
 
 bool history_refuse_start(const char *where, uint64_t epoch, uint64_t time_us, const char *advice) {
     char time[CTL_SPAN_BYTES];
-    return history_fail("history is missing: the oldest usable start in %s is --since \"%s\" (UTC) "
-                        "or --epoch %" PRIu64 "; %s",
-                        where, ctl_task_time(time_us + 1000000, time), epoch + 1, advice);
+    return ctl_fail("history is missing: the oldest usable start in %s is --since \"%s\" (UTC) "
+                    "or --epoch %" PRIu64 "; %s",
+                    where, ctl_task_time(time_us + 1000000, time), epoch + 1, advice);
 }
 
 /* ---- room ---- */
@@ -109,17 +97,17 @@ bool history_fits(const struct history *history) {
     const bool of_group = groups.memory_bytes < available_kb << 10;
     const uint64_t available = of_group ? groups.memory_bytes : available_kb << 10;
     if (needed > available)
-        return history_fail("not enough memory: %" PRIu32 " %s of the state (%" PRIu64
-                            " MiB) would take about %" PRIu64 " MiB, and %" PRIu64
-                            " MiB are available%s%s; run this on a machine with more memory",
-                            count, count == 1 ? "copy" : "copies", mib(history->state_bytes),
-                            mib(needed), available >> 20, of_group ? " to the control group " : "",
-                            of_group ? groups.memory_path : "");
+        return ctl_fail("not enough memory: %" PRIu32 " %s of the state (%" PRIu64
+                        " MiB) would take about %" PRIu64 " MiB, and %" PRIu64
+                        " MiB are available%s%s; run this on a machine with more memory",
+                        count, count == 1 ? "copy" : "copies", mib(history->state_bytes),
+                        mib(needed), available >> 20, of_group ? " to the control group " : "",
+                        of_group ? groups.memory_path : "");
     if (!statvfs(history->directory, &disk) &&
         (uint64_t)disk.f_bavail * disk.f_frsize < history->state_bytes)
-        return history_fail("not enough space in %s for the state (%" PRIu64
-                            " MiB); set TMPDIR to a larger file system",
-                            history->directory, mib(history->state_bytes));
+        return ctl_fail("not enough space in %s for the state (%" PRIu64
+                        " MiB); set TMPDIR to a larger file system",
+                        history->directory, mib(history->state_bytes));
     return true;
 }
 
@@ -140,7 +128,7 @@ static bool make_directory(struct history *history) {
     snprintf(history->directory, sizeof history->directory, "%.400s/maroonctl-XXXXXX",
              temporary && *temporary ? temporary : "/tmp");
     if (!mkdtemp(history->directory))
-        return history_fail("cannot create %s: %s", history->directory, strerror(errno));
+        return ctl_fail("cannot create %s: %s", history->directory, strerror(errno));
     snprintf(history->file, sizeof history->file, "%s/state", history->directory);
     restore_code_open(&history->code, history->file);
     history->code.fetch_key_file = fetch_key_file;
@@ -164,8 +152,8 @@ struct history *history_open(const struct ctl_options *options,
                 (history_uses_store(options) ? history_store_open(history, options)
                                              : history_node_open(history, options));
     if (good && request->epoch > history->span.last_epoch)
-        good = history_fail("there is no epoch %" PRIu64 ": the last one in %s is %" PRIu64,
-                            request->epoch, history->span.source, history->span.last_epoch);
+        good = ctl_fail("there is no epoch %" PRIu64 ": the last one in %s is %" PRIu64,
+                        request->epoch, history->span.source, history->span.last_epoch);
     if (good)
         return history;
     history_close(history);
@@ -213,7 +201,7 @@ static struct runtime *load(struct history *history, int fd) {
     if (!error)
         return runtime;
     runtime_close(runtime);
-    (void)history_fail("%s", text);
+    (void)ctl_fail("%s", text);
     return NULL;
 }
 
@@ -225,9 +213,9 @@ static bool download(struct history *history) {
     history->base_fd = open(history->file, O_RDONLY | O_CLOEXEC);
     (void)unlink(history->file);
     if (history->base_fd < 0 || read(history->base_fd, &head, sizeof head) != sizeof head)
-        return history_fail("cannot read the snapshot from %s", history->span.source);
+        return ctl_fail("cannot read the snapshot from %s", history->span.source);
     return head.seq == history->span.base_epoch ||
-           history_fail("%s has just replaced its snapshot; try again", history->span.source);
+           ctl_fail("%s has just replaced its snapshot; try again", history->span.source);
 }
 
 struct runtime *history_runtime(struct history *history) {
@@ -248,7 +236,7 @@ struct runtime *history_copy(struct history *history, struct runtime *runtime) {
     if (file && !runtime_snapshot_write(runtime, write_file, file, &info) && !fflush(file))
         copy = load(history, fileno(file));
     else
-        (void)history_fail("cannot copy the state to %s: %s", history->directory, strerror(errno));
+        (void)ctl_fail("cannot copy the state to %s: %s", history->directory, strerror(errno));
     if (file)
         (void)fclose(file);
     return copy;
@@ -294,7 +282,7 @@ bool history_execute(struct history *history, struct runtime *runtime,
     do
         result = restore_code_execute(&history->code, runtime, epoch, callback, user, text);
     while (result > 0); /* a callback has paused it */
-    return result == 0 || history_fail("%s", text);
+    return result == 0 || ctl_fail("%s", text);
 }
 
 bool history_verify(struct runtime *runtime, const struct history_epoch *epoch) {
@@ -307,8 +295,8 @@ bool history_verify(struct runtime *runtime, const struct history_epoch *epoch) 
         const struct wire_hash hash = runtime_state_hash(runtime);
         differs = memcmp(&hash, epoch->state_hash, sizeof hash) ? "state" : NULL;
     }
-    return !differs || history_fail("the replay is not exact: its %s hash at epoch %" PRIu64
-                                    " differs from the cluster's; use the maroonctl of the nodes' "
-                                    "release, and report a bug if that fails too",
-                                    differs, epoch->epoch.seq);
+    return !differs || ctl_fail("the replay is not exact: its %s hash at epoch %" PRIu64
+                                " differs from the cluster's; use the maroonctl of the nodes' "
+                                "release, and report a bug if that fails too",
+                                differs, epoch->epoch.seq);
 }

@@ -11,6 +11,7 @@
 #include "common/text.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/history/history_private.h"
 
 #define DEV_ADMIN "127.0.0.1:3001"
@@ -52,14 +53,14 @@ static bool read_status(const char *address, struct history_node *ret_node) {
 
 static bool refuse_status(const char *address, long status) {
     if (status == 401 || status == 403 || status == 426)
-        return history_fail("%s refuses to send its data; check --admin-token-file, or that "
-                            "--identity-file has the role `data`",
-                            address);
+        return ctl_fail("%s refuses to send its data; check --admin-token-file, or that "
+                        "--identity-file has the role `data`",
+                        address);
     if (status == 0)
-        return history_fail("%s: %s", address, ctl_http_no_node("the download failed"));
-    return history_fail("%s did not send its history (HTTP status %ld); try again, or name "
-                        "another node with --admin",
-                        address, status);
+        return ctl_fail("%s: %s", address, ctl_http_no_node("the download failed"));
+    return ctl_fail("%s did not send its history (HTTP status %ld); try again, or name "
+                    "another node with --admin",
+                    address, status);
 }
 
 /* ---- its epochs ---- */
@@ -202,9 +203,8 @@ bool history_node_open(struct history *history, const struct ctl_options *option
     struct history_span *span = &history->span;
     struct offer offer = {0};
     if (!find_longest(options, &offer))
-        return history_fail(
-            "%s: %s", options->nodes[0],
-            ctl_http_no_node("no node answers; check --admin, or give --store-url"));
+        return ctl_fail("%s: %s", options->nodes[0],
+                        ctl_http_no_node("no node answers; check --admin, or give --store-url"));
     const char *address = offer.node.address;
     const bool starts_earlier =
         offer.head.seq > 0 && (request->epoch || request->time_us) &&
@@ -212,9 +212,9 @@ bool history_node_open(struct history *history, const struct ctl_options *option
     if (offer.node.relays_dumps && (starts_earlier || !offer.node.is_durable))
         return history_store_open_relayed(history, options, &offer.node);
     if (!offer.node.is_durable)
-        return history_fail("%s keeps no history, because it runs with `durability = memory`; "
-                            "replaying it needs `durability = disk`",
-                            address);
+        return ctl_fail("%s keeps no history, because it runs with `durability = memory`; "
+                        "replaying it needs `durability = disk`",
+                        address);
     *span = (struct history_span){.base_epoch = offer.head.seq,
                                   .base_time_us = offer.head.logical_time_us,
                                   .last_epoch = offer.node.last_epoch};
@@ -230,7 +230,7 @@ bool history_node_open(struct history *history, const struct ctl_options *option
     if (offer.status != 200)
         return refuse_status(address, offer.status);
     if (span->base_epoch > span->last_epoch)
-        return history_fail("%s has just replaced its snapshot; try again", span->source);
+        return ctl_fail("%s has just replaced its snapshot; try again", span->source);
     if (starts_earlier && !request->may_start_later)
         return history_refuse_start(span->source, span->base_epoch, span->base_time_us,
                                     span->older);
@@ -242,10 +242,9 @@ bool history_node_open(struct history *history, const struct ctl_options *option
         return false;
     const long status = download_epochs(history, span->base_epoch);
     if (status == 404)
-        return history_fail(
-            "history has a gap: %s lacks epochs after its snapshot of epoch %" PRIu64
-            "; name another node with --admin, or use dumps (--store-url)",
-            span->source, span->base_epoch);
+        return ctl_fail("history has a gap: %s lacks epochs after its snapshot of epoch %" PRIu64
+                        "; name another node with --admin, or use dumps (--store-url)",
+                        span->source, span->base_epoch);
     return status == 200 || refuse_status(address, status);
 }
 

@@ -47,9 +47,6 @@ struct history {
     uint64_t after_epoch;
 };
 
-/* Prints "maroonctl: " and a line. Returns false. */
-__attribute__((format(printf, 1, 2))) bool history_fail(const char *format, ...);
-
 /* Whether the state after this epoch precedes the requested start. */
 bool history_precedes(const struct history_request *request, uint64_t epoch, uint64_t time_us);
 

@@ -12,7 +12,7 @@
 #define CALL_PROBES_MAX 128 /* dumps whose epochs are downloaded in search of an id */
 
 static bool fail_store(const struct history *history) {
-    return history_fail("cannot read the dumps: %s", history->store.text);
+    return ctl_fail("cannot read the dumps: %s", history->store.text);
 }
 
 /* ---- searching. It reads few of the manifests, of which a week has 10,080. ---- */
@@ -144,9 +144,8 @@ static bool find_base(struct search *search, uint64_t *ret_epoch) {
     while (index > 0 && !get_manifest(search, index - 1, &newest))
         index--;
     if (index == 0)
-        return *search->history->store.text
-                   ? fail_store(search->history)
-                   : history_fail("the store holds no dump of this cluster");
+        return *search->history->store.text ? fail_store(search->history)
+                                            : ctl_fail("the store holds no dump of this cluster");
     search->count = index;
     const uint64_t end_us = newest.head.logical_time_us;
     dump_manifest_free(&newest);
@@ -182,7 +181,7 @@ static bool choose_base(struct history *history, uint64_t end) {
     const struct dump_manifest *first = first_usable(&state->history, end);
     char advice[320];
     if (!first)
-        return history_fail("the store holds no dump with a state");
+        return ctl_fail("the store holds no dump with a state");
     const bool has_epochs = newest->number || newest->stretch_count > 0;
     if (history->request.may_start_later && has_epochs) {
         state->base = first;
@@ -190,9 +189,8 @@ static bool choose_base(struct history *history, uint64_t end) {
         return true;
     }
     if (first == newest && !has_epochs)
-        return history_fail(
-            "the newest dump has no transactions, only the state: dumps record them "
-            "with `durability = disk`, and not with `durability = memory`");
+        return ctl_fail("the newest dump has no transactions, only the state: dumps record them "
+                        "with `durability = disk`, and not with `durability = memory`");
     if (end == 0)
         snprintf(advice, sizeof advice, "`maroonctl set dump-keep` keeps more dumps");
     else
@@ -250,8 +248,8 @@ static bool open_dumps(struct history *history, const struct ctl_options *option
     char time[CTL_SPAN_BYTES];
     const uint64_t end_us = state->any->head.logical_time_us;
     if (!history->node.address && !history->request.epoch && history->request.time_us > end_us)
-        return history_fail("the dumps end at %s UTC; give an earlier time, or a node with --admin",
-                            ctl_task_time(end_us, time));
+        return ctl_fail("the dumps end at %s UTC; give an earlier time, or a node with --admin",
+                        ctl_task_time(end_us, time));
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "common/io.h"
 #include "ctl/app/app_language.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/history/history_private.h"
 #include "proto/reasons.h"
 #include "runtime/observer.h"
@@ -18,7 +19,7 @@ bool history_version_build(const char *path, struct history_version *ret_version
     struct stat facts;
     *ret_version = (struct history_version){0};
     if (stat(path, &facts))
-        return history_fail("%.300s: %s", path, strerror(errno));
+        return ctl_fail("%.300s: %s", path, strerror(errno));
     if (S_ISDIR(facts.st_mode)) {
         app_export_paths();
         const struct app_language *language = app_language_of(path);
@@ -29,7 +30,7 @@ bool history_version_build(const char *path, struct history_version *ret_version
     if (!(ret_version->schema = app_module_schema(path)))
         return false;
     if (!(ret_version->file = io_load_file(path, &ret_version->file_bytes)))
-        return history_fail("%.300s: %s", path, strerror(errno));
+        return ctl_fail("%.300s: %s", path, strerror(errno));
     ret_version->hash = wire_hash_blake2b(ret_version->file, ret_version->file_bytes);
     return true;
 }
@@ -43,7 +44,7 @@ void history_version_free(struct history_version *version) {
 
 bool history_compile(struct history *history, const struct runtime *runtime) {
     char text[DUMP_TEXT_BYTES];
-    return restore_code_make(&history->code, runtime, text) == 0 || history_fail("%s", text);
+    return restore_code_make(&history->code, runtime, text) == 0 || ctl_fail("%s", text);
 }
 
 bool history_order(struct history *history, struct runtime *runtime, const void *bytes,
@@ -53,7 +54,7 @@ bool history_order(struct history *history, struct runtime *runtime, const void 
            MRN_ERR_AGAIN)
         if (!history_compile(history, runtime))
             return false;
-    return !error || history_fail("cannot activate the new version: %s", mrn_error_text(error));
+    return !error || ctl_fail("cannot activate the new version: %s", mrn_error_text(error));
 }
 
 static bool order(struct history *history, struct runtime *runtime, const void *bytes,
@@ -62,8 +63,8 @@ static bool order(struct history *history, struct runtime *runtime, const void *
     struct reason_message reason;
     return history_order(history, runtime, bytes, length_bytes, &outcome) &&
            (outcome.code == MRN_CODE_OK ||
-            history_fail("the cluster would refuse the new version: %s",
-                         reason_text(outcome.code, outcome.text, &reason)));
+            ctl_fail("the cluster would refuse the new version: %s",
+                     reason_text(outcome.code, outcome.text, &reason)));
 }
 
 struct runtime_code history_active_version(const struct runtime *runtime, const char *application) {
@@ -84,8 +85,7 @@ bool history_activate(struct history *history, struct runtime *runtime,
     const struct wire_order_activate activate = {
         {WIRE_ORDER_ACTIVATE, ctl_nonce()}, version->hash, active.hash};
     if (active.version == 0)
-        return history_fail("the application %s was not deployed at that time",
-                            version->schema->name);
+        return ctl_fail("the application %s was not deployed at that time", version->schema->name);
     if (!memcmp(&active.hash, &version->hash, sizeof active.hash))
         return true;
     struct buffer whole = {0};

@@ -27,9 +27,6 @@ int ctl_install(const struct ctl_options *options);
 
 const char *setup_format(const char *format, ...)
     __attribute__((format(printf, 1, 2), returns_nonnull));
-/* Prints an error, and returns false. */
-bool setup_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
 /* Like ctl_said, for an element of an array. */
 const char *setup_item(const json_t *array, size_t index);
 

@@ -4,6 +4,7 @@
 
 #include "common/buffer.h"
 #include "common/embedded.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
 
 extern const struct embedded_file setup_templates[];
@@ -182,7 +183,7 @@ static bool add_shared(const struct setup *setup, json_t *files) {
     struct dirent **entries = NULL;
     const char *etc = setup_format("%s/etc", setup->directory);
     const int count = scandir(etc, &entries, is_shared, alphasort);
-    bool added = count >= 0 || setup_fail("cannot list %s", etc);
+    bool added = count >= 0 || ctl_fail("cannot list %s", etc);
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name, *path = setup_format(SETUP_ETC "/%s", name);
         const char *text = setup_read(setup_format("%s/%s", etc, name));
@@ -192,7 +193,7 @@ static bool add_shared(const struct setup *setup, json_t *files) {
         if (!text)
             added = false;
         else if (json_object_set_new(files, path, json_string(setup_format("%s%s", start, text))))
-            added = setup_fail("the name of %s/%s is not UTF-8", etc, name);
+            added = ctl_fail("the name of %s/%s is not UTF-8", etc, name);
         free(entries[i]);
     }
     free(entries);

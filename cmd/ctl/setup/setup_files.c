@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/io.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
 
 static const char *keep(json_t *string) {
@@ -25,16 +26,6 @@ const char *setup_format(const char *format, ...) {
     return ctl_must((void *)(uintptr_t)kept);
 }
 
-bool setup_fail(const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    fputs("maroonctl: ", stderr);
-    vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
-    va_end(arguments);
-    return false;
-}
-
 const char *setup_item(const json_t *array, size_t index) {
     const char *text = json_string_value(json_array_get(array, index));
     return text ? text : "";
@@ -49,12 +40,12 @@ const char *setup_read(const char *path) {
     struct stat status;
     size_t length_bytes = 0;
     if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
-        setup_fail("%s is not a regular file", path);
+        ctl_fail("%s is not a regular file", path);
         return NULL;
     }
     char *bytes = io_load_file(path, &length_bytes);
     if (!bytes && errno != 0) {
-        setup_fail("cannot read %s: %s", path, strerror(errno));
+        ctl_fail("cannot read %s: %s", path, strerror(errno));
         return NULL;
     }
 
@@ -63,7 +54,7 @@ const char *setup_read(const char *path) {
                                                       : json_stringn(bytes, length_bytes);
     free(bytes);
     if (!string)
-        setup_fail("%s is not text in UTF-8", path);
+        ctl_fail("%s is not text in UTF-8", path);
     return string ? keep(string) : NULL;
 }
 
@@ -81,7 +72,7 @@ bool setup_write(const char *path, const char *text, mode_t mode, gid_t group) {
                          !fchown(fd, (uid_t)-1, group) && !fchmod(fd, mode) && !fsync(fd) &&
                          !rename(fresh, path);
     if (!written) {
-        setup_fail("cannot write %s: %s", path, strerror(errno));
+        ctl_fail("cannot write %s: %s", path, strerror(errno));
         (void)unlink(fresh);
     }
     if (fd >= 0)

@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/http/http_handle.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
 
 #define ETCD_DATA "/var/lib/maroon-etcd/member/wal"
@@ -127,8 +128,8 @@ static bool write_members(const char *state, const char *members) {
 static bool found_cluster(const struct joiner *joiner, size_t founder_count) {
     const char *members = "";
     if (joiner->index >= founder_count)
-        return setup_fail("no other host's etcd responds on port " SETUP_ETCD_CLIENT_PORT
-                          "; install their bundles first, and check the firewall");
+        return ctl_fail("no other host's etcd responds on port " SETUP_ETCD_CLIENT_PORT
+                        "; install their bundles first, and check the firewall");
     for (size_t i = 0; i < founder_count; i++)
         members =
             setup_format("%s,host-%zu=%s", members, i, peer_url_of(setup_item(joiner->hosts, i)));
@@ -150,8 +151,8 @@ static enum step take_step(const struct joiner *joiner, const json_t *members,
         if (is_own ? has_run : strcmp(ctl_said(member, "name"), joiner->name) == 0) {
             if (has_run && request(setup_format("%s/v3/maintenance/status", client_url_of(member)),
                                    "{}", ret_response) == 200) {
-                setup_fail("the host that this one replaces still serves %s; stop it first",
-                           client_url_of(member));
+                ctl_fail("the host that this one replaces still serves %s; stop it first",
+                         client_url_of(member));
                 return STEP_FAILED;
             }
             (void)request(setup_format("%s/remove", joiner->api),
@@ -191,9 +192,9 @@ bool setup_join_etcd(const json_t *bundle) {
         if (step != STEP_AGAIN)
             return step == STEP_DONE;
         if (clock_now_ms() > until_ms)
-            return setup_fail("etcd does not admit this host; all its other members must be "
-                              "running: %s",
-                              response);
+            return ctl_fail("etcd does not admit this host; all its other members must be "
+                            "running: %s",
+                            response);
         usleep(500000);
     }
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl_commands.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
 #include "security/issuer.h"
 
@@ -64,27 +65,27 @@ static bool read_hosts(const char *list) {
         const size_t length = strcspn(at, ","), index = json_array_size(hosts);
         const char *host = host_name(at, length, sizeof((struct config_url){0}).host - 1);
         if (!host)
-            return setup_fail("--hosts: \"%.*s\" is not an IPv4 address or a DNS name of up to 63 "
-                              "characters; leave out users and ports",
-                              (int)length, at);
+            return ctl_fail("--hosts: \"%.*s\" is not an IPv4 address or a DNS name of up to 63 "
+                            "characters; leave out users and ports",
+                            (int)length, at);
         const size_t earlier = position_of(earlier_hosts, host);
         if (position_of(hosts, host) < index)
-            return setup_fail("--hosts lists %s twice", host);
+            return ctl_fail("--hosts lists %s twice", host);
         if (earlier < json_array_size(earlier_hosts) && earlier != index)
-            return setup_fail("--hosts: %s must keep its position, which is its node's index %zu",
-                              host, earlier);
+            return ctl_fail("--hosts: %s must keep its position, which is its node's index %zu",
+                            host, earlier);
         if (strncmp(host, "127.", 4) == 0 && strchr(list, ','))
-            return setup_fail("--hosts: the other hosts cannot reach %s", host);
+            return ctl_fail("--hosts: the other hosts cannot reach %s", host);
         json_array_append_new(hosts, json_string(host));
         at = at[length] ? at + length + 1 : NULL;
     }
 
     const size_t count = json_array_size(hosts);
     if (count > CONFIG_NODES_MAX)
-        return setup_fail("--hosts lists %zu hosts, but a cluster has at most %d", count,
-                          CONFIG_NODES_MAX);
+        return ctl_fail("--hosts lists %zu hosts, but a cluster has at most %d", count,
+                        CONFIG_NODES_MAX);
     if (count == 1 && json_array_size(earlier_hosts) > 1)
-        return setup_fail("--hosts: a cluster that uses etcd needs at least two hosts");
+        return ctl_fail("--hosts: a cluster that uses etcd needs at least two hosts");
     if (!earlier_hosts || count < ctl_number(setup.settings, "founderCount"))
         json_object_set_new(setup.settings, "founderCount", json_integer((json_int_t)count));
     return true;
@@ -93,7 +94,7 @@ static bool read_hosts(const char *list) {
 /* Configuration files and units take these characters literally. */
 static bool is_plain(const char *what, const char *text) {
     const char *special = strpbrk(text, "\"'\\#;%$\r\n\t");
-    return !special || setup_fail("%s must not contain the character %c: %s", what, *special, text);
+    return !special || ctl_fail("%s must not contain the character %c: %s", what, *special, text);
 }
 
 static bool check_store(void) {
@@ -102,14 +103,14 @@ static bool check_store(void) {
     if (strncmp(url, "s3://", 5) == 0 && url[5] != '\0' && url[5] != '/')
         return json_object_get(setup.settings, "store-credentials-file") ||
                json_object_get(setup.settings, "store-metadata-url") ||
-               setup_fail("an S3 store needs --store-credentials-file or --store-metadata-url");
+               ctl_fail("an S3 store needs --store-credentials-file or --store-metadata-url");
     for (size_t i = 0; i < COUNT(HIDDEN); i++)
         if (strstr(setup_format("%s/", url), setup_format("dir:%s", HIDDEN[i])))
-            return setup_fail("--store-url: systemd hides %s from the nodes; use a directory such "
-                              "as /srv/backups",
-                              HIDDEN[i]);
+            return ctl_fail("--store-url: systemd hides %s from the nodes; use a directory such "
+                            "as /srv/backups",
+                            HIDDEN[i]);
     return !*url || strncmp(url, "dir:/", 5) == 0 ||
-           setup_fail("--store-url takes s3://BUCKET/PREFIX or dir:/PATH, and is %s", url);
+           ctl_fail("--store-url takes s3://BUCKET/PREFIX or dir:/PATH, and is %s", url);
 }
 
 /* Only flags count, because the environment may describe another cluster. */
@@ -147,24 +148,24 @@ static bool read_flags(const struct ctl_options *options) {
     if (!earlier_hosts)
         set("cluster", names_cluster ? options->config->cluster : "main");
     else if (names_cluster && strcmp(cluster, options->config->cluster) != 0)
-        return setup_fail("this directory is for the cluster \"%s\"; use another one", cluster);
+        return ctl_fail("this directory is for the cluster \"%s\"; use another one", cluster);
 
     if (options->domain) {
         const char *domain = host_name(options->domain, strlen(options->domain), NAME_MAX_BYTES);
         if (!domain)
-            return setup_fail("--domain takes a name such as api.example.com, and is %s",
-                              options->domain);
+            return ctl_fail("--domain takes a name such as api.example.com, and is %s",
+                            options->domain);
         if (earlier_hosts && !json_object_get(setup.settings, "domain"))
             printf("With a domain, port 5000 closes. Clients must then call https://%s.\n", domain);
         set("domain", domain);
     }
     if (options->given[ctl_flag_index(ctl_flag_find("--days"))]) {
         if (options->days == 0 || options->days > DAYS_MAX)
-            return setup_fail("--days takes 1 to %d", DAYS_MAX);
+            return ctl_fail("--days takes 1 to %d", DAYS_MAX);
         json_object_set_new(setup.settings, "days", json_integer((json_int_t)options->days));
     }
     if (!*options->hosts && !earlier_hosts)
-        return setup_fail("a new directory needs --hosts, such as 10.0.0.1,10.0.0.2,10.0.0.3");
+        return ctl_fail("a new directory needs --hosts, such as 10.0.0.1,10.0.0.2,10.0.0.3");
     return (!*options->hosts || read_hosts(options->hosts)) && read_store(options->config);
 }
 
@@ -184,8 +185,8 @@ static bool is_first(const char *path, bool *ret_failed) {
     const bool exists = setup_exists(path);
     *ret_failed = !exists && json_object_get(written, path);
     if (*ret_failed)
-        setup_fail("%s/%s is missing, and the cluster depends on it; restore it from a backup",
-                   setup.directory, path);
+        ctl_fail("%s/%s is missing, and the cluster depends on it; restore it from a backup",
+                 setup.directory, path);
     json_object_set_new(written, path, json_true());
     return !exists && !*ret_failed;
 }
@@ -262,7 +263,7 @@ static bool open_issuer(const char *directory, struct issuer **ret_issuer) {
     else
         failed = issuer_load(key, ret_issuer, error);
     failed = failed || (!setup_exists(public) && issuer_save_cas(*ret_issuer, public, error));
-    return !failed || setup_fail("%s", error);
+    return !failed || ctl_fail("%s", error);
 }
 
 static bool issue(const struct certificate *certificate, const char *host, bool renews) {
@@ -281,7 +282,7 @@ static bool issue(const struct certificate *certificate, const char *host, bool 
         .lifetime_s = lifetime_s};
     struct issuer *issuer = NULL;
     const bool issued = open_issuer(certificate->directory, &issuer) &&
-                        (!issuer_issue(issuer, &request, path, error) || setup_fail("%s", error));
+                        (!issuer_issue(issuer, &request, path, error) || ctl_fail("%s", error));
     issuer_destroy(issuer);
     return issued;
 }
@@ -314,7 +315,7 @@ static bool load_settings(const char *directory) {
         return (json_array_size(earlier_hosts) > 0 &&
                 ctl_number(setup.settings, "founderCount") > 0 &&
                 json_is_object(json_object_get(setup.settings, "written"))) ||
-               setup_fail("cannot use %s: %s", path, setup.settings ? "it is damaged" : error.text);
+               ctl_fail("cannot use %s: %s", path, setup.settings ? "it is damaged" : error.text);
     }
 
     struct dirent **entries = NULL;
@@ -324,7 +325,7 @@ static bool load_settings(const char *directory) {
     free(entries);
     setup.settings = ctl_must(json_pack("{ss# s{}}", "id", random_hex(""), 16, "written"));
     return count <= 0 ||
-           setup_fail("%s has other files, and no " SETTINGS "; name a new directory", directory);
+           ctl_fail("%s has other files, and no " SETTINGS "; name a new directory", directory);
 }
 
 /* The lock lasts until the process ends. */
@@ -332,14 +333,14 @@ static bool enter(const char *directory) {
     char path[PATH_MAX];
     if ((mkdir(directory, 0700) && errno != EEXIST) || chdir(directory) ||
         !getcwd(path, sizeof path))
-        return setup_fail("cannot use the directory %s: %s", directory, strerror(errno));
+        return ctl_fail("cannot use the directory %s: %s", directory, strerror(errno));
     setup.directory = setup_format("%s", path);
 
     const int fd = open(".", O_RDONLY | O_CLOEXEC);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK)
-        return setup_fail("another `maroonctl init` is using %s", directory);
+        return ctl_fail("another `maroonctl init` is using %s", directory);
     return is_plain("the directory's path", path) &&
-           (strlen(path) <= 200 || setup_fail("the directory's path has more than 200 bytes"));
+           (strlen(path) <= 200 || ctl_fail("the directory's path has more than 200 bytes"));
 }
 
 static void print_install(const char *directory, size_t first, size_t end) {

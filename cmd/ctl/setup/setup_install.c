@@ -12,6 +12,7 @@
 #include "ctl/app/app_language.h"
 #include "ctl/app/app_process.h"
 #include "ctl/ctl_commands.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
 
 #define RECORD SETUP_ETC "/installed.json"
@@ -48,26 +49,26 @@ static bool load(const char *path) {
     bundle =
         strcmp(path, "-") == 0 ? json_loadf(stdin, 0, &error) : json_load_file(path, 0, &error);
     if (!bundle)
-        return setup_fail("cannot read the bundle %s: %s", path, error.text);
+        return ctl_fail("cannot read the bundle %s: %s", path, error.text);
     if (ctl_number(bundle, "format") != SETUP_BUNDLE_FORMAT || !*own_host() ||
         !has_file("node.conf"))
-        return setup_fail("%s is not a bundle from this release of `maroonctl init`", path);
+        return ctl_fail("%s is not a bundle from this release of `maroonctl init`", path);
 
     const char *name;
     json_t *text;
     json_object_foreach(files(), name, text) {
         if (!json_is_string(text) || (!matches(SETUP_ETC "/*", name) &&
                                       !matches("/etc/systemd/system/*.d/maroon.conf", name)))
-            return setup_fail("a bundle cannot install %s", name);
+            return ctl_fail("a bundle cannot install %s", name);
     }
     record = setup_exists(RECORD) ? json_load_file(RECORD, 0, &error)
                                   : json_pack("{s{} s{}}", "written", "started");
-    return record || setup_fail("cannot read " RECORD ": %s", error.text);
+    return record || ctl_fail("cannot read " RECORD ": %s", error.text);
 }
 
 static bool check_packages(void) {
     if (!getpwnam("maroon"))
-        return setup_fail("the user maroon does not exist; install the package maroon");
+        return ctl_fail("the user maroon does not exist; install the package maroon");
     return app_require("systemctl", "the host needs systemd") &&
            (!has_file("etcd.env") || app_require("etcd", "run `apt install etcd-server`")) &&
            (!has_file("Caddyfile") || app_require("caddy", "run `apt install caddy`"));
@@ -76,19 +77,18 @@ static bool check_packages(void) {
 static bool check_host(void) {
     const char *host = ctl_said(record, "host");
     if (!setup_own_address(own_host()))
-        return setup_fail("this bundle is for %s, which is not an address of this host",
-                          own_host());
+        return ctl_fail("this bundle is for %s, which is not an address of this host", own_host());
     if (!*host)
         return true;
     if (strcmp(ctl_said(record, "id"), ctl_said(bundle, "id")) != 0)
-        return setup_fail(
+        return ctl_fail(
             "this host belongs to a cluster from another directory of `maroonctl "
             "init`; to discard that cluster's data, purge the package and delete " SETUP_ETC);
     if (ctl_number(record, "index") != ctl_number(bundle, "index") ||
         (strcmp(host, own_host()) != 0 && setup_exists(SETUP_ETC "/etcd.env")))
-        return setup_fail("this host was installed as %s, and cannot become %s; to rebuild it, "
-                          "purge the package and delete " SETUP_ETC,
-                          host, own_host());
+        return ctl_fail("this host was installed as %s, and cannot become %s; to rebuild it, "
+                        "purge the package and delete " SETUP_ETC,
+                        host, own_host());
     return true;
 }
 
@@ -106,7 +106,7 @@ static bool replace_own_name(void) {
         if (i != ctl_number(bundle, "index"))
             address = setup_address_toward(setup_item(hosts, i));
     if (!address)
-        return setup_fail("this host cannot resolve or reach the other hosts");
+        return ctl_fail("this host cannot resolve or reach the other hosts");
     for (size_t i = 0; i < COUNT(PATHS); i++) {
         const char *text = ctl_said(files(), PATHS[i]), *at = strstr(text, name);
         if (at)
@@ -130,14 +130,14 @@ static bool check_files(void) {
         if (strcmp(current, json_string_value(text)) == 0)
             continue;
         if (strcmp(path, DUMP_KEY) == 0)
-            return setup_fail("the bundle has another dump key than " DUMP_KEY
-                              ", which the existing backups need");
+            return ctl_fail("the bundle has another dump key than " DUMP_KEY
+                            ", which the existing backups need");
 
         for (const struct embedded_file *file = setup_packaged; file->path; file++)
             if (strcmp(file->text, current) == 0)
                 json_object_set_new(written, path, json_string(setup_sha256(current)));
         if (!json_object_get(written, path))
-            return setup_fail("%s exists, and is not from a bundle; move it aside", path);
+            return ctl_fail("%s exists, and is not from a bundle; move it aside", path);
     }
     return true;
 }
@@ -149,15 +149,15 @@ static bool prepare_store(void) {
     if (!*directory)
         return true;
     if (stat(directory, &status) || !S_ISDIR(status.st_mode))
-        return setup_fail("the store %s is not a directory; create or mount it first", directory);
+        return ctl_fail("the store %s is not a directory; create or mount it first", directory);
     if (status.st_uid == 0)
         (void)RUN("find", directory, "-maxdepth", "0", "-empty", "-exec", "chown", "maroon:", "{}",
                   ";");
     return RUN("setpriv", "--reuid=maroon", "--regid=maroon", "--init-groups", "test", "-w",
                directory) ||
-           setup_fail("the user maroon cannot write to the store %s; on a shared file system, it "
-                      "needs the same user ID on all hosts",
-                      directory);
+           ctl_fail("the user maroon cannot write to the store %s; on a shared file system, it "
+                    "needs the same user ID on all hosts",
+                    directory);
 }
 
 /* ---- files ---- */
@@ -171,7 +171,7 @@ static bool access_of(const char *path, mode_t *ret_mode, gid_t *ret_group) {
     const struct group *group = getgrnam(name);
     *ret_mode = is_public ? 0644 : 0640;
     *ret_group = group ? group->gr_gid : 0;
-    return group || setup_fail("the group %s does not exist; install Debian's package", name);
+    return group || ctl_fail("the group %s does not exist; install Debian's package", name);
 }
 
 /* `texts` has the text of each file by its path. */
@@ -196,7 +196,7 @@ static bool check_configuration(void) {
         if (!RUN("sh", "-c",
                  "cd / && env -i PATH=\"$PATH\" maroon-$0 --check-config --config $1 >/dev/null",
                  PROGRAMS[i], setup_format(SETUP_ETC "/%s.conf", PROGRAMS[i])))
-            return setup_fail("correct the %s's configuration, and install again", PROGRAMS[i]);
+            return ctl_fail("correct the %s's configuration, and install again", PROGRAMS[i]);
     return true;
 }
 
@@ -212,7 +212,7 @@ static bool update_files(void) {
     }
     const bool updated = write_files(files()) && check_configuration();
     if (!updated && write_files(earlier))
-        setup_fail("the host keeps its previous configuration");
+        ctl_fail("the host keeps its previous configuration");
     json_decref(earlier);
     return updated;
 }
@@ -225,7 +225,7 @@ static bool check_leftovers(void) {
     json_object_foreach(json_object_get(record, "written"), path, hash) {
         if (json_object_get(files(), path) && setup_exists(setup_format("%s.new", path)))
             is_merged =
-                setup_fail("%s lacks the bundle's changes until you merge %s.new", path, path);
+                ctl_fail("%s lacks the bundle's changes until you merge %s.new", path, path);
         else if (!json_object_get(files(), path) && setup_exists(path))
             fprintf(stderr, "maroonctl: warning: %s is no longer in the bundle; delete it\n", path);
     }
@@ -312,12 +312,11 @@ static bool wait_until_ready(uint64_t wait_s) {
     for (size_t i = 0; i < COUNT(checks); i++)
         while (!setup_responds(checks[i][1])) {
             if ((clock_now_ms() - start_ms) / 1000 >= wait_s)
-                return setup_fail(
-                    "%s is installed, but its %s is not ready yet; see `journalctl -u "
-                    "maroon-%s%s`%s",
-                    own_host(), checks[i][0], checks[i][0],
-                    i == 0 && has_file("etcd.env") ? " -u maroon-etcd" : "",
-                    i == 0 && is_added ? joining : "");
+                return ctl_fail("%s is installed, but its %s is not ready yet; see `journalctl -u "
+                                "maroon-%s%s`%s",
+                                own_host(), checks[i][0], checks[i][0],
+                                i == 0 && has_file("etcd.env") ? " -u maroon-etcd" : "",
+                                i == 0 && is_added ? joining : "");
             usleep(200000);
         }
     printf("%s is ready. Its console is https://%s:5100/\n", own_host(), own_host());
@@ -326,7 +325,7 @@ static bool wait_until_ready(uint64_t wait_s) {
 
 int ctl_install(const struct ctl_options *options) {
     if (geteuid() != 0)
-        return !setup_fail("install must run as root; use sudo");
+        return !ctl_fail("install must run as root; use sudo");
     if (!load(options->words[1]) || !check_packages() || !check_host() || !replace_own_name() ||
         !check_files() || !prepare_store())
         return 1;

@@ -51,13 +51,9 @@ void tasks_set_aside(struct runtime *runtime, uint64_t id) {
     (void)done;
 }
 
-static bool is_ending(const struct maroon_task *task) {
-    return task->result != MRN_CODE_OK || tasks_is_compensating(task);
-}
-
 /* Any call whose method would run again can be canceled. */
 static bool may_cancel(const struct runtime *runtime, const struct maroon_task *task) {
-    return !is_ending(task) ||
+    return !tasks_is_ending(task) ||
            (task->result == TASKS_MOVED && !call_get(task, CALL_IS_MOVE_CANCELED) &&
             runtime_has(runtime, FEATURE_DECISIONS));
 }
@@ -96,7 +92,7 @@ static bool cancel(struct runtime *runtime, struct maroon_task *task) {
 
 /* Below level 10, a move also ends an operator's pause. */
 static bool move(struct runtime *runtime, struct maroon_task *task, bool named) {
-    if (is_ending(task) || !may_move(runtime, task, named))
+    if (tasks_is_ending(task) || !may_move(runtime, task, named))
         return false;
     if (call_is_paused(task) && !runtime_has(runtime, FEATURE_DECISIONS))
         call_resume(runtime, task);

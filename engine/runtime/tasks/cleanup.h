@@ -28,6 +28,11 @@ static inline bool tasks_has_failed(const struct maroon_task *task) {
     return task->result != MRN_CODE_OK && tasks_is_compensating(task);
 }
 
+/* Whether the call is canceled, or already has its result. */
+static inline bool tasks_is_ending(const struct maroon_task *task) {
+    return task->result != MRN_CODE_OK || tasks_is_compensating(task);
+}
+
 /* Whether a failed call must wait for the outcomes of its own and its descendants' external calls. From
  * level 10 on, every call must. */
 bool tasks_awaits_requests(const struct maroon_task *task);

@@ -11,16 +11,13 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 
 /* A batch ends when it has read or written about this many rows, which takes a few milliseconds. */
 #define BATCH_ROWS 4000
 #define ROWS_PER_CALL 10
-
-static bool is_ending(const struct maroon_task *task) {
-    return task->result != MRN_CODE_OK || tasks_is_compensating(task);
-}
 
 /* Whether the call's next step runs in the active version. */
 static bool is_current(const struct runtime *runtime, const struct maroon_task *task) {
@@ -91,7 +88,7 @@ enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
     if (!runtime_has(runtime, FEATURE_REPAIR) || tasks_is_legacy(runtime) || call_has_ended(task) ||
         call_state_of(task) == CALL_SCHEDULE)
         return MAROON_REPAIR_NONE;
-    if (is_ending(task))
+    if (tasks_is_ending(task))
         return MAROON_REPAIR_ENDING;
     if (call_state_of(task) != CALL_BLOCKED && !ends_any_pause(runtime, task) &&
         is_current(runtime, task))
@@ -199,7 +196,7 @@ static void move_replayed(void *user) {
     struct maroon_task task;
     struct runtime_code code;
     struct attempt attempt;
-    if (!maroon_task_get(wanted->id, &task) || call_has_ended(&task) || is_ending(&task) ||
+    if (!maroon_task_get(wanted->id, &task) || call_has_ended(&task) || tasks_is_ending(&task) ||
         is_current(runtime, &task) || !runtime_code_at(runtime, task.code - 1, &code) ||
         strcmp(code.application, wanted->application) != 0)
         return;
@@ -258,7 +255,7 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
 /* Returns the method that an operator has named, or NULL if the call is to be skipped. */
 static const struct method_entry *named_target(const struct runtime *runtime,
                                                const struct maroon_task *task, uint64_t named) {
-    if (!call_is_paused(task) || is_ending(task))
+    if (!call_is_paused(task) || tasks_is_ending(task))
         return NULL;
     const struct method_entry *target =
         tasks_target(runtime, task, (uint32_t)(named >> 32), (uint32_t)named);

@@ -17,7 +17,7 @@ export interface Table<Row, KeyField extends keyof Row, Key extends unknown[]> {
   /** Returns whether the row existed. */
   delete(...key: Key): boolean;
   count(): number;
-  /** Waits until the stored row differs from this copy. Returns false on a timeout. Only for durable methods. */
+  /** Waits for any write to the row since this copy. Returns false on a timeout. Only for durable methods. */
   changed(row: Row, timeoutMs?: number): Promise<boolean>;
   /** Waits until the row exists and passes a test. Returns undefined on a timeout. Only for durable methods. */
   until(...args: [...key: Key, test: (row: Row) => boolean, timeoutMs?: number]): Promise<Row | undefined>;
