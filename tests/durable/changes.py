@@ -1,10 +1,10 @@
-"""Moves, repairs and checkpoints across a deployment, with the application in changes/. usage: changes.py DRIVER MODULE MODULE"""
+"""Moves, repairs and checkpoints across a deployment or a restore, with the application in changes/. usage: changes.py DRIVER MODULE MODULE"""
 import sys
 import tempfile
 import unittest
 
 from offers import TASKS
-from repairs import MOVE, REPAIR
+from repairs import MOVE, REPAIR, name_id
 from runtime import Runtime, decode, items
 from world import OK, PAUSE, PLAYS, RESUME, SECOND
 
@@ -79,6 +79,14 @@ class Changes(unittest.TestCase):
         parent, other = self.begin("Buy", 1), self.begin("Hold", 2)
         self.deploy()
         self.assertEqual([self.change(REPAIR, parent), self.change(REPAIR, other)], [0, 1])
+
+    def test_restore_resends_write_of_ended_call(self):
+        self.begin("Notify", 1)
+        self.runtime.command("dump")
+        self.runtime.command("restore", 100)
+        self.change(RESUME, 0)
+        claim = self.runtime.submit(TASKS, "Claim", {1: 7, 2: 100, 4: [name_id("plays.v1.Mailer")], 5: 1})
+        self.assertEqual(len(items(self.epoch(1000)[claim])), 1, "no reconciliation would release it")
 
     def check_cleanup(self, is_removed):
         self.begin("Lock", 1, is_removed)

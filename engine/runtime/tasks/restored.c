@@ -141,12 +141,13 @@ void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outsi
     external_hold(ask, stored);
 }
 
+/* A call in CALL_ENDED is never reconciled. It cannot have repeated a write under another key. */
 bool tasks_hold_restored(struct maroon_outside *ask) {
     const struct runtime *runtime = module_current->runtime;
     struct maroon_task task;
     if (!marks_all(runtime) || !tasks_external_is_restored(runtime, ask) ||
-        !tasks_read(runtime, ask->task, &task) || !tasks_holds_writes(runtime, &task) ||
-        tasks_external_reads(&task, ask))
+        !tasks_read(runtime, ask->task, &task) || call_state_of(&task) == CALL_ENDED ||
+        !tasks_holds_writes(runtime, &task) || tasks_external_reads(&task, ask))
         return false;
 
     tasks_external_restamp(runtime, ask);

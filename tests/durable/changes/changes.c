@@ -64,6 +64,13 @@ enum mrn_code plays_buy(struct mrn_task *task, const struct plays_counter *reque
     return plays_hold(task, request, response);
 }
 
+enum mrn_code plays_notify(struct mrn_task *task, const struct plays_counter *request,
+                           struct plays_counter *response) {
+    (void)response;
+    (void)mailer_send_ask(task, request);
+    return MRN_CODE_OK;
+}
+
 /* Its restart has a bug, because the row exists. */
 enum mrn_code plays_sweep(struct mrn_task *task, const struct plays_nothing *request,
                           struct plays_nothing *response) {
