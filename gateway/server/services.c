@@ -390,14 +390,17 @@ static json_t *question(void) {
     json_t *owner = json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "name", "owner", "in", "query",
                               "description", "as given in Location", "schema", "type", "string",
                               "pattern", "^[0-9a-fA-F]{1,6}$");
+    json_t *partition =
+        json_pack("{s:s, s:s, s:s, s:{s:s}}", "name", "partition", "in", "query", "description",
+                  "as given in Location", "schema", "type", "integer");
     char description[96];
     snprintf(description, sizeof description,
              "wait=SECONDS: wait for a final state, for at most %d seconds", WAITS_MAX_S);
     json_t *prefer =
         header_parameter("Prefer", description,
                          json_pack("{s:s, s:s}", "type", "string", "pattern", "^wait=[0-9]+$"));
-    return json_pack("{s:{s:s, s:[o, o, o], s:{s:o, s:o}}}", "get", "operationId", "transaction",
-                     "parameters", id, owner, prefer, "responses", "200",
+    return json_pack("{s:{s:s, s:[o, o, o, o], s:{s:o, s:o}}}", "get", "operationId", "transaction",
+                     "parameters", id, owner, partition, prefer, "responses", "200",
                      answer("the state of a transaction", state_reference()), "default",
                      error_answer());
 }

@@ -203,7 +203,8 @@ def check_openapi(address):
     accepted = post(address, ECHO, "{}", {**JSON, "prefer": "respond-async"})
     assert all(name.lower() in accepted.headers for name in call["responses"]["202"]["headers"])
     assert accepted.json().keys() == set(schemas["maroon.TransactionState"]["required"])
-    assert [parameter["name"] for parameter in document["paths"]["/v1/tx/{id}"]["get"]["parameters"]] == ["id", "owner", "Prefer"]
+    parameters = document["paths"]["/v1/tx/{id}"]["get"]["parameters"]
+    assert [parameter["name"] for parameter in parameters] == ["id", "owner", "partition", "Prefer"]
 
 
 def http_sizes(cluster):
