@@ -71,11 +71,7 @@ static int write_failed(const char *path, const char *doing) {
 }
 
 static int sync_directory(const struct snapshots *s) {
-    int fd = open(s->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) ? files_failed(s->directory, "sync") : 0;
-    if (fd >= 0)
-        close(fd);
-    return error;
+    return files_sync(s->directory) ? files_failed(s->directory, "sync") : 0;
 }
 
 static void note_progress(const struct snapshots *s) {

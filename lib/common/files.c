@@ -69,13 +69,7 @@ int files_read(const char *dir, const char *name, size_t max_bytes, char **ret_t
 }
 
 static int sync_directory(const char *dir) {
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return files_failed(dir, "open");
-    /* Some file systems keep names safe by themselves and refuse this for a directory. */
-    int error = fsync(fd) && errno != EINVAL && errno != EOPNOTSUPP ? files_failed(dir, "sync") : 0;
-    close(fd);
-    return error;
+    return files_sync(dir) ? files_failed(dir, "sync") : 0;
 }
 
 int files_replace(const char *dir, const char *name, const void *bytes, size_t count) {
@@ -105,7 +99,8 @@ int files_replace(const char *dir, const char *name, const void *bytes, size_t c
 
 int files_sync(const char *dir) {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) ? MRN_ERR_IO : 0;
+    /* Some file systems need no sync of a directory, and refuse it. */
+    int error = fd < 0 || (fsync(fd) && errno != EINVAL && errno != EOPNOTSUPP) ? MRN_ERR_IO : 0;
     if (fd >= 0)
         close(fd);
     return error;

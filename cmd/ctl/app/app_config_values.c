@@ -17,7 +17,8 @@
 static void write_string(struct buffer *out, const char *text) {
     buffer_add_text(out, "\"");
     char *to = buffer_reserve(out, TEXT_ESCAPED_MAX(strlen(text)));
-    out->length_bytes += text_escape(to, text, strlen(text));
+    if (to)
+        out->length_bytes += text_escape(to, text, strlen(text));
     buffer_add_text(out, "\"");
 }
 
