@@ -82,6 +82,7 @@ class Changes(unittest.TestCase):
 
     def test_restore_resends_write_of_ended_call(self):
         self.begin("Notify", 1)
+        self.epoch()
         self.runtime.command("dump")
         self.runtime.command("restore", 100)
         self.change(RESUME, 0)

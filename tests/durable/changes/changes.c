@@ -67,6 +67,7 @@ enum mrn_code plays_buy(struct mrn_task *task, const struct plays_counter *reque
 enum mrn_code plays_notify(struct mrn_task *task, const struct plays_counter *request,
                            struct plays_counter *response) {
     (void)response;
+    mrn_sleep(task, MRN_SECOND); /* or the call would leave no row */
     (void)mailer_send_ask(task, request);
     return MRN_CODE_OK;
 }
