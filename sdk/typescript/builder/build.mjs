@@ -4,7 +4,7 @@
 //   node build.mjs build OUTPUT.wasm   checks the types, and builds the module and the worker
 //   node build.mjs quick OUTPUT.wasm   builds them without checking the types
 //   node build.mjs test PATTERN        checks the types of the tests, and runs them
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { bundle } from "./bundle.mjs";
@@ -64,7 +64,7 @@ async function run(command, argument) {
   if (errors.length > 0) throw new BuildError(errors.map(explain));
   const code = await worker;
   if (code !== undefined) writeWorker(code);
-  writeList("build/inputs.txt", bundled);
+  writeList("build/inputs.txt", bundled.filter(existsSync));
   return 0;
 }
 

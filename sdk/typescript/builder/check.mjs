@@ -26,6 +26,11 @@ const config = isFollowing ? "tsconfig.json" : (process.argv[2] ?? "tsconfig.jso
 const parsedFiles = new Map();
 /** @type {import("typescript").SemanticDiagnosticsBuilderProgram | undefined} */
 let previous;
+/**
+ * The paths at which imports were sought in vain. A new file there changes the result.
+ * @type {Set<string>}
+ */
+const missingFiles = new Set();
 
 /**
  * @param {Report} report
@@ -71,6 +76,11 @@ function cachingHost(options) {
   return {
     ...host,
     jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors,
+    fileExists(name) {
+      const exists = host.fileExists(name);
+      if (!exists) missingFiles.add(name);
+      return exists;
+    },
     getSourceFile(name, ...rest) {
       const status = statSync(name, { throwIfNoEntry: false });
       const version = `${status?.size} ${status?.ctimeMs} ${JSON.stringify(options)}`;
@@ -106,7 +116,7 @@ function check() {
 if (isFollowing) {
   process.stdin.on("data", () => {
     const { lines, failed, files } = check();
-    writeList("build/checked-inputs.txt", files);
+    writeList("build/checked-inputs.txt", [...files, ...missingFiles]);
     if (failed) lines.push("the code has type errors, which `maroonctl app build` will refuse");
     if (lines.length > 0) console.error(formatErrors(lines, readManifest()).join("\n"));
   });

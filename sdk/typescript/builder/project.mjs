@@ -81,7 +81,7 @@ export const bundled = [];
  * @param {string[]} files
  */
 export function writeList(list, files) {
-  const own = files.map((file) => relative(".", file)).filter((file) => !/^gen\/|node_modules\//.test(file) && existsSync(file));
+  const own = files.map((file) => relative(".", file)).filter((file) => !/^gen\/|node_modules\//.test(file));
   mkdirSync("build", { recursive: true });
   writeFileSync(list, own.map((file) => `${file}\n`).join(""));
 }

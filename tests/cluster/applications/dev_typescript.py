@@ -41,6 +41,7 @@ class Dev(Process):
 def follows_edits(dev, project):
     source = project / "src/index.ts"
     original = source.read_text()
+    wait_until((project / "build/checked-inputs.txt").exists, 120, "the first type check ends", alive=[dev])
     save(source, original + 'import type { Name } from "./names";\nexport const name: Name = "a";\n')
     dev.wait_for("src/index.ts:12:27: error TS2307")
     save(project / "src/names.ts", "export type Name = number;\n")
