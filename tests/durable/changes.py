@@ -1,4 +1,6 @@
-"""Moves, repairs and checkpoints across a deployment or a restore, with the application in changes/. usage: changes.py DRIVER MODULE MODULE"""
+"""Moves, repairs and checkpoints across a deployment or a restore, with the application in changes/.
+
+usage: changes.py DRIVER MODULE MODULE"""
 import sys
 import tempfile
 import unittest

@@ -17,9 +17,11 @@ for (const [name, notes] of Object.entries({ atOnce: "second,first", wait: "seco
   });
 }
 
-test("the result waits for an external cleanup, but not for other calls", async (t) => {
+test("a cleanup waits for the call's writes but not its children, and the result waits for the cleanup", async (t) => {
   const { jobs, bank, sandbox } = await start(t, { crash: true });
   const call = await jobs.run.begin({ name: "external" });
+  assert.equal((await bank.release.requests()).length, 0);
+  await bank.pay.respond(0, {});
   await bank.release.respond(0, new Failure(Code.FailedPrecondition, "not yet"));
   await sandbox.skip(5000);
   assert.equal(await call.waits(), true);
@@ -71,10 +73,10 @@ test("queued calls can be canceled and time out, and a cleanup keeps its slot", 
   assert.equal((await jobs.stop({ call: canceled.id })).count, 1);
   await assert.rejects(canceled.result(), { code: Code.Canceled, message: "the application canceled it" });
   assert.deepEqual([await holder.waits(), await last.waits()], [true, true]);
-  await bank.release.respond(0, {});
-  assert.deepEqual([await holder.waits(), await last.waits()], [false, true]); // its unawaited payment keeps the slot too
   await bank.pay.respond(0, {});
-  assert.equal(await last.waits(), false);
+  assert.deepEqual([await holder.waits(), await last.waits()], [true, true]);
+  await bank.release.respond(0, {});
+  assert.deepEqual([await holder.waits(), await last.waits()], [false, false]);
   assert.equal((await jobs.listNotes({})).name, "");
   await sandbox.log();
 });

@@ -71,9 +71,11 @@ test("a repair says why it skips a call", async (t) => {
   await assert.rejects(sandbox.repair(call), /already runs in the active version/);
   await assert.rejects(sandbox.deploy(), /needs allow "waiting-calls"/);
   await sandbox.deploy(".", WAITING);
-  assert.match(await sandbox.repairDryRun(), /1 +move +depot.v1.Depot\/Swap of version 1/);
+  const plan = await sandbox.repairDryRun();
+  assert.match(plan, /1 +move +depot.v1.Depot\/Ship of version 1/);
+  assert.match(plan, /1 +skip +depot.v1.Depot\/Swap of version 1, .*whose response has the new or retyped field note/);
   await assert.rejects(sandbox.repair(call, { at: depot.recover }), /only a paused call/);
-  await sandbox.repair(call);
+  await assert.rejects(sandbox.repair(call), /new or retyped field note/);
 });
 
 test("a call that is queued behind a paused one names the bug", async (t) => {
