@@ -140,11 +140,13 @@ void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) 
         if (needs_pin == label.is_pinned)
             continue;
 
-        if (needs_pin)
+        if (needs_pin) {
             pin_store(undo.text, (struct pin){.code = task->code});
-        else
+            label.is_pinned = true;
+        } else {
             tasks_pin_delete(label);
-        label.is_pinned = needs_pin;
+            label.is_pinned = false;
+        }
         compensation_set_label(&undo, label);
         maroon_on_failure_save(&undo);
     }
