@@ -87,7 +87,8 @@ static int fetch_log(const struct dump_fetch *fetch, const struct dump_history *
     int error = file ? dump_history_read(history, fetch->newer_than, NULL, end, write_record, file,
                                          ret_seq, text)
                      : MRN_ERR_IO;
-    if ((file && fclose(file)) || error == MRN_ERR_IO) {
+    const bool is_write_error = !file || ferror(file); /* the store's errors may be IO too */
+    if ((file && fclose(file)) || is_write_error) {
         snprintf(text, DUMP_TEXT_BYTES, "cannot write %.250s: %s", ret_file, strerror(errno));
         error = MRN_ERR_IO;
     } else if (error == ENOUGH || *ret_seq > fetch->newer_than) {

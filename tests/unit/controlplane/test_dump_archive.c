@@ -102,7 +102,7 @@ static size_t count_files(const char *pattern) {
     return count;
 }
 
-enum harm { FLIP_END, FLIP_KIND, FLIP_VERSION, DELETE, AGE };
+enum harm { FLIP_END, FLIP_KIND, FLIP_VERSION, DELETE, AGE, UNREADABLE };
 
 static void flip(const char *path, off_t offset, int whence) {
     uint8_t byte = 0;
@@ -126,6 +126,7 @@ static void harm(const char *pattern, enum harm how) {
         case FLIP_VERSION: flip(path, 6, SEEK_SET); break;
         case DELETE: assert_int_equal(unlink(path), 0); break;
         case AGE: assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0); break;
+        case UNREADABLE: assert_true(!unlink(path) && !symlink(path, path)); break;
         }
     }
     globfree(&found);
@@ -708,6 +709,27 @@ static void test_node_fetches_an_intact_base_and_the_log(void **state) {
     expect_fetch(20, 40, true);
 }
 
+static void test_fetch_tells_read_errors_from_write_errors(void **state) {
+    (void)state;
+    char file[512];
+    uint64_t seq = 0;
+    struct dump_fetch fetch = {.store = &own.store,
+                               .key = &key,
+                               .cluster_id = CLUSTER_ID,
+                               .ret_is_log = &(bool){false},
+                               .directory = "/dev/null",
+                               .newer_than = 10};
+    base(&own, 10);
+    append(&own, 20);
+    assert_int_equal(dump_fetch(&fetch, file, &seq, text), MRN_ERR_IO);
+    assert_non_null(strstr(text, "cannot write"));
+
+    fetch.directory = here.dir;
+    harm("log/*/*", UNREADABLE);
+    assert_int_equal(dump_fetch(&fetch, file, &seq, text), MRN_ERR_IO);
+    assert_non_null(strstr(text, "cannot read"));
+}
+
 static void test_damaged_generation_is_downloaded_once(void **state) {
     (void)state;
     base(&own, 10);
@@ -748,6 +770,7 @@ int main(void) {
         TEST(test_times_that_are_refused),
         TEST(test_rewind_is_ambiguous),
         TEST(test_node_fetches_an_intact_base_and_the_log),
+        TEST(test_fetch_tells_read_errors_from_write_errors),
         TEST(test_damaged_generation_is_downloaded_once),
     };
     struct dump_fixture node;
