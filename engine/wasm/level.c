@@ -109,6 +109,9 @@ const char *wasm_upgrade_advice(const void *file, size_t file_bytes) {
     if (wasm_uses_abi_4(file, file_bytes))
         return "the application needs cluster level 10, because it uses ABI 4: once all nodes run "
                "this release, run `maroonctl upgrade`";
+    if (wasm_uses_abi_3(file, file_bytes))
+        return "the application needs cluster level 9, because it uses ABI 3: once all nodes run "
+               "this release, run `maroonctl upgrade`";
     return "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: "
            "once all nodes run this release, run `maroonctl upgrade`";
 }

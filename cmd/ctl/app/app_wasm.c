@@ -97,8 +97,7 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
         return;
     }
     if (wasm_uses_abi_3(file, file_bytes)) {
-        fputs("maroonctl: the module needs level 9, because its .proto file has "
-              "`option (maroon.semantics) = 2;`\n",
+        fputs("maroonctl: ABI 3 is used by modules with `option (maroon.semantics) = 2;`\n",
               stderr);
         return;
     }
