@@ -135,6 +135,7 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
     return MRN_ERR_UNSUPPORTED;
 }
 
+/* Only for an error of the key files: their failure may be older than any other error. */
 static const char *describe(const struct reader *reader, int error) {
     const char *failure = key_files_failure(reader->key_files);
     return failure ? failure : mrn_error_text(error);
@@ -142,7 +143,7 @@ static const char *describe(const struct reader *reader, int error) {
 
 /* Fetches the key files that the reader lacks, those that expire first before the others. */
 static int load_key_files(struct reader *reader, struct snapshot_chain *chain,
-                          struct runtime *runtime) {
+                          struct runtime *runtime, char ret_error[READER_ERROR_BYTES]) {
     char directory[KEY_FILE_PATH_BYTES];
     struct key_file_name *names;
     uint32_t count;
@@ -152,7 +153,13 @@ static int load_key_files(struct reader *reader, struct snapshot_chain *chain,
         if (!key_file_exists(directory, &names[i]))
             error = nodes_fetch_key_file(reader, &names[i], true, directory);
     free(names);
-    error = error ? error : runtime_sealed_keys_load(runtime);
+
+    if (error)
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot fetch the key files: %s",
+                 mrn_error_text(error));
+    else if ((error = runtime_sealed_keys_load(runtime)))
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot load the key files: %.300s",
+                 describe(reader, error));
     return error && reader_is_stopping(reader) ? MRN_ERR_CLOSED : error;
 }
 
@@ -177,10 +184,7 @@ static int read_state(struct executor *executor, struct snapshot_chain *chain,
     if (error)
         snprintf(ret_error, READER_ERROR_BYTES, "cannot load the snapshot: %s",
                  mrn_error_text(error));
-    else if ((error = load_key_files(executor->reader, chain, *ret_runtime)))
-        snprintf(ret_error, READER_ERROR_BYTES, "cannot load the key files: %.300s",
-                 describe(executor->reader, error));
-    return error;
+    return error ? error : load_key_files(executor->reader, chain, *ret_runtime, ret_error);
 }
 
 static int attach_recorder(struct reader *reader, bool resume, char ret_error[READER_ERROR_BYTES]) {

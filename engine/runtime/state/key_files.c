@@ -148,6 +148,12 @@ static void begin_thread(const char *name) {
 
 /* ---- repair ---- */
 
+/* Call it before anything changes errno. */
+static const char *problem_of(int error) {
+    return error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno)
+                                                            : mrn_error_text(error);
+}
+
 static void note_failure(struct key_files *files, const struct key_file_name *name,
                          const char *problem) {
     char path[KEY_FILE_PATH_BYTES];
@@ -197,11 +203,14 @@ static int repair(struct key_files *files, const struct key_file_name *name, boo
 }
 
 /* Whether an operation that ended with `result` should be repeated. It may first need the file's
- * directory, and then its records. */
+ * directory, and then its records. Every final error replaces the text of the last failure. */
 static bool retries(struct key_files *files, const struct key_file_name *name, int result,
                     uint32_t attempt, bool needs_records) {
-    if (result != MRN_ERR_CORRUPT)
+    if (result != MRN_ERR_CORRUPT) {
+        if (result < 0)
+            note_failure(files, name, problem_of(result));
         return false;
+    }
     const int error = attempt < 2 ? repair(files, name, needs_records || attempt > 0) : result;
     if (error)
         note_failure(files, name,
@@ -289,8 +298,6 @@ int key_files_copy(struct key_files *files, const struct key_file_name *name,
     do
         error = key_file_copy(files->directory, name, to_directory);
     while (retries(files, name, error, attempt++, true));
-    if (error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE)
-        note_failure(files, name, strerror(errno));
     return error;
 }
 
@@ -304,9 +311,7 @@ static int write_file(struct key_files *files, const struct key_file_name *name,
                       const uint8_t *payload) {
     const int error = key_file_write(files->directory, name, payload, files->config.is_durable);
     if (error) {
-        note_failure(files, name,
-                     error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno)
-                                                                      : mrn_error_text(error));
+        note_failure(files, name, problem_of(error));
         files->error = error;
     }
     return error;
