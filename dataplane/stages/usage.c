@@ -104,19 +104,17 @@ static void publish_queue(const struct stored_queue *queue, struct mailbox_queue
 }
 
 static void publish_queues(const struct runtime *runtime, struct mailbox_status *status) {
-    struct stored_queue queue, rest = {.method = "other"};
-    uint32_t count = 0;
-    for (; count < MAILBOX_QUEUES - 1 && stored_queue_at(runtime, count, &queue); count++)
+    struct stored_queue queue, rest = {0};
+    uint32_t count = 0, position = 0;
+    for (; count < MAILBOX_QUEUES - 1 && stored_queue_next(runtime, &position, &queue); count++)
         publish_queue(&queue, &status->queues[count]);
-    uint64_t position = count;
-    for (; stored_queue_at(runtime, position, &queue); position++) {
+    while (stored_queue_next(runtime, &position, &queue)) {
+        memcpy(rest.method, "other", sizeof "other");
         rest.queued += queue.queued;
         rest.running += queue.running;
         rest.oldest_us = queue.oldest_us > rest.oldest_us ? queue.oldest_us : rest.oldest_us;
         rest.percent = queue.percent > rest.percent ? queue.percent : rest.percent;
     }
-    if (position == count)
-        rest.method[0] = '\0';
     publish_queue(&rest, &status->queues[count]);
 }
 

@@ -50,12 +50,15 @@ static struct stored_queue describe(const struct runtime *runtime, const struct 
     return described;
 }
 
-bool stored_queue_at(const struct runtime *runtime, uint64_t position,
-                     struct stored_queue *ret_queue) {
+bool stored_queue_next(const struct runtime *runtime, uint32_t *position,
+                       struct stored_queue *ret_queue) {
     struct maroon_queue queue;
     struct maroon_queue_key fullest = {0};
-    if (!row_at(runtime, TASKS_TABLE_QUEUE, position, &queue))
-        return false;
+    do {
+        if (!row_at(runtime, TASKS_TABLE_QUEUE, (*position)++, &queue))
+            return false;
+    } while (queue.position == 0 && queue.queued == 0 && queue.running == 0);
+
     const uint64_t end[3] = {queue.method, UINT64_MAX, UINT64_MAX};
     const uint64_t *found = runtime_btree_below(
         tasks_queue_index(runtime, TASKS_TABLE_QUEUE_KEY, QUEUE_KEY_BY_QUEUED), end, true);

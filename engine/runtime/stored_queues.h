@@ -26,8 +26,9 @@ struct stored_queue {
     uint64_t interval_us;
 };
 
-bool stored_queue_at(const struct runtime *runtime, uint64_t position,
-                     struct stored_queue *ret_queue);
+/* Start with *position 0. Skips a removed queue without calls, whose row stays until the next deployment. */
+bool stored_queue_next(const struct runtime *runtime, uint32_t *position,
+                       struct stored_queue *ret_queue);
 bool stored_queue_key_at(const struct runtime *runtime, uint64_t position,
                          struct stored_queue *ret_key);
 

@@ -399,8 +399,8 @@ static const struct sql_column QUEUE_KEY_COLUMNS[] = {
 };
 
 static int next_queue(struct cursor *cursor) {
-    return stored_queue_at(cursor->catalog->runtime, cursor->next++, &cursor->queue) ? SQLITE_ROW
-                                                                                     : SQLITE_DONE;
+    return stored_queue_next(cursor->catalog->runtime, &cursor->next, &cursor->queue) ? SQLITE_ROW
+                                                                                      : SQLITE_DONE;
 }
 
 static int next_queue_key(struct cursor *cursor) {

@@ -170,6 +170,7 @@ class Queues(SharedCluster):
         assert accepted and "queued calls start at once" in output, output
         self.expect_counts("Send", 5, 0)
         self.drain()
+        assert self.sql("select method from maroon_queues") == [[f"{SERVICE}/Bulk"]]
         assert self.deploy(SEND.replace("tenant", "count"), bulk_first=True)[0]
         self.solo.ctl("app", "remove", "mail", "--yes")
         assert self.sql("select * from maroon_queues") == []
