@@ -196,19 +196,25 @@ static void print_issued(const struct directory *directory, const json_t *descri
                : "passes it to maroonctl as --identity-file,\nor to curl as --cert and --cacert");
 }
 
-/* The lifetime of the certificate that --replace overwrites; 0: it never expires. */
-static bool read_lifetime(struct directory *directory, const char *path, int64_t *ret_lifetime_s) {
+/* Completes the request with the hosts and the lifetime of the certificate that --replace overwrites. */
+static bool inherit(struct directory *directory, const char *path, struct issuer_request *request,
+                    char hosts[IDENTITY_HOSTS_BYTES]) {
     struct identity *old;
     if (identity_load(path, &old, directory->error) != 0) {
-        fprintf(stderr,
+        if (request->lifetime_s == 0)
+            fprintf(
+                stderr,
                 "maroonctl: cannot read the lifetime of the old certificate; add --days, or delete "
                 "the file: %s\n",
                 directory->error);
-        return false;
+        return request->lifetime_s != 0;
     }
-    *ret_lifetime_s = issuer_lifetime_s(old);
+    if (!*request->hosts)
+        request->hosts = memcpy(hosts, identity_facts(old)->hosts, IDENTITY_HOSTS_BYTES);
+    if (request->lifetime_s == 0)
+        request->lifetime_s = issuer_lifetime_s(old);
     bool known =
-        *ret_lifetime_s != 0 || identity_facts(old)->own.expires_s == IDENTITY_NEVER_EXPIRES;
+        request->lifetime_s != 0 || identity_facts(old)->own.expires_s == IDENTITY_NEVER_EXPIRES;
     identity_release(old);
     if (!known)
         fprintf(
@@ -234,8 +240,9 @@ static int issue(struct directory *directory, const struct ctl_options *options)
                 path);
         return 1;
     }
-    if (!options->days && identity_name_is_valid(request.name) && exists(path) &&
-        !read_lifetime(directory, path, &request.lifetime_s))
+    char old_hosts[IDENTITY_HOSTS_BYTES];
+    if (identity_name_is_valid(request.name) && exists(path) &&
+        !inherit(directory, path, &request, old_hosts))
         return 1;
     request.expires_s = request.lifetime_s ? time(NULL) + request.lifetime_s : 0;
     int error = issuer_issue(directory->issuer, &request, path, directory->error);

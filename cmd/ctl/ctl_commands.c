@@ -771,8 +771,8 @@ const struct ctl_command ctl_commands[] = {
                {"--days", "Expire after N days. By default the certificate never expires."},
                {"--host", "DNS names or IP addresses under which the holder serves TLS."},
                {"--replace",
-                "Replace an existing file. Without `--days`, the new certificate lasts as many "
-                "days as the old one. Copies of the old one stay valid."},
+                "Replace an existing file. `--days` and `--host` default to those of the old "
+                "certificate. Copies of it stay valid."},
                {.name = "--json"}},
      .rejects = "--check",
      .takes_paths = true,

@@ -121,8 +121,10 @@ def commands(tree):
     cert("issue", certs, "a" * 63, "--role", "read", "--days", 36500, "--host", ",".join("a" * 16))
     cert("issue", certs, "ci", "--role", "read", "--replace")
     replaced = show(certs / "ci.pem")
-    assert replaced["roles"] == ["read"] and round(days_left(replaced)) == 20, replaced
-    assert round(days_left(json.loads(cert("issue", certs, "ci", "--role", "read", "--replace", "--days", 50, "--json")))) == 50
+    assert replaced["roles"] == ["read"] and round(days_left(replaced)) == 20 and replaced["hosts"] == ci["hosts"], replaced
+    replaced = json.loads(cert("issue", certs, "ci", "--role", "read", "--replace", "--days", 50, "--json"))
+    assert round(days_left(replaced)) == 50 and replaced["hosts"] == ci["hosts"], replaced
+    assert json.loads(cert("issue", certs, "ci", "--role", "read", "--replace", "--host", "b.example", "--json"))["hosts"] == ["b.example"]
     assert "never expires" in cert("issue", certs, "admin", "--role", "admin", "--replace")
 
     for program in ("maroon-node", "maroon-gateway"):
