@@ -68,6 +68,7 @@ def edits_stay(tree):
     assert "warning" not in init(tree)
     output = init(tree, "--hosts", HOSTS + ",host-4")
     assert "maroonctl.conf was edited" in output and "member add 3" in output, output
+    assert "member add 3" in init(tree, "--hosts", HOSTS + ",host-4") and "member" not in init(tree)
     assert (tree.path / "prod/maroonctl.conf").read_text() == edited and "host-4" in tree.read("prod/maroonctl.conf.new")
 
     files = files_of(tree, "host-4")

@@ -361,22 +361,32 @@ static void print_members(const char *directory, const char *verb, size_t first,
         printf("  maroonctl member %s%s --config %s/maroonctl.conf\n", verb, indexes, directory);
 }
 
-static void print_next(const char *directory) {
-    const size_t count = json_array_size(setup.hosts);
-    const size_t earlier_count = earlier_hosts ? json_array_size(earlier_hosts) : count;
+/* Returns the hosts from which the printed steps start. The operator may not have run the steps yet, so
+ * a repeated --hosts prints them again. */
+static const json_t *hosts_before_change(const struct ctl_options *options) {
+    if (earlier_hosts && !json_equal(earlier_hosts, setup.hosts))
+        json_object_set(setup.settings, "hostsBeforeChange", earlier_hosts);
+    const json_t *before = json_object_get(setup.settings, "hostsBeforeChange");
+    return before && *options->hosts ? before : setup.hosts;
+}
+
+static void print_next(const char *directory, const json_t *before) {
+    const size_t count = json_array_size(setup.hosts), earlier_count = json_array_size(before);
     const size_t kept_count = count < earlier_count ? count : earlier_count;
     printf("%s has the keys of the cluster \"%s\". Back it up, and keep it secret.\n", directory,
            ctl_said(setup.settings, "cluster"));
     if (!json_object_get(setup.settings, "store-url"))
         printf("The cluster will have no backups until you add --store-url.\n");
 
-    printf("\nNext, run in this order:\n\n");
+    const bool repeats = count != earlier_count && json_equal(earlier_hosts, setup.hosts);
+    printf("\nNext, run in this order%s:\n\n",
+           repeats ? ", except the `member` commands that you have run before" : "");
     print_members(directory, "remove", count, earlier_count);
     for (size_t i = 0; i < kept_count; i++) /* a replacement restores the redundancy */
-        if (earlier_hosts && strcmp(setup_item(earlier_hosts, i), setup_item(setup.hosts, i)) != 0)
+        if (strcmp(setup_item(before, i), setup_item(setup.hosts, i)) != 0)
             print_install(directory, i, i + 1);
     for (size_t i = 0; i < kept_count; i++)
-        if (!earlier_hosts || strcmp(setup_item(earlier_hosts, i), setup_item(setup.hosts, i)) == 0)
+        if (strcmp(setup_item(before, i), setup_item(setup.hosts, i)) == 0)
             print_install(directory, i, i + 1);
     print_members(directory, "add", earlier_count, count);
     print_install(directory, earlier_count, count);
@@ -401,11 +411,12 @@ int ctl_init(const struct ctl_options *options) {
 
     /* A new directory gets its settings first, so that an interrupted command can be repeated. */
     setup.hosts = json_object_get(setup.settings, "hosts");
+    const json_t *before = hosts_before_change(options);
     if (!enter(directory) || (!earlier_hosts && !setup_write_json(SETTINGS, setup.settings)) ||
         !create_secrets() || !issue_all(options->renew) || !setup_write_bundles(&setup) ||
         !setup_write_json(SETTINGS, setup.settings))
         return 1;
     remove_old_bundles();
-    print_next(directory);
+    print_next(directory, before);
     return 0;
 }
