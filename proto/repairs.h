@@ -15,16 +15,17 @@ static inline struct repair_text repair_text_of(uint32_t verdict) {
         {"possible", "it can restart from its last checkpoint in the active version"},
         {"current", "it already runs in the active version"},
         {"committed",
-         "it has committed work since its last checkpoint, so it needs a recovery method"},
-        {"legacy", "its version lacks (maroon.semantics) = 2, so it needs a recovery method"},
+         "it has committed work since its last checkpoint, so only a recovery method can move it"},
+        {"legacy",
+         "its version lacks (maroon.semantics) = 2, so only a recovery method can move it"},
         {"ending", "it is canceled or compensating"},
-        {"missing", "the active version lacks its method, so it needs a recovery method"},
-        {"watched", "a restart could miss a change of the row that it waited for, so it needs a "
-                    "recovery method"},
+        {"missing", "the active version lacks its method, so only a recovery method can move it"},
+        {"watched", "a restart could miss a change of the row that it waited for, so only a "
+                    "recovery method can move it"},
         {"recorded", "it moves to the active version if that reproduces its history"},
         {"moves", "the active version reproduces its history"},
         {"differs", "the active version does not reproduce its history"},
-        {"dropped", "it has dropped its history, so it needs a recovery method"},
+        {"dropped", "it has dropped its history, so only a recovery method can move it"},
         {"unfixed", "it is paused in the active version; deploy a fix, or resume it"}};
     return TEXTS[verdict < sizeof TEXTS / sizeof *TEXTS ? verdict : 0];
 }

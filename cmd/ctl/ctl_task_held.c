@@ -18,6 +18,10 @@ static bool is_set(const json_t *object, const char *name) {
     return json_is_true(json_object_get(object, name));
 }
 
+static bool is_marked(const json_t *external) {
+    return !strncmp(ctl_said(external, "message"), HOLD_PREFIX, strlen(HOLD_PREFIX));
+}
+
 /* Returns false if no node answered. *ret_external is NULL if the call has been answered meanwhile. */
 static bool fetch(const struct ctl_options *options, uint64_t id, json_t **ret_external) {
     char path[64];
@@ -45,9 +49,8 @@ json_t *ctl_task_externals(const struct ctl_options *options, const json_t *call
         }
         if (!external)
             continue;
-        bool marked = !strncmp(ctl_said(external, "message"), HOLD_PREFIX, strlen(HOLD_PREFIX));
         if (!json_object_get(external, "held"))
-            (void)json_object_set_new(external, "held", json_boolean(marked));
+            (void)json_object_set_new(external, "held", json_boolean(is_marked(external)));
         (void)json_array_append_new(externals, external);
     }
     return externals;
@@ -59,9 +62,11 @@ bool ctl_task_external_waits(const json_t *external) {
             ctl_number(external, "leaseUs") > ctl_number(external, "logicalTimeUs"));
 }
 
-/* The message may quote the service. */
+/* The message may quote the service. Its prefix marks every hold, whatever the reason. */
 static const char *message_of(const json_t *external, char ret_text[MESSAGE_BYTES]) {
-    snprintf(ret_text, MESSAGE_BYTES, "%s", ctl_said(external, "message"));
+    const char *message = ctl_said(external, "message");
+    snprintf(ret_text, MESSAGE_BYTES, "%s",
+             message + (is_marked(external) ? strlen(HOLD_PREFIX) : 0));
     return text_clean_string(ret_text);
 }
 

@@ -34,7 +34,7 @@ def held_keys(desk):
 def is_visible(desk, call, key):
     wait_until(lambda: ALARM in desk.ctl("status"), 60, "the alarm")
     text = desk.ctl("task", "show", call)
-    assert f"key     {key}" in text and "reason  " in text and "more than 16" in text, text
+    assert f"key     {key}" in text and "reason  " in text and "more than 16" in text and "unusable" not in text, text
     assert "Bank/Charge (held)" in desk.ctl("task", "list") and key in desk.ctl("task", "held")
     assert desk.cluster.metric(0, "maroon_external_calls_held") >= 1
 

@@ -17,7 +17,7 @@ MOVED = {  # and what each call answers
     "calls": "new true pay-calls true child pay-hold", "hidden": "new true", "compensates": None, "stale": None}
 SKIPPED = {
     "woken": "step 2 waits with another time limit",
-    "dropped": "it has dropped its history, so it needs a recovery method",
+    "dropped": "it has dropped its history, so only a recovery method can move it",
     "value": "step 1 saves Row.value differently",
     "nested": "step 1 saves Row.line.cents differently",
     "key": "step 1 deletes another row of Row",
