@@ -6,14 +6,17 @@
 struct element_types {
     const struct schema_message *saver, *writer, *active;
     bool in_list;
+    bool is_removal; /* the saver is the next version, rather than an older one */
 };
 
 static void add_loss(struct changes *c, const char *table, const char *path,
-                     const struct schema_field *field) {
+                     const struct schema_field *field, bool is_removed) {
     char text[SCHEMA_WHAT_BYTES];
-    const bool is_removed = c->old == NULL;
     (void)changes_field_text(path, is_removed ? field : NULL, is_removed ? NULL : field, text);
-    if (is_removed)
+    if (is_removed && c->old != NULL)
+        changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, table,
+                    "waiting calls would read its default once an element is changed", "%s", text);
+    else if (is_removed)
         changes_add(c, c->rollback ? SCHEMA_NEEDS_STORED_VALUES : SCHEMA_WARNS, table,
                     "a change of an element erases it", "%s", text);
     else
@@ -37,8 +40,8 @@ static void check_fields(struct changes *c, const char *table, struct element_ty
         const struct schema_field *written = &types.writer->fields[i];
         const struct schema_field *saved = join_find(types.saver, written->number);
         const struct schema_field *active = join_find(types.active, written->number);
-        if (types.in_list && saved == NULL && active == NULL)
-            add_loss(c, table, path, written);
+        if (types.in_list && saved == NULL && (active != NULL) == types.is_removal)
+            add_loss(c, table, path, written, types.is_removal);
 
         const bool is_list = join_is_repeated(written) && written->span != SCHEMA_SPAN_MAP;
         snprintf(inner, sizeof inner, "%.100s%.60s.", path, written->name);
@@ -46,10 +49,16 @@ static void check_fields(struct changes *c, const char *table, struct element_ty
             c->seen_count = 0;
         check_fields(c, table,
                      (struct element_types){changes_message(saved), changes_message(written),
-                                            changes_message(active), types.in_list || is_list},
+                                            changes_message(active), types.in_list || is_list,
+                                            types.is_removal},
                      inner);
     }
     c->depth--;
+}
+
+static void check_row(struct changes *c, const char *table, struct element_types types) {
+    c->seen_count = 0;
+    check_fields(c, table, types, "");
 }
 
 void changes_elements(struct changes *c, const struct changes_table *t) {
@@ -57,16 +66,18 @@ void changes_elements(struct changes *c, const struct changes_table *t) {
     if (t->next == NULL)
         return;
 
-    c->seen_count = 0;
-    check_fields(c, t->name, (struct element_types){.saver = t->next->message, .writer = active},
-                 "");
+    const struct schema_message *next = t->next->message;
+    check_row(c, t->name, (struct element_types){next, active, active, .is_removal = true});
     for (uint32_t i = 0; i < c->basis->version_count; i++) {
         c->old = &c->basis->versions[i];
-        c->seen_count = 0;
         const struct schema_table *old = changes_table_in(c, c->old->schema, t->after);
-        if (old != NULL && changes_old_code_runs(c))
-            check_fields(c, t->name,
-                         (struct element_types){old->message, t->next->message, active, false}, "");
+        if (old == NULL || !changes_old_code_runs(c))
+            continue;
+
+        check_row(c, t->name,
+                  (struct element_types){old->message, next, active, .is_removal = false});
+        check_row(c, t->name,
+                  (struct element_types){next, old->message, active, .is_removal = true});
     }
     c->old = NULL;
 }

@@ -451,7 +451,7 @@ static bool is_set(const struct schema_field *field, const uint8_t *whole) {
            !is_zero(whole + field->offset, field->value_bytes);
 }
 
-/* Whether the stored values at `at` may hold one that the active version sees, and `code` does not. */
+/* Whether the stored value at `at` may hold one that the active version sees, and `code` does not. */
 /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
 static bool has_newer_values(const struct schema_field *code, const struct schema_field *stored,
                              const uint8_t *at) {
@@ -461,12 +461,13 @@ static bool has_newer_values(const struct schema_field *code, const struct schem
     for (uint32_t i = 0; i < stored->message->field_count; i++) {
         const struct schema_field *theirs = &stored->message->fields[i];
         const struct schema_field *ours = join_find(code->message, theirs->number);
-        for (uint32_t e = 0; !schema_is_hidden(theirs) && (e == 0 || e < stored->max_count); e++) {
-            const uint8_t *whole = at + (size_t)e * stored->value_bytes;
-            if (is_set(theirs, whole) &&
-                (ours == NULL || has_newer_values(ours, theirs, whole + theirs->offset)))
+        if (schema_is_hidden(theirs) || !is_set(theirs, at))
+            continue;
+
+        for (size_t e = 0; e == 0 || e < theirs->max_count; e++)
+            if (ours == NULL ||
+                has_newer_values(ours, theirs, at + theirs->offset + e * theirs->value_bytes))
                 return true;
-        }
     }
     return false;
 }
@@ -509,6 +510,17 @@ static bool take_element(const struct step *step, struct elements *before, const
     return false;
 }
 
+/* Whether an element with newer values has left its position in the list at `after`. A changed element may look
+ * like another, so a match at another position proves nothing. */
+static bool displaces_newer_values(const struct step *step, const struct elements *before,
+                                   const uint8_t *after) {
+    for (size_t at = 0; at < (size_t)before->count * step->to_bytes; at += step->to_bytes)
+        if (memcmp(before->bytes + at, after + at, step->to_bytes) != 0 &&
+            has_newer_values(step->from_field, step->to_field, before->bytes + at))
+            return true;
+    return false;
+}
+
 /* An element that is as `from` knows it keeps the rest; one that is not gets defaults. */
 /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
 __attribute__((noinline)) static const struct schema_field *
@@ -537,7 +549,7 @@ merge_each(const struct step *step, const uint8_t *from, uint8_t *to,
     }
     const bool replaces = before.taken_count < smaller(count, before.count);
     return replaces && values != NULL && values->matches_elements &&
-                   has_newer_values(step->from_field, step->to_field, before.bytes)
+                   displaces_newer_values(step, &before, to + step->to)
                ? step->to_field
                : NULL;
 }

@@ -220,6 +220,13 @@ bool schema_value_unchanged(const struct schema_value *value, struct schema_byte
     return looks_same(&(struct walk){.memory = memory}, &code, range_of(stored), range_of(written));
 }
 
+bool schema_differs_invisibly(const struct schema_message *code, struct schema_bytes a,
+                              struct schema_bytes b) {
+    static const struct schema_memory UNCHARGED;
+    return (a.length_bytes != b.length_bytes || memcmp(a.at, b.at, a.length_bytes) != 0) &&
+           looks_same(&(struct walk){.memory = &UNCHARGED}, code, range_of(a), range_of(b));
+}
+
 /* FNV-1a. Messages that look the same have the same hash. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX */
 static uint32_t hash_visible(struct walk *w, const struct schema_message *code, struct bytes in) {
@@ -366,8 +373,10 @@ static void merge_elements(struct walk *w, const struct merging *m, bool is_map)
     const struct schema_message key =
         is_map ? message_around(&m->code->fields[m->code->by_number[0]]) : *m->code;
     struct elements elements = {.identity = &key, .records = m->before};
-    struct record before, written;
-    bool adds = false;
+    const bool is_checked = w->erases != NULL && !is_map;
+    struct record before, written, peer;
+    struct bytes peers = m->before;
+    bool adds = false, displaces = false; /* an element with newer values leaves its position */
     w->failed |= !index_elements(w, &elements);
     for (struct bytes in = m->written; !w->failed && next_record(w, &in, &written);) {
         const bool matches = take_match(w, &elements, written.payload, &before);
@@ -376,9 +385,14 @@ static void merge_elements(struct walk *w, const struct merging *m, bool is_map)
             merge_nested(w, m, &before, &written);
         else
             put(w, matches ? before.whole : written.whole);
+        if (is_checked && !displaces && next_record(w, &peers, &peer) &&
+            (!matches || before.whole.at != peer.whole.at))
+            displaces = has_newer_values(w, m->code, m->stored, peer.whole);
     }
-    if (w->erases != NULL && !is_map && adds && elements.unmatched_count > 0)
-        *w->erases |= has_newer_values(w, m->code, m->stored, m->before);
+
+    /* A changed element may look like another, so a match at another position proves nothing. */
+    if (is_checked && adds && elements.unmatched_count > 0)
+        *w->erases |= displaces || has_newer_values(w, m->code, m->stored, peers);
 }
 
 /* Whether the version has set a member of this oneof. */

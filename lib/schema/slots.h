@@ -107,7 +107,7 @@ const struct schema_field *schema_convert_values(const struct schema_conversion 
 
 /* Converts over an existing row, and keeps the fields that `from` lacks. Elements of lists have no
  * identity, so a changed one loses them. With `matches_elements`, returns a list in which an element
- * was replaced, if the list has values in fields that the active version has and `from` lacks. */
+ * was replaced, unless all elements that have values in newer fields stay as and where they are. */
 const struct schema_field *schema_convert_values_over(const struct schema_conversion *conversion,
                                                       const void *from, void *to,
                                                       const struct schema_values *values);
@@ -130,6 +130,10 @@ bool schema_value_fits(const struct schema_value *value, struct schema_bytes sto
 /* Whether the version sees a stored value as equal to one that it has encoded. */
 bool schema_value_unchanged(const struct schema_value *value, struct schema_bytes stored,
                             struct schema_bytes written, const struct schema_memory *memory);
+
+/* Whether two encodings of a stored message differ, but only in fields that `code` lacks. */
+bool schema_differs_invisibly(const struct schema_message *code, struct schema_bytes a,
+                              struct schema_bytes b);
 
 /* Writes `written` to the start of a buffer, together with the fields of `stored` that the version
  * lacks. Messages keep them, and so do map entries with the same key and unchanged elements of lists,

@@ -479,6 +479,12 @@ static void a_waiting_call_pauses_before_it_erases_newer_values_of_elements(void
     other.items[0].count = 2;
     assert_true(edits_items(level, &plain, &other));
 
+    plain.items[plain.item_count++] = other.items[other.item_count++] = FULL.items[0];
+    assert_true(edits_items(level, &plain, &other));
+    other.items[0] = (struct item){.name = FULL.items[0].name}; /* it looks like the second */
+    other.items[1] = (struct item){.count = 3};
+    assert_false(edits_items(level, &plain, &other));
+
     documents_open(DOCUMENTS_OLD, 16 * MIB); /* the active version is never stopped */
     orders_raise_level(documents_feed, level);
     deploy(DOCUMENTS_NEW);

@@ -388,6 +388,7 @@ class Rules(unittest.TestCase):
             self.check_8(0, "keep working", (older[0], 2), newer, wide(row=row, part="uint32 a = 1; int64 tax = 2;", job="bool b = 1;"))
             self.check_8(STORED, "- .*parts.tax a change of an element erases it", older, newer, older)
             self.check_8(WARNS, "- .*parts.tax a change of an element erases it", newer, older)
+            self.check_8(WAITING | WARNS, "- .*parts.tax waiting calls would read its default", (newer[0], 2), older)
         for row in ("map<bool, Part> parts = 2;", "Part part = 2;"):
             self.check_8(0, "tax", wide(2, row=row), wide(row=row, part="int64 tax = 2;"))
 

@@ -352,7 +352,7 @@ static void swap_elements(const struct schema_field *list, void *row) {
 }
 
 /* Version `i` swaps the two elements of a list, which keep what it does not know. Then it makes them
- * equal, which is refused if the active version would lose a value. */
+ * equal, which is refused if the active version would lose a value. An element without values can change. */
 static void check_matching(struct history *h, uint32_t i, const uint64_t *stored,
                            const struct schema_field *list) {
     const struct schema_values values = {.matches_elements = true};
@@ -371,6 +371,13 @@ static void check_matching(struct history *h, uint32_t i, const uint64_t *stored
     assert_null(schema_convert_values_over(h->to_rows[i], row, saved, &values));
     swap_elements(theirs, saved);
     assert_memory_equal(saved, stored, last(h)->message->bytes);
+
+    uint64_t blank[ROW_BYTES / 8];
+    memcpy(blank, stored, sizeof blank);
+    memset((uint8_t *)blank + theirs->offset + theirs->value_bytes, 0, theirs->value_bytes);
+    swap_elements(list, row);
+    assert_null(schema_convert_values_over(h->to_rows[i], row, blank, &values));
+    swap_elements(list, row);
 
     memcpy(second, first, list->value_bytes);
     if (schema_convert_values_over(h->to_rows[i], row, saved, &values) != NULL) {
