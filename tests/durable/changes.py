@@ -74,8 +74,57 @@ class Changes(unittest.TestCase):
     def test_bug_pauses_moved_scheduled_run(self):
         self.epoch(12 * HOUR)
         run, = self.calls()
-        self.assertEqual(self.change(MOVE, run[1]), 1)
+        self.assertEqual([self.change(PAUSE, run[1]), self.change(MOVE, run[1])], [1, 1])
+        self.begin("Count", 1)
+        self.change(RESUME, run[1])
         self.assertEqual([call[BLOCKED] for call in self.calls()], [1])
+
+    def backfill(self, sleep_s=0):
+        """Sets a newer field of the counter for which an older call waits."""
+        self.begin("Count", 1)
+        call = self.begin("Await", 1, sleep_s)
+        self.deploy()
+        self.begin("Touch", 1, 7)
+        return call
+
+    def check_timeout(self):
+        for _ in range(2):
+            self.epoch(20 * SECOND)
+            self.assertEqual(self.count(1), 1)
+        self.epoch(25 * SECOND)
+        self.epoch(25 * SECOND)
+        self.assertEqual(decode(self.runtime.read(PLAYS, "Look", {1: 1})), {1: 1, 2: 11, 3: 7})
+
+    def test_backfill_ends_no_wait(self):
+        self.backfill()
+        self.runtime.command("crash")
+        self.check_timeout()
+
+    def test_backfill_before_wait(self):
+        self.backfill(sleep_s=5)
+        self.check_timeout()
+
+    def test_change_after_backfill_ends_wait(self):
+        self.backfill()
+        self.begin("Count", 1)
+        self.assertEqual(self.count(1), 102)
+
+    def test_backfill_hides_no_other_row(self):
+        self.backfill()
+        self.runtime.submit(PLAYS, "Touch", {1: 1, 2: 8})
+        self.begin("Count", 2)
+        self.assertEqual((self.count(1), self.count(2)), (1, 101))
+
+    def test_repair_reveals_backfill(self):
+        call = self.backfill()
+        self.assertEqual((self.count(1), self.change(REPAIR, call), self.count(1)), (1, 1, 101))
+
+    def test_write_without_change_ends_wait(self):
+        self.begin("Count", 1)
+        self.begin("Await", 1)
+        self.deploy()
+        self.begin("Touch", 1)
+        self.assertEqual(self.count(1), 101)
 
     def test_repair_skips_new_field_of_child(self):
         parent, other = self.begin("Buy", 1), self.begin("Hold", 2)

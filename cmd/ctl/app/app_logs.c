@@ -307,10 +307,12 @@ static void find_failure(void *user, const struct app_log_line *line) {
     *failed |= line->kind == APP_LOG_SCHEDULED || line->kind == APP_LOG_BACKGROUND;
 }
 
-/* Whether the line reports an error that no code got, or a compensation or history that was dropped. */
+/* Whether the line reports an error that no code got, a conflict, or a dropped compensation or history. */
 static bool reports_loss(const struct app_log_line *line) {
     return line->kind == APP_LOG_EXTERNAL || line->kind == APP_LOG_HISTORY ||
            strstr(line->text, "error was never received") != NULL ||
+           (line->kind == APP_LOG_DURABLE &&
+            strstr(line->text, "after this call read it") != NULL) ||
            (line->kind == APP_LOG_COMPENSATION && strstr(line->text, "does not run") != NULL);
 }
 

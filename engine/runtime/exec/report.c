@@ -328,19 +328,33 @@ void module_near_work_limit(uint64_t used, uint32_t limit) {
         forward(runtime->reporting.failures, stats, &line);
 }
 
-void report_history_dropped(const struct runtime *runtime, const char *cause) {
+static void warn_of_step(const struct runtime *runtime, enum app_log_kind kind, const char *text) {
     struct names names;
-    char text[PREFIX_BYTES];
     current_names(&runtime->context, &names);
     struct app_log_line line = line_begin(runtime, &names, runtime->context.id, false);
     line.level = MRN_LOG_WARNING;
-    line.kind = APP_LOG_HISTORY;
+    line.kind = kind;
     line.text = text;
-    line.text_bytes = (size_t)snprintf(
+    line.text_bytes = strlen(text);
+    append_line(runtime, &line);
+}
+
+void report_history_dropped(const struct runtime *runtime, const char *cause) {
+    char text[PREFIX_BYTES];
+    snprintf(
         text, sizeof text,
         "dropped its history, because %s; `task repair` cannot move it until its next checkpoint",
         cause);
-    append_line(runtime, &line);
+    warn_of_step(runtime, APP_LOG_HISTORY, text);
+}
+
+void report_stale_delete(const struct runtime *runtime, const char *table) {
+    char text[PREFIX_BYTES];
+    snprintf(text, sizeof text,
+             "deletes a row of %.80s that was changed or deleted after this call read it, so two "
+             "calls may have used it; claim the row before the wait, or read it again afterwards",
+             table);
+    warn_of_step(runtime, APP_LOG_DURABLE, text);
 }
 
 /* ---- stored calls ---- */

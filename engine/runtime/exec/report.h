@@ -98,6 +98,9 @@ void report_compensation_dropped(struct runtime *runtime, const struct maroon_ta
 /* The running step has dropped the history of its call. */
 void report_history_dropped(const struct runtime *runtime, const char *cause);
 
+/* The running step deletes a row of this table that has changed since an earlier step read it. */
+void report_stale_delete(const struct runtime *runtime, const char *table);
+
 /* A run of the scheduled method that `schedule` stands for was not started. */
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule,
                         enum mrn_code code, const char *message);

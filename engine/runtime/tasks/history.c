@@ -45,7 +45,7 @@ void history_append(struct history_buffer *buffer, const struct history_entry *e
     buffer->length_bytes = (uint32_t)(to - buffer->bytes);
 }
 
-static bool read_entry(struct bytes *in, struct history_entry *ret_entry) {
+bool history_next(struct bytes *in, struct history_entry *ret_entry) {
     struct pb_value members[NUMBER_COUNT + STRING_COUNT] = {{0}};
     if (pb_length(*in) < 2 || in->at[0] >= HISTORY_END)
         return false;
@@ -65,15 +65,19 @@ static bool read_entry(struct bytes *in, struct history_entry *ret_entry) {
     return true;
 }
 
-struct history_list history_load(const struct runtime *runtime, const struct maroon_task *task) {
+struct bytes history_read(const struct runtime *runtime, const struct maroon_task *task) {
     const uint32_t length_bytes = history_bytes(task);
     uint8_t *bytes = module_scratch(length_bytes + 1);
     pieces_read(runtime, task->id, PIECE_HISTORY, 0, bytes, length_bytes);
+    return bytes_of(bytes, length_bytes);
+}
 
-    struct history_list history = {module_scratch((length_bytes / 2 + 1) * sizeof *history.entries),
-                                   0};
-    for (struct bytes in = bytes_of(bytes, length_bytes); in.at != in.end; history.count++)
-        if (!read_entry(&in, &history.entries[history.count]))
+struct history_list history_load(const struct runtime *runtime, const struct maroon_task *task) {
+    struct bytes in = history_read(runtime, task);
+    struct history_list history = {
+        module_scratch((pb_length(in) / 2 + 1) * sizeof *history.entries), 0};
+    for (; in.at != in.end; history.count++)
+        if (!history_next(&in, &history.entries[history.count]))
             return (struct history_list){0};
     const bool is_whole = history.count > 0 && history.entries[0].kind == HISTORY_STEP &&
                           history.entries[history.count - 1].kind == HISTORY_WAIT;

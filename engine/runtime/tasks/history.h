@@ -1,7 +1,8 @@
 /* history: what a durable call has read and done since its start or checkpoint (level 10).
  *
- * A call resumes from its saved memory. Its history serves only to prove that another version may take it over:
- * that version runs against the history, without effects, and must do what the call has done (playback.h).
+ * A call resumes from its saved memory. Its history serves to prove that another version may take it over:
+ * that version runs against the history, without effects, and must do what the call has done (playback.h). It also
+ * tells how a row differs from the call's copy (copies.h).
  *
  * A history is a byte string in pieces of the kind PIECE_HISTORY, to which each committed step appends its entries.
  * It names tables by their stored ids and methods by the ids of their names, and has rows and messages as protobuf,
@@ -77,6 +78,11 @@ static inline uint32_t history_bytes(const struct maroon_task *task) {
 void history_commit(struct runtime *runtime, struct task_step *step);
 void history_delete(struct runtime *runtime, struct maroon_task *task);
 
+/* Within module_system or a method: copies the stored entries to scratch memory. */
+struct bytes history_read(const struct runtime *runtime, const struct maroon_task *task);
+/* Takes the first entry of `in`. Returns false at the end, or if it is damaged. */
+bool history_next(struct bytes *in, struct history_entry *ret_entry);
+
 struct history_list {
     struct history_entry *entries;
     uint32_t count;
@@ -107,7 +113,9 @@ bool history_key(const struct row_table *table, const void *row, uint8_t room[HI
                  struct bytes *ret_bytes);
 /* Decodes such a key into a zeroed row of either layout. */
 bool history_decode_key(const struct schema_table *layout, struct bytes key, void *ret_row);
-bool history_row_has_key(const struct row_table *table, struct bytes row, struct bytes key);
+/* Whether the entry is a read or write of the row with this key. */
+bool history_is_about_row(const struct history_entry *entry, const struct row_table *table,
+                          struct bytes key);
 
 /* Returns a field of `type` whose value in `bytes` is too large for it, or that `known` lacks; or NULL.
  * `known` is another version of the type, or the type itself. */

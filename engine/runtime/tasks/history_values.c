@@ -75,7 +75,15 @@ static bool is_key_field(const struct schema_table *table, uint32_t number) {
     return false;
 }
 
-bool history_row_has_key(const struct row_table *table, struct bytes row, struct bytes key) {
+bool history_is_about_row(const struct history_entry *entry, const struct row_table *table,
+                          struct bytes key) {
+    const bool has_row = entry->kind == HISTORY_GET || entry->kind == HISTORY_SAVE ||
+                         entry->kind == HISTORY_DELETE ||
+                         (entry->kind == HISTORY_NEXT && entry->result >= 2);
+    if (!has_row || entry->subject != table->lasting)
+        return false;
+
+    struct bytes row = entry->output;
     for (struct pb_reader field = {.rest = row}; pb_next(&field); row = field.rest) {
         const size_t length_bytes = (size_t)(field.rest.at - row.at);
         if (!is_key_field(table->schema, field.number))

@@ -47,13 +47,9 @@ static void decode_privately(const struct row_table *table, struct bytes row,
 
 static bool is_about_row(const struct history_entry *entry, const struct row_table *table,
                          struct bytes key) {
-    const bool has_row = entry->kind == HISTORY_GET || entry->kind == HISTORY_SAVE ||
-                         entry->kind == HISTORY_DELETE ||
-                         (entry->kind == HISTORY_NEXT && entry->result >= 2);
-    if (!has_row || entry->subject != table->lasting)
-        return false;
-    playback_charge(pb_length(entry->output) / PLAYBACK_ENTRY_WORK);
-    return history_row_has_key(table, entry->output, key);
+    if (entry->subject == table->lasting)
+        playback_charge(pb_length(entry->output) / PLAYBACK_ENTRY_WORK);
+    return history_is_about_row(entry, table, key);
 }
 
 /* Returns the entry that shows the row as it is at this point of the step, or NULL if the row is absent. */

@@ -2,7 +2,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/attachments.h"
 #include "runtime/tasks/blocked.h"
-#include "runtime/tasks/history.h"
+#include "runtime/tasks/copies.h"
 #include "runtime/tasks/playback.h"
 
 static struct history_buffer *buffer_here(void) {
@@ -80,7 +80,8 @@ static uint32_t record_row_get(uint32_t table, const void *key, void *ret_row) {
 
 static void record_row_save(uint32_t table, void *row) {
     const struct row_table *t = module_table(table);
-    const uint64_t before = module_change_of(t->code, row);
+    const uint64_t before = module_change_of(t->code, row), current = copies_change_of(t, row);
+    memcpy((uint8_t *)row + t->code->message->change_offset, &current, sizeof current);
     mrn_row_save(table, row);
     append_row((struct history_entry){HISTORY_SAVE, .argument = before, .result = 1}, t, row);
 }
@@ -92,6 +93,7 @@ static void record_row_insert(uint32_t table, void *row) {
 
 static uint32_t record_row_delete(uint32_t table, const void *key) {
     const struct row_table *t = module_table(table);
+    copies_check_delete(t, key);
     const uint32_t existed = mrn_row_delete(table, key);
     append((struct history_entry){HISTORY_DELETE, .subject = t->lasting, .result = existed,
                                   .output = key_of(t, key)});
@@ -145,6 +147,8 @@ static uint32_t record_scan_next(void *scan, void *ret_row) {
 static uint32_t record_task_watch(uint32_t table, const void *row) {
     const struct row_table *t = module_table(table);
     const uint32_t place = mrn_task_watch(table, row);
+    struct task_step *step = module_current->step;
+    step->watches[step->watch_count - 1].seen = copies_change_of(t, row);
     append((struct history_entry){HISTORY_WATCH, .subject = t->lasting,
                                   .argument = module_change_of(t->code, row), .result = place,
                                   .input = key_of(t, row)});

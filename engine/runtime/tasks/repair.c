@@ -12,6 +12,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
+#include "runtime/tasks/copies.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 
@@ -172,9 +173,20 @@ uint64_t tasks_repair_preview(struct runtime *runtime, const struct maroon_task 
     return attempt.played.work;
 }
 
+/* The active version may see a change for which the call's own was not woken. */
+static void wake_for_invisible_change(struct runtime *runtime, struct maroon_task *task) {
+    for (uint32_t i = 0; i < task->watches && !tasks_woken(task); i++) {
+        struct maroon_watch watch;
+        (void)maroon_watch_get(task->first_watch + i, &watch);
+        if (copies_change_is_invisible(runtime, task, watch.place))
+            call_wake(runtime, task, watch.place);
+    }
+}
+
 /* The step that has blocked the call runs again, with the event that woke it. If that was a fault which is being
  * retried, the response unblocks the call. */
 static void move(struct runtime *runtime, struct maroon_task *task, const struct attempt *attempt) {
+    wake_for_invisible_change(runtime, task);
     adoption_apply(runtime, task, attempt->history, attempt->target, &attempt->played);
     if (call_state_of(task) == CALL_BLOCKED && tasks_retried_fault(runtime, task) == 0)
         call_unblock(runtime, task);

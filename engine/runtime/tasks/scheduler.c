@@ -218,6 +218,12 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     runtime->stepped(runtime->stepped_user, &step);
 }
 
+static void run_watcher(struct execution *execution, const struct maroon_watch *watch) {
+    const uint32_t place = tasks_watch_fired(execution->runtime, watch);
+    if (place != MRN_WAIT_OVER)
+        run_step(execution, watch->task, place);
+}
+
 /* Resumes one call that waits for this row, or dequeues the row if none is left. */
 static void run_changed(struct execution *execution, uint64_t row) {
     struct runtime *runtime = execution->runtime;
@@ -232,7 +238,7 @@ static void run_changed(struct execution *execution, uint64_t row) {
     else if (watch.number > changed.number)
         tasks_transact(runtime, postpone_changed, &row);
     else
-        run_step(execution, watch.task, watch.place);
+        run_watcher(execution, &watch);
 }
 
 static void run_queued(struct execution *execution) {

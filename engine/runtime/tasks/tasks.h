@@ -82,6 +82,7 @@ struct task_step {
     uint64_t place;                        /* the row's offset, from tasks_find; 0: unknown */
     bool plain;                            /* the row needs no update between inline steps */
     bool continues;                        /* it ends with a checkpoint */
+    bool is_rehearsal;                     /* it is rolled back, and stores nothing (rehearsal.h) */
     uint32_t in_turn;                      /* steps completed in this turn */
     struct runtime_step *made;             /* the report of the running step */
     const void *request;                   /* set only for a transaction */
@@ -323,10 +324,13 @@ bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *re
  * indexes find it. It must not change. Anywhere. */
 uint64_t tasks_row_hash(const struct runtime *runtime, const struct row_table *table,
                         const void *stored);
-/* Returns the place of the first watched row that changed before this position in the queue, or
- * `otherwise`. Anywhere. */
-uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,
+/* Returns the place of the first watched row that changed visibly (copies.h) before this position in the queue,
+ * or `otherwise`. Anywhere. */
+uint32_t tasks_first_change(struct runtime *runtime, const struct maroon_task *task,
                             uint64_t before, uint32_t otherwise);
+/* The row of this watch has changed. Returns the place that ends the wait, or MRN_WAIT_OVER if the call waits for
+ * later changes. Outside of a transaction. */
+uint32_t tasks_watch_fired(struct runtime *runtime, const struct maroon_watch *watch);
 /* Deletes the call's watches. */
 void tasks_unwatch(struct maroon_task *task);
 

@@ -4,7 +4,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/copies.h"
 
 __extension__ typedef unsigned __int128 wide;
 
@@ -75,7 +75,7 @@ void tasks_wake(struct runtime *runtime, const struct row_table *table, const vo
     (void)module_enter(before);
 }
 
-uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,
+uint32_t tasks_first_change(struct runtime *runtime, const struct maroon_task *task,
                             uint64_t before, uint32_t otherwise) {
     const struct generations *watches = &tasks_table(runtime, TASKS_TABLE_WATCH)->rows;
     const struct generations *changes = &tasks_table(runtime, TASKS_TABLE_CHANGED)->rows;
@@ -86,12 +86,39 @@ uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_t
         struct maroon_changed changed;
         if (runtime_generations_read(watches, &number, &watch) &&
             runtime_generations_read(changes, &watch.row, &changed) && number < changed.below &&
-            changed.number < before) {
+            changed.number < before && !copies_change_is_invisible(runtime, task, watch.place)) {
             before = changed.number;
             place = watch.place;
         }
     }
     return place;
+}
+
+/* A new number puts a watch behind all changes so far. */
+static void renew_watches(void *user) {
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_task *task = user;
+    const uint64_t first = task->first_watch;
+    for (uint32_t i = 0; i < task->watches; i++) {
+        struct maroon_watch watch;
+        (void)maroon_watch_get(first + i, &watch);
+        (void)maroon_watch_delete(first + i);
+        watch.number = tasks_queue(runtime);
+        maroon_watch_insert(&watch);
+        if (i == 0)
+            task->first_watch = watch.number;
+    }
+    tasks_store(runtime, task);
+}
+
+uint32_t tasks_watch_fired(struct runtime *runtime, const struct maroon_watch *watch) {
+    struct maroon_task task = tasks_get(runtime, watch->task);
+    if (!copies_change_is_invisible(runtime, &task, watch->place))
+        return watch->place;
+
+    const uint32_t place = tasks_first_change(runtime, &task, UINT64_MAX, MRN_WAIT_OVER);
+    return place != MRN_WAIT_OVER || tasks_try(runtime, renew_watches, &task) ? place
+                                                                              : watch->place;
 }
 
 void tasks_unwatch(struct maroon_task *task) {

@@ -20,6 +20,20 @@ enum mrn_code plays_count(const struct plays_counter *request, struct plays_coun
     return MRN_CODE_OK;
 }
 
+enum mrn_code plays_drop(const struct plays_counter *request, struct plays_counter *response) {
+    response->value = plays_counter_delete(request->id);
+    return MRN_CODE_OK;
+}
+
+enum mrn_code plays_touch(const struct plays_counter *request, struct plays_counter *response) {
+    (void)plays_counter_get(request->id, response);
+#if VERSION == 2
+    response->extra = request->value;
+#endif
+    plays_counter_save(response);
+    return MRN_CODE_OK;
+}
+
 enum mrn_code plays_schedule(const struct plays_counter *request, struct plays_counter *response) {
     response->value = plays_count_later(60 * MINUTE, request);
     return MRN_CODE_OK;
@@ -72,11 +86,49 @@ enum mrn_code plays_notify(struct mrn_task *task, const struct plays_counter *re
     return MRN_CODE_OK;
 }
 
-/* Its restart has a bug, because the row exists. */
+/* Sleeps for `value` seconds, and waits a minute for a change of its counter or the next one. Adds 100 to the
+ * one that has changed, or on a timeout 10 to its first copy. */
+enum mrn_code plays_await(struct mrn_task *task, const struct plays_counter *request,
+                          struct plays_counter *response) {
+    struct plays_counter next;
+    (void)plays_counter_get(request->id, response);
+    (void)plays_counter_get(request->id + 1, &next);
+    if (request->value > 0)
+        mrn_sleep(task, request->value * MRN_SECOND);
+
+    const uint32_t own = plays_counter_watch(task, response);
+    (void)plays_counter_watch(task, &next);
+    const uint32_t place = mrn_task_wait(MINUTE, 0);
+    if (place != MRN_WAIT_OVER)
+        (void)plays_counter_get(place == own ? request->id : next.id, response);
+    response->value += place != MRN_WAIT_OVER ? 100 : 10;
+    plays_counter_save(response);
+    return MRN_CODE_OK;
+}
+
+enum { ORDER_IS_DROPPED = 1, ORDER_IS_LATE = 2 }; /* flags in `value` */
+
+/* Inserts a row under its id. It counts when it starts, and when it compensates. */
+enum mrn_code plays_order(struct mrn_task *task, const struct plays_counter *request,
+                          struct plays_counter *response) {
+    struct plays_counter order = {.id = mrn_id()};
+    (void)plays_count(request, response);
+    plays_count_on_failure(task, request);
+    if (request->value & ORDER_IS_DROPPED)
+        plays_drop_on_failure(task, &order);
+    if (request->value & ORDER_IS_LATE)
+        mrn_sleep(task, 0);
+    plays_counter_insert(&order);
+    mrn_sleep(task, MINUTE);
+    return MRN_CODE_OK;
+}
+
+/* It has a bug while counter 1 exists. */
 enum mrn_code plays_sweep(struct mrn_task *task, const struct plays_nothing *request,
                           struct plays_nothing *response) {
     (void)request, (void)response;
-    plays_counter_insert(&(struct plays_counter){.id = mrn_id()});
+    plays_counter_insert(&(struct plays_counter){.id = 1});
+    (void)plays_counter_delete(1);
     mrn_sleep(task, MINUTE);
     return MRN_CODE_OK;
 }

@@ -469,6 +469,38 @@ def attached(work):
     assert "never received" in shown, shown
 
 
+def deletes(work):
+    """Two calls read a row, wait and delete it. The second is warned, unless it reads the row again or never saw it."""
+    folder = work / "cards"
+    folder.mkdir()
+    (folder / "probe.proto").write_text(PROTO[:PROTO.index("service")] + """option (maroon.semantics) = 2;
+service Probe { rpc Cash(Number) returns (Number) { option (maroon.durable) = true; } }""")
+    (folder / "probe.c").write_text("""#include "probe.h"
+enum mrn_code probe_cash(struct mrn_task *task, const struct probe_number *reads, struct probe_number *response) {
+    struct probe_row row;
+    probe_row_get(2, &row);
+    if (reads->number > 0)
+        probe_row_get(1, &row);
+    mrn_sleep(task, MRN_SECOND);
+    if (reads->number > 1)
+        probe_row_get(1, &row);
+    response->number = probe_row_delete(1) + probe_row_delete(2);
+    return MRN_CODE_OK;
+}""")
+    (folder / "probe_test.c").write_text("""#include "probe.h"
+#include <maroon/test.h>
+MRN_TEST(twice) {
+    for (struct probe_number reads = {0}, deleted; reads.number < 3; reads.number++) {
+        mrn_seed(probe_row, &(struct probe_row){.id = 1});
+        mrn_begin(probe_cash, &reads);
+        mrn_check_code(mrn_await(probe_cash, mrn_begin(probe_cash, &reads), &deleted), MRN_CODE_OK);
+        mrn_check_equal(deleted.number, 0);
+    }
+}""")
+    shown = app_test(folder, 0)[0]
+    assert shown.count("deletes a row of probe.v1.Row that was changed or deleted") == 1, shown
+
+
 def names(work):
     """What `app new` takes as a name, and why not."""
     for name in ("Tally", "my_app", "1st", "", "a" * 33, "../up"):
@@ -500,6 +532,7 @@ def main():
         not_there(work)
         examples(work)
         attached(work)
+        deletes(work)
 
 
 main()
