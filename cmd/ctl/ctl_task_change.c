@@ -156,6 +156,7 @@ struct move_check {
     const struct ctl_options *options;
     json_t *methods; /* the names that have been checked */
     bool refused;
+    uint64_t count; /* of the calls that wait or are paused */
 };
 
 /* 0: the application has no active version, or no node answered. */
@@ -217,8 +218,11 @@ static bool check_move(void *user, const json_t *page, const json_t *call) {
     struct move_check *check = user;
     const char *stage = ctl_said(call, "stage");
     (void)page;
-    if ((strcmp(stage, "waiting") != 0 && strcmp(stage, "paused") != 0) ||
-        !ctl_number(call, "version") || json_object_get(check->methods, ctl_said(call, "method")))
+    if (strcmp(stage, "waiting") != 0 && strcmp(stage, "paused") != 0)
+        return true;
+
+    check->count++;
+    if (!ctl_number(call, "version") || json_object_get(check->methods, ctl_said(call, "method")))
         return true;
     (void)json_object_set_new(check->methods, ctl_said(call, "method"), json_true());
     check->refused |= !can_move(check->options, call);
@@ -236,7 +240,7 @@ static bool finish_move_check(struct move_check *check) {
 }
 
 static bool can_move_ids(const struct ctl_options *options, const uint64_t *ids, uint32_t count) {
-    struct move_check check = {options, ctl_must(json_object()), false};
+    struct move_check check = {.options = options, .methods = ctl_must(json_object())};
     for (uint32_t i = 0; i < count; i++) {
         char path[64];
         snprintf(path, sizeof path, "/v1/tasks/show?id=%" PRIu64, ids[i]);
@@ -249,13 +253,14 @@ static bool can_move_ids(const struct ctl_options *options, const uint64_t *ids,
     return finish_move_check(&check);
 }
 
-static bool can_move_many(const struct ctl_options *options, const char *method,
-                          const char *query) {
-    struct move_check check = {options, ctl_must(json_object()), false};
+static bool can_move_many(const struct ctl_options *options, const char *method, const char *query,
+                          uint64_t *ret_count) {
+    struct move_check check = {.options = options, .methods = ctl_must(json_object())};
     struct ctl_task_walk walk = {
         .query = query, .method = method, .loud = true, .visit = check_move, .user = &check};
     if (ctl_task_walk(options, &walk) != CTL_WALKED_ALL)
         check.refused = true;
+    *ret_count = check.count;
     return finish_move_check(&check);
 }
 
@@ -453,6 +458,7 @@ static int change_many(const struct ctl_options *options, const char *change, co
     char query[CTL_TASK_PATH_BYTES], question[QUESTION_BYTES];
     struct batch batch = {options, change, 0};
     bool by_id = false;
+    uint64_t movable_count = 0;
     if (!ctl_task_filter(options, method, query))
         return 2;
     if (!*query && !options->all) {
@@ -464,7 +470,7 @@ static int change_many(const struct ctl_options *options, const char *change, co
         return 1;
     if (!strcmp(change, "repair"))
         return ctl_task_repair(options);
-    if (!strcmp(change, "move") && !can_move_many(options, method, query))
+    if (!strcmp(change, "move") && !can_move_many(options, method, query, &movable_count))
         return 1;
     if (options->reconciled && !print_marks(options, method, query))
         return 1;
@@ -492,6 +498,9 @@ static int change_many(const struct ctl_options *options, const char *change, co
         return 1;
     }
     printf("%s: %" PRIu64 " call%s\n", change, batch.count, batch.count == 1 ? "" : "s");
+    if (batch.count < movable_count)
+        printf("skipped: %" PRIu64 "; `maroonctl task move ID` gives the reason\n",
+               movable_count - batch.count);
     return 0;
 }
 

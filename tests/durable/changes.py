@@ -79,6 +79,18 @@ class Changes(unittest.TestCase):
         self.change(RESUME, run[1])
         self.assertEqual([call[BLOCKED] for call in self.calls()], [1])
 
+    def test_move_skips_call_that_cannot_restart(self):
+        kept, _, late, _ = (self.begin("Order", 1 + flags, flags) for flags in range(4))
+        self.deploy()
+        self.assertEqual(self.change(MOVE, 0), 2)
+        self.assertEqual([self.count(counter) for counter in range(1, 5)], [1, 3, 1, 3])
+        self.assertEqual([call[BLOCKED] for call in self.calls()], [0] * 4)
+        for call, reason in ((kept, b"its restart would fail with already_exists"), (late, b"no compensation deletes it")):
+            sent = self.runtime.submit(TASKS, "Change", {1: MOVE, 2: call})
+            self.assertIn(reason, self.epoch()[sent])
+        self.epoch(HOUR)
+        self.assertEqual(([self.count(counter) for counter in range(1, 5)], self.calls()), ([1, 3, 1, 3], []))
+
     def backfill(self, sleep_s=0):
         """Sets a newer field of the counter for which an older call waits."""
         self.begin("Count", 1)

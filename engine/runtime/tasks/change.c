@@ -11,6 +11,7 @@
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/rehearsal.h"
 #include "runtime/tasks/repair.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
@@ -90,9 +91,20 @@ static bool cancel(struct runtime *runtime, struct maroon_task *task) {
     return true;
 }
 
+static bool can_restart(struct runtime *runtime, const struct maroon_task *task, bool named,
+                        uint64_t *work) {
+    const struct rehearsal rehearsal = rehearsal_run(runtime, task);
+    *work += rehearsal.work;
+    if (rehearsal.obstacle[0] != '\0' && named)
+        module_stop_reason(REASON_MOVE_RESTART, NULL, "%" PRIu64 "|%s", task->id,
+                           rehearsal.obstacle);
+    return rehearsal.obstacle[0] == '\0';
+}
+
 /* Below level 10, a move also ends an operator's pause. */
-static bool move(struct runtime *runtime, struct maroon_task *task, bool named) {
-    if (tasks_is_ending(task) || !may_move(runtime, task, named))
+static bool move(struct runtime *runtime, struct maroon_task *task, bool named, uint64_t *work) {
+    if (tasks_is_ending(task) || !may_move(runtime, task, named) ||
+        !can_restart(runtime, task, named, work))
         return false;
     if (call_is_paused(task) && !runtime_has(runtime, FEATURE_DECISIONS))
         call_resume(runtime, task);
@@ -139,9 +151,9 @@ static bool resume(struct runtime *runtime, struct maroon_task *task) {
     return true;
 }
 
-/* False: there was nothing to change. */
+/* False: there was nothing to change. Adds the fuel of the methods that it runs to `work`. */
 static bool apply(struct runtime *runtime, struct maroon_task *task,
-                  const struct maroon_change_request *request) {
+                  const struct maroon_change_request *request, uint64_t *work) {
     enum maroon_change what = request->change;
     if (call_has_ended(task) &&
         what != MAROON_CHANGE_SKIP) /* external calls that it did not wait for may be open */
@@ -153,7 +165,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_REPAIR:
     case MAROON_CHANGE_RESOLVE: return false;
     case MAROON_CHANGE_CANCEL: return cancel(runtime, task);
-    case MAROON_CHANGE_MOVE: return move(runtime, task, request->id != 0);
+    case MAROON_CHANGE_MOVE: return move(runtime, task, request->id != 0, work);
     case MAROON_CHANGE_RETRY: return retry(runtime, task, request);
     case MAROON_CHANGE_PAUSE: return pause(runtime, task);
     case MAROON_CHANGE_RESUME: return resume(runtime, task);
@@ -169,8 +181,8 @@ static void observe_change(const struct runtime *runtime, uint64_t id, enum maro
 }
 
 static bool change(struct runtime *runtime, struct maroon_task *task,
-                   const struct maroon_change_request *request) {
-    bool changed = apply(runtime, task, request);
+                   const struct maroon_change_request *request, uint64_t *work) {
+    bool changed = apply(runtime, task, request, work);
     if (changed)
         observe_change(runtime, task->id, request->change);
     return changed;
@@ -196,6 +208,7 @@ static bool change_all(struct runtime *runtime, const struct maroon_change_reque
 static bool change_one(struct runtime *runtime, const struct maroon_change_request *request,
                        struct maroon_change_response *response) {
     struct maroon_task task;
+    uint64_t work = 0;
     if (request->change == MAROON_CHANGE_RESOLVE) {
         observe_change(runtime, request->id, request->change);
         tasks_external_resolve(request->id, &request->resolution);
@@ -203,11 +216,11 @@ static bool change_one(struct runtime *runtime, const struct maroon_change_reque
         return true;
     }
     if (maroon_task_get(request->id, &task) && call_state_of(&task) != CALL_SCHEDULE) {
-        response->count = change(runtime, &task, request);
+        response->count = change(runtime, &task, request, &work);
         return true;
     }
     task = (struct maroon_task){.id = request->id, .stage = MAROON_STAGE_ENDED};
-    response->count = change(runtime, &task, request);
+    response->count = change(runtime, &task, request, &work);
     return response->count > 0;
 }
 
@@ -235,14 +248,15 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
     }
     if (change_all(runtime, request, response))
         return MRN_CODE_OK;
+    uint64_t work = 0;
     struct tasks_walk walk = tasks_walk_from(runtime, request->which.after + 1);
     for (uint32_t i = 0; tasks_walk_next(&walk, &task); i++) {
-        if (i == LOOKED_AT_MAX || response->count == CHANGED_MAX) {
+        if (i == LOOKED_AT_MAX || response->count == CHANGED_MAX || work >= REPAIR_BATCH_WORK) {
             response->after = task.id - 1;
             break;
         }
         if (tasks_fits(runtime, &request->which, &task))
-            response->count += change(runtime, &task, request);
+            response->count += change(runtime, &task, request, &work);
     }
     return MRN_CODE_OK;
 }

@@ -186,6 +186,7 @@ static void keep(void *user) {
 }
 
 enum mrn_code tasks_deferred_commit(struct mrn_context *context) {
-    return context->step->first_deferred != NULL ? module_system(context, keep, context)
-                                                 : MRN_CODE_OK;
+    if (context->step->first_deferred == NULL || context->step->is_rehearsal)
+        return MRN_CODE_OK;
+    return module_system(context, keep, context);
 }

@@ -360,9 +360,22 @@ const struct wasm_host PLAYBACK_HOST = {.task_wait = playback_task_wait,
 /* ---- steps ---- */
 
 /* The method has not waited. Unless an import has found a difference, it has ended by itself. */
-static void note_end(const struct playback *p, struct mrn_context *context, uint32_t code) {
+void playback_error_text(const struct mrn_context *context, uint32_t code,
+                         char ret_text[PLAYBACK_TEXT_BYTES]) {
     struct reason_message reason;
     char message[TASKS_MESSAGE_MAX_BYTES];
+    const uint8_t *stored = context->response + sizeof(uint32_t);
+    const uint32_t mark_bytes = reason_mark_of(stored, context->response_bytes).length_bytes;
+    (void)tasks_copy_message(message, sizeof message, stored + mark_bytes,
+                             context->response_bytes - mark_bytes);
+
+    const char *text = reason_text(code, message, &reason);
+    const size_t at = (size_t)snprintf(ret_text, PLAYBACK_TEXT_BYTES, "%s: ", mrn_code_text(code));
+    (void)tasks_copy_message(ret_text + at, PLAYBACK_TEXT_BYTES - at, text, strlen(text));
+}
+
+static void note_end(const struct playback *p, struct mrn_context *context, uint32_t code) {
+    char error[PLAYBACK_TEXT_BYTES];
     if (p->result->difference[0] != '\0')
         return;
     if (code == MRN_CODE_OK) {
@@ -370,11 +383,8 @@ static void note_end(const struct playback *p, struct mrn_context *context, uint
         return;
     }
 
-    const uint8_t *stored = context->response + sizeof(uint32_t);
-    const uint32_t mark_bytes = reason_mark_of(stored, context->response_bytes).length_bytes;
-    (void)tasks_copy_message(message, sizeof message, stored + mark_bytes,
-                             context->response_bytes - mark_bytes);
-    note(p, "fails with %s: %s", mrn_code_text(code), reason_text(code, message, &reason));
+    playback_error_text(context, code, error);
+    note(p, "fails with %s", error);
 }
 
 /* `input` is the request of the first step, or else the saved memory. */
@@ -432,24 +442,11 @@ static bool play_steps(struct playback *p, struct mrn_context *context,
     return true;
 }
 
-bool playback_run(const struct maroon_task *task, struct history_list history,
-                  const struct method_entry *own, const struct method_entry *target,
-                  struct playback_result *ret_result) {
+void playback_borrow_context(const struct maroon_task *task,
+                             void (*function)(struct mrn_context *context, void *user),
+                             void *user) {
     struct runtime *runtime = module_current->runtime;
-    struct mrn_context *context = &runtime->context;
-    struct playback playback = {.own = own->application,
-                                .entries = history.entries,
-                                .room = module_scratch(HISTORY_MAX_BYTES),
-                                .result = ret_result};
-    struct method_entry method = *target;
-    *ret_result = (struct playback_result){0};
-    if (history.count == 0) {
-        snprintf(ret_result->difference, PLAYBACK_TEXT_BYTES, "its history is damaged");
-        return false;
-    }
-
-    /* The playback borrows the context of the running method, and nobody hears of it. */
-    struct mrn_context outer = *context;
+    struct mrn_context *context = &runtime->context, outer = *context;
     const struct runtime_reporting reporting = runtime->reporting;
     const struct runtime_observer *observer = runtime->observer;
     const uint64_t grown_tables = runtime->rows.grown_tables;
@@ -459,17 +456,15 @@ bool playback_run(const struct maroon_task *task, struct history_list history,
     runtime->observer = NULL;
     runtime->rows.grown_tables = runtime->rows.shrunk_tables = 0;
 
-    method.lookahead_slot = 0;
-    context->method = &method;
     context->id = task->id;
     context->step = NULL;
-    context->playback = &playback;
     context->counts_work = true;
     runtime_caller_end(context);
     if (tasks_caller_bytes(task) > 0)
         tasks_caller_load(runtime, task);
-    const bool is_equal = play_steps(&playback, context, task, history.entries + history.count);
+    function(context, user);
 
+    outer.scratch = context->scratch;
     outer.scratch_used_bytes = context->scratch_used_bytes;
     *context = outer;
     runtime->reporting = reporting;
@@ -477,5 +472,40 @@ bool playback_run(const struct maroon_task *task, struct history_list history,
     runtime->rows.grown_tables = grown_tables;
     runtime->rows.shrunk_tables = shrunk_tables;
     runtime->state.overdraws = overdraws;
-    return is_equal;
+}
+
+struct playing {
+    struct playback playback;
+    struct method_entry method;
+    const struct maroon_task *task;
+    const struct history_entry *end;
+    bool is_equal;
+};
+
+static void play(struct mrn_context *context, void *user) {
+    struct playing *playing = user;
+    playing->method.lookahead_slot = 0;
+    context->method = &playing->method;
+    context->playback = &playing->playback;
+    playing->is_equal = play_steps(&playing->playback, context, playing->task, playing->end);
+}
+
+bool playback_run(const struct maroon_task *task, struct history_list history,
+                  const struct method_entry *own, const struct method_entry *target,
+                  struct playback_result *ret_result) {
+    *ret_result = (struct playback_result){0};
+    if (history.count == 0) {
+        snprintf(ret_result->difference, PLAYBACK_TEXT_BYTES, "its history is damaged");
+        return false;
+    }
+
+    struct playing playing = {.playback = {.own = own->application,
+                                           .entries = history.entries,
+                                           .room = module_scratch(HISTORY_MAX_BYTES),
+                                           .result = ret_result},
+                              .method = *target,
+                              .task = task,
+                              .end = history.entries + history.count};
+    playback_borrow_context(task, play, &playing);
+    return playing.is_equal;
 }

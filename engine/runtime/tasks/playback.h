@@ -30,6 +30,15 @@ bool playback_run(const struct maroon_task *task, struct history_list history,
                   const struct method_entry *own, const struct method_entry *target,
                   struct playback_result *ret_result);
 
+/* Within a method of maroon.v1.Tasks: lends its context to `function`, which runs methods as the call's caller.
+ * Nothing is logged or observed meanwhile. */
+void playback_borrow_context(const struct maroon_task *task,
+                             void (*function)(struct mrn_context *context, void *user), void *user);
+
+/* Writes the code and the message with which such a method has failed. */
+void playback_error_text(const struct mrn_context *context, uint32_t code,
+                         char ret_text[PLAYBACK_TEXT_BYTES]);
+
 extern const struct wasm_host PLAYBACK_HOST;
 
 #endif

@@ -205,6 +205,9 @@ enum mrn_code tasks_suspend(struct mrn_context *context,
                             const struct row_application *application) {
     struct suspension s = {context->runtime, application, context->method->schema};
     assert(context->step == context->runtime->deployment->step);
+    if (context->step->is_rehearsal)
+        return MRN_CODE_OK;
+
     enum mrn_code code = module_system(context, suspend, &s);
     if (code != MRN_CODE_OK)
         return code;
