@@ -471,8 +471,9 @@ def attached(work):
 
 def deletes(work):
     """Two calls read a row, wait and delete it. The second is warned, unless it reads the row again or never saw it."""
-    folder = work / "cards"
-    folder.mkdir()
+    folder = work / "cards" / "probe"
+    folder.parent.mkdir()
+    subprocess.run([CTL, "app", "new", folder.name], cwd=folder.parent, check=True)
     (folder / "probe.proto").write_text(PROTO[:PROTO.index("service")] + """option (maroon.semantics) = 2;
 service Probe { rpc Cash(Number) returns (Number) { option (maroon.durable) = true; } }""")
     (folder / "probe.c").write_text("""#include "probe.h"
