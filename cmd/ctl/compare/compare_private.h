@@ -112,7 +112,7 @@ enum difference_rank {
 
 struct difference {
     uint64_t call;
-    const struct compare_method *method;
+    struct compare_method *method;
     enum difference_rank rank;
     size_t position; /* among the baseline's effects */
     bool exposed;    /* the call has seen something that differed */

@@ -38,6 +38,8 @@ static bool is_ignored(const char *names, const struct difference *difference) {
 void compare_note(struct comparison *comparison, const struct difference *difference) {
     struct compared_call *call = compare_call(comparison, difference->call);
     call->differs = true;
+    if (difference->method) /* its call may have started before the window */
+        difference->method->exercised = true;
     if (call->reported)
         return;
     if (is_ignored(comparison->ignored, difference)) {

@@ -275,7 +275,9 @@ class Replay(SharedCluster):
         wrong = self.version({"mrn_copy(order->receipt, receipt.reference);": 'mrn_copy(order->receipt, "none");'})
         for epoch in (before, during):
             self.assertEqual(self.replay(0, self.original, "--epoch", epoch)["olderCalls"], 0)
-            self.assertEqual(self.replay(1, wrong, "--epoch", epoch)["causes"][0]["first"]["call"], call)
+            report = self.replay(1, wrong, "--epoch", epoch)
+            self.assertEqual(report["causes"][0]["first"]["call"], call)
+            self.assertNotIn("Depot/Checkout", report["notExercised"])
         unmovable = self.version({"depot_release_on_failure(task, order);": ""})
         self.assertEqual(self.replay(2, unmovable, "--epoch", before, "--ignore", "compensation")["skipped"], 1)
         self.assertEqual(self.replay(0, unmovable, "--epoch", during)["olderCalls"], 1)
