@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "capture/values.h"
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_deploy.h"
@@ -13,14 +14,6 @@
 #include "transcode/pb.h"
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
-
-static void write_string(struct buffer *out, const char *text) {
-    buffer_add_text(out, "\"");
-    char *to = buffer_reserve(out, TEXT_ESCAPED_MAX(strlen(text)));
-    if (to)
-        out->length_bytes += text_escape(to, text, strlen(text));
-    buffer_add_text(out, "\"");
-}
 
 /* `json` is the cell's text as JSON, or NULL if it is not. */
 static bool encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
@@ -81,7 +74,7 @@ static bool write_member(const ProtobufCMessageDescriptor *type, const struct im
                 import_quote(name, strlen(name), quoted));
         return false;
     }
-    write_string(out, name);
+    value_write_string(out, name, strlen(name));
     buffer_add_text(out, ":");
 
     struct import_cell cell = {
@@ -89,7 +82,7 @@ static bool write_member(const ProtobufCMessageDescriptor *type, const struct im
     json_t *json = json_read(text, cell.length_bytes, unused, sizeof unused);
     const struct plan_type *inner = plan->fields[index].type;
     if (!json && inner && inner->kind == PLAN_VALUE) { /* its strings need no quotes */
-        write_string(out, text);
+        value_write_string(out, text, strlen(text));
         return true;
     }
 
