@@ -340,7 +340,7 @@ static void add_vanished_rows(struct buffer *sql, const struct table *table,
                               const char *const *part, const struct batch_snapshot *snapshot) {
     const char *stage = table->stage;
     const bool had_archive = table->stores_archive && member_flag(table->json, "hadArchive");
-    struct buffer due = {0};
+    struct buffer due = {0}, retired = {0};
     if (had_archive && !snapshot->is_other_cluster)
         return;
     if (had_archive)
@@ -350,13 +350,18 @@ static void add_vanished_rows(struct buffer *sql, const struct table *table,
                       part[TARGET_TIME], snapshot->time_us);
     else
         buffer_add_text(&due, "true");
+    const json_t *names = json_object_get(table->json, "retired");
+    for (size_t i = 0; i < json_array_size(names); i++)
+        sql_add(&retired, ", %I", json_string_value(json_array_get(names, i)));
     for (enum part to = EXPIRED; to <= UNDONE; to++)
         sql_add(sql,
-                "INSERT INTO %s (%s) SELECT %s FROM %s t WHERE (%s) %s"
+                "INSERT INTO %s (%s%s) SELECT %s%s FROM %s t WHERE (%s) %s"
                 " AND NOT EXISTS (SELECT FROM %s s WHERE %s);",
-                part[to], part[NAMES], part[TARGET_VALUES], part[TARGET], buffer_text(&due),
+                part[to], part[NAMES], buffer_text(&retired), part[TARGET_VALUES],
+                buffer_text(&retired), part[TARGET], buffer_text(&due),
                 to == EXPIRED ? "IS TRUE" : "IS NOT TRUE", stage, part[SAME_KEY]);
     buffer_free(&due);
+    buffer_free(&retired);
 }
 
 /* The cluster deletes an entry once it is confirmed, so the commit must be durable. */

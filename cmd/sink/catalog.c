@@ -128,6 +128,14 @@ static bool is_key(const json_t *table, const json_t *field) {
     return false;
 }
 
+/* Before a snapshot, a prune that the sink has missed may have freed the number for another field. So there
+ * the name must fit too, except in the key, which no version can change. */
+static bool is_same_field(const struct plan *plan, const json_t *before, const json_t *after) {
+    return column_is_convertible(before, after) &&
+           (!plan->change->is_snapshot || member_flag(before, "isKey") ||
+            strcmp(member_text(before, "name"), member_text(after, "name")) == 0);
+}
+
 /* Completes the fields of the new table, and returns them with their predecessors. The caller frees the array. */
 static struct pair *pair_fields(const struct plan *plan, struct pair table, json_t *taken) {
     const json_t *fields = json_object_get(table.after, "fields");
@@ -141,7 +149,7 @@ static struct pair *pair_fields(const struct plan *plan, struct pair table, json
                           "field %s of %s has the unknown type \"%s\"; upgrade maroon-sink",
                           member_text(after, "name"), member_text(table.after, "name"),
                           member_text(after, "type"));
-        if (before != NULL && !column_is_convertible(before, after))
+        if (before != NULL && !is_same_field(plan, before, after))
             before = NULL;
         json_object_set_new(after, "sqlType", json_string(column_sql_type(before, after)));
         json_object_set_new(after, "isKey", json_boolean(is_key(table.after, after)));
@@ -170,6 +178,17 @@ static void create_table(const struct plan *plan, const char *quoted, const json
     sql_add(plan->ddl, "));");
 }
 
+/* Notes that a snapshot retires a column, which may belong to a field that was only renamed. */
+static void note_retired(json_t *table, const char *name, json_t *new_name) {
+    if (json_object_get(table, "retired") == NULL)
+        json_object_set_new(table, "retired", json_array());
+    json_array_append(json_object_get(table, "retired"), new_name);
+    mrn_log_always(MRN_LOG_WARNING, "column_retired", "table=%s column=%s new_name=%s do=%s",
+                   mrn_log_quote(member_text(table, "name")), name, json_string_value(new_name),
+                   "\"if its field was renamed, copy the values of expired rows to the new column, "
+                   "and update views\"");
+}
+
 static void alter_table(const struct plan *plan, const char *quoted, struct pair table,
                         const struct pair *pairs, const json_t *taken, bool is_archive) {
     const json_t *old_fields = json_object_get(table.before, "fields");
@@ -182,6 +201,8 @@ static void alter_table(const struct plan *plan, const char *quoted, struct pair
             continue;
         json_t *pruned = name_claim(names, name, plan->pruned);
         add_rename(plan, &renames, quoted, name, json_string_value(pruned));
+        if (plan->change->is_snapshot && !is_archive)
+            note_retired(table.after, name, pruned);
         json_decref(pruned);
     }
     json_decref(names);
@@ -191,9 +212,12 @@ static void alter_table(const struct plan *plan, const char *quoted, struct pair
                        member_text(pairs[i].after, "sqlName"));
     finish_renames(plan, &renames);
     for (size_t i = 0; i < count; i++) {
-        struct column_change change = {
-            pairs[i].before, pairs[i].after, json_object_get(plan->change->before, "messages"),
-            json_object_get(plan->change->record, "messages"), is_archive};
+        struct column_change change = {pairs[i].before,
+                                       pairs[i].after,
+                                       json_object_get(plan->change->before, "messages"),
+                                       json_object_get(plan->change->record, "messages"),
+                                       is_archive,
+                                       plan->change->is_snapshot};
         if (change.before != NULL)
             column_convert(plan->ddl, quoted, &change);
         else

@@ -3,7 +3,7 @@
  * A catalog is a schema record with more members. Each table has `sqlName`, and `expiredName` if its expired
  * rows are kept; in a snapshot also `undoneName`, a free name for the rows that a restore has undone.
  * `storesArchive` says that the expired rows come from its archive, and `hadArchive`, in a snapshot, that the
- * previous catalog had that archive too.
+ * previous catalog had that archive too. In a snapshot, `retired` lists the columns that it takes out of use.
  * Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
  * so it changes in the same transaction as the tables.
  * Threads: the database's. Errors are recorded in the database. */

@@ -11,7 +11,7 @@
  * whose field was pruned stays in the value, under the name that it had while it was hidden. */
 static const char convert_function[] =
     "CREATE OR REPLACE FUNCTION pg_temp.maroon_convert(v jsonb, a jsonb, b jsonb, ma jsonb, mb "
-    "jsonb, keeps_zeros boolean)"
+    "jsonb, keeps_zeros boolean, has_gap boolean)"
     " RETURNS jsonb LANGUAGE plpgsql IMMUTABLE AS $$"
     " DECLARE"
     "  integers text[] := '{bool,enum,int32,uint32,int64,uint64}';"
@@ -24,7 +24,8 @@ static const char convert_function[] =
     "  IF v IS NULL THEN RETURN NULL; END IF;"
     "  IF b->'repeated' = 'true' AND jsonb_typeof(v) = 'array' THEN"
     "   RETURN (SELECT coalesce(jsonb_agg("
-    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb, keeps_zeros) ORDER BY i), "
+    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb, keeps_zeros, has_gap) ORDER "
+    "BY i), "
     "'[]')"
     "           FROM jsonb_array_elements(v) WITH ORDINALITY AS x(e, i));"
     "  END IF;"
@@ -44,17 +45,21 @@ static const char convert_function[] =
     "   fa := jsonb_path_query_first(fa, '$.fields[*] ? (@.number == 2)');"
     "   fb := jsonb_path_query_first(fb, '$.fields[*] ? (@.number == 2)');"
     "   RETURN (SELECT coalesce(jsonb_object_agg(key,"
-    "            pg_temp.maroon_convert(value, fa, fb, ma, mb, keeps_zeros)), '{}') FROM "
+    "            pg_temp.maroon_convert(value, fa, fb, ma, mb, keeps_zeros, has_gap)), '{}') FROM "
     "jsonb_each(v));"
     "  END IF;"
     "  RETURN (SELECT (v - coalesce(array_agg(was) FILTER (WHERE was IS NOT NULL), '{}'))"
     "           || coalesce(jsonb_object_agg(name, value) FILTER (WHERE value IS NOT NULL), '{}')"
-    "          FROM (SELECT x->>'jsonName' AS was, y->>'jsonName' AS name,"
+    "          FROM (SELECT x->>'jsonName' AS was,"
+    "                 coalesce(y->>'jsonName', concat(x->>'name', '#', x->>'number')) AS name,"
     "                 CASE WHEN x IS NULL THEN nullif(y->'default', 'null')"
-    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb, keeps_zeros) "
+    "                 WHEN y IS NULL THEN v->(x->>'jsonName')"
+    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb, keeps_zeros, "
+    "has_gap) "
     "END AS value"
     "                FROM jsonb_array_elements(fb->'fields') AS y"
-    "                LEFT JOIN jsonb_array_elements(fa->'fields') AS x ON x->'number' = y->'number'"
+    "                FULL JOIN jsonb_array_elements(fa->'fields') AS x ON x->'number' = y->'number'"
+    "                 AND (NOT has_gap OR x->'name' = y->'name')"
     "                OFFSET 0) AS members);"
     " END $$;";
 
@@ -134,6 +139,8 @@ static bool same_json(const struct column_change *change, const json_t *a, const
     json_object_set_new(seen, pair, json_true());
     const json_t *before = json_object_get(json_array_get(change->messages_before, from), "fields");
     const json_t *after = json_object_get(json_array_get(change->messages_after, to), "fields");
+    if (change->has_gap && json_array_size(before) != json_array_size(after))
+        return false;
     for (size_t i = 0; i < json_array_size(after); i++) {
         const json_t *field = json_array_get(after, i);
         const json_t *old = member_find(before, "number", json_object_get(field, "number"));
@@ -159,10 +166,11 @@ static void convert_json(struct buffer *sql, const char *table, const char *name
         sql_add(&call, ", ");
         add_json(&call, arguments[i]);
     }
-    sql_add(&call, ", %s)", change->keeps_zeros ? "true" : "false");
+    sql_add(&call, ", %s, %s)", change->keeps_zeros ? "true" : "false",
+            change->has_gap ? "true" : "false");
     sql_add(sql,
             "%s UPDATE %s SET %I = %s WHERE %I IS DISTINCT FROM %s;"
-            "DROP FUNCTION pg_temp.maroon_convert(jsonb, jsonb, jsonb, jsonb, jsonb, boolean);",
+            "DROP FUNCTION pg_temp.maroon_convert;",
             convert_function, table, name, buffer_text(&call), name, buffer_text(&call));
     buffer_free(&call);
 }

@@ -17,6 +17,8 @@ struct column_change {
     const json_t *messages_before, *messages_after; /* `messages` of the two schema records */
     /* For expired rows: the feed cannot tell which zeros of a field that becomes optional were set. */
     bool keeps_zeros;
+    /* Schema records may be missing in between, so a nested field is the same only under the same name. */
+    bool has_gap;
 };
 
 /* False if the number now belongs to a field of an unrelated type. */
