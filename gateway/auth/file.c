@@ -509,13 +509,14 @@ static bool check_section(struct reading *r, struct auth_section *section) {
 
 /* ---- the interface ---- */
 
-struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]) {
+static struct auth_file *open_text(const char *path, const char *text,
+                                   char ret_error[INI_TEXT_BYTES]) {
     struct auth_file *file = calloc(1, sizeof *file);
     if (!file) {
         snprintf(ret_error, INI_TEXT_BYTES, "%.200s: no memory", path);
         return NULL;
     }
-    struct reading r = {.ini = {.files = &file->files, .error = ret_error},
+    struct reading r = {.ini = {.files = &file->files, .error = ret_error, .text = text},
                         .file = auth_file_hold(file),
                         .end = &file->sections};
     bool good = ini_read(&r.ini, path, take_section, take_key, &r);
@@ -525,6 +526,15 @@ struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES
         return file;
     auth_file_release(file);
     return NULL;
+}
+
+struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]) {
+    return open_text(path, NULL, ret_error);
+}
+
+struct auth_file *auth_file_reopen(const struct auth_file *file, const char *path) {
+    char error[INI_TEXT_BYTES];
+    return open_text(path, file->files.text, error);
 }
 
 struct auth_file *auth_file_hold(struct auth_file *file) {

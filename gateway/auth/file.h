@@ -66,6 +66,8 @@ struct auth_file {
 };
 
 struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]);
+/* Reads the text of `file` again, with the current contents of the files that it names. NULL on an error. */
+struct auth_file *auth_file_reopen(const struct auth_file *file, const char *path);
 struct auth_file *auth_file_hold(struct auth_file *file);
 void auth_file_release(struct auth_file *file); /* accepts NULL */
 

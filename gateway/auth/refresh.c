@@ -311,7 +311,7 @@ static void check_rules(void) {
 }
 
 /* An issuer whose url is unchanged keeps its keys, and they are fetched again at once. Takes over `file`. */
-static bool use_file(struct auth_file *file) {
+static bool use_file(struct auth_file *file, bool is_new) {
     struct source *sources[AUTH_ISSUERS_MAX] = {0};
     bool good = true;
     for (uint32_t i = 0; i < file->issuer_count; i++)
@@ -336,17 +336,22 @@ static bool use_file(struct auth_file *file) {
     own.file = file;
     forget_catalog();
     publish();
-    mrn_log_info("auth_file_loaded", "issuers=%u keys=%u webhooks=%u", file->issuer_count,
-                 file->key_count, file->webhook_count);
+    if (is_new)
+        mrn_log_info("auth_file_loaded", "issuers=%u keys=%u webhooks=%u", file->issuer_count,
+                     file->key_count, file->webhook_count);
     resume_waiters(NULL, REFRESH_CHANGED);
     return true;
 }
 
+/* While the auth-file has an error, its last good text still follows its key sets and secrets. */
 static void reload_if_changed(void) {
     char error[INI_TEXT_BYTES] = "";
-    if (ini_files_changed(&own.file->files)) {
+    const bool changed = ini_files_changed(&own.file->files);
+    if (changed || *own.error) {
         struct auth_file *file = auth_file_open(own.path, error);
-        if (file && !use_file(file))
+        if (!file && changed)
+            file = auth_file_reopen(own.file, own.path);
+        if (file && !use_file(file, !*error))
             snprintf(error, sizeof error, "no memory");
     }
     if (*error && strcmp(error, own.error) != 0)
@@ -405,7 +410,7 @@ bool refresh_start(const char *path, struct auth_file *file, bool dev, refresh_r
     own.dev = dev;
     own.path = path;
     shared.resume = resume;
-    if (!use_file(file) || own.unpublished)
+    if (!use_file(file, true) || own.unpublished)
         return false;
     own.loop = loop_create();
     own.http = own.loop ? http_client_create(own.loop) : NULL;

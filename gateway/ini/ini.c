@@ -102,7 +102,14 @@ bool ini_files_changed(const struct ini_files *s) {
     return false;
 }
 
+static void erase_text(char *text) {
+    if (text)
+        explicit_bzero(text, strlen(text));
+    free(text);
+}
+
 void ini_files_free(struct ini_files *s) {
+    erase_text(s->text);
     free(s->files);
     *s = (struct ini_files){0};
 }
@@ -322,11 +329,13 @@ bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_
     snprintf(ini->path, sizeof ini->path, "%s", target ? target : path);
     free(target);
     *ini->error = '\0';
-    char *text = read_text(ini, path, FILE_MAX_BYTES);
+    char *text = ini->text ? strdup(ini->text) : read_text(ini, path, FILE_MAX_BYTES);
     if (!text)
-        return false;
+        return ini->text && ini_refuse(ini, "no memory");
     size_t length = strlen(text);
-    bool good = true;
+    erase_text(ini->files->text);
+    ini->files->text = strdup(text);
+    bool good = ini->files->text || ini_refuse(ini, "no memory");
     for (char *rest = text, *line; good && (line = lines_next(&rest, &ini->line));)
         good = take_line(ini, line, on_section, on_key, user);
     explicit_bzero(text, length);

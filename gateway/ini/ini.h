@@ -23,6 +23,7 @@
 struct ini_files {
     struct ini_file *files;
     uint32_t count;
+    char *text; /* of the INI file that was read last */
 };
 
 bool ini_files_changed(const struct ini_files *files);
@@ -34,6 +35,7 @@ struct ini {
     char *error;             /* INI_TEXT_BYTES */
     char *
         warning; /* NULL, or INI_TEXT_BYTES for the first `header` value that a comment may have cut */
+    const char *text; /* NULL, or what ini_read takes in place of the file's text */
     char path[INI_PATH_BYTES];
     unsigned line; /* that errors name; 0: none */
     bool quoted;   /* the value in this line was in quotes */

@@ -377,6 +377,14 @@ class Auth(SharedCluster):
         assert t.who(t.token("next", iss="urn:files"))["id"] == "files:ann"
         refused(t.call("Who", old), 401, "has no usable key")
 
+        replace(t.file, t.file.read_text() + "typo = 1\n")
+        wait_until(lambda: t.metric("auth_file_refused") == 1, 60, "the error is reported")
+        replace(keys, json.dumps({"keys": [t.jwks["p256"]]}))
+        removed = t.token("next", iss="urn:files")
+        wait_until(lambda: t.call("Who", removed).status == 401, 60, "the key is removed despite the error")
+        assert t.who(old)["boss"] and t.metric("auth_file_refused") == 1
+        t.reload()
+
     def test_reload(self):
         t = self.t
         key, section = new_key("billing")
