@@ -1,6 +1,7 @@
 /* Lists how a table differs between the active version and the next one. */
 #include <string.h>
 
+#include "schema/app_config.h"
 #include "schema/changes.h"
 
 static void set_rows(struct schema_change *change, const struct changes_table *t) {
@@ -112,7 +113,7 @@ static void compare_expiry(struct changes *c, const struct changes_table *t) {
     if (next == NULL || (active != NULL && active->number == next->number))
         return;
     const char *note = "stored rows whose time has passed are deleted, and a rollback does not "
-                       "restore them";
+                       "restore them; those without a time never expire";
     if (active == NULL)
         changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name, note, "+ expires %.60s", next->name);
     else
@@ -133,13 +134,37 @@ static void compare_archive(struct changes *c, const struct changes_table *t) {
             "+ archive");
 }
 
+/* The table of the next version that is this one under another name, although it does not get its rows:
+ * the configuration, or one with a former name that a prune has freed. NULL if there is none. */
+static const struct schema_table *find_successor(const struct changes *c,
+                                                 const struct schema_table *active) {
+    if (active == schema_config(c->active))
+        return schema_config(c->next);
+    for (uint32_t i = 0; i < c->next->table_count; i++)
+        for (uint32_t w = 0; w < active->was_count; w++)
+            if (strcmp(schema_table_name(c->next, &c->next->tables[i]), active->was[w]) == 0)
+                return &c->next->tables[i];
+    return NULL;
+}
+
+static void add_removed_table(struct changes *c, const struct changes_table *t) {
+    const struct schema_table *successor = find_successor(c, t->active);
+    char note[SCHEMA_ERROR_BYTES] = "hidden until it is pruned";
+    if (successor != NULL)
+        snprintf(note, sizeof note,
+                 "%.60s does not get its values: to keep them, give it `option (maroon.table) = "
+                 "{was: \"%.60s\"}`",
+                 schema_table_name(c->next, successor), t->name);
+    changes_add(c, successor != NULL ? SCHEMA_NEEDS_STORED_VALUES : 0, t->name, note, "- table");
+}
+
 void changes_tables(struct changes *c, const struct changes_table *t) {
     if (t->active != NULL && t->next != NULL)
         compare_table(c, t);
     else if (t->next != NULL)
         changes_add(c, 0, t->name, t->before != NULL ? "with the rows that it had" : "", "+ table");
     else if (t->active != NULL)
-        changes_add(c, 0, t->name, "hidden until it is pruned", "- table");
+        add_removed_table(c, t);
     if (t->before != NULL && t->next != NULL)
         compare_expiry(c, t);
     compare_archive(c, t);
