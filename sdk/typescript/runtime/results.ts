@@ -2,7 +2,7 @@
 //
 // A result often comes from JSON or a database driver, which the type check does not see. The action has already had its
 // effect, so refusing the result would hold the call. Other values stay as they are, for the encoder to report.
-import { encodeImage, isObject, type Properties, SPAN_DEPTH_MAX } from "./images";
+import { isObject, type Properties, SPAN_DEPTH_MAX } from "./images";
 import type { Field, Layout } from "./layout";
 
 /** Ends the recursion for a value that contains itself. */
@@ -22,17 +22,11 @@ export function toJsonValue(_key: string, value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
 }
 
-/** An unknown name leaves the field unset, unless the method would then read a real value such as PAID. */
-function convertEnum(values: Record<string, number>, name: string): unknown {
-  if (Object.hasOwn(values, name)) return values[name];
-  return Object.keys(values).some((known) => values[known] === 0 && /UNSPECIFIED$/i.test(known)) ? undefined : name;
-}
-
 function convertField(layout: Layout, field: Field, value: unknown, depth: number): unknown {
   if (field.kind === "boxed") return convertField(layout, field.element!, value, depth);
   if (field.kind === "message") return convertResult(layout, field.message!, value, depth + 1);
   if (value === null) return undefined;
-  if (field.values && typeof value === "string" && !INTEGER.test(value)) return convertEnum(field.values, value);
+  if (field.values && typeof value === "string" && Object.hasOwn(field.values, value)) return field.values[value];
 
   switch (field.kind) {
     case "int32":
@@ -53,7 +47,7 @@ function convertField(layout: Layout, field: Field, value: unknown, depth: numbe
     case "inlineList":
     case "list":
       if (!Array.isArray(value)) return value;
-      return Array.from(value, (item) => convertField(layout, field.element!, item ?? null, depth)).filter((item) => item !== undefined);
+      return Array.from(value, (item) => convertField(layout, field.element!, item ?? null, depth));
     case "map": {
       const [keyField, valueField] = layout.messages[field.element!.message!]!.fields as [Field, Field];
       const entries = value instanceof Map ? [...value] : isObject(value) ? Object.entries(value) : undefined;
@@ -71,19 +65,7 @@ function convertField(layout: Layout, field: Field, value: unknown, depth: numbe
   }
 }
 
-/** Reads `paid_at` for a missing `paidAt`. A value that does not fit is dropped, like any undeclared property. */
-function convertByProtoName(layout: Layout, position: number, field: Field, message: Properties, depth: number): unknown {
-  if (field.protoName === undefined || !Object.hasOwn(message, field.protoName)) return undefined;
-  try {
-    const value = convertField(layout, field, message[field.protoName], depth);
-    encodeImage(layout, position, { [field.name]: value });
-    return value;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Drops undeclared fields, and those that are null. */
+/** Drops undeclared fields, and those that are null. Reads `paid_at` for a missing `paidAt`. */
 export function convertResult(layout: Layout, position: number, value: unknown, depth = 0): unknown {
   const { form, fields } = layout.messages[position]!;
   if (value === undefined || depth > DEPTH_MAX) return value;
@@ -104,9 +86,9 @@ export function convertResult(layout: Layout, position: number, value: unknown, 
       if (!isObject(value)) return value;
       const converted: Properties = {};
       for (const field of fields) {
-        const isBuiltIn = field.name in Object.prototype && !Object.hasOwn(value, field.name);
-        if (!(field.name in value)) converted[field.name] = convertByProtoName(layout, position, field, value, depth);
-        else if (!isBuiltIn) converted[field.name] = convertField(layout, field, value[field.name], depth);
+        const name = field.name in value ? field.name : (field.protoName ?? field.name);
+        const isBuiltIn = name in Object.prototype && !Object.hasOwn(value, name);
+        if (!isBuiltIn) converted[field.name] = convertField(layout, field, value[name], depth);
       }
       return converted;
     }
