@@ -47,6 +47,9 @@ struct schema_change *changes_add(struct changes *c, uint32_t marks, const char 
     if (c->clients_wait) {
         marks = SCHEMA_NEEDS_WAITING_CALLS;
         note = "waiting calls use it between partitions";
+    } else if (c->workers_stay) {
+        marks = SCHEMA_NEEDS_WORKERS;
+        note = "the newest workers have this change, so run this version's worker instead";
     }
     struct schema_change like = {.marks = marks, .rows = SCHEMA_NO_ROWS};
     va_list arguments;

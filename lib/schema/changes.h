@@ -38,6 +38,7 @@ struct changes {
     struct schema_stored made;           /* the bytes of `after`, and where its tables came from */
     bool rollback;
     bool clients_wait; /* the clients being checked are the waiting calls of `old` */
+    bool workers_stay; /* a rollback's own calls are being checked against the newest workers */
     const struct schema_plan_version *old; /* the version being compared, or NULL */
     struct changes_seen *seen;
     uint32_t seen_count, seen_capacity;
@@ -137,6 +138,10 @@ void changes_access(struct changes *c); /* also for a first version */
 /* changes_queues.c: compares the queues of a method's active and next version. */
 void changes_queue(struct changes *c, const char *name, const struct schema_method *active,
                    const struct schema_method *next);
+
+/* changes_stored.c: compares the messages of an action of c->next with those that workers have. */
+void changes_action_messages(struct changes *c, const struct schema_method *action,
+                             const struct schema_method *served);
 
 /* changes_clients.c: "Shop.Cancel" */
 void changes_method_name(const struct schema_method *method, char ret_name[SCHEMA_SUBJECT_BYTES]);

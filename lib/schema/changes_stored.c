@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "schema/changes.h"
+#include "schema/patch.h"
+#include "schema/route_actions.h"
 
 /* One message in each schema. `active` may be NULL; `stored` is set for rows only. */
 struct walk {
@@ -16,6 +18,8 @@ struct walk {
     const char *subject, *path;
     const struct schema_message *old, *active, *next, *stored;
     bool in_span; /* of a row: inside a list, a map or a recursive message that has no bound */
+    bool of_action;
+    bool to_worker; /* a worker that knows the request as `next` gets it as `old` */
 };
 
 static bool is_response(enum changes_use use) {
@@ -183,12 +187,13 @@ static void check_reused(const struct walk *w, const struct schema_field *n, con
 }
 
 /* A request may reuse a number while no calls wait, so a rollback cannot assume that a different name
- * is a rename. */
+ * is a rename. An action's request is not affected, because the workers stay. */
 static void check_request_name(const struct walk *w, const struct schema_field *o,
                                const struct schema_field *a, const struct schema_field *n) {
     if (a == NULL)
         check_reused(w, n, o->name);
-    else if (w->c->rollback && strcmp(o->name, n->name) != 0 && strcmp(a->name, n->name) != 0)
+    else if (w->c->rollback && !w->of_action && strcmp(o->name, n->name) != 0 &&
+             strcmp(a->name, n->name) != 0)
         changes_add(w->c, SCHEMA_NEEDS_STORED_VALUES, w->subject,
                     "stored requests keep their meaning only if this is the same field",
                     "%.60s -> %.60s", o->name, n->name);
@@ -260,6 +265,8 @@ static const char *hazard(const struct walk *w, const struct schema_field *old,
         return "waiting calls no longer get it from the external service";
     if (w->use == CHANGES_STORED_REQUEST && next == NULL)
         return "stored requests of waiting calls lose its value";
+    if (w->to_worker && next == NULL)
+        return "new workers turn away the requests of waiting calls that set it";
     if (next == NULL)
         return NULL;
     if (w->use == CHANGES_EXTERNAL_RESPONSE)
@@ -281,6 +288,17 @@ static void check_type(const struct walk *w, const struct schema_field *o,
         changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject,
                     "stored requests of waiting calls keep only one of its fields",
                     "%.60s joins a oneof", n->name);
+}
+
+/* A worker can tell that an older call lacks a field only if the field can be unset. */
+static void check_added(const struct walk *w, const struct schema_field *n) {
+    char text[SCHEMA_WHAT_BYTES];
+    if (n->has_offset == SCHEMA_NOWHERE && n->number != PATCH_GIVEN_NUMBER &&
+        join_find(w->old, n->number) == NULL && join_find(w->active, n->number) == NULL &&
+        changes_field_text(w->path, NULL, n, text))
+        changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject,
+                    "new workers read zero or empty from waiting calls: make it optional", "%s",
+                    text);
 }
 
 /* ---- messages ---- */
@@ -329,6 +347,8 @@ static void walk_message(const struct walk *w) {
         if (changes_message(o) != NULL && changes_message(n) != NULL)
             walk_nested(w, o, a, n); /* NOLINT(misc-no-recursion): CHANGES_DEPTH_MAX */
     }
+    for (uint32_t i = 0; w->to_worker && i < w->next->field_count; i++)
+        check_added(w, &w->next->fields[i]);
 }
 
 /* Below level 9, once a field is stored without a bound, no version that indexes it can return. */
@@ -394,17 +414,37 @@ static const struct schema_method *method_in(const struct schema *schema, enum c
                : changes_find_method(schema->outside, schema->outside_count, like);
 }
 
-static void walk_method(struct changes *c, enum changes_use use, const struct schema_method *old) {
+/* Whether calls of c->old would send this method's requests to a worker of another version. */
+static bool reaches_worker(const struct changes *c, const struct schema_method *method) {
+    return c->workers_stay || (method->action && !schema_is_route_action(method) &&
+                               c->old->calls > 0 && c->old->schema->version <= c->next->version);
+}
+
+static void walk_versions(struct changes *c, enum changes_use use, const struct schema_method *old,
+                          const struct schema_method *active, const struct schema_method *next) {
     struct walk w = {.c = c,
                      .use = use,
                      .path = "",
                      .old = message_of(old, use),
-                     .active = message_of(method_in(c->active, use, old), use),
-                     .next = message_of(method_in(c->next, use, old), use)};
+                     .active = message_of(active, use),
+                     .next = message_of(next, use),
+                     .of_action = old->action,
+                     .to_worker = use == CHANGES_EXTERNAL_REQUEST && reaches_worker(c, old)};
     if (w.old == NULL || w.next == NULL)
         return; /* the version that stored the request handles it */
     w.subject = changes_short_name(w.next->name);
     walk_message(&w);
+}
+
+static void walk_method(struct changes *c, enum changes_use use, const struct schema_method *old) {
+    walk_versions(c, use, old, method_in(c->active, use, old), method_in(c->next, use, old));
+}
+
+void changes_action_messages(struct changes *c, const struct schema_method *action,
+                             const struct schema_method *served) {
+    c->seen_count = 0;
+    walk_versions(c, CHANGES_EXTERNAL_REQUEST, action, action, served);
+    walk_versions(c, CHANGES_EXTERNAL_RESPONSE, action, action, served);
 }
 
 /* A waiting call may store a request for any method that writes, now or in a later step, and that
@@ -422,6 +462,8 @@ void changes_stored_requests(struct changes *c) {
                 walk_method(c, CHANGES_CHILD_RESPONSE, &old->methods[i]);
         }
         for (uint32_t i = 0; i < old->outside_count; i++) {
+            c->seen_count =
+                0; /* an action may share a message with a service, which has other rules */
             if (waiting || c->basis->external_calls > 0)
                 walk_method(c, CHANGES_EXTERNAL_REQUEST, &old->outside[i]);
             if (waiting)

@@ -91,17 +91,27 @@ class Rules(unittest.TestCase):
             self.check(WORKERS, line, acting(), acting(**change), levels=[9])
             self.check(0, "keep working", acting(), acting(number=2, **change), levels=[9])
         self.check(0, "keep working", acting(), acting(part="uint32 renamed = 1;"), levels=[9])
-        self.check(0, "keep working", acting(), acting(number=2, part=""), acting(), levels=[9])  # a rollback
         self.check(WORKERS, "above 2", acting(number=2, part=""), acting(), acting(number=2), levels=[9])
 
     def test_actions_of_waiting_calls(self):
-        for change, line in (({"method": ""}, "- action"), ({"method": "rpc Pay(Charge) returns (Receipt);"}, "- IDEMPOTENT"),
-                             ({"part": ""}, "request loses a field")):
+        for change, line in (({"method": ""}, "Payments.Pay - action"),
+                             ({"method": "rpc Pay(Charge) returns (Receipt);"}, "Payments.Pay - IDEMPOTENT"),
+                             ({"part": ""}, "Part - a"), ({"part": "uint32 a = 1; bool b = 2;"}, r"Part \+ b bool"),
+                             ({"part": "fixed32 a = 1;"}, "Part a uint32 -> fixed32")):
             changed = acting(number=2, **change)
-            self.check(WAITING, f"! Payments.Pay {line} .*3 calls", acting(3), changed, levels=[9])
+            self.check(WAITING, f"! {line} .*3 calls", acting(3), changed, levels=[9])
             self.check(0, "keep working", acting(0), changed, levels=[9])
             self.check(0, "keep working", acting(3), changed, acting(number=3, **change), levels=[9])
+            self.check(WORKERS, f"! {line} .*run this version's worker", acting(), changed, acting(), levels=[9])
+            self.check(WAITING, f"! {line} .*3 calls", changed, acting(3), changed, levels=[9])
         self.check(WAITING, "now an action", wide(3), acting(), levels=[9])
+        self.check(WAITING, "! Part - a", acting(3), acting(number=2, part="uint32 a = 1; bool b = 2;"),
+                   acting(number=3, part="bool b = 2;"), levels=[9])
+        self.check(WORKERS, "! Receipt - paid", acting(receipt="bool paid = 1;"), acting(number=2), acting(receipt="bool paid = 1;"),
+                   levels=[9])
+        for part in ("uint32 renamed = 1;", "uint32 a = 1; optional bool b = 2; Time time = 3; oneof c { bool d = 4; }"):
+            self.check(0, "keep working", acting(3), acting(number=2, part=part), levels=[9])
+            self.check(0, "keep working", acting(3), acting(3, number=2, part=part), acting(), levels=[9])
 
     def places(self, calls=3):
         """Ways to store a field: functions from its declaration to a version."""
