@@ -208,7 +208,7 @@ static void hash_request(const struct call *call, const uint8_t *bytes, size_t l
     memcpy(ret_hash, hash.bytes, sizeof call->hash);
 }
 
-/* Older gateways know only the hash of the unsorted request. A new key is stored with that below level 10,
+/* Older gateways know only the hash of the request itself. A new key is stored with that below level 10,
  * where they may still get its retry. */
 static void set_key(const struct mrn_gateway *g, struct call *call,
                     const struct mrn_gateway_request *request,
@@ -219,8 +219,9 @@ static void set_key(const struct mrn_gateway *g, struct call *call,
     memcpy(call->key, hash.bytes, sizeof call->key);
     hash_request(call, call->bytes, length_bytes, call->hash);
     memcpy(call->other_hash, call->hash, sizeof call->hash);
-    if (options->sorted && memcmp(options->sorted, call->bytes, length_bytes) != 0)
-        hash_request(call, options->sorted, length_bytes,
+    if (options->fingerprint && (options->fingerprint_bytes != length_bytes ||
+                                 memcmp(options->fingerprint, call->bytes, length_bytes) != 0))
+        hash_request(call, options->fingerprint, options->fingerprint_bytes,
                      gateway_has_decisions(g) ? call->hash : call->other_hash);
 }
 

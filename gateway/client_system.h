@@ -20,9 +20,9 @@ struct gateway_submit_options {
     /* A keyed retry need not repeat this many bytes at the end of the request. The gateway has added them,
      * so they depend on its release. */
     size_t derived_bytes;
-    /* NULL, or the rest of the request with sorted maps (transcode/sorted.h), so that a keyed retry may order
-     * them differently. Only on the library's thread. */
-    const uint8_t *sorted;
+    /* NULL, or the rest of the request as transcode/fingerprint.h gives it. Only on the library's thread. */
+    const uint8_t *fingerprint;
+    size_t fingerprint_bytes;
     /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
     bool answer_when_accepted;
     bool retries_bugs;         /* from level 10 on, a bug is not stored under the key */

@@ -16,7 +16,7 @@
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include "schema/schema.h"
-#include "transcode/sorted.h"
+#include "transcode/fingerprint.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 
@@ -222,20 +222,21 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
     if (r->reads)
         return mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r);
 
-    uint8_t *sorted =
-        call->key ? transcode_sorted(type, call->bytes, call->length_bytes - r->rest.derived_bytes)
-                  : NULL;
-    if (call->key && !sorted)
+    size_t fingerprint_bytes = call->length_bytes - r->rest.derived_bytes;
+    uint8_t *fingerprint =
+        call->key ? transcode_fingerprint(type, call->bytes, &fingerprint_bytes) : NULL;
+    if (call->key && !fingerprint)
         return MRN_ERR_NO_MEMORY;
     const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,
                                                    .derived_bytes = r->rest.derived_bytes,
-                                                   .sorted = sorted,
+                                                   .fingerprint = fingerprint,
+                                                   .fingerprint_bytes = fingerprint_bytes,
                                                    .answer_when_accepted = r->respond_async,
                                                    .retries_bugs = r->retries_bugs,
                                                    .first_attempt_us =
                                                        preferred_number(r, "first-attempt")};
     int error = gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
-    free(sorted);
+    free(fingerprint);
     return error;
 }
 

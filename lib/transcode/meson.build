@@ -1,6 +1,6 @@
 transcode_sources = files(
-  'base64.c', 'decimal.c', 'give.c', 'give_known.c', 'give_map.c', 'json_read.c', 'json_tokens.c', 'json_write.c', 'known.c', 'names.c',
-  'masked.c', 'number.c', 'plan.c', 'schema.c', 'sorted.c', 'take.c', 'take_known.c', 'take_scalar.c', 'transcode.c', 'unpack.c')
+  'base64.c', 'decimal.c', 'fingerprint.c', 'give.c', 'give_known.c', 'give_map.c', 'json_read.c', 'json_tokens.c', 'json_write.c', 'known.c', 'names.c',
+  'masked.c', 'number.c', 'plan.c', 'schema.c', 'take.c', 'take_known.c', 'take_scalar.c', 'transcode.c', 'unpack.c')
 jansson_dep = dependency('jansson', include_type: 'system')
 math_dep = cc.find_library('m')
 transcode_lib = static_library('transcode', transcode_sources, include_directories: root_inc,

@@ -2,9 +2,10 @@
 #include <stdio.h>
 
 #include "tests/unit/gateway/transcode_cases.h"
+#include "transcode/fingerprint.h"
 #include "transcode/plan.h"
-#include "transcode/sorted.h"
 
+#include "tests/unit/gateway/presence.pb-c.h"
 #include "tests/unit/gateway/shapes.pb-c.h"
 
 static const ProtobufCMessageDescriptor *const known = &shapes__v1__known__descriptor;
@@ -164,27 +165,40 @@ static void unknown_fields_of_an_empty_message_are_kept(void **state) {
     free(bytes);
 }
 
-static void check_sorted(const char *json, const char *wanted) {
+static void check_fingerprint(const ProtobufCMessageDescriptor *type, const char *json,
+                              const char *wanted) {
     uint8_t *bytes;
     size_t length;
     char why[TRANSCODE_TEXT_BYTES], *back;
-    assert_int_equal(gateway_transcode_in(known, json, strlen(json), &bytes, &length, why), 0);
-    uint8_t *sorted = transcode_sorted(known, bytes, length);
-    assert_int_equal(gateway_transcode_out(known, sorted, length, &back), 0);
+    assert_int_equal(gateway_transcode_in(type, json, strlen(json), &bytes, &length, why), 0);
+    uint8_t *fingerprint = transcode_fingerprint(type, bytes, &length);
+    assert_int_equal(gateway_transcode_out(type, fingerprint, length, &back), 0);
     assert_string_equal(back, wanted);
     free(back);
-    free(sorted);
+    free(fingerprint);
     free(bytes);
+}
+
+static void optional_zeros_are_dropped_at_any_depth(void **state) {
+    (void)state;
+    check_fingerprint(&presence__v1__order__descriptor,
+                      "{\"id\":0,\"amount\":0,\"note\":\"n\",\"next\":{\"id\":1,\"note\":\"\","
+                      "\"paid\":false},\"counts\":{\"b\":0,\"a\":1}}",
+                      "{\"id\":\"0\",\"note\":\"n\",\"next\":{\"id\":\"1\",\"counts\":{}},"
+                      "\"counts\":{\"a\":1,\"b\":0}}");
+    check_fingerprint(known, "{\"list\":[0,false,\"\",null]}", "{\"list\":[0,false,\"\",null]}");
 }
 
 static void maps_are_sorted_at_any_depth(void **state) {
     (void)state;
-    check_sorted("{}", "{}");
-    check_sorted(
+    check_fingerprint(known, "{}", "{}");
+    check_fingerprint(
+        known,
         "{\"object\":{\"b\":[2,1,{\"y\":1,\"x\":2}],\"aa\":0,\"\":0,\"a\":0},\"text\":\"t\"}",
         "{\"object\":{\"\":0,\"a\":0,\"b\":[2,1,{\"x\":2,\"y\":1}],\"aa\":0},\"text\":\"t\"}");
-    check_sorted("{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"b\":1,\"a\":2}}}",
-                 "{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"a\":2,\"b\":1}}}");
+    check_fingerprint(
+        known, "{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"b\":1,\"a\":2}}}",
+        "{\"any\":{\"@type\":\"/google.protobuf.Struct\",\"value\":{\"a\":2,\"b\":1}}}");
 }
 
 int main(void) {
@@ -198,6 +212,7 @@ int main(void) {
         cmocka_unit_test(unknown_fields_of_an_empty_message_are_kept),
         cmocka_unit_test(any_holds_types_of_the_request),
         cmocka_unit_test(maps_are_sorted_at_any_depth),
+        cmocka_unit_test(optional_zeros_are_dropped_at_any_depth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-#include "transcode/sorted.h"
+#include "transcode/fingerprint.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -55,43 +55,64 @@ static const struct plan_type *type_within(const struct plan *plan, struct bytes
     return type;
 }
 
-/* Sorts in place. Returns false without memory. */
+static bool is_optional_zero(const ProtobufCFieldDescriptor *shape, struct pb_value value) {
+    return shape->label == PROTOBUF_C_LABEL_OPTIONAL && shape->type != PROTOBUF_C_TYPE_MESSAGE &&
+           !(shape->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) && value.bits == 0;
+}
+
+static uint8_t *move_to(uint8_t *to, struct bytes from) {
+    return (uint8_t *)memmove(to, from.at, pb_length(from)) + pb_length(from);
+}
+
+/* Rewrites the message in place, and shortens it. Returns false without memory. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX */
-static bool sort_maps(const struct plan *plan, const struct plan_type *type, struct bytes message,
+static bool normalize(const struct plan *plan, const struct plan_type *type, struct bytes *message,
                       unsigned depth) {
     if (!type || depth > DEPTH_MAX)
         return true;
-    if (type->kind == PLAN_ANY)
-        return sort_maps(plan, type_within(plan, message), pb_bytes(pb_last(message, 2)),
-                         depth + 1);
 
-    struct pb_reader in = {.rest = message};
-    struct bytes run = {message.at, message.at}; /* consecutive values of one field */
-    for (bool more = pb_next(&in); more; run.at = run.end) {
+    const struct plan_type *within = type->kind == PLAN_ANY ? type_within(plan, *message) : NULL;
+    uint8_t *to = (uint8_t *)(uintptr_t)message->at;
+    struct pb_reader in = {.rest = *message};
+    const uint8_t *from = message->at;
+    for (bool more = pb_next(&in); more;) {
         const uint32_t number = in.number;
         const ProtobufCFieldDescriptor *shape =
             protobuf_c_message_descriptor_get_field(&type->shape, number);
         const struct plan_field *field = shape ? &type->fields[shape - type->shape.fields] : NULL;
+        const struct plan_type *inner = within && number == 2 ? within : field ? field->type : NULL;
+        const uint8_t *run = to; /* consecutive values of one field */
         size_t count = 0;
-        for (; more && in.number == number; more = pb_next(&in), count++) {
-            run.end = in.rest.at;
-            if (field && in.wire_type == PB_DELIMITED &&
-                !sort_maps(plan, field->type, pb_bytes(in.value), depth + 1))
-                return false;
+        for (; more && in.number == number; from = in.rest.at, more = pb_next(&in), count++) {
+            if (inner && in.wire_type == PB_DELIMITED) {
+                struct bytes value = pb_bytes(in.value);
+                if (!normalize(plan, inner, &value, depth + 1))
+                    return false;
+                to += pb_write_varint(to, (uint64_t)number << 3 | PB_DELIMITED);
+                to += pb_write_varint(to, pb_length(value));
+                to = move_to(to, value);
+            } else if (!shape || !is_optional_zero(shape, in.value))
+                to = move_to(to, (struct bytes){from, in.rest.at});
         }
-        if (field && field->is_map && count > 1 && !sort_entries(run, count))
+        if (field && field->is_map && count > 1 && !sort_entries((struct bytes){run, to}, count))
             return false;
     }
+    message->end = move_to(to, (struct bytes){from, message->end});
     return true;
 }
 
-uint8_t *transcode_sorted(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
-                          size_t length_bytes) {
+uint8_t *transcode_fingerprint(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
+                               size_t *length_bytes) {
     const struct plan *plan = plan_of(type);
-    uint8_t *copy = plan ? malloc(length_bytes + 1) : NULL;
-    if (copy &&
-        sort_maps(plan, plan->types, bytes_of(memcpy(copy, bytes, length_bytes), length_bytes), 0))
-        return copy;
-    free(copy);
-    return NULL;
+    uint8_t *copy = plan ? malloc(*length_bytes + 1) : NULL;
+    if (!copy)
+        return NULL;
+
+    struct bytes message = bytes_of(memcpy(copy, bytes, *length_bytes), *length_bytes);
+    if (!normalize(plan, plan->types, &message, 0)) {
+        free(copy);
+        return NULL;
+    }
+    *length_bytes = pb_length(message);
+    return copy;
 }
