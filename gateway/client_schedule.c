@@ -96,6 +96,9 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
     int error = call->caller ? gateway_callers_error(g) : 0;
     if (error)
         return error;
+    /* Without the preference, the nodes would execute a retry whose key they have lost. */
+    if (call->retries_bugs && mrn_gateway_callers(g) == MRN_GATEWAY_CALLERS_UNKNOWN)
+        return MRN_ERR_UNAVAILABLE;
     if (g->pacer.draining)
         return MRN_ERR_FULL;
 
