@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "proto/actions.h"
@@ -17,8 +18,9 @@
 #include <maroon/code.h>
 #include <maroon/error.h>
 
-#define LEARN_NS UINT64_C(5000000000)    /* gateways look for new versions every second */
-#define LOG_GAP_NS UINT64_C(10000000000) /* between two failed requests of a service in the log */
+#define LEARN_NS UINT64_C(5000000000)     /* gateways look for new versions every second */
+#define LOG_GAP_NS UINT64_C(10000000000)  /* between two failed requests of a service in the log */
+#define UNCONFIRMED_LAG_MIN_S (7 * 86400) /* JUMP_MAX_US in dataplane/replica/clock.c */
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
 #define WAIT_FOR_DEFAULT_S 3600 /* with (maroon.semantics) = 2 */
@@ -84,15 +86,19 @@ static bool may_send(const struct outside_call *call) {
     return !call->of->draining && outside_call_is_leased(call);
 }
 
-/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. */
-static uint64_t seconds_since(const struct outside_call *call, uint64_t since_us) {
-    uint64_t now_us = call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
+static uint64_t seconds_between(uint64_t since_us, uint64_t now_us) {
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
 }
 
+/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. But
+ * that clock stays behind while a long jump waits for an operator, and the service's keys expire anyway. */
 static void update_age(struct outside_call *call) {
-    call->state.age_s = seconds_since(call, outside_first_attempt_us(call));
-    call->state.waited_s = seconds_since(call, call->ask->begun_us);
+    const uint64_t now_us =
+        call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
+    const uint64_t lag_s = seconds_between(now_us, clock_read_us(CLOCK_REALTIME));
+    call->state.age_s = seconds_between(outside_first_attempt_us(call), now_us) +
+                        (lag_s >= UNCONFIRMED_LAG_MIN_S ? lag_s : 0);
+    call->state.waited_s = seconds_between(call->ask->begun_us, now_us);
 }
 
 /* ---- after an attempt ---- */
@@ -268,6 +274,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         .unread = is_unread(call),
         .keyless = !call->sent_key,
         .action = call->messages.action != NULL,
+        .partition = call->queue->destination != DESTINATION_NONE,
         .has_queue_key = call->ask->has_queue_key,
         .withheld = !http_call_was_sent(a->call)};
     const struct rest_head head = {a->status, header_at, a};

@@ -401,6 +401,8 @@ void judge_reply(const struct judge_reply *r, const struct policy *policy,
     v->throttled =
         (unknown || v->class == JUDGE_NOT_STARTED) && (r->status == 429 || r->status == 503);
     v->of_key = r->has_queue_key && complete && !r->action && v->class == JUDGE_NOT_STARTED;
+    /* Every partition is known to recognize a retry, so its calls need not trust the proxies on the way. */
+    v->may_be_resent = r->partition && r->outcome && !r->keyless && v->class == JUDGE_NOT_STARTED;
     v->timed_out = r->error == MRN_ERR_TIMEOUT;
     /* A proxy reports its own broken connection as 502 or 503. */
     v->crashed = r->action && unknown && !r->outcome &&
@@ -505,7 +507,9 @@ struct judge_report judge_conclude(struct judge_call *call, const struct policy 
         return await_worker(call, policy, v);
 
     call->attempts -= v->excused;
-    call->may_be_done |= !call->reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
+    call->may_be_done |= !call->reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE ||
+                                          v->may_be_resent);
+    call->in_doubt |= call->may_be_done;
     struct judge_report report = {.action = judge_after(call, policy, v->class),
                                   .counts = !v->excused};
     if (v->unknowable && !call->reads)

@@ -52,6 +52,7 @@ struct judge_reply {
     bool conditional;        /* the request can have a header to which 304 is a success */
     bool keyless;            /* the request had no idempotency key */
     bool action;             /* the request went to a worker */
+    bool partition;          /* the request went to a partition */
     bool has_queue_key;      /* as in Ask */
     bool withheld;           /* its body was never sent */
 };
@@ -64,6 +65,7 @@ struct judge_verdict {
     bool throttled; /* it has failed with 429 or 503 */
     bool of_key;    /* NOT_STARTED: the service is up, and may admit other queue keys */
     bool timed_out;
+    bool may_be_resent;      /* NOT_STARTED: a proxy may have delivered the request before */
     bool crashed;            /* UNKNOWN: the connection to the worker broke during the attempt */
     bool unknowable;         /* UNKNOWN: no retry would reveal the outcome */
     bool unsendable;         /* TURNED_AWAY: the gateway cannot make this request */

@@ -7,6 +7,7 @@ import time
 
 from lib import cluster as c
 from lib import feed, http, local, maroonctl, scenario, stored_lockers, typescript, wall_clock
+from lib.desk import Desk
 from lib.process import Process, wait_until
 from lib.reader import READER, Reader
 
@@ -212,6 +213,25 @@ def single_node(cluster):
     a.expect({LATE_SLEEP: 1})
 
 
+def write_in_doubt(cluster):
+    """The service forgets its keys during a long shutdown, although logical time waits for an operator."""
+    wall_clock.shift_clocks(cluster)
+    desk = Desk(cluster, {"durability": "disk"})
+    desk.bank.answer = lambda method, message: desk.bank.echoes.wait() and {}
+    desk.bank.echoes.clear()
+    desk.begin("Pay", {"wish": "in doubt"})
+    wait_until(lambda: desk.bank.requests, 60, "the charge arrives")
+    for process in cluster.gateways + cluster.nodes:
+        process.kill()
+    desk.bank.echoes.set()
+    wall_clock.set_clocks(cluster, 8 * DAY)
+    for process in cluster.nodes + cluster.gateways:
+        process.start()
+    cluster.wait_executed(0)
+    wait_until(lambda: desk.json("task", "held") or len(desk.bank.requests) > 1, 240, "the charge is held or sent")
+    assert len(desk.bank.requests) == 1 and JUMP_WAITS in cluster.try_ctl("status").stdout
+
+
 def app_dev(cluster):
     """The laptop sleeps for a month."""
     port = local.free_port()
@@ -280,6 +300,7 @@ if __name__ == "__main__":
         scenario.application(typescript_timers)
     elif "--small" in sys.argv:
         scenario.application(single_node)
+        scenario.application(write_in_doubt)
         scenario.main(app_dev, root=False)
     elif "--released" in sys.argv:
         scenario.main(released_level)

@@ -124,6 +124,26 @@ static void test_wrong_partition(void **state) {
     assert_int_equal(verdict_of((struct judge_reply){.status = 421}).class, JUDGE_TURNED_AWAY);
 }
 
+/* A proxy may have sent the request twice, and returned the second response. */
+static void test_a_partition_that_is_busy_leaves_the_call_in_doubt(void **state) {
+    (void)state;
+    struct judge_reply replies[] = {
+        {CODED(421, "unimplemented"), .outcome = "none"},
+        {CODED(429, "resource_exhausted"), .outcome = "none"},
+        {CODED(503, "unavailable"), .outcome = "none", .retry_after = "1"}};
+    for (size_t n = 0; n < 2 * COUNT(replies); n++) {
+        const bool partition = replies[n / 2].partition = n % 2;
+        const struct judge_verdict v = verdict_of(replies[n / 2]);
+        struct judge_call call = {.attempts = defaults.attempts};
+        const enum judge_action action = judge_conclude(&call, &defaults, &v).action;
+        assert_int_equal(v.class, JUDGE_NOT_STARTED);
+        assert_int_equal(judge_outcome_of(&call, action, &v, 10),
+                         partition ? JUDGE_OUTCOME_UNKNOWN : JUDGE_OUTCOME_NOT_DONE);
+    }
+    const struct judge_reply unreachable = {.error = MRN_ERR_UNAVAILABLE, .partition = true};
+    assert_false(verdict_of(unreachable).may_be_resent);
+}
+
 /* Older gateways report a reused key as `refused`. */
 static void test_unknowable_outcomes_are_held(void **state) {
     (void)state;
@@ -581,6 +601,7 @@ int main(void) {
         cmocka_unit_test(test_rest_classes),
         cmocka_unit_test(test_rest_messages),
         cmocka_unit_test(test_wrong_partition),
+        cmocka_unit_test(test_a_partition_that_is_busy_leaves_the_call_in_doubt),
         cmocka_unit_test(test_unknowable_outcomes_are_held),
         cmocka_unit_test(test_action_classes),
         cmocka_unit_test(test_only_a_worker_ends_an_action),
