@@ -5,6 +5,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/callers.h"
+#include "runtime/tasks/ids.h"
 
 #define CALLER_AT ((uint32_t)sizeof(uint64_t)) /* behind the gateway's token */
 
@@ -46,6 +47,15 @@ uint64_t tasks_caller_gateway(const struct runtime *runtime, const struct maroon
     return gateway;
 }
 
+/* A call that the application has started inherits its caller, who may have no right to its method. */
+static bool is_closed_to_caller(const struct runtime *runtime, const struct maroon_task *task) {
+    if (!runtime_has(runtime, FEATURE_SIGNED_IDS) || !tasks_id_is_assigned(runtime, task->id))
+        return false;
+    const struct method_entry *method = runtime_method_find(runtime, task->service, task->method);
+    return method == NULL || method->schema == NULL || method->schema->internal ||
+           (runtime_has_rules(method) && !runtime_rules_admit(&runtime->context, method));
+}
+
 bool tasks_is_visible(const struct runtime *runtime, const struct maroon_task *task) {
     const struct mrn_context *context = &runtime->context;
     char id[MRN_CALLER_ID_MAX_BYTES + 1];
@@ -53,7 +63,8 @@ bool tasks_is_visible(const struct runtime *runtime, const struct maroon_task *t
         caller_has_role(context->caller, context->caller_bytes, CALLER_ROLE_OPERATOR))
         return true;
     tasks_caller_id(runtime, task, id);
-    return strcmp(id, caller_id(context->caller, context->caller_bytes)) == 0;
+    return strcmp(id, caller_id(context->caller, context->caller_bytes)) == 0 &&
+           !is_closed_to_caller(runtime, task);
 }
 
 bool tasks_caller_is_valid(const struct runtime *runtime, const struct maroon_task *task) {

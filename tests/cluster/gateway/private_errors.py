@@ -248,6 +248,17 @@ def hides_the_bug_of_a_paused_call(site):
     assert MARKER.encode() not in site.send(parent, USER, "GET").expect(200).body
     assert site.send(f"/v1/tx/{child}", USER, "GET").json()["waitsFor"] == "an operator"
     assert MARKER in site.send(f"/v1/tx/{child}", OPERATOR, "GET").json()["waitsFor"]
+    return parent, f"/v1/tx/{child}"
+
+
+def hides_a_child_that_the_client_may_not_call(site, project, parent, child):
+    schema, rule = project / "risk.proto", 'rpc Child(Case) returns (Case) { option (maroon.allow) = "anyone";'
+    original = schema.read_text()
+    for option in ('(maroon.allow) = "staff"', "(maroon.internal) = true"):
+        schema.write_text(original.replace(rule, rule.replace('(maroon.allow) = "anyone"', option)).replace(
+            'option (google.api.http).post = "/child/{kind}";', ""))
+        site.solo.deploy(project)
+        assert [site.send(path, who, "GET").status for path, who in ((parent, USER), (child, USER), (child, OPERATOR))] == [200, 403, 200]
 
 
 def has_its_own_status_and_body(site):
@@ -294,7 +305,9 @@ def run(cluster):
     keeps_errors_private(site)
     has_its_own_status_and_body(site)
     has_a_long_body(site)
-    hides_the_bug_of_a_paused_call(site)
+    paused = hides_the_bug_of_a_paused_call(site)
+    if LANGUAGE == "c":
+        hides_a_child_that_the_client_may_not_call(site, cluster.workdir / "risk", *paused)
     if LANGUAGE == "ts":
         passes_through_a_route_action(site, cluster)
         patches.check(site.solo)
