@@ -24,6 +24,7 @@
 #define CONFIRM_INTERVAL_MS 1000
 #define CONFIRM_BACKOFF_MS 10000 /* an attempt that times out stops the feed meanwhile */
 #define CONFIRM_ATTEMPTS_MAX 30  /* with --once */
+#define BATCH_USES_MAX 1000
 #define RECORD_DEPTH_MAX 4096 /* a reader nests up to 1,024 messages, and a list or map in each */
 
 struct session {
@@ -35,6 +36,7 @@ struct session {
     struct database database;
     struct cursor_row row; /* its catalog includes the changes of the open transaction */
     struct batch *batch;   /* NULL before the first schema record */
+    uint32_t batch_uses;
     bool in_transaction;
 
     struct feed_position received; /* of the last commit record */
@@ -95,6 +97,16 @@ static void advance_status(const struct feed_position *position, uint64_t curren
     sink_status.current_us = current_us;
 }
 
+/* Autovacuum cannot freeze temporary tables, and the server refuses all writes once a table is 2^31
+ * transactions old. Heartbeats count as uses, so an idle sink drops its tables too. */
+static void renew_batch(struct session *session) {
+    if (++session->batch_uses % BATCH_USES_MAX != 0)
+        return;
+    batch_destroy(session->batch);
+    session->batch =
+        batch_create(&session->database, session->options->schema, session->row.catalog);
+}
+
 /* Brings PostgreSQL up to the last commit record. */
 static bool save(struct session *session) {
     const struct feed_position *position = &session->received;
@@ -132,7 +144,8 @@ static bool save(struct session *session) {
     session->request.silence_max_ms = SILENCE_MAX_MS;
     session->change_count = 0;
     session->result->progressed = true;
-    return true;
+    renew_batch(session);
+    return is_healthy(session);
 }
 
 /* The cluster may lose a confirmation, so this repeats it until the entries are gone. Returns whether they are. */

@@ -354,6 +354,15 @@ def failures(script):
     assert script.rows("a_t") == [[4, 4]]
 
 
+def temporary_tables(script):
+    """One that lasts as long as the connection would keep PostgreSQL from freezing transaction ids."""
+    script.snapshot([table(1, "a.Row", field(1, "id", "int32"))], [])
+    script.postgres.run(f"alter table {script.schema}.a_row add stage oid default to_regclass('pg_temp.maroon_batch_0')")
+    script.send([script.record, *(line for n in range(1100) for line in (put("a.Row", id=n), script.commit()))], "--batch-ms", "0")
+    counts = script.rows("a_row", "count(*) as rows, count(distinct stage) as stages")
+    assert counts == [[1100, 2]], counts
+
+
 def config_syntax(script):
     postgres, config = script.postgres, script.postgres.cluster.workdir / "sink.conf"
 
@@ -377,7 +386,7 @@ def run(cluster):
     postgres.run("create publication downstream for all tables")  # it refuses updates to tables without a replica identity
     for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
                           "restored": restored_rows, "shared": shared_database, "pooled": behind_pooler,
-                          "huge": huge_epoch, "failures": failures, "syntax": config_syntax}.items():
+                          "huge": huge_epoch, "failures": failures, "syntax": config_syntax, "renewed": temporary_tables}.items():
         check(Script(postgres, feed, schema))
 
 
