@@ -124,9 +124,9 @@ const char *mrn_log_quote(const char *text) {
         buffer[used++] = *p;
     }
     used = text_clean(buffer, used);
-    if (!plain)
-        buffer[used++] = '"';
     buffer[used] = '\0';
     secrets_hide_credentials(buffer);
+    if (!plain)
+        memcpy(buffer + used, "\"", 2);
     return buffer;
 }

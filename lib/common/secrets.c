@@ -11,7 +11,10 @@
 
 /* ---- names ---- */
 
-/* These are parts of a name in the form "_api_key_$": each word is between underscores. */
+/* From level 10 on, replicated errors depend on these lists (runtime/exec/key_text.h), so a change
+ * needs a new level.
+ *
+ * These are parts of a name in the form "_api_key_$": each word is between underscores. */
 static const char *const SECRET_PARTS[] = {
     "password",       "passwd",   "passphrase",       "credential", "cookie",
     "secret_",        "secrets_", "secretkey",        "token_",     "tokens_",
@@ -72,11 +75,39 @@ static void hide_tokens(char *text, const char *scheme) {
     }
 }
 
+static const char *name_before(const char *text, const char *end) {
+    while (end > text && strchr(ALPHANUMERIC "-_", end[-1]))
+        end--;
+    return end;
+}
+
+/* As in JSON, also inside a string, and as Node.js prints an object. A value that is cut takes the rest
+ * of the text. */
+static void hide_properties(char *text) {
+    for (char *colon = text; (colon = strchr(colon, ':')); colon++) {
+        const char *name_end = colon;
+        if (name_end > text && strchr("\"'", name_end[-1]))
+            do
+                name_end--;
+            while (name_end > text && name_end[-1] == '\\');
+        const char *name = name_before(text, name_end);
+        char *quote = colon + 1 + strspn(colon + 1, " ");
+        const size_t quote_bytes = strspn(quote, "\\") + 1;
+        char *value = quote + quote_bytes;
+        if (!strspn(value - 1, "\"'`") || !strncmp(value, SECRETS_HIDDEN, strlen(SECRETS_HIDDEN)) ||
+            !secrets_is_name_bytes(name, (size_t)(name_end - name)))
+            continue;
+
+        const char *end = value;
+        while (*end && (strncmp(end, quote, quote_bytes) != 0 || end[-1] == '\\'))
+            end++;
+        memset(value, '*', (size_t)(end - value));
+    }
+}
+
 static void hide_parameters(char *text) {
     for (char *sign = text; (sign = strchr(sign, '=')); sign++) {
-        const char *name = sign;
-        while (name > text && strchr(ALPHANUMERIC "-_", name[-1]))
-            name--;
+        const char *name = name_before(text, sign);
         const bool is_query_key =
             name > text && strchr("?&", name[-1]) && !strncmp(name, "key=", 4);
         if (is_query_key || secrets_is_name_bytes(name, (size_t)(sign - name)))
@@ -85,6 +116,7 @@ static void hide_parameters(char *text) {
 }
 
 void secrets_hide_credentials(char *text) {
+    hide_properties(text);
     hide_url_users(text);
     hide_tokens(text, "Bearer ");
     hide_tokens(text, "Basic ");

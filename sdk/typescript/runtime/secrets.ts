@@ -32,8 +32,23 @@ function hideParameter(word: string): string {
   return word;
 }
 
+/** As in JSON, also inside a string, and as Node.js prints an object. A value that is cut takes the rest of the text. */
+function hideProperties(text: string): string {
+  const starts = /(?<![\w-])([\w-]+)(?:\\*["'])?: *(\\*["'`])(?!\(hidden\))/g;
+  let masked = "";
+  for (let match; (match = starts.exec(text));) {
+    if (!isSecretName(match[1]!)) continue;
+    const start = starts.lastIndex;
+    let end = text.indexOf(match[2]!, start);
+    while (end > start && text[end - 1] === "\\") end = text.indexOf(match[2]!, end + 1);
+    starts.lastIndex = end < 0 ? text.length : end;
+    masked += text.slice(masked.length, start) + "*".repeat(starts.lastIndex - start);
+  }
+  return masked + text.slice(masked.length);
+}
+
 function hideCredentials(text: string): string {
-  return text
+  return hideProperties(text)
     .replace(/(?<=:\/\/)[^/?#\s"'<>\\]*(?=@)/g, asterisks)
     .replace(/(?<=Bearer |Basic )[\w.~+/=-]{16,}/g, asterisks)
     .replace(/&?[^&;\s"'<>\\]+/g, hideParameter);
