@@ -437,12 +437,23 @@ class Rules(unittest.TestCase):
         self.check_8(REFUSED, "is a double, and its number 2 was a float", wide(row="float a = 2;"), wide(row="double a = 2;"))
         self.check_8(0, r"\+ a map<string, double>", version(), wide(row="map<string, double> a = 2;"))
 
+    def test_renames_that_lose_rows(self):
+        def config(name, was=""):
+            return (f'syntax = "proto3"; package shop.v1; import "maroon/options.proto"; option (maroon.semantics) = 2; message {name} {{'
+                    f'option (maroon.config) = true; option (maroon.table) = {{key: "singleton" {was}}}; bool singleton = 1; }}'
+                    "message M {} service Shop { rpc Buy(M) returns (M); } // ABI 2", 0)
+        self.check(STORED, '! Config - table Limits does not get .*was: "Config"', config("Config"), config("Limits"), levels=[9])
+        self.check(0, "Limits was Config", config("Config"), config("Limits", 'was: "Config"'), levels=[9])
+        renamed = version(name="Sale", options='was: "Order"')
+        self.check(0, "Order was Sale", version(), renamed, version())
+        self.check(STORED, '! Sale - table Order does not get .*was: "Sale"', renamed, version())  # as after a prune
+
     def test_expiry(self):
         def table(field=None):
             times = "google.protobuf.Timestamp a = 2; google.protobuf.Timestamp b = 3;"
             return wide(row=times, options=index("a", "by_a") + index("b", "by_b") + (f' expires: "{field}"' if field else ""))
         self.check_8(STORED, r"! Order \+ expires a .*deleted.*--allow stored-values", table(), table("a"))
-        self.check_8(STORED, "expires a -> b", table("a"), table("b"))
+        self.check_8(STORED, "expires a -> b .*never expire", table("a"), table("b"))
         self.check_8(STORED, r"\+ expires a", table("a"), version(options=None), table("a"))
         self.check_8(0, "- expires a", table("a"), table())
         self.check_8(0, r"\+ table", version(options=None), table("a"))
