@@ -200,6 +200,20 @@ def expired_rows(script):
     assert script.tables() == {"a_t", "a_other"}
 
 
+def reused_numbers(script):
+    """During a gap, a prune may have given a number to another field. Only the key is certainly the same."""
+    def snapshot(key, name, rows, *flags):
+        fields = [field(1, key, "int32"), field(2, name, "int32"), field(3, "part", "message", message=0)]
+        return script.snapshot([table(1, "a.T", *fields)], rows, "--keep-expired", "a.T", *flags,
+                               messages=[{"name": "a.Part", "fields": [field(1, "kept", "int32"), field(2, name, "int32")]}])
+    snapshot("id", "level", [put("a.T", id=n, level=n, part={"kept": n, "level": n}) for n in (1, 2, 3)])
+    script.changes(expire("a.T", id=1))
+    log = snapshot("number", "fee", [put("a.T", number=3, fee=30)], "--resync")
+    assert script.rows("a_t_expired", f"number, fee, level_pruned_{script.epoch}, part") == [
+        [n, 0, n, {"kept": n, "level#2": n, "fee": 0}] for n in (1, 2)], script.rows("a_t_expired")
+    assert script.rows("a_t", "number, fee") == [[3, 30]] and "column_retired" in log
+
+
 def widened_bools(script):
     def tables(kind):
         return [table(1, "a.T", field(1, "id", "int32"), field(2, "one", kind), field(3, "many", kind, repeated=True))]
@@ -385,6 +399,7 @@ def run(cluster):
     postgres, feed = Postgres(cluster), Feed()
     postgres.run("create publication downstream for all tables")  # it refuses updates to tables without a replica identity
     for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
+                          "reused": reused_numbers,
                           "restored": restored_rows, "shared": shared_database, "pooled": behind_pooler,
                           "huge": huge_epoch, "failures": failures, "syntax": config_syntax, "renewed": temporary_tables}.items():
         check(Script(postgres, feed, schema))
