@@ -28,8 +28,7 @@
 #define PAGE_BYTES 4096
 
 int ctl_dump_failed(const struct dump_command *c, const char *what, int error) {
-    fprintf(stderr, "maroonctl: %s: %s%s%s\n", what, mrn_error_text(error), *c->text ? ": " : "",
-            c->text);
+    fprintf(stderr, "maroonctl: %s: %s\n", what, *c->text ? c->text : mrn_error_text(error));
     return 1;
 }
 
@@ -138,7 +137,7 @@ static int list_row(void *context, const struct dump_listed *listed, int error,
     snprintf(cells[4], 40, "%u", m->chunk_count);
     snprintf(cells[5], 40, is_gap ? "gap" : "%" PRIu64,
              m->stretch_count ? m->head.seq - m->stretches[0].first_seq + 1 : 0);
-    snprintf(cells[6], 40, "%" PRIx64, m->cluster_id);
+    snprintf(cells[6], 40, "%016" PRIx64, m->cluster_id);
     json_array_append_new(listing->array,
                           json_pack("{ss ss si ss ss ss ss ss sb ss ss}", "seq", cells[0], "term",
                                     cells[1], "node", (int)m->node, "pages", cells[3],
@@ -274,7 +273,7 @@ static enum verdict verify_one(struct verifying *v, const struct dump_manifest *
         printf("no epochs: this dump contains only the state\n");
     hex(manifest->is_log_only ? &manifest->head.result_hash : &manifest->tail.state_hash, hash);
     hex((const struct wire_hash *)manifest->public_key, signer);
-    printf("sound: cluster %s, id %" PRIx64 ", %s hash %s, signed by %s\n", manifest->cluster,
+    printf("sound: cluster %s, id %016" PRIx64 ", %s hash %s, signed by %s\n", manifest->cluster,
            manifest->cluster_id, manifest->is_log_only ? "result" : "state", hash, signer);
     error = compare_signer(c, manifest);
     if (error)
@@ -385,6 +384,14 @@ static int bootstrap(struct dump_command *c) {
     return 0;
 }
 
+/* dump_expire reads only paths, so it would not notice that the key is another store's. */
+static int check_key(struct dump_command *c) {
+    struct dump_manifest newest = {0};
+    const int error = choose(c, &newest);
+    dump_manifest_free(&newest);
+    return dump_is_damage(error) ? 0 : error;
+}
+
 static int prune(struct dump_command *c) {
     struct dump_pruned pruned = {0};
     if (c->options->keep == UINT64_MAX || c->options->keep == 0 || c->options->keep > UINT32_MAX) {
@@ -394,6 +401,8 @@ static int prune(struct dump_command *c) {
     char named[DUMP_NAME_MAX];
     uint64_t seq;
     int error = named_by_etcd(c, named, &seq);
+    if (!error)
+        error = check_key(c);
     if (!error)
         error = dump_expire(&c->store, &c->key, named_cluster(c), (uint32_t)c->options->keep,
                             c->options->grace_s, named, &pruned, c->text);

@@ -85,6 +85,8 @@ class Backups(SharedCluster):
                 dumps.age_bases(self.store.files())
             totals[node.dump()] = total
         assert len(dumps.bases(self.store.files())) == 3
+        self.place("key").write_text("ab" * 32)
+        assert "dump prune: not sealed" in self.store.ctl("dump", "prune", "--keep", 1, "--dump-key-file", self.place("key"), status=1)
         assert "removed 3 dumps" in self.store.ctl("dump", "prune", "--keep", 5)
         assert "6 of 6 dumps are sound" in self.store.ctl("dump", "verify", "--all")
         for seq in {dump.seq for dump in self.store.dumps()}:
