@@ -603,8 +603,10 @@ const struct ctl_command ctl_commands[] = {
      .run = ctl_upgrade},
     {.name = "term-base",
      .summary = "Show the term base, or raise it after restoring etcd",
-     .description = "Terms are derived from etcd's revision, so they would repeat after etcd is "
-                    "restored from an older snapshot. Raising the base prevents that.",
+     .description =
+         "Terms are derived from etcd's revision, so they would repeat after etcd is "
+         "restored from an older snapshot. Raising the base prevents that, and repairs an "
+         "empty etcd.",
      .examples = {"term-base --raise"},
      .flags = {{"--raise",
                 "Raise the base above every term that a node has seen. All nodes must respond."}},

@@ -25,9 +25,15 @@ static void arbiter_alarms(const struct admin_setup *setup, struct alarms *alarm
     const struct arbiter_health *health = arbiter_health(setup->arbiter);
     if (health->no_space)
         ALARM_RAISE(alarms, etcd_full);
-    if (health->went_back)
+    if (health->record == ARBITER_RECORD_NONE)
+        ALARM_RAISE(alarms, etcd_lacks_cluster, "it has lost its data, or is another etcd",
+                    "if the nodes reach the right etcd, run maroonctl term-base --raise");
+    if (health->record == ARBITER_RECORD_OTHER)
+        ALARM_RAISE(alarms, etcd_lacks_cluster, "it has another cluster of this name",
+                    "see \"etcd came back empty\" in the runbooks");
+    if (health->went_back && health->record == ARBITER_RECORD_OURS)
         ALARM_RAISE(alarms, etcd_restored);
-    if (health->refused_term)
+    if (health->refused_term && health->record == ARBITER_RECORD_OURS)
         ALARM_RAISE(alarms, term_refused);
 
     const struct etcd_metrics *etcd = arbiter_etcd_metrics(setup->arbiter);

@@ -136,6 +136,9 @@ static json_t *takeover_json(const struct mailbox_takeover *t) {
 }
 
 static json_t *etcd_json(const struct admin_setup *setup) {
+    static const char *const records[] = {[ARBITER_RECORD_OURS] = "ours",
+                                          [ARBITER_RECORD_NONE] = "none",
+                                          [ARBITER_RECORD_OTHER] = "other"};
     const struct etcd_metrics *metrics = arbiter_etcd_metrics(setup->arbiter);
     if (!metrics)
         return json_null();
@@ -147,6 +150,7 @@ static json_t *etcd_json(const struct admin_setup *setup) {
     admin_number(object, "noSpace", metrics->no_space);
     set(object, "full", json_boolean(arbiter_health(setup->arbiter)->no_space));
     set(object, "wentBack", json_boolean(arbiter_health(setup->arbiter)->went_back));
+    set(object, "genesis", json_string(records[arbiter_health(setup->arbiter)->record]));
     admin_number(object, "latencyUs", arbiter_health(setup->arbiter)->latency_us);
     admin_number(object, "dbBytes", arbiter_health(setup->arbiter)->db_bytes);
     return object;

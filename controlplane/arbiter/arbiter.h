@@ -124,11 +124,15 @@ enum arbiter_turn {
 };
 typedef void (*arbiter_turn_done)(void *context, enum arbiter_turn turn);
 
+/* Whose genesis etcd has under the cluster's name. No node can start unless it is ours. */
+enum arbiter_record { ARBITER_RECORD_OURS = 0, ARBITER_RECORD_NONE, ARBITER_RECORD_OTHER };
+
 /* What operators should see; also in /v1/status and /metrics. */
 struct arbiter_health {
     bool no_space;               /* etcd's quota is used up: no leader, range, publication */
     bool contacted;              /* etcd has responded at least once */
     bool unlisted;               /* while opening: the node has had to wait to become a member */
+    enum arbiter_record record;  /* as last read */
     bool went_back;              /* etcd was restored from an older snapshot */
     uint64_t went_from, went_to; /* its revisions */
     uint64_t refused_term;       /* a term that was won and goes back; 0: none */
@@ -244,7 +248,8 @@ int arbiter_publish(struct arbiter *arbiter, const struct arbiter_epoch *epoch);
 /* The greatest term that this node's replica has promised; told again and again. A term that is won
  * later and is not above it is refused and said. */
 void arbiter_term_floor(struct arbiter *arbiter, uint64_t term);
-/* Operators only: sets term_base to `to`, unless it is above that already. */
+/* Operators only: sets term_base to `to`, unless it is above that already, and writes the genesis
+ * again if etcd has lost it. Does nothing if etcd has keys of another cluster under our name. */
 void arbiter_raise_term_base(struct arbiter *arbiter, uint64_t to);
 /* Tries to take the leader key if its revision is still `revision`. One at a time; a request while
  * one runs is dropped (its outcome will come). */

@@ -251,9 +251,11 @@ void arbiter_etcd_turn_end(struct arbiter *arbiter);
 void arbiter_etcd_watchful_start(struct arbiter_etcd *arbiter);
 void arbiter_etcd_watchful_stop(struct arbiter_etcd *arbiter);
 void arbiter_etcd_no_space(struct arbiter_etcd *arbiter, bool no_space);
-/* An answer to a read that was sent when the store was at `sent_at` as far as known. Returns true
- * when the store has gone back: then all that was known of it is forgotten. */
-bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision);
+/* The response to a read that was sent when etcd was known to have reached `sent_at`. Returns true
+ * if the response must be ignored: it is about another cluster, or etcd has lost data and
+ * everything is being read again. */
+bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision,
+                             enum arbiter_record record);
 /* etcd has reached this revision. If a read that is sent later returns less, etcd was restored. */
 void arbiter_etcd_revision_seen(struct arbiter_etcd *arbiter, uint64_t revision);
 /* While we run: our registration is gone, or an older one. The watch shows whether it helped. */

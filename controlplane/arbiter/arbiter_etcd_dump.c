@@ -59,7 +59,8 @@ static void dump_end(struct arbiter_etcd *arbiter, int error) {
 static void dump_go_on(struct arbiter_etcd *arbiter) {
     const struct arbiter_member *own =
         &arbiter->base.members[arbiter->base.setup.config->node_index];
-    if (!arbiter->dump_wanted.seq || arbiter->dump_wanted.seq <= arbiter->base.dump.seq)
+    if (!arbiter->dump_wanted.seq || arbiter->dump_wanted.seq <= arbiter->base.dump.seq ||
+        arbiter->base.health.record != ARBITER_RECORD_OURS)
         dump_end(arbiter, 0);
     else if (own->incarnation != arbiter->base.incarnation)
         dump_end(arbiter, MRN_ERR_CLOSED);

@@ -130,7 +130,8 @@ static void replace_wait(struct arbiter_etcd *arbiter) {
             "dir=%s node=%u had_incarnation=%" PRIu64
             " do=\"this node had data, but its data-dir is empty: check that its volume is "
             "mounted, then restart it. If the disk is lost, wait: the node rejoins once the others "
-            "have a leader. If too many disks are lost to elect one, use maroonctl restore\"",
+            "have a leader. If too many disks are lost to elect one, use maroonctl restore, with "
+            "--from-dir if a disk survives\"",
             mrn_log_quote(config->data_dir), config->node_index,
             had->incarnation ? had->incarnation
                              : arbiter->base.genesis.incarnations[config->node_index]);
@@ -276,15 +277,16 @@ bool arbiter_etcd_store_fits(struct arbiter_etcd *arbiter) {
         mrn_log_error("store_of_other_cluster",
                       "dir=%s store=%" PRIx64 " cluster=%s cluster_id=%" PRIx64
                       " do=\"check that data-dir, cluster and etcd-endpoints refer to the same "
-                      "cluster; or use another data-dir and keep this one\"",
+                      "cluster. If the running nodes raise an alarm about etcd, repair that first; "
+                      "otherwise use another data-dir and keep this one\"",
                       mrn_log_quote(config->data_dir), store->journal_cluster, config->cluster,
                       cluster_id);
     else
         mrn_log_error("cluster_unknown",
                       "what=cluster ours=%s dir=%s store=%" PRIx64
                       " do=\"etcd knows no cluster of this name, and this directory holds data of "
-                      "one: correct cluster or etcd-endpoints; if etcd lost its data, restore a "
-                      "snapshot of it, however old\"",
+                      "one: correct cluster or etcd-endpoints; if etcd lost its data, see "
+                      "docs/how-to/runbooks.md: etcd came back empty\"",
                       config->cluster, mrn_log_quote(config->data_dir), store->journal_cluster);
     return refuse(arbiter, MRN_ERR_MISMATCH);
 }

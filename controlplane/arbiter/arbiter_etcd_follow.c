@@ -419,15 +419,17 @@ static uint64_t revision_of(const struct etcd_response *response) {
     return response->kv_count ? response->kvs[0].mod_revision : 0;
 }
 
-/* Returns whether a restore has replaced this cluster. */
+/* Returns whether a restore has replaced this cluster. An unreadable genesis leaves *record unchanged. */
 static bool genesis_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv,
-                         const struct etcd_kv *config) {
+                         const struct etcd_kv *config, enum arbiter_record *record) {
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
     const uint64_t cluster_id = arbiter->base.genesis.cluster_id;
     struct arbiter_genesis genesis;
-    if (!kv || !config || kv->mod_revision == arbiter->genesis_revision ||
-        arbiter_decode_genesis(kv->value, config->value, &genesis))
+    if (!kv)
+        *record = ARBITER_RECORD_NONE;
+    if (!kv || !config || arbiter_decode_genesis(kv->value, config->value, &genesis))
         return false;
+    *record = genesis.cluster_id == cluster_id ? ARBITER_RECORD_OURS : ARBITER_RECORD_OTHER;
     if (genesis.cluster_id == cluster_id)
         arbiter->genesis_revision = kv->mod_revision;
     if (genesis.restored.cluster_id != cluster_id || !sink->replaced)
@@ -439,21 +441,22 @@ static bool genesis_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv,
 static void polled(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
+    enum arbiter_record record = arbiter->base.health.record;
     loop_timer_set(arbiter->base.setup.loop, &arbiter->poll_timer, POLL_MS, poll_leader, arbiter);
     look_for_copy(arbiter);
     register_new_address(arbiter);
     if (answer->error || answer->response_count != 6 ||
         genesis_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[5]),
-                     arbiter_etcd_only_kv(&answer->responses[2])))
+                     arbiter_etcd_only_kv(&answer->responses[2]), &record))
         return;
     arbiter_etcd_latency(arbiter, answer);
     sink->latency(sink->context, arbiter->base.health.latency_us);
     const struct etcd_response *found = &answer->responses[0], *base = &answer->responses[1];
     arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
-    if (arbiter_etcd_store_seen(arbiter, arbiter->poll_sent_at, answer->revision))
+    if (arbiter_etcd_store_seen(arbiter, arbiter->poll_sent_at, answer->revision, record))
         return;
-    arbiter_etcd_fence_seen(arbiter,
-                            answer->responses[2].kv_count ? &answer->responses[2].kvs[0] : NULL);
+    if (record == ARBITER_RECORD_OURS)
+        arbiter_etcd_fence_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[2]));
     bool current = revision_of(found) == arbiter->base.leader.revision &&
                    revision_of(&answer->responses[3]) == arbiter->base.listing_revision &&
                    revision_of(&answer->responses[4]) == arbiter->leader_zone_revision;

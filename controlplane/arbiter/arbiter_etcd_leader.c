@@ -263,6 +263,10 @@ static void campaign_written(void *context, const struct etcd_answer *answer) {
 
 static void campaign_write(struct arbiter_etcd *arbiter) {
     char leader_key[ETCD_KEY_MAX + 1], base_key[ETCD_KEY_MAX + 1];
+    if (arbiter->base.health.record == ARBITER_RECORD_OTHER) {
+        campaign_lose_later(arbiter, REFUSED_AGAIN_MS);
+        return;
+    }
     arbiter_etcd_key(arbiter, "leader", leader_key);
     arbiter_etcd_key(arbiter, "term_base", base_key);
     arbiter->campaign_attempts++;

@@ -13,7 +13,14 @@
  * Restored from an older snapshot: its revisions go back, and terms and incarnations, which are
  * made of them, would too. A linearizable read that was sent after we had seen revision R and
  * answers with less shows it. Then everything is read anew, and no term is led that is not above
- * all that was promised or registered before, until an operator has raised term_base. */
+ * all that was promised or registered before, until an operator has raised term_base.
+ *
+ * Empty: as above, whatever its revision. Raising term_base also writes the genesis again, which
+ * leaves etcd as the oldest possible snapshot would. No node does that by itself, because it may be
+ * the only one whose address leads to this etcd.
+ *
+ * With another cluster's genesis: that cluster may be running, so this node neither registers nor
+ * campaigns, and never replaces the genesis. */
 #define ALARM_MS 5000
 #define RAISE_AGAIN_MS 200
 
@@ -92,9 +99,28 @@ static void caught_up(struct arbiter_etcd *arbiter) {
     health->refused_term = 0; /* also of a node that refused one and never wins again */
 }
 
-bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision) {
+/* Returns whether the keys that were read earlier are gone, or were not ours. */
+static bool record_seen(struct arbiter_etcd *arbiter, enum arbiter_record record) {
+    const enum arbiter_record before = arbiter->base.health.record;
+    if (record == before)
+        return false;
+    arbiter->base.health.record = record;
+    if (record != ARBITER_RECORD_OURS)
+        mrn_log_error("cluster_forgotten",
+                      "cluster=%s genesis=%s do=\"Do not stop any running node; see "
+                      "docs/how-to/runbooks.md: etcd came back empty\"",
+                      arbiter->base.setup.config->cluster,
+                      record == ARBITER_RECORD_NONE ? "none" : "other");
+    return record != ARBITER_RECORD_OURS || before == ARBITER_RECORD_OTHER;
+}
+
+bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision,
+                             enum arbiter_record record) {
     struct arbiter_health *health = &arbiter->base.health;
-    if (revision >= sent_at) {
+    const bool is_outdated = record_seen(arbiter, record);
+    if (record == ARBITER_RECORD_OTHER)
+        return true;
+    if (revision >= sent_at && !is_outdated) {
         arbiter_etcd_revision_seen(arbiter, revision);
         caught_up(arbiter);
         return false;
@@ -108,7 +134,7 @@ bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uin
     health->went_back = next_term_is_too_low(arbiter); /* term_base may be raised already */
     health->went_from = sent_at;
     health->went_to = revision;
-    if (health->went_back)
+    if (health->went_back && record == ARBITER_RECORD_OURS)
         mrn_log_error(
             "etcd_went_back",
             "from_revision=%" PRIu64 " to=%" PRIu64 " terms_must_exceed=%" PRIu64
@@ -129,6 +155,8 @@ static void registered_again(void *context, const struct etcd_answer *answer) {
 }
 
 void arbiter_etcd_register_again(struct arbiter_etcd *arbiter, uint64_t mod_revision) {
+    if (arbiter->base.health.record == ARBITER_RECORD_OTHER)
+        return;
     mrn_log_warning("registration_gone", "node=%u incarnation=%" PRIu64,
                     arbiter->base.setup.config->node_index, arbiter->base.incarnation);
     (void)arbiter_etcd_register(arbiter, mod_revision, registered_again);
@@ -160,38 +188,96 @@ static void raise_written(void *context, const struct etcd_answer *answer) {
         raise_read(arbiter);
 }
 
+enum { TERM_BASE, GENESIS, CONFIG, NODES, RAISE_READS };
+static const char *const raise_names[RAISE_READS] = {"term_base", "genesis", "config", "nodes/"};
+
+/* Without a genesis, the registrations show whether two running clusters use this name. */
+static bool has_other_cluster(const struct arbiter_etcd *arbiter,
+                              const struct etcd_response found[RAISE_READS]) {
+    const uint64_t cluster_id = arbiter->base.genesis.cluster_id;
+    struct arbiter_genesis genesis;
+    struct arbiter_member member;
+    if (found[GENESIS].kv_count)
+        return found[CONFIG].kv_count &&
+               !arbiter_decode_genesis(found[GENESIS].kvs[0].value, found[CONFIG].kvs[0].value,
+                                       &genesis) &&
+               genesis.cluster_id != cluster_id;
+    for (uint32_t i = 0; i < found[NODES].kv_count; i++)
+        if (!arbiter_decode_member(found[NODES].kvs[i].value, &member) && member.cluster_id &&
+            member.cluster_id != cluster_id)
+            return true;
+    return false;
+}
+
+/* One transaction, because a node that finds the genesis draws its incarnation from term_base.
+ * `genesis_revision` is 0 if the genesis is missing. */
+static void raise_write(struct arbiter_etcd *arbiter, uint64_t genesis_revision) {
+    const uint64_t to =
+        arbiter->raise_to > arbiter->term_base ? arbiter->raise_to : arbiter->term_base;
+    char keys[NODES][ETCD_KEY_MAX + 1];
+    char *values[NODES] = {[TERM_BASE] = arbiter_encode_number("termBase", to),
+                           [GENESIS] = arbiter_encode_genesis(&arbiter->base.genesis),
+                           [CONFIG] = arbiter_encode_config(&arbiter->base.genesis)};
+    struct etcd_operation puts[NODES];
+    for (int i = 0; i < NODES; i++) {
+        arbiter_etcd_key(arbiter, raise_names[i], keys[i]);
+        puts[i] = (struct etcd_operation){.kind = ETCD_OP_PUT, .key = keys[i], .value = values[i]};
+    }
+    struct etcd_compare compares[] = {{ETCD_MOD, keys[TERM_BASE], arbiter->term_base_revision},
+                                      {ETCD_MOD, keys[GENESIS], genesis_revision}};
+    struct etcd_txn txn = {.compares = compares,
+                           .compare_count = 2,
+                           .success = puts,
+                           .success_count = genesis_revision ? 1 : NODES};
+    if (!values[TERM_BASE] || !values[GENESIS] || !values[CONFIG] ||
+        etcd_transaction(arbiter->etcd, &txn, raise_written, arbiter))
+        raise_again(arbiter);
+    for (int i = 0; i < NODES; i++)
+        free(values[i]);
+}
+
 static void raise_was_read(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
-    char key[ETCD_KEY_MAX + 1];
-    if (answer->error) {
+    if (answer->error || answer->response_count != RAISE_READS) {
         raise_again(arbiter);
         return;
     }
-    const struct etcd_response *found = &answer->responses[0];
-    arbiter_etcd_term_base_seen(arbiter, found->kv_count ? &found->kvs[0] : NULL);
-    if (arbiter->term_base >= arbiter->raise_to) {
-        mrn_log_warning("term_base", "is=%" PRIu64 " wanted=%" PRIu64, arbiter->term_base,
-                        arbiter->raise_to);
+    if (has_other_cluster(arbiter, answer->responses)) {
+        mrn_log_error("term_base_refused",
+                      "cluster=%s do=\"another cluster of this name uses this etcd; see "
+                      "docs/how-to/runbooks.md: etcd came back empty\"",
+                      arbiter->base.setup.config->cluster);
         arbiter->raise_running = false;
-        caught_up(arbiter);
+        arbiter->raise_to = 0;
         return;
     }
-    arbiter_etcd_key(arbiter, "term_base", key);
-    char *value = arbiter_encode_number("termBase", arbiter->raise_to);
-    struct etcd_compare compare = {ETCD_MOD, key, arbiter->term_base_revision};
-    struct etcd_operation put = {.kind = ETCD_OP_PUT, .key = key, .value = value};
-    struct etcd_txn txn = {
-        .compares = &compare, .compare_count = 1, .success = &put, .success_count = 1};
-    if (!value || etcd_transaction(arbiter->etcd, &txn, raise_written, arbiter))
-        raise_again(arbiter);
-    free(value);
+
+    const struct etcd_kv *genesis = arbiter_etcd_only_kv(&answer->responses[GENESIS]);
+    arbiter_etcd_term_base_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[TERM_BASE]));
+    if (!genesis || arbiter->term_base < arbiter->raise_to) {
+        raise_write(arbiter, genesis ? genesis->mod_revision : 0);
+        return;
+    }
+    mrn_log_warning("term_base", "is=%" PRIu64 " wanted=%" PRIu64, arbiter->term_base,
+                    arbiter->raise_to);
+    arbiter->raise_running = false;
+    arbiter->raise_to = 0;
+    caught_up(arbiter);
 }
 
 static void raise_read(void *context) {
     struct arbiter_etcd *arbiter = context;
-    char key[ETCD_KEY_MAX + 1];
-    arbiter_etcd_key(arbiter, "term_base", key);
-    if (etcd_range(arbiter->etcd, key, NULL, 0, raise_was_read, arbiter))
+    char keys[RAISE_READS][ETCD_KEY_MAX + 1], nodes_end[ETCD_KEY_MAX + 1];
+    struct etcd_operation reads[RAISE_READS];
+    for (int i = 0; i < RAISE_READS; i++) {
+        arbiter_etcd_key(arbiter, raise_names[i], keys[i]);
+        reads[i] = (struct etcd_operation){.kind = ETCD_OP_RANGE, .key = keys[i]};
+    }
+    etcd_prefix_end(keys[NODES], nodes_end);
+    reads[NODES].range_end = nodes_end;
+    reads[NODES].limit = 64;
+    struct etcd_txn txn = {.success = reads, .success_count = RAISE_READS};
+    if (etcd_transaction(arbiter->etcd, &txn, raise_was_read, arbiter))
         raise_again(arbiter);
 }
 

@@ -39,6 +39,12 @@ groups:
         annotations:
           summary: etcd is full, so failover is not possible
           runbook: docs/how-to/runbooks.md#etcd-is-full
+      - alert: MaroonEtcdLacksCluster
+        expr: maroon_alarm{alarm="etcd_lacks_cluster"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: etcd does not have this cluster, so no node can start
+          runbook: docs/how-to/runbooks.md#etcd-came-back-empty
       - alert: MaroonEtcdRestored
         expr: maroon_alarm{alarm="etcd_restored"} == 1
         labels: {severity: critical}

@@ -49,6 +49,10 @@ class Etcd:
     def delete(self, key):
         assert int(self._ask(self.addresses[0], "deleterange", key)["deleted"]) == 1, key
 
+    def delete_prefix(self, prefix):
+        end = prefix[:-1] + chr(ord(prefix[-1]) + 1)
+        assert self._ask(self.addresses[0], "deleterange", prefix, range_end=base64.b64encode(end.encode()).decode()), prefix
+
     def put(self, key, value):
         assert self._ask(self.addresses[0], "put", key, value=base64.b64encode(value.encode()).decode()), key
 

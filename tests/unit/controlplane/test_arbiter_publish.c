@@ -431,27 +431,63 @@ static void age_to(const struct fixture_etcd *to, uint64_t revision) {
     etcd_destroy(client);
 }
 
+static void put_key(const struct fixture_etcd *to, const struct arbiter_node *node,
+                    const char *name, char *value) {
+    char key[ETCD_KEY_MAX + 1];
+    uint64_t revision = 0;
+    struct etcd *client = etcd_create(loop, http, &(struct etcd_config){.endpoints = to->endpoint});
+    snprintf(key, sizeof key, "/maroon/%s/%s", node->config.cluster, name);
+    assert_int_equal(etcd_put(client, key, value, 0, on_put, &revision), 0);
+    assert_true(arbiter_await(loop, revision != 0, PATIENCE_MS));
+    etcd_destroy(client);
+    free(value);
+}
+
+static void copy_genesis(const struct fixture_etcd *to, const struct arbiter_node *node) {
+    put_key(to, node, "genesis", arbiter_encode_genesis(arbiter_genesis(node->arbiter)));
+    put_key(to, node, "config", arbiter_encode_config(arbiter_genesis(node->arbiter)));
+}
+
+static void test_the_genesis_is_not_written_if_another_cluster_has_registered(void **state) {
+    (void)state;
+    static struct arbiter_node node[1];
+    struct fixture_etcd empty;
+    assert_true(fixture_etcd_start(&empty, NULL));
+    open_cluster(node, 1, proxied);
+    const struct arbiter_etcd *etcd_side = (const void *)node[0].arbiter;
+    const struct arbiter_health *health = arbiter_health(node[0].arbiter);
+    struct arbiter_member other = arbiter_members(node[0].arbiter)[0];
+    other.cluster_id = arbiter_genesis(node[0].arbiter)->cluster_id + 1;
+    put_key(
+        &empty, node, "nodes/1",
+        arbiter_encode_member(1, node[0].config.cluster, node[0].config.member_keys[0], &other));
+    fixture_proxy_to(proxy, empty.port);
+    assert_true(arbiter_await(loop, health->record == ARBITER_RECORD_NONE, PATIENCE_MS));
+
+    arbiter_raise_term_base(node[0].arbiter, health->term_ceiling + 1);
+    assert_true(arbiter_await(loop, !etcd_side->raise_running, PATIENCE_MS));
+    const uint32_t polls = node[0].polls;
+    assert_true(arbiter_await(loop, node[0].polls > polls + 1, PATIENCE_MS));
+    assert_int_equal(health->record, ARBITER_RECORD_NONE);
+    assert_int_equal(health->term_base, 0);
+    arbiter_nodes_close(node, 1);
+    fixture_proxy_to(proxy, server.port);
+    fixture_etcd_stop(&empty);
+}
+
 static void test_a_restore_that_is_noticed_after_the_raise_causes_no_alarm(void **state) {
     (void)state;
     static struct arbiter_node node[1];
     struct fixture_etcd younger;
-    char key[ETCD_KEY_MAX + 1], value[64];
-    uint64_t revision = 0;
     assert_true(fixture_etcd_start(&younger, NULL));
     open_cluster(node, 1, proxied);
     lead(&node[0]);
     const struct arbiter_health *health = arbiter_health(node[0].arbiter);
-    struct etcd *direct =
-        etcd_create(loop, http, &(struct etcd_config){.endpoints = younger.endpoint});
-    snprintf(key, sizeof key, "/maroon/%s/term_base", node[0].config.cluster);
-    snprintf(value, sizeof value, "{\"termBase\":\"%llu\"}",
-             (unsigned long long)health->term_ceiling + 100);
-    assert_int_equal(etcd_put(direct, key, value, 0, on_put, &revision), 0);
-    assert_true(arbiter_await(loop, revision != 0, PATIENCE_MS));
+    put_key(&younger, node, "term_base",
+            arbiter_encode_number("termBase", health->term_ceiling + 100));
     fixture_proxy_to(proxy, younger.port);
     assert_true(arbiter_await(loop, health->went_from != 0, PATIENCE_MS));
     assert_false(health->went_back);
-    etcd_destroy(direct);
     arbiter_nodes_close(node, 1);
     fixture_proxy_to(proxy, server.port);
     fixture_etcd_stop(&younger);
@@ -474,6 +510,7 @@ static void test_etcd_that_went_back_to_what_only_the_watch_had_passed_is_notice
     }
     for (uint8_t i = 0; i < 2; i++)
         assert_true(arbiter_run_until(loop, &nodes[i].ready, PATIENCE_MS) && !nodes[i].error);
+    copy_genesis(&backup, nodes);
     uint64_t told;
     uint32_t polls;
     do { /* until no read comes between the news and the restore */
@@ -533,6 +570,7 @@ int main(void) {
         cmocka_unit_test(test_lost_answers_lose_no_pointer),
         cmocka_unit_test(test_ticks_leave_etcd_flat_and_300_are_kept),
         cmocka_unit_test(test_etcd_that_went_back_is_refused_until_term_base_is_raised),
+        cmocka_unit_test(test_the_genesis_is_not_written_if_another_cluster_has_registered),
         cmocka_unit_test(test_a_restore_that_is_noticed_after_the_raise_causes_no_alarm),
         cmocka_unit_test(test_etcd_that_went_back_to_what_only_the_watch_had_passed_is_noticed),
     };
