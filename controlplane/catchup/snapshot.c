@@ -25,7 +25,7 @@
 #define TAKE_STALL_MS 60000
 #define TAKE_LOOKS 60      /* at its progress, in the time for which it may stall */
 #define STALL_TIMEOUT_S 10 /* of a download */
-#define READ_TIMEOUT_S 5   /* of a peer's journal, before the download */
+#define READ_TIMEOUT_S 5   /* of a peer's journal, before the download; doubles each round */
 #define BACKOFF_FIRST_MS 200
 #define BACKOFF_MAX_MS 10000
 #define PATH_BYTES (MAILBOX_PATH_MAX + 64)
@@ -646,12 +646,13 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     snapshot->fd = open(snapshot->fetch_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (snapshot->fd < 0)
         (void)files_failed(snapshot->fetch_path, "make");
-    struct http_options options = {
-        .stall_timeout_s = STALL_TIMEOUT_S + (stretch ? READ_TIMEOUT_S : TAKE_STALL_MS / 1000),
-        .bulk = true,
-        .data = fetch_data,
-        .done = stretch ? stretch_done : fetch_done,
-        .context = snapshot};
+    const uint32_t read_s = READ_TIMEOUT_S << (snapshot->attempts < 5 ? snapshot->attempts : 5);
+    struct http_options options = {.stall_timeout_s =
+                                       STALL_TIMEOUT_S + (stretch ? read_s : TAKE_STALL_MS / 1000),
+                                   .bulk = true,
+                                   .data = fetch_data,
+                                   .done = stretch ? stretch_done : fetch_done,
+                                   .context = snapshot};
     if (snapshot->fd < 0 || strlen(snapshot->fetch_path) >= MAILBOX_PATH_MAX ||
         peer_request_start(&snapshot->request, snapshot->setup.http, snapshot->setup.config,
                            members[snapshot->peer].admin, path, &options)) {
