@@ -107,7 +107,8 @@ static bool show_damage(const struct attempt *attempt, json_t *statuses[CTL_NODE
     if (!any_dump_is(attempt, "diverged") && (!is_damaged || is_serving))
         return refuse(is_damaged
                           ? "the cluster has a leader, from which damaged nodes repair themselves"
-                          : "no node that responds waits for lost data");
+                          : "no node that responds waits for lost data. If a quorum of disks is "
+                            "lost, see docs/how-to/runbooks.md#all-nodes-are-lost");
     if (has_old_node)
         return refuse("a node runs an older release, which would reuse the keys and ids of lost "
                       "calls. Restart it with this release");

@@ -254,17 +254,20 @@ static void print_losses(const struct restoring *r) {
     char time[DUMP_TIME_BYTES];
     ctl_progress_end();
     runtime_facts(s->runtime, &facts);
-    fprintf(out, "the restored state is that of %s\n", dump_time_text(facts.logical_time_us, time));
+    fprintf(out, "the restored state is that of %s (term %" PRIu64 ", epoch %" PRIu64 ")\n",
+            dump_time_text(facts.logical_time_us, time), s->term, s->seq);
     if (r->end > s->seq)
         fprintf(out, "left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the %s%s\n",
                 s->seq + 1, r->end, r->source ? "journal" : "store, up to ",
                 r->source ? "" : dump_time_text(s->any->head.logical_time_us, time));
-    const uint64_t successor = r->look.genesis.cluster_id;
-    if (successor && successor != s->any->cluster_id)
+    const uint64_t listed_id = r->look.genesis.cluster_id;
+    const bool is_other = listed_id && listed_id != s->any->cluster_id;
+    if (is_other)
         fprintf(out,
                 "lost: every epoch after %" PRIu64
-                ", and all that the later cluster with the id %" PRIx64 " has done\n",
-                r->end, successor);
+                "; etcd has another cluster, with the id %" PRIx64
+                ", and if that is a later one, all that it has done is lost too\n",
+                r->end, listed_id);
     else if (!r->look.latest_known)
         fprintf(out,
                 "lost: every epoch after %" PRIu64 "; their number is unknown, because etcd has no "
@@ -279,6 +282,13 @@ static void print_losses(const struct restoring *r) {
     else
         fprintf(out, "lost: nothing that was published (epoch %" PRIu64 " was the last)\n",
                 r->look.latest_seq);
+
+    if (r->to_seq == RESTORE_NEWEST &&
+        (is_other || !r->look.latest_known || r->look.latest_seq > r->end))
+        fprintf(out,
+                "%s data directory may hold later epochs: if one survives, keep it, and restore "
+                "from it with --from-dir instead\n",
+                r->source ? "another node's" : "a node's");
     (void)fflush(out);
 }
 
@@ -506,6 +516,7 @@ static void report_lost_keys(const struct key_file_salvage *salvage, uint64_t fi
                 salvage->lost_count);
 }
 
+/* Returns 1 if the operator declines. */
 static int make_from_source(struct restoring *r, struct ctl_restore_source *source) {
     static struct restore_hooks hooks;
     char scratch[600];
@@ -542,7 +553,7 @@ static int make_from_source(struct restoring *r, struct ctl_restore_source *sour
                 " of the journal are incomplete, and are left out\n",
                 r->end + 1, directory->last_seq);
     print_losses(r);
-    return create_cluster(r);
+    return ctl_restore_source_confirm(source) ? create_cluster(r) : 1;
 }
 
 /* Returns NULL, or what is wrong with the command line. */
@@ -583,13 +594,12 @@ int ctl_restore_from_source(const struct ctl_options *options) {
         error = check(&r, old);
     if (!error)
         error = restore_revocations_read(&r.config, old, r.revoked, c.text);
-    const bool is_confirmed = !error && ctl_restore_source_confirm(&source);
-    if (is_confirmed)
+    if (!error)
         error = make_from_source(&r, &source);
-    if (is_confirmed && !error)
+    if (!error)
         print(&r);
     json_decref(r.dropped);
     revocations_destroy(r.revoked);
     restore_state_close(&r.state);
-    return error ? ctl_dump_failed(&c, "restore", error) : !is_confirmed;
+    return error < 0 ? ctl_dump_failed(&c, "restore", error) : error;
 }

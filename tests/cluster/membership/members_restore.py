@@ -108,6 +108,7 @@ def check_from_node(cluster, before, seq):
     wait_until(lambda: cluster.status(4)["leader"] is None, 60, "the non-voter reports no leader")
     unconfirmed = restore(cluster, 3, *source, status=1)
     assert "not stopped" in unconfirmed and "--yes" in unconfirmed and "reports a leader" not in unconfirmed, unconfirmed
+    assert 0 <= unconfirmed.find("lost: every epoch after") < unconfirmed.find("another node's data directory"), unconfirmed
     done = restore(cluster, 3, *source, "--yes")
     assert int(done["epoch"]) >= seq, (done, seq)
     check_restored(cluster, 3, before)  # node 4 still runs, and must not disturb it

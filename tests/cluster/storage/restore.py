@@ -170,7 +170,7 @@ def restore(cluster):
     wait_until(lambda: not get(cluster, "leader"), 60, "the dead leader's lease has ended")
     assert "--replace" in ctl(cluster, "restore", *dirs, "--cluster", "test", status=1)
     said = ctl(cluster, "restore", "--cluster", "test", "--replace", "--cluster-id", old_id, *dirs)
-    assert f"epoch {second}," in said and f"lost: epochs {second + 1} to " in said, said
+    assert f"epoch {second}," in said and f"lost: epochs {second + 1} to " in said and "--from-dir instead" in said, said
     start_again(cluster, {**KEYS, **place(STORE, "cluster")})
     assert balances(cluster) == at_second and cluster.total() == total, "every transaction up to the dump is there"
     # Clients that never heard, or ask again: what is in the dump is done once, what was lost is done now.
