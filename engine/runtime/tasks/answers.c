@@ -269,6 +269,7 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
         settle(ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));
     else
         external_schedule(ask, due_us(request, 0));
+    tasks_enforce_timeout(runtime_here(), ask->task);
 }
 
 /* It may have been done: the same is tried again, with the same key. */

@@ -41,7 +41,8 @@ enum {
     CHILD_UNAWAITED = 4,  /* it may make room (checkpoints.h) */
     CHILD_UNRECEIVED = 8, /* checkpoints.h */
     CHILD_ATTACHED = 16,  /* attachments.h */
-    CHILD_DORMANT = 32    /* checkpoints.h */
+    CHILD_DORMANT = 32,   /* checkpoints.h */
+    CHILD_SPARED = 64     /* cleanup.h */
 };
 
 /* Returns the number of children whose outcome the call can still collect. */

@@ -11,6 +11,10 @@
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/room.h"
 
+/* A tree of calls that exceeds one of these is not spared. */
+#define SPARED_DEPTH_MAX 64
+#define SPARED_ROWS_MAX 10000
+
 void tasks_check_cleanup_allowed(void) {
     const struct runtime *runtime = module_current->runtime;
     if (module_current->application->schema->semantics < 2 ||
@@ -117,17 +121,106 @@ static bool expire_external(struct task_step *step, uint32_t place) {
     return true;
 }
 
+/* Whether the call's next step is due, and gets the outcome of one of its children. */
+static bool receives_child(const struct maroon_task *task) {
+    struct maroon_child link;
+    for (enum child_state state = CHILD_ENDED; state <= CHILD_NOTIFIED; state++) {
+        struct maroon_child_scan scan = maroon_child_by_parent(task->id, state);
+        while (maroon_child_next(&scan, &link))
+            if ((link.canceled & (CHILD_UNRECEIVED | CHILD_UNAWAITED)) == CHILD_UNRECEIVED &&
+                (state == CHILD_NOTIFIED || tasks_waits_for(task->waits_for, link.place)))
+                return true;
+    }
+    return false;
+}
+
+static bool receives_response(const struct maroon_task *task, const struct maroon_outside *ask) {
+    return external_get(ask, EXTERNAL_IS_UNRECEIVED) && !external_get(ask, EXTERNAL_IS_UNAWAITED) &&
+           (external_state_of(ask) == EXTERNAL_REPORTED ||
+            tasks_external_is_awaited(ask, task->waits_for));
+}
+
+/* Whether the call's tree has nothing open but sent writes, and the call will get a turn because of them. Marks
+ * its running descendants. */
+/* NOLINTNEXTLINE(misc-no-recursion): SPARED_DEPTH_MAX */
+static bool spare(struct runtime *runtime, uint64_t id, uint32_t depth, uint32_t *rows) {
+    const struct maroon_task task = tasks_get(runtime, id);
+    if (tasks_is_ending(&task) || call_has_ended(&task))
+        return true;
+    if (call_state_of(&task) == CALL_BLOCKED || depth == SPARED_DEPTH_MAX)
+        return false;
+
+    const bool is_woken = tasks_woken(&task);
+    bool gets_turn = is_woken && receives_child(&task);
+    struct maroon_outside_scan asks = maroon_outside_by_task(id);
+    for (struct maroon_outside ask; maroon_outside_next(&asks, &ask); ++*rows) {
+        if (!external_is_open(&ask))
+            gets_turn |= is_woken && receives_response(&task, &ask);
+        else if (is_unsent(&ask) || tasks_external_reads(&task, &ask))
+            return false;
+        else
+            gets_turn |= is_woken || tasks_external_is_awaited(&ask, task.waits_for);
+    }
+
+    struct maroon_child_scan children = maroon_child_by_parent(id, CHILD_RUNNING);
+    for (struct maroon_child link; maroon_child_next(&children, &link);) {
+        if (++*rows > SPARED_ROWS_MAX || !spare(runtime, link.id, depth + 1, rows))
+            return false;
+        gets_turn |= is_woken || (tasks_waits_for(task.waits_for, link.place) &&
+                                  !(link.canceled & CHILD_DORMANT));
+        if (!(link.canceled & CHILD_SPARED)) {
+            link.canceled |= CHILD_SPARED;
+            maroon_child_save(&link);
+        }
+    }
+    return gets_turn;
+}
+
+static bool find_spared(const struct runtime *runtime, uint64_t id, struct maroon_child *ret_link) {
+    return tasks_child_link(runtime, id, ret_link) && ret_link->state == CHILD_RUNNING &&
+           (ret_link->canceled & CHILD_SPARED);
+}
+
 /* A child that is ending already keeps its own result. */
+static void cancel_overdue(struct runtime *runtime, uint64_t id) {
+    struct maroon_task child = tasks_get(runtime, id);
+    (void)tasks_cancel_child(runtime, &child, MRN_CODE_DEADLINE_EXCEEDED);
+}
+
+void tasks_enforce_timeout(struct runtime *runtime, uint64_t id) {
+    struct maroon_child link;
+    uint32_t rows = 0;
+    if (!find_spared(runtime, id, &link) || spare(runtime, id, 0, &rows))
+        return;
+    while (!(link.canceled & CHILD_OVERDUE))
+        if (!find_spared(runtime, link.parent, &link))
+            return;
+    cancel_overdue(runtime, link.id);
+}
+
+static void enforce_timeout(void *user) {
+    tasks_enforce_timeout(module_current->runtime, *(const uint64_t *)user);
+}
+
+void tasks_timeout_stepped(struct runtime *runtime, uint64_t id) {
+    struct maroon_child link;
+    if (find_spared(runtime, id, &link))
+        (void)tasks_try(runtime, enforce_timeout, &id);
+}
+
 static void expire_child(struct runtime *runtime, const struct maroon_task *parent,
                          uint32_t place) {
     struct maroon_child_scan scan = maroon_child_by_parent_from(parent->id, CHILD_RUNNING, place);
     struct maroon_child link;
     if (!maroon_child_next(&scan, &link) || link.place != place)
         return;
-    link.canceled |= CHILD_OVERDUE;
+    const bool may_spare = runtime_has(runtime, FEATURE_SETTLED_WRITES);
+    link.canceled |= CHILD_OVERDUE | (may_spare ? CHILD_SPARED : 0);
     maroon_child_save(&link);
-    struct maroon_task child = tasks_get(runtime, link.id);
-    (void)tasks_cancel_child(runtime, &child, MRN_CODE_DEADLINE_EXCEEDED);
+    if (may_spare)
+        tasks_enforce_timeout(runtime, link.id);
+    else
+        cancel_overdue(runtime, link.id);
 }
 
 void mrn_task_expire(uint32_t place) {

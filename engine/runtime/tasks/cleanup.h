@@ -11,6 +11,9 @@
  *   a write that may have been sent          gets it only if its gateway returns it unsent
  *   a child                                  is canceled, and ends after all requests of its subtree
  *
+ * From level 10 on, an overdue child is *spared* while it and its descendants wait only for writes that may have
+ * been sent. It receives their outcomes, and is canceled as soon as one of those calls waits for anything else.
+ *
  * Threads, determinism: as the runtime. Functions run within module_system or module_enter, unless
  * stated otherwise. */
 #ifndef MAROON_RUNTIME_TASKS_CLEANUP_H
@@ -42,6 +45,11 @@ bool tasks_may_be_sent(const struct maroon_outside *ask);
 
 /* Whether this external call, which no gateway has, must now get DEADLINE_EXCEEDED. */
 bool tasks_drops_overdue(const struct maroon_outside *ask);
+
+/* Cancels the overdue call that this call is or descends from, unless it is still spared. The first function
+ * follows the return of an unsent request. The second follows a turn, outside any transaction. */
+void tasks_enforce_timeout(struct runtime *runtime, uint64_t id);
+void tasks_timeout_stepped(struct runtime *runtime, uint64_t id);
 
 /* Outside any transaction: sets the context's error to why the call was canceled. */
 void tasks_explain_cancellation(struct runtime *runtime, const struct maroon_task *task);

@@ -10,6 +10,7 @@
 #include "runtime/tasks/archive.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/offers.h"
 #include "runtime/tasks/orphans.h"
@@ -211,6 +212,7 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     tasks_set_aside(runtime, id);
     if (has_queues)
         tasks_queue_stepped(runtime, id);
+    tasks_timeout_stepped(runtime, id);
     if (runtime->stepped == NULL)
         return;
     if (runtime_is_guided(runtime))
