@@ -8,6 +8,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/queues.h"
 
 struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
                                       const struct maroon_task *task) {
@@ -221,7 +222,9 @@ void mrn_task_continue(uint32_t method, const void *request) {
     if (!target->durable || strcmp(target->response->name, own->response->name) != 0)
         module_stop_reason(REASON_CHECKPOINT_TARGET, NULL, "%.200s|%.200s", own->response->name,
                            target->name);
-    tasks_defer(step, target, false, request)->continues = true;
+    struct deferred_call *deferred = tasks_defer(step, target, false, request);
+    deferred->continues = true;
+    tasks_queue_continue(module_current->runtime, step, deferred);
     step->continues = true;
     step->limit_us = 0;
     step->watch_count = 0;

@@ -81,7 +81,8 @@ static enum child_state abandoned(struct maroon_task *parent, bool leaves_work) 
 }
 
 static bool may_leave_work(const struct runtime *runtime, const struct maroon_task *ended) {
-    return (ended->asks > 0 || call_get(ended, CALL_MAY_HAVE_ORPHANS)) &&
+    return (ended->asks > 0 || call_get(ended, CALL_MAY_HAVE_ORPHANS) ||
+            tasks_queue_has_call(runtime, ended->id)) &&
            runtime_has(runtime, FEATURE_SETTLED_CHILDREN);
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/queues.h"
 
 static const char *check_orphan(const struct runtime *runtime, const struct maroon_child *link,
                                 const struct maroon_task *orphan) {
@@ -10,7 +11,9 @@ static const char *check_orphan(const struct runtime *runtime, const struct maro
         (call_has_ended(&parent) && turn_kind(parent.turn) != TURN_WOKEN))
         return "tasks: an orphan has no guardian";
     bool idle = call_has_ended(orphan) && turn_kind(orphan->turn) != TURN_WOKEN;
-    if (idle != (link->state >= CHILD_SETTLING) || (idle && orphan->turn != TURN_NEVER))
+    if (link->state < CHILD_SETTLING
+            ? idle
+            : !call_has_ended(orphan) || (idle && orphan->turn != TURN_NEVER))
         return "tasks: an orphan and its link disagree about its end";
     return NULL;
 }
@@ -67,6 +70,7 @@ static const char *check_calls(const struct runtime *runtime, uint64_t open_link
         runtime_generations_at(tasks, i, &task);
         counted += tasks_open_children(&task);
         if (call_has_ended(&task) && task.turn == TURN_NEVER && task.asks == 0 &&
+            !tasks_queue_has_call(runtime, task.id) &&
             (!tasks_child_link(runtime, task.id, &link) || link.state == CHILD_RELEASED))
             return "tasks: a result is kept for a parent that does not need it";
     }

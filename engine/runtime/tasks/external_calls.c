@@ -170,7 +170,7 @@ bool tasks_has_open_write(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     while (task->asks > 0 && maroon_outside_next(&scan, &ask))
-        if (!tasks_external_reads(task, &ask))
+        if (external_is_open(&ask) && !tasks_external_reads(task, &ask))
             return true;
     return false;
 }

@@ -120,13 +120,12 @@ static bool has_external_calls(const struct maroon_task *task) {
     return maroon_outside_next(&scan, &ask);
 }
 
-/* Frees the call's slot once its own writes have settled. Returns whether it still has one. */
+/* Leaves the call's queue once its writes and descendants have settled. Returns whether it must stay. */
 static bool keeps_slot(struct runtime *runtime, const struct maroon_task *task) {
-    struct maroon_queue_call call;
-    if (!tasks_has_queues(runtime) ||
-        !tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, task->id, &call))
+    if (!tasks_queue_has_call(runtime, task->id))
         return false;
-    if (tasks_has_open_write(task) && !MUTANT(saga_slot_freed_early))
+    if ((tasks_has_open_write(task) && !MUTANT(saga_slot_freed_early)) ||
+        tasks_queue_has_descendants(runtime, task->id))
         return true;
 
     tasks_queue_leave(runtime, task->id);

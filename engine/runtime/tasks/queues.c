@@ -7,6 +7,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/observe.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
 #include "schema/bytes.h"
@@ -294,15 +295,41 @@ static bool find_call(const struct runtime *runtime, uint64_t id,
            tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, id, ret_call);
 }
 
+/* Finds the row that names the call's nearest queued ancestor. */
+static bool find_below(const struct runtime *runtime, uint64_t id,
+                       struct maroon_queue_call *ret_call) {
+    return tasks_id_is_assigned(runtime, id) &&
+           ((find_call(runtime, id, ret_call) && ret_call->state == QUEUE_BELOW) ||
+            (find_call(runtime, ~id, ret_call) && ret_call->state == QUEUE_BELOW));
+}
+
+bool tasks_queue_has_call(const struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    return find_call(runtime, id, &call);
+}
+
+bool tasks_queue_has_descendants(const struct runtime *runtime, uint64_t id) {
+    const uint64_t from[4] = {QUEUE_BELOW, id};
+    const uint64_t *found = runtime_btree_above(
+        tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY), from, true);
+    return found != NULL && found[0] == QUEUE_BELOW && found[1] == id;
+}
+
 /* Positions rise from parent to child, so the nearest holder has the highest one. */
+static void check_order(const struct runtime *runtime, const struct maroon_queue_call *above,
+                        const struct maroon_queue *wanted) {
+    struct maroon_queue held;
+    if (tasks_queue_row(runtime, TASKS_TABLE_QUEUE, above->method, &held) &&
+        wanted->position != 0 && wanted->position <= held.position)
+        module_stop_reason(REASON_QUEUE_ORDER, NULL, "%.150s|%.150s", wanted->name, held.name);
+}
+
 void tasks_queue_check_child(const struct runtime *runtime, uint64_t parent,
                              const struct schema_method *method) {
     struct maroon_queue_call call;
-    struct maroon_queue held, wanted;
-    if (find_call(runtime, parent, &call) && find_queue(runtime, method, &wanted) &&
-        tasks_queue_row(runtime, TASKS_TABLE_QUEUE, call.method, &held) && wanted.position != 0 &&
-        wanted.position <= held.position)
-        module_stop_reason(REASON_QUEUE_ORDER, NULL, "%.150s|%.150s", wanted.name, held.name);
+    struct maroon_queue wanted;
+    if (find_call(runtime, parent, &call) && find_queue(runtime, method, &wanted))
+        check_order(runtime, &call, &wanted);
 }
 
 /* A refused child stores its error in place of its request. */
@@ -324,9 +351,15 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
     }
     const uint64_t id = tasks_queue_begin(runtime, &ticket, deferred->method, code, deferred->bytes,
                                           deferred->request_bytes, turn);
-    if (!ticket.has_queue && find_call(runtime, parent, &above) && !MUTANT(queue_ancestor_lost))
-        maroon_queue_call_insert(
-            &(struct maroon_queue_call){.task = id, .state = QUEUE_BELOW, .method = above.method});
+    if (!find_call(runtime, parent, &above) || MUTANT(queue_ancestor_lost))
+        return id;
+
+    struct maroon_queue_call below = {
+        .task = ticket.has_queue ? ~id : id, .state = QUEUE_BELOW, .method = above.method};
+    if (runtime_has(runtime, FEATURE_SETTLED_WRITES))
+        below.queue_key = above.state == QUEUE_BELOW ? above.queue_key : parent;
+    if (!ticket.has_queue || below.queue_key != 0)
+        maroon_queue_call_insert(&below);
     return id;
 }
 
@@ -340,15 +373,72 @@ bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task 
     return true;
 }
 
+static void delete_call(struct runtime *runtime, const struct maroon_queue_call *call) {
+    (void)maroon_queue_call_delete(call->task);
+    if (call->state == QUEUE_RUNNING)
+        count_call(runtime, call, 0, MUTANT(queue_slot_leaked) ? 0 : -1);
+    else if (call->state != QUEUE_BELOW)
+        count_call(runtime, call, -1, 0);
+}
+
 void tasks_queue_leave(struct runtime *runtime, uint64_t id) {
     struct maroon_queue_call call;
     if (!find_call(runtime, id, &call))
         return;
-    (void)maroon_queue_call_delete(id);
-    if (call.state == QUEUE_RUNNING)
-        count_call(runtime, &call, 0, MUTANT(queue_slot_leaked) ? 0 : -1);
-    else if (call.state != QUEUE_BELOW)
-        count_call(runtime, &call, -1, 0);
+    if (call.state != QUEUE_BELOW)
+        delete_call(runtime, &call);
+    if (!find_below(runtime, id, &call))
+        return;
+
+    delete_call(runtime, &call);
+    if (call.queue_key == 0 || tasks_queue_has_descendants(runtime, call.queue_key))
+        return;
+    struct maroon_task ancestor = tasks_get(runtime, call.queue_key);
+    if (call_has_ended(&ancestor))
+        call_wake(runtime, &ancestor, 0);
+}
+
+/* ---- checkpoints ---- */
+
+static bool needs_slot(const struct runtime *runtime, const struct task_step *step,
+                       const struct schema *schema) {
+    for (const struct deferred_call *d = step->first_deferred; d != NULL; d = d->next)
+        if (d->child || (d->outside && !d->undoes && !tasks_method_reads(schema, d->position)))
+            return true;
+    return tasks_has_open_write(&step->task) || tasks_queue_has_descendants(runtime, step->task.id);
+}
+
+void tasks_queue_continue(struct runtime *runtime, const struct task_step *step,
+                          const struct deferred_call *target) {
+    const uint64_t id = step->task.id;
+    struct maroon_queue_call own, below;
+    struct queue_ticket ticket;
+    tasks_queue_look(runtime, target->method, target->bytes, target->request_bytes, &ticket);
+    const bool is_queued = find_call(runtime, id, &own) && own.state != QUEUE_BELOW;
+    if (!runtime_has(runtime, FEATURE_SETTLED_WRITES) || !ticket.has_queue ||
+        ticket.queue.position == 0 || (is_queued && own.queue_key == ticket.key.id))
+        return;
+
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    if (find_below(runtime, id, &below)) {
+        check_order(runtime, &below, &ticket.queue);
+        delete_call(runtime, &below);
+        if (below.queue_key != 0)
+            maroon_queue_call_insert(&(struct maroon_queue_call){.task = ~id,
+                                                                 .state = QUEUE_BELOW,
+                                                                 .method = below.method,
+                                                                 .queue_key = below.queue_key});
+    }
+    if (is_queued && needs_slot(runtime, step, application->schema))
+        module_stop(MRN_CODE_FAILED_PRECONDITION,
+                    "the call cannot continue in another queue or key, because its unfinished "
+                    "writes or child calls need its slot; await them first");
+    if (is_queued) {
+        delete_call(runtime, &own);
+        tasks_queue_look(runtime, target->method, target->bytes, target->request_bytes, &ticket);
+    }
+    add(runtime, &ticket, id, true); /* it joins the line in its next turn */
+    (void)module_enter(application);
 }
 
 /* ---- a call's own turn ---- */

@@ -10,6 +10,10 @@
  * whatever the length of the line. Commands of operators only change a call's turn or stage, and the
  * queue reacts to that. A call that returns to the line gets its old place.
  *
+ * From level 10 on, a call keeps its row, and so its slot, until its writes have settled and its descendants have
+ * left. Each descendant has a row in the state `below` whose queue_key is the id of its nearest queued ancestor.
+ * If the descendant is queued too, that is a second row, whose key is the complement of its id.
+ *
  * From level 10 on, a running call whose request has waited long needs an extra turn of its key, so that
  * a backlog of requests reaches the service at the rate too. If no turn is free, the call books one
  * behind the key's other bookings. While calls can start, only every second turn can be booked.
@@ -31,7 +35,7 @@ enum queue_state {
     QUEUE_IN_LINE,
     QUEUE_ASIDE,
     QUEUE_RUNNING,
-    QUEUE_BELOW /* it has no queue, but descends from a call that held a slot of `method` */
+    QUEUE_BELOW /* it descends from a call that held a slot of `method` */
 };
 
 /* ---- rows: anywhere; they require tasks_has_queues ---- */
@@ -101,7 +105,15 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
 /* In that turn: sets the context's error. Returns false for any other call. */
 bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task *task);
 
-/* The call is ending. */
+/* Within the method, for the target of its checkpoint. From level 10 on, the call joins the target's queue, even
+ * if that is full, unless it has a slot of that key. It gives up any other slot, or stops if it still needs that. */
+void tasks_queue_continue(struct runtime *runtime, const struct task_step *step,
+                          const struct deferred_call *target);
+
+/* Anywhere: whether the call has yet to leave, and whether one of its descendants has. */
+bool tasks_queue_has_call(const struct runtime *runtime, uint64_t id);
+bool tasks_queue_has_descendants(const struct runtime *runtime, uint64_t id);
+/* The call is ending. Wakes an ancestor that has ended, and has kept its slot only for this call. */
 void tasks_queue_leave(struct runtime *runtime, uint64_t id);
 
 /* ---- the scheduler: between transactions ---- */

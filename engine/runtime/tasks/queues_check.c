@@ -30,11 +30,14 @@ static const char *check_call(const struct runtime *runtime, const struct maroon
     struct maroon_task task;
     struct maroon_queue_key key;
     struct maroon_queue queue;
-    if (!tasks_read(runtime, call->task, &task) || call_state_of(&task) == CALL_ENDED ||
-        call->state > QUEUE_BELOW)
+    const bool is_second = call->state == QUEUE_BELOW && tasks_queue_has_call(runtime, ~call->task);
+    if (!tasks_read(runtime, is_second ? ~call->task : call->task, &task) ||
+        call_state_of(&task) == CALL_ENDED || call->state > QUEUE_BELOW)
         return "queues: an entry has no living call";
     if (call->state == QUEUE_BELOW)
-        return NULL;
+        return call->queue_key == 0 || tasks_queue_has_call(runtime, call->queue_key)
+                   ? NULL
+                   : "queues: a call has left before its descendant";
     if (!tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, call->queue_key, &key) ||
         !tasks_queue_row(runtime, TASKS_TABLE_QUEUE, call->method, &queue) ||
         key.method != call->method)

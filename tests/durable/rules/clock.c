@@ -3,6 +3,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
 
 #define NS_PER_MS UINT64_C(1000000)
 
@@ -18,6 +21,15 @@ struct alarm {
 uint32_t now_ms = CLOCK_START_MS;
 bool clock_traces;
 static struct alarm *alarms; /* earliest first */
+
+/* Gateways compare the wall clock with the cluster's time. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+int clock_gettime(clockid_t clock, struct timespec *ret_time) {
+    if (clock != CLOCK_REALTIME)
+        return (int)syscall(SYS_clock_gettime, clock, ret_time);
+    *ret_time = (struct timespec){now_ms / 1000, (long)(now_ms % 1000 * NS_PER_MS)};
+    return 0;
+}
 
 void *allocate(size_t size_bytes) {
     void *memory = calloc(1, size_bytes);

@@ -220,11 +220,44 @@ static void check_slot(int r) {
         if (is_write(n))
             released_ms = MAX(released_ms, ops[n].request.landed_ms);
     }
+    uint32_t family_ms = 0;
+    EACH_OP(n) {
+        if (n / STRIDE != r && is_within(n / STRIDE, r))
+            family_ms = MAX(MAX(family_ms, calls[n / STRIDE].ended_ms),
+                            is_write(n) ? ops[n].request.landed_ms : 0);
+    }
     EACH_ROUTINE(next) {
         const uint32_t started_ms = calls[next].started_ms;
-        if (share_queue(r, next) && started_ms > calls[r].started_ms && started_ms < released_ms)
+        if (!share_queue(r, next) || started_ms <= calls[r].started_ms)
+            continue;
+        if (started_ms < released_ms)
             report_since(alive_ms(r), SLOT_SHARED, r * STRIDE);
+        else if (started_ms < family_ms)
+            report_since(calls[r].started_ms, SLOT_OUTLIVED, r * STRIDE);
     }
+}
+
+/* Whether the call's last step awaits its only call, which is a write that lands, or a child that does the same. */
+/* NOLINTNEXTLINE(misc-no-recursion): programs are shallow */
+static bool awaits_only_write(int r) {
+    const struct call_history *call = &calls[r];
+    const struct operation *last = &scenario.ops[call->last.op];
+    const int awaited = r * STRIDE + last->object;
+    if (!call->last.at_ms || call->last.fact != FACT__RUNS || last->kind != KIND__AWAIT ||
+        last->ms || call->blocked || call->paused_ms || call->repaired_ms || call->canceled_ms)
+        return false;
+    EACH_OP_OF(n, r) {
+        if (scenario.ops[n].kind == KIND__CALL && n != awaited && ops[n].performed_ms)
+            return false;
+    }
+    if (!is_request(&scenario.ops[awaited]))
+        return ops[awaited].performed_ms && awaits_only_write(scenario.ops[awaited].object);
+    return is_write(awaited) && ops[awaited].request.landings && !ops[awaited].received_ms;
+}
+
+static void check_timeout(int r) {
+    if (calls[r].code == MRN_CODE_DEADLINE_EXCEEDED && awaits_only_write(r))
+        report_since(calls[r].accepted_ms, WRITE_TIMED_OUT, r * STRIDE);
 }
 
 /* Returns when the last write that the call's end must wait for got its outcome. UINT32_MAX: only the
@@ -496,6 +529,7 @@ uint64_t oracle_check(void) {
             check_cleanups_follow_writes(r);
         if (scenario.routines[r].target == TARGET__SERIAL && calls[r].started_ms)
             check_slot(r);
+        check_timeout(r);
         check_promptness(r);
         check_outcomes(r);
         if (calls[r].ends)

@@ -225,6 +225,27 @@ static void add_canceled_family(void) {
     add_action(ACTION_START, root, 10);
 }
 
+/* Two jobs of one key each start a chain of children, the last of which makes a slow write. The jobs either time
+ * out or return early. */
+static void add_hasty_jobs(void) {
+    for (uint32_t job = 0; job < 2; job++) {
+        uint16_t routine = add_routine(TARGET__SERIAL, 1, -1);
+        struct operation *ops = &scenario.ops[routine * STRIDE];
+        add_action(ACTION_START, routine, 10);
+        ops[1] = (struct operation){ONE_OF(KIND__AWAIT, KIND__RACE), .ms = 300};
+        for (uint32_t depth = 1 + below(DEPTH_MAX); depth > 0; depth--) {
+            const Target target = depth == 1 && chance(30) ? TARGET__PACED : TARGET__RUN;
+            routine = add_routine(target, 0, routine * STRIDE);
+            ops[0] = (struct operation){KIND__CALL, target, .object = routine};
+            ops = &scenario.ops[routine * STRIDE];
+            ops[1].kind = KIND__AWAIT;
+            ops[2].kind = ONE_OF(KIND__NONE, KIND__NONE, KIND__SLEEP);
+        }
+        ops[0] = (struct operation){KIND__CALL, TARGET__PAY, .troubled = 1};
+        ops[0].trouble = ONE_OF(TROUBLE_SLOW, TROUBLE_HANGS, TROUBLE_LOSES);
+    }
+}
+
 /* A call that fails with over 1 MiB of requests leaves their deletion to later epochs. */
 static void add_large_call(void) {
     const uint16_t routine = add_routine(TARGET__RUN, 0, -1);
@@ -304,6 +325,8 @@ void scenario_generate(uint64_t seed, enum dialect dialect, bool upgrades) {
         add_action(ACTION_FILL, ROWS_TO_REFUSE, length_ms / 2);
     if (upgrades)
         add_action(ACTION_UPGRADE, 0, length_ms);
+    if (scenario.routine_count + 2 * (1 + DEPTH_MAX) < ROUTINES_MAX && chance(8))
+        add_hasty_jobs();
 }
 
 /* A call pays one of two payees, depending on a row that changes only in the lost history. */
