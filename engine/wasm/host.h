@@ -26,7 +26,7 @@ struct schema_message;
 /* These use only the module's memory, the call's id, caller, time and last error, or members of wasm_host. */
 #define WASM_LOCAL_IMPORTS(X)                                                                     \
     X(abi) X(call_id) X(call_caller) X(call_time_us) X(call_alloc) X(call_release) X(call_fail)   \
-    X(call_stop) X(call_error) X(text_convert) X(task_wait) X(task_collect)
+    X(call_stop) X(call_error) X(text_convert) X(task_wait) X(task_collect) X(task_deadline)
 /* clang-format on */
 
 struct wasm_host {

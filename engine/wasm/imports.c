@@ -467,6 +467,13 @@ static void task_attach(RUN, uint32_t place, uint32_t fields, uint32_t fields_by
     host_of(run)->task_attach(place, machine_read(run, fields, fields_bytes), fields_bytes);
 }
 
+static void task_deadline(RUN, uint32_t place, uint32_t low_us, uint32_t high_us) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    (void)host_of(run)->task_wait((uint64_t)high_us << 32 | low_us,
+                                  MRN_WAIT_DEADLINE | MRN_WAIT_FOR(place), &place);
+}
+
 typedef void (*function)(void);
 
 void (*const import_functions[IMPORT_COUNT])(void) = {
@@ -504,5 +511,6 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_task_peek] = (function)task_peek,
     [IMPORT_mrn_task_collect] = (function)task_collect,
     [IMPORT_mrn_task_attach] = (function)task_attach,
+    [IMPORT_mrn_task_deadline] = (function)task_deadline,
     [IMPORT_mrn_text_convert] = (function)machine_convert_text,
 };

@@ -14,7 +14,7 @@
 #include "tests/unit/runtime/orders.h"
 
 #define MESSAGE_BYTES 16384
-#define MODULE_BYTES (1 << 19)
+#define MODULE_BYTES (1 << 22)
 #define LEASE_CODE 255
 #define HASHES_CODE 256
 

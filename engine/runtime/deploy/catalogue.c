@@ -10,8 +10,9 @@
 #define OFFERS_OFFSET (VERSIONS_HEAD_OFFSET - sizeof(struct offers))
 #define ARCHIVES_HEAD_OFFSET (OFFERS_OFFSET - sizeof(struct archives_head))
 #define HISTORIES_HEAD_OFFSET (ARCHIVES_HEAD_OFFSET - sizeof(struct histories_head))
+#define TICKS_END_OFFSET (HISTORIES_HEAD_OFFSET - sizeof(uint64_t))
 #define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
-static_assert(sizeof(struct catalogue) <= HISTORIES_HEAD_OFFSET, "all five fit their pages");
+static_assert(sizeof(struct catalogue) <= TICKS_END_OFFSET, "all six fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
 static const struct deployed_head *head_of(const struct runtime *runtime) {
@@ -70,6 +71,20 @@ const struct histories_head *runtime_histories_head(const struct runtime *runtim
 struct histories_head *runtime_histories_head_write(struct runtime *runtime) {
     return runtime_state_write(&runtime->state, histories_head_offset(runtime),
                                sizeof(struct histories_head));
+}
+
+static uint64_t ticks_end_offset(const struct runtime *runtime) {
+    return ((uint64_t)head_of(runtime)->page << STATE_PAGE_SHIFT) + TICKS_END_OFFSET;
+}
+
+uint64_t runtime_ticks_end_us(const struct runtime *runtime) {
+    return *(const uint64_t *)runtime_state_at(&runtime->state, ticks_end_offset(runtime));
+}
+
+void runtime_ticks_extend(struct runtime *runtime, uint64_t end_us) {
+    if (end_us > runtime_ticks_end_us(runtime))
+        *(uint64_t *)runtime_state_write(&runtime->state, ticks_end_offset(runtime),
+                                         sizeof end_us) = end_us;
 }
 
 uint32_t runtime_prune_count(const struct runtime *runtime, uint32_t code) {

@@ -175,6 +175,10 @@ struct runtime;
 const struct histories_head *runtime_histories_head(const struct runtime *runtime);
 /* Unlike the other writes here, this one rolls back with its transaction. */
 struct histories_head *runtime_histories_head_write(struct runtime *runtime);
+/* The logical time until which a sleeping call needs service time to pass; 0 below level 10. The write rolls back
+ * too. */
+uint64_t runtime_ticks_end_us(const struct runtime *runtime);
+void runtime_ticks_extend(struct runtime *runtime, uint64_t end_us);
 /* Returns how often the application of the module in this slot has been pruned since level 10. */
 uint32_t runtime_prune_count(const struct runtime *runtime, uint32_t code);
 

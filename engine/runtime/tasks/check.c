@@ -6,6 +6,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/history.h"
+#include "runtime/tasks/ids.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
@@ -15,7 +16,7 @@
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
     uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
-    uint64_t codes_digest, checkpoints, pins, traces, ask_traces;
+    uint64_t codes_digest, checkpoints, pins, deadlines, traces, ask_traces;
     uint64_t history_bytes, dropped_histories;
 };
 
@@ -27,6 +28,8 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
     sums->checkpoints += tasks_has_checkpoint(task);
+    sums->deadlines +=
+        tasks_id_is_assigned(runtime, task->id) && tasks_deadline_of(runtime, task->id) != 0;
     sums->traces += pieces_room(tasks_trace_bytes(runtime, task)) / pieces_room(1);
     sums->history_bytes += pieces_room(history_bytes(task));
     sums->dropped_histories += history_is_dropped(task);
@@ -139,6 +142,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         runtime_generations_at(asks, i, &ask);
         sums->ask_traces += pieces_room(tasks_trace_external_bytes(runtime, &ask)) / pieces_room(1);
         sums->claimed_bytes += tasks_claimed_room(&ask);
+        sums->deadlines += tasks_deadline_of(runtime, ask.id) != 0;
         if (ask.undoes == 0 && !add_pin(runtime, sums, external_label(&ask)))
             return "tasks: an external call is pinned to no version";
     }
@@ -188,8 +192,9 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.origins != count_pieces(runtime, PIECE_ORIGIN))
         return "tasks: unreconciled calls and their origins do not match";
     if (sums.checkpoints != count_pieces(runtime, PIECE_CHECKPOINT) ||
-        sums.pins != count_pieces(runtime, PIECE_PIN))
-        return "tasks: a checkpoint or a pin has no owner";
+        sums.pins != count_pieces(runtime, PIECE_PIN) ||
+        sums.deadlines != count_pieces(runtime, PIECE_DEADLINE))
+        return "tasks: a checkpoint, a pin or a deadline has no owner";
     if (sums.traces != count_pieces(runtime, PIECE_TRACE) ||
         sums.ask_traces != count_pieces(runtime, PIECE_ASK_TRACE))
         return "tasks: a trace context has no owner";

@@ -6,6 +6,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/queues.h"
@@ -169,6 +170,73 @@ const struct schema *tasks_external_schema(struct runtime *runtime, const struct
     return tasks_method(runtime, task, &method) ? method.application->schema : NULL;
 }
 
+/* ---- timeouts of inherited calls ---- */
+
+struct declared_deadline {
+    struct declared_deadline *next;
+    uint32_t place;
+    uint64_t service_us;
+};
+
+void tasks_deadline_declare(struct task_step *step, uint32_t place) {
+    const uint64_t service_us = tasks_noted_deadline_us(step, place);
+    if (service_us == 0 ||
+        !tasks_pauses_on_bugs(module_current->runtime, module_current->application->schema))
+        return;
+    struct declared_deadline *declared = module_scratch(sizeof *declared);
+    *declared = (struct declared_deadline){step->deadlines, place, service_us};
+    step->deadlines = declared;
+}
+
+uint64_t tasks_deadline_of(const struct runtime *runtime, uint64_t id) {
+    uint64_t service_us = 0;
+    if (runtime_has(runtime, FEATURE_KEPT_OUTCOMES))
+        pieces_read(runtime, id, PIECE_DEADLINE, 0, &service_us, sizeof service_us);
+    return service_us;
+}
+
+void tasks_deadline_delete(uint64_t id) {
+    if (runtime_has(module_current->runtime, FEATURE_KEPT_OUTCOMES))
+        pieces_cut(id, PIECE_DEADLINE, sizeof(uint64_t), 0);
+}
+
+/* Returns the id of the unfinished external call or child at a place of a wait's flags, or 0. */
+static uint64_t unfinished_at(const struct maroon_task *task, uint32_t first) {
+    for (uint64_t place = first; place < task->places; place += TASKS_WAIT_PLACES) {
+        struct maroon_outside_scan asks = maroon_outside_by_task_from(task->id, (uint32_t)place);
+        struct maroon_child_scan links =
+            maroon_child_by_parent_from(task->id, CHILD_RUNNING, (uint32_t)place);
+        struct maroon_outside ask;
+        struct maroon_child link;
+        if (maroon_outside_next(&asks, &ask) && ask.place == place && external_is_open(&ask))
+            return ask.id;
+        if (maroon_child_next(&links, &link) && link.place == place)
+            return link.id;
+    }
+    return 0;
+}
+
+uint64_t tasks_deadline_at(const struct task_step *step, uint32_t place) {
+    const struct runtime *runtime = module_current->runtime;
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    const uint64_t id = unfinished_at(&step->task, place);
+    (void)module_enter(application);
+    const uint64_t service_us = id != 0 ? tasks_deadline_of(runtime, id) : 0;
+    if (service_us == 0)
+        return UINT64_MAX;
+    const uint64_t now_us = tasks_service_us(runtime);
+    return region(runtime)->logical_time_us + (service_us > now_us ? service_us - now_us : 0);
+}
+
+static void store_deadlines(const struct runtime *runtime, const struct task_step *step) {
+    for (const struct declared_deadline *d = step->deadlines; d != NULL; d = d->next) {
+        const uint64_t id = unfinished_at(&step->task, d->place);
+        const uint64_t stored_us = id != 0 ? tasks_deadline_of(runtime, id) : 0;
+        if (id != 0 && (stored_us == 0 || d->service_us < stored_us))
+            pieces_write(id, PIECE_DEADLINE, 0, &d->service_us, sizeof d->service_us);
+    }
+}
+
 /* ---- setting a checkpoint ---- */
 
 void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_t service,
@@ -179,6 +247,8 @@ void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_
                                  : 0;
     assert(task->saved_bytes == 0 && task->watches == 0);
     history_delete(runtime, task);
+    if (kind == CHECKPOINT_CONTINUED)
+        store_deadlines(runtime, runtime->deployment->step);
     if (!tasks_has_checkpoint(task)) {
         checkpoint.next_key = tasks_key_number(call_get(task, CALL_KEY_COUNTER), task->places);
         pin_compensations(task, &checkpoint);

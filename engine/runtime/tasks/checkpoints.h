@@ -11,6 +11,9 @@
  * inherited. They are *unawaited* until mrn_task_inherited picks them up, as is a call after mrn_task_peek. At the
  * limit of open calls, the oldest unawaited one makes room.
  *
+ * From level 10 on, an inherited call keeps its timeout: a piece of the kind PIECE_DEADLINE has the service time,
+ * and belongs to the external call or to the child's link. The method that picks the call up enforces it.
+ *
  * Level 9 keeps an inherited call only until the next checkpoint. If it is unfinished then, a child becomes an
  * orphan (orphans.h), and an external call moves to TASKS_PLACE_DETACHED. Code that was written for that rule
  * must not take such an older call for its own. So older calls get the places after the new ones, and are
@@ -72,6 +75,17 @@ void tasks_checkpoint_request(struct maroon_task *task, const void *request,
                               uint32_t request_bytes);
 /* The call is about to end. */
 void tasks_checkpoint_delete(const struct maroon_task *task);
+
+/* ---- timeouts of inherited calls ---- */
+
+/* Within the method: if the step ends with a checkpoint, the call at `place` keeps the deadline that
+ * tasks_note_deadline has just noted. */
+void tasks_deadline_declare(struct task_step *step, uint32_t place);
+/* Within the method: returns the logical time at which the inherited call at `place` times out, or UINT64_MAX. */
+uint64_t tasks_deadline_at(const struct task_step *step, uint32_t place);
+/* For the id of an external call or a child. The first returns a service time or 0, anywhere. */
+uint64_t tasks_deadline_of(const struct runtime *runtime, uint64_t id);
+void tasks_deadline_delete(uint64_t id);
 
 /* ---- pins ---- */
 

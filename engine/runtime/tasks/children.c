@@ -469,6 +469,7 @@ void tasks_child_unlink(const struct runtime *runtime, uint64_t id) {
     if (!tasks_child_link(runtime, id, &link))
         return;
     assert(link.state == CHILD_RELEASED);
+    tasks_deadline_delete(id);
     (void)maroon_child_delete(id);
 }
 

@@ -25,6 +25,7 @@ void tasks_deferred_reset(struct task_step *step) {
     step->last_deferred = &step->first_deferred;
     step->compensation_count = step->compensation_bytes = step->deferred_bytes = 0;
     step->attachments = NULL;
+    step->deadlines = NULL;
     step->deadline_us = 0;
     step->quiet_below = step->deleted_bytes = 0;
     step->continues = false;

@@ -309,7 +309,8 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     bool counts_service =
         runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
         first_of(runtime, TURN_SERVICE, &turn) || first_of(runtime, TURN_FORGET, &turn) ||
-        tasks_queues_count_time(runtime) || runtime_archives_head(runtime)->count > 0;
+        tasks_queues_count_time(runtime) || runtime_archives_head(runtime)->count > 0 ||
+        now_us < runtime_ticks_end_us(runtime);
     return counts_service && now_us + TICK_US < due_us ? now_us + TICK_US : due_us;
 }
 

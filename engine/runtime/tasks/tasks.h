@@ -99,6 +99,7 @@ struct task_step {
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
     struct deferred_attachment *attachments;
+    struct declared_deadline *deadlines; /* checkpoints.c */
     uint32_t compensation_count, compensation_bytes;
     uint32_t deleted_bytes; /* of the external calls that it has collected */
     /* The first errors that it has collected. They count as received even if it rolls back. */
@@ -193,7 +194,8 @@ enum piece_kind {
     PIECE_ATTACHMENT, /* attachments.h */
     PIECE_ARCHIVE,    /* archive.h */
     PIECE_ARCHIVE_BLOCK,
-    PIECE_HISTORY /* history.h */
+    PIECE_HISTORY, /* history.h */
+    PIECE_DEADLINE /* checkpoints.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is

@@ -555,6 +555,8 @@ void external_delete(const struct maroon_outside *ask) {
         pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
         tasks_pin_delete(external_label(ask));
     }
+    if (external_label(ask).is_pinned)
+        tasks_deadline_delete(ask->id);
     if (external_label(ask).is_traced)
         tasks_trace_delete_external(ask);
     pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);

@@ -4,12 +4,16 @@
 #include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
+
+/* Flags of mrn_task_wait that only the TypeScript engine uses (docs/internals/abi.md). */
+enum { WAIT_CLOCK_LOW = 16, WAIT_CLOCK_HIGH = 32, WAIT_TICKS = 64 };
 
 static void check_level(void) {
     if (module_current->context->runtime->deployment == NULL)
@@ -109,11 +113,30 @@ static bool should_yield(void) {
     return tasks_has_large_calls(module_current->runtime) && module_spent() > fuel / 4;
 }
 
+/* Returns half of a time. The low half is even, so that MRN_WAIT_OVER can mean "none". */
+static uint32_t read_clock(const struct task_step *step, uint32_t flags) {
+    const bool of_call = flags >> 8 != TASKS_WAIT_PLACES - 1;
+    const uint64_t time_us = of_call ? tasks_deadline_at(step, flags >> 8)
+                                     : tasks_head(module_current->runtime)->leaped_us;
+    if (of_call && time_us == UINT64_MAX)
+        return MRN_WAIT_OVER;
+    return flags & WAIT_CLOCK_HIGH ? (uint32_t)(time_us >> 32) : (uint32_t)time_us & ~1U;
+}
+
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     struct task_step *step = tasks_waiting_step();
-    if (tasks_declares_deadline(flags) && runtime_has(module_current->runtime, FEATURE_DECISIONS)) {
+    struct runtime *runtime = module_current->runtime;
+    if ((flags & (WAIT_CLOCK_LOW | WAIT_CLOCK_HIGH)) && runtime_has(runtime, FEATURE_ABI_4)) {
+        *ret_place = read_clock(step, flags);
+        return true;
+    }
+    if ((flags & WAIT_TICKS) && (flags & MRN_WAIT_SLEEP) && limit_us < TURN_AT_MAX &&
+        runtime_has(runtime, FEATURE_ABI_4))
+        runtime_ticks_extend(runtime, region(runtime)->logical_time_us + limit_us);
+    if (tasks_declares_deadline(flags) && runtime_has(runtime, FEATURE_DECISIONS)) {
         *ret_place = flags >> 8;
         tasks_note_deadline(step, *ret_place, limit_us);
+        tasks_deadline_declare(step, *ret_place);
         return true;
     }
 
@@ -123,7 +146,7 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
         *ret_place = MRN_WAIT_OVER;
         return tasks_step_inline(step);
     }
-    tasks_note_race(module_current->runtime, step);
+    tasks_note_race(runtime, step);
     bool over =
         tasks_external_ends_wait(step, flags, ret_place) ||
         (tasks_open_children(&step->task) > 0 && tasks_child_ends_wait(step, flags, ret_place));

@@ -25,6 +25,12 @@
  * wait can watch. */
 #define EXAMINED_MAX 128
 
+#define OUTAGE_LEAST_US UINT64_C(30000000) /* the node counts a shorter gap as service time */
+
+/* docs/internals/abi.md describes these flags of mrn_task_wait, and the import. */
+enum { WAIT_CLOCK_LOW = 16, WAIT_CLOCK_HIGH = 32, WAIT_TICKS = 64 };
+void MRN_NODE_4(mrn_task_deadline)(uint32_t place, uint32_t low_us, uint32_t high_us);
+
 struct waiter {
     struct waiter *next;
     JSValue target; /* a promise, or the callback of a timer with an id */
@@ -39,6 +45,7 @@ struct waiter {
     };
     bool expires;                   /* due_us is from withTimeout */
     bool is_date;                   /* due_us is from sleepUntil */
+    bool is_inherited;              /* and its deadline has not been read yet */
     uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
     uint32_t timer_id;              /* 0 unless from setTimeout or setInterval */
     const struct message *response; /* of a call */
@@ -51,6 +58,7 @@ static struct {
     uint32_t last_timer_id;
     uint32_t fault_count; /* of waiters with a postponed Failure */
     uint32_t collect_at_bytes;
+    uint64_t outages_us, outages_read_us; /* the node's sum of them, and when that was read */
 } waits = {.end = &waits.first, .collect_at_bytes = COLLECT_STEP_BYTES};
 
 /* ---- the list ---- */
@@ -170,6 +178,16 @@ static JSValue native_clear_timer(NATIVE_PARAMETERS) {
     return JS_UNDEFINED;
 }
 
+static void limit_waiter(struct waiter *waiter, uint64_t deadline_us) {
+    if (waiter->response != NULL && (waiter->deadline_us == 0 || deadline_us < waiter->deadline_us))
+        waiter->deadline_us = deadline_us;
+    if (!has_fault(waiter) && deadline_us < waiter->due_us) {
+        waiter->due_us = deadline_us;
+        waiter->expires = true;
+        waiter->is_date = false;
+    }
+}
+
 static JSValue native_with_timeout(NATIVE_PARAMETERS) {
     uint64_t timeout_us;
     if (!call_allows(NEED_DURABLE, "withTimeout", NULL) ||
@@ -180,14 +198,8 @@ static JSValue native_with_timeout(NATIVE_PARAMETERS) {
     if (waiter == NULL && (!is_promise || JS_PromiseState(ctx, argv[0]) == JS_PROMISE_PENDING))
         return JS_ThrowTypeError(ctx, "withTimeout: expected the promise of a call, a row wait or "
                                       "a sleep; to limit an async function, make it a child call");
-    if (waiter != NULL && waiter->response != NULL &&
-        (waiter->deadline_us == 0 || from_now(timeout_us) < waiter->deadline_us))
-        waiter->deadline_us = from_now(timeout_us);
-    if (waiter != NULL && !has_fault(waiter) && from_now(timeout_us) < waiter->due_us) {
-        waiter->due_us = from_now(timeout_us);
-        waiter->expires = true;
-        waiter->is_date = false;
-    }
+    if (waiter != NULL)
+        limit_waiter(waiter, from_now(timeout_us));
     return JS_DupValue(ctx, argv[0]);
 }
 
@@ -369,6 +381,9 @@ static JSValue client_continue_with(NATIVE_PARAMETERS) {
     if (!call_allows(NEED_DURABLE, method_of(magic)->name, "continueWith") ||
         !call_check_rejections(true))
         return JS_EXCEPTION;
+    for (const struct waiter *w = waits.first; w != NULL; w = w->next)
+        if (w->response != NULL && w->due_us != NEVER)
+            mrn_task_deadline(w->place, (uint32_t)w->due_us, (uint32_t)(w->due_us >> 32));
     return send(magic, ACTION_CONTINUE, argv[0], 0);
 }
 
@@ -387,6 +402,7 @@ static JSValue client_inherited(NATIVE_PARAMETERS) {
             return JS_EXCEPTION;
         waiter->response = method_of(magic)->response;
         waiter->place = place;
+        waiter->is_inherited = true;
         JS_SetPropertyUint32(ctx, promises, count++, promise_for(waiter));
     }
     return promises;
@@ -513,7 +529,7 @@ static JSValue new_timeout(void) {
                        JS_NewString(ctx, "the wait has exceeded its timeout"));
 }
 
-/* A job, with the promise of `until` and whether its row has changed. The check returns the row for which to
+/* A job, with the promise of `until` and whether its timeout has passed. The check returns the row for which to
  * wait next, or else an array with the result. */
 static JSValue run_check(JSContext *context, int argc, JSValueConst *argv) {
     (void)context, (void)argc;
@@ -533,12 +549,13 @@ static JSValue run_check(JSContext *context, int argc, JSValueConst *argv) {
 }
 
 static bool deliver_row(struct waiter **link, bool changed) {
-    JSValueConst arguments[] = {(*link)->target, JS_NewBool(ctx, changed)};
+    const bool is_over = !changed || (!(*link)->expires && (*link)->due_us <= mrn_call_time_us());
+    JSValueConst arguments[] = {(*link)->target, JS_NewBool(ctx, is_over)};
     if (!JS_IsUndefined((*link)->check)) {
         (*link)->place = MRN_WAIT_OVER;
         return JS_EnqueueJob(ctx, run_check, COUNT(arguments), arguments) == 0;
     }
-    end_wait(link, arguments[1], false);
+    end_wait(link, JS_NewBool(ctx, changed), false);
     return true;
 }
 
@@ -614,8 +631,58 @@ static bool deliver_timer(struct waiter **link) {
 
 /* ---- waiting ---- */
 
-/* Returns the link to the timer that is due first, or NULL. The timeouts of row waits and calls do not count
- * the time in which the cluster is down, unless a sleep is pending too. */
+/* The timeout of a row wait or a call does not count outages, unlike a sleep. */
+static bool has_timeout(const struct waiter *waiter) {
+    return waiter->response != NULL ? waiter->deadline_us != 0
+                                    : waiter->table != NULL && waiter->due_us != NEVER;
+}
+
+/* Returns NEVER if the node has no such time. */
+static uint64_t read_clock(uint32_t place) {
+    const uint32_t low_us = mrn_task_wait(0, WAIT_CLOCK_LOW | MRN_WAIT_FOR(place));
+    if (low_us == MRN_WAIT_OVER)
+        return NEVER;
+    return (uint64_t)mrn_task_wait(0, WAIT_CLOCK_HIGH | MRN_WAIT_FOR(place)) << 32 | low_us;
+}
+
+/* Returns the length of the outages since the previous call, if there are timeouts. */
+static uint64_t read_outages(void) {
+    const struct waiter *waiter = waits.first;
+    const uint64_t now_us = mrn_call_time_us(), before_us = waits.outages_us;
+    if (now_us - waits.outages_read_us <= OUTAGE_LEAST_US)
+        return 0;
+    while (waiter != NULL && !has_timeout(waiter))
+        waiter = waiter->next;
+    if (waiter == NULL)
+        return 0;
+
+    waits.outages_read_us = now_us;
+    waits.outages_us = read_clock(MRN_WAIT_OVER);
+    const uint64_t length_us = waits.outages_us - before_us; /* a rewind wraps around */
+    return before_us != NEVER && length_us <= INT64_MAX ? length_us : 0;
+}
+
+/* Follows every wait that may have ended a step. */
+static void skip_outages(void) {
+    const uint64_t length_us = read_outages();
+    for (struct waiter *w = waits.first; length_us > 0 && w != NULL; w = w->next) {
+        if (has_timeout(w) && w->due_us != NEVER)
+            w->due_us += length_us;
+        if (has_timeout(w) && w->response != NULL && w->deadline_us != NEVER)
+            w->deadline_us += length_us;
+    }
+}
+
+static void inherit_deadlines(void) {
+    for (struct waiter *w = waits.first; w != NULL; w = w->next) {
+        const uint64_t deadline_us = w->is_inherited ? read_clock(w->place) : NEVER;
+        if (deadline_us != NEVER)
+            limit_waiter(w, deadline_us);
+        w->is_inherited = false;
+    }
+}
+
+/* Returns the link to the timer that is due first, or NULL. */
 static struct waiter **first_timer(uint32_t *ret_flags) {
     struct waiter **first = NULL;
     *ret_flags = 0;
@@ -624,13 +691,14 @@ static struct waiter **first_timer(uint32_t *ret_flags) {
             continue;
         if (first == NULL || (*link)->due_us < (*first)->due_us)
             first = link;
-        *ret_flags |= (*link)->table == NULL && (*link)->response == NULL ? MRN_WAIT_SLEEP : 0;
+        *ret_flags |= has_timeout(*link) ? WAIT_TICKS : MRN_WAIT_SLEEP;
     }
     return first;
 }
 
 static void end_step(void) {
     (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
+    skip_outages();
 }
 
 /* The timeout of withTimeout has passed. Timers run before an epoch's transactions, so this yields first: a
@@ -696,6 +764,8 @@ static void follow_rewind(uint64_t expected_us) {
 bool waits_next(void) {
     uint32_t flags;
     drop_losers(EXAMINED_MAX);
+    inherit_deadlines();
+    (void)read_outages(); /* they precede this step's new timeouts */
     shrink_heap();
     if (!waits_pending())
         return true;
@@ -715,10 +785,11 @@ bool waits_next(void) {
         place = mrn_task_wait(due_us == NEVER ? NEVER : due_us - now_us, flags);
     }
     follow_rewind(place == MRN_WAIT_OVER && timer != NULL && due_us > now_us ? due_us : now_us);
+    skip_outages();
     if (place != MRN_WAIT_OVER)
         return deliver_place(place);
-    if (timer != NULL && (*timer)->is_date && due_us > mrn_call_time_us())
-        return true; /* a rewind has woken it early */
+    if (timer != NULL && (*timer)->due_us > mrn_call_time_us())
+        return true; /* a rewind has woken a date early, or an outage a timeout */
     return timer == NULL || ((*timer)->expires ? expire(timer) : deliver_timer(timer));
 }
 

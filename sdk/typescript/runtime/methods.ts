@@ -59,7 +59,7 @@ export interface Cleanup<Request> {
 }
 
 export interface Inherited<Response> {
-  /** Returns the calls of this method whose outcomes no code had received at the last checkpoint, oldest first. */
+  /** Returns the calls of this method whose outcomes no code had received at the last checkpoint, the last method's first. */
   inherited(): Promise<Response>[];
 }
 

@@ -189,19 +189,18 @@ function exists(row: Record<symbol, unknown>): boolean {
 }
 
 /** `changed` with a function that the engine calls after each event. It returns the row to wait for, or an array with the result. */
-type CheckedWait = (row: object, timeoutMs: number, check: (changed: boolean) => object) => Promise<unknown>;
+type CheckedWait = (row: object, timeoutMs: number, check: (timedOut: boolean) => object) => Promise<unknown>;
 
 /** The result is a single wait of the engine, so that `withTimeout` can limit it, and a lost race frees it. */
 function until(table: AnyTable, key: unknown[], test: (row: object) => boolean, timeoutMs = Infinity): Promise<unknown> {
   try {
-    const deadlineMs = Date.now() + timeoutMs;
     const check = (timedOut: boolean) => {
       const row = table.getOrDefault(...key);
       return exists(row) && test(row) ? [row] : timedOut ? [] : row;
     };
     const first = check(false);
     if (Array.isArray(first)) return Promise.resolve(first[0]);
-    return (table.changed as CheckedWait)(first, deadlineMs - Date.now(), (changed) => check(!changed || Date.now() >= deadlineMs));
+    return (table.changed as CheckedWait)(first, timeoutMs, check);
   } catch (error) {
     return Promise.reject(error);
   }

@@ -12,7 +12,9 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "cluster/lib"))
+sys.path.append(str(HERE.parents[1] / "durable"))
 import typescript  # noqa: E402
+from runtime import Runtime, decode  # noqa: E402
 
 CTL = pathlib.Path(sys.argv.pop(1)).resolve()
 WORK = tempfile.TemporaryDirectory(prefix="maroon-typescript.")
@@ -93,8 +95,27 @@ class Sdk(Case):
         for name in ("continueWith", "inherited"):
             self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
 
+    def check_outage(self, module):
+        """A timeout of 100 s has 40 s left after an outage, also with a timer, and after a write that fails its test."""
+        cache = shutil.copytree(pathlib.Path(os.environ.get("APP_SUPPORT_DIR") or CTL.parent) / "typescript", module.parent / "cache")
+        driver = Runtime(CTL.parent / "tests/durable/driver", cache, module, module)
+        for reminder_ms in (0, 200_000, 3600_000):
+            for approved_s, wanted in ((1035, b"approved"), (1045, b"expired")):
+                driver.command("create", 0)
+                call = driver.submit("cleanup.v1.Jobs", "Run", {1: b"approval", 2: reminder_ms})
+                results = []
+                for now_s in (10, 30, 50, 70, 1000, 1010, 1020, approved_s):
+                    if now_s > 1010:
+                        driver.submit("cleanup.v1.Jobs", "Run", {1: b"decide", 2: int(now_s == approved_s)})
+                    if now_s == 1045:
+                        results += driver.command("epoch", 1041 * 10**6)
+                    results += driver.command("epoch", now_s * 10**6)
+                self.assertEqual([decode(data)[1] for other, code, data in results if (other, code) == (call, 0)], [wanted])
+        driver.close()
+
     def test_cleanup(self):
         project = self.run_project("cleanup")
+        self.check_outage(project / "cleanup.wasm")
         output = self.check(project, "env", "LOSE_WRITES=1", CTL, "app", "test", ".", "cleanup in finally", status=1)
         self.assertRegex(output, r"Error: .*a throw rolled back writes .* clean up with onEnd")
 

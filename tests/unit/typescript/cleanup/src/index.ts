@@ -53,6 +53,18 @@ const JOBS: Record<string, (job: Job) => unknown> = {
     const waits = [...bank.quote.inherited(), ...jobs.run.inherited()];
     return (await Promise.all(waits.map((wait) => outcome(withTimeout(wait, 1000))))).join();
   },
+  async keepTimeouts() {
+    void withTimeout(jobs.run({ name: "sleep" }), 1000);
+    await sleep(100);
+    void withTimeout(bank.quote({}), 900);
+    return jobs.run.continueWith({ name: "continue", count: 1 });
+  },
+  continue: ({ count }) => jobs.run.continueWith({ name: count > 0 ? "continue" : "awaitInherited", count: Math.max(count - 1, 0) }),
+  awaitInherited: async () => (await Promise.all([...bank.quote.inherited(), ...jobs.run.inherited()].map(outcome))).join(),
+  enter: () => jobs.runByCount.continueWith({ name: "pay", count: 1 }),
+  enterAsChild: async () => (await jobs.run({ name: "enter" })).name,
+  enterWithWrite: () => (void bank.pay({}), jobs.runByCount.continueWith({ name: "self", count: 1 })),
+  leaveChild: () => void jobs.run({ name: "pay" }),
   async bug() {
     register();
     await sleep(1);
@@ -83,6 +95,19 @@ const JOBS: Record<string, (job: Job) => unknown> = {
   timePay: () => outcome(withTimeout(bank.pay({}), 1000)),
   timeChild: async () => `${await outcome(withTimeout(jobs.run({ name: "wait" }), 1000))} after ${listNotes().name}`,
   timePayingChild: () => outcome(withTimeout(jobs.run({ name: "pay" }), 1000)),
+  timeGrandchild: () => outcome(withTimeout(jobs.run({ name: "payByChild" }), 1000)),
+  timeSleepingChild: () => outcome(withTimeout(jobs.run({ name: "payAndSleep" }), 1000)),
+  timeChildThatPaysTwice: () => outcome(withTimeout(jobs.run({ name: "payTwice" }), 1000)),
+  payByChild: () => Promise.all([jobs.run({ name: "pay" }), jobs.stop({})]),
+  payAndSleep: () => bank.pay({}).then(() => sleep(HOUR_MS)),
+  payTwice: () => bank.pay({}).then(() => bank.pay({})),
+  async approval({ count }) {
+    if (count > 0) setTimeout(() => write({ name: "reminder" }), count);
+    return (await notes.until(0, ({ text }) => text === "approved", 100_000)) ? "approved" : "expired";
+  },
+  async decide({ count }) {
+    notes.save({ ...notes.getOrDefault(0), text: count > 0 ? "approved" : "processing" });
+  },
   timeQueued: () => outcome(withTimeout(jobs.runInTurn({ name: "atOnce" }), 1000)),
   timeRow: () => outcome(withTimeout(notes.changed(notes.getOrDefault(0)), 1000)),
   timeUntil: () => outcome(withTimeout(notes.until(1, () => true), 1000)),
@@ -129,3 +154,4 @@ export async function run(job: Job) {
 }
 
 export const runInTurn = run;
+export const runByCount = run;

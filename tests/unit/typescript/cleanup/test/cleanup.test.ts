@@ -76,8 +76,9 @@ test("queued calls can be canceled and time out, and a cleanup keeps its slot", 
   await bank.pay.respond(0, {});
   assert.deepEqual([await holder.waits(), await last.waits()], [true, true]);
   await bank.release.respond(0, {});
-  assert.deepEqual([await holder.waits(), await last.waits()], [false, false]);
+  assert.deepEqual([await holder.waits(), await last.waits()], [false, true]);
   assert.equal((await jobs.listNotes({})).name, "");
+  await last.result(); // after the holder's child
   await sandbox.log();
 });
 
@@ -88,6 +89,40 @@ test("cleanups survive a checkpoint, and inherited calls can time out", async (t
   assert.equal((await jobs.listNotes({})).name, "second,first");
   assert.equal((await bank.release.requests()).length, 1);
   await sandbox.log();
+});
+
+test("a slot lasts until the job's children have ended", async (t) => {
+  const { jobs, bank } = await start(t, { crash: true });
+  await jobs.runInTurn({ name: "leaveChild" });
+  const next = await jobs.runInTurn.begin({ name: "self" });
+  assert.equal(await next.waits(), true);
+  await bank.pay.respond(0, {});
+  assert.equal(await next.waits(), false);
+});
+
+test("a checkpoint enters its target's queue, unless the call has that slot", async (t) => {
+  const { jobs, bank, sandbox } = await start(t, { crash: true });
+  const calls = [
+    await jobs.runByCount.begin({ name: "enter", count: 1 }),
+    await jobs.run.begin({ name: "enter" }),
+    await jobs.runByCount.begin({ name: "enter", count: 2 }),
+    await jobs.runInTurn.begin({ name: "enterAsChild" }),
+  ];
+  await jobs.runByCount({ name: "self", count: 2 });
+  for (const [position, call] of calls.entries()) {
+    assert.equal((await bank.pay.requests()).length, position + 1);
+    await bank.pay.respond(position, {});
+    assert.equal(await call.waits(), false);
+  }
+  assert.match((await sandbox.paused(await jobs.runInTurn.begin({ name: "enterWithWrite" })))!, /need its slot/);
+  await sandbox.log();
+});
+
+test("a timeout passes in an idle cluster, also beside a timer", async (t) => {
+  const { jobs, sandbox } = await start(t);
+  const before = await sandbox.now();
+  assert.equal((await jobs.run({ name: "approval", count: HOUR_MS })).name, "expired");
+  assert.equal(Math.floor((Number(await sandbox.now()) - Number(before)) / 1000), 100);
 });
 
 test("a timeout ends a child that a bug has paused", async (t) => {
@@ -104,6 +139,7 @@ const OUTCOMES = {
   timeRow: /^DeadlineExceeded$/,
   timeUntil: /^DeadlineExceeded$/,
   timeChild: /^DeadlineExceeded after second,undo,first$/,
+  keepTimeouts: /^DeadlineExceeded,DeadlineExceeded$/,
   timeTie: /^done$/,
   timeWithDeadline: /^done$/,
   timeFunction: /^TypeError: withTimeout: .*make it a child call/,
@@ -118,14 +154,23 @@ for (const [name, outcome] of Object.entries(OUTCOMES)) {
   });
 }
 
-for (const [name, outcome] of Object.entries({ timePay: "done", timePayingChild: "DeadlineExceeded" })) {
+const PAYING_OUTCOMES = {
+  timePay: "done",
+  timePayingChild: "done",
+  timeGrandchild: "done",
+  timeSleepingChild: "DeadlineExceeded",
+  timeChildThatPaysTwice: "DeadlineExceeded",
+};
+for (const [name, outcome] of Object.entries(PAYING_OUTCOMES)) {
   test(`a timeout waits for a payment in flight: ${name}`, async (t) => {
     const { jobs, bank, sandbox } = await start(t, { crash: true });
     const call = await jobs.run.begin({ name });
     await sandbox.skip(HOUR_MS);
     assert.equal(await call.waits(), true);
     await bank.pay.respond(0, {});
+    assert.equal(await call.waits(), false);
     assert.equal((await call.result()).name, outcome);
+    assert.equal((await bank.pay.requests()).length, 1);
     await sandbox.log();
   });
 }
