@@ -386,7 +386,7 @@ int control_prepare(const struct control_config *config, struct control **ret_co
     }
     const struct control_identity *identity = &control->identity;
     mrn_log_info("joined",
-                 "cluster=%s cluster_id=%" PRIx64 " configuration_id=%" PRIx64
+                 "cluster=%s cluster_id=%016" PRIx64 " configuration_id=%" PRIx64
                  " node=%u incarnation=%" PRIu64 " in_genesis=%d",
                  control->config.cluster, identity->cluster_id, identity->configuration_id,
                  identity->node_index, identity->incarnation, identity->in_genesis);

@@ -155,8 +155,8 @@ static void on_index_lost(void *context, const struct arbiter_member *other) {
 /* The next start switches to the new cluster, or refuses the data directory. */
 static void on_replaced(void *context) {
     const struct control *control = context;
-    mrn_log_warning("cluster_replaced", "cluster=%s cluster_id=%" PRIx64, control->config.cluster,
-                    control->identity.cluster_id);
+    mrn_log_warning("cluster_replaced", "cluster=%s cluster_id=%016" PRIx64,
+                    control->config.cluster, control->identity.cluster_id);
     if (control->config.loss)
         control->config.loss->wake(LOSS_RESTART);
 }

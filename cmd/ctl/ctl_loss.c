@@ -321,7 +321,8 @@ static bool await_service(const struct attempt *attempt) {
             return false;
         }
     }
-    printf("the cluster serves again, with the id %" PRIx64 "; its durable calls are paused: see "
+    printf("the cluster serves again, with the id %016" PRIx64
+           "; its durable calls are paused: see "
            "docs/how-to/runbooks.md#accept-a-loss\n",
            cluster_id);
     return true;

@@ -265,7 +265,7 @@ static void print_losses(const struct restoring *r) {
     if (is_other)
         fprintf(out,
                 "lost: every epoch after %" PRIu64
-                "; etcd has another cluster, with the id %" PRIx64
+                "; etcd has another cluster, with the id %016" PRIx64
                 ", and if that is a later one, all that it has done is lost too\n",
                 r->end, listed_id);
     else if (!r->look.latest_known)
@@ -362,7 +362,7 @@ static void print_json(const struct restoring *r, const char *state_hash) {
         json_pack("{s:s, s:s, s:s, s:s, s:s}", "epoch", numbers[0], "term", numbers[1], "termBase",
                   numbers[2], "epochsExecuted", numbers[3], "stateHash", state_hash);
     char id[20];
-    snprintf(id, sizeof id, "%" PRIx64, r->plan.genesis.cluster_id);
+    snprintf(id, sizeof id, "%016" PRIx64, r->plan.genesis.cluster_id);
     json_object_set_new(object, "clusterId", json_string(id));
     if (r->end > s->seq)
         json_object_set_new(object, "leftOut",
@@ -391,13 +391,13 @@ static void print(const struct restoring *r) {
         return;
     }
     printf("epoch %" PRIu64 ", term %" PRIu64 ", state hash %s\n", s->seq, s->term, state_hash);
-    printf("from cluster %s, id %" PRIx64 ": ", s->any->cluster, s->any->cluster_id);
+    printf("from cluster %s, id %016" PRIx64 ": ", s->any->cluster, s->any->cluster_id);
     if (r->source)
         printf("the state of %s\n", r->source->name);
     else
         printf("%s of epoch %" PRIu64 ", and %" PRIu64 " epochs executed after it\n",
                s->base ? "the dump" : "the beginning", s->base ? s->base->head.seq : 0, r->epochs);
-    printf("new cluster %s, id %" PRIx64 ", %u nodes, quorum %u, terms above %" PRIu64 "\n",
+    printf("new cluster %s, id %016" PRIx64 ", %u nodes, quorum %u, terms above %" PRIu64 "\n",
            r->config.cluster, r->plan.genesis.cluster_id, r->config.node_count, r->config.quorum,
            r->plan.term_base);
     for (uint32_t i = 0; i < r->config.node_count; i++)

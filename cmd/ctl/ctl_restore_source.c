@@ -88,7 +88,7 @@ int ctl_restore_source_open(const struct ctl_options *options,
 bool ctl_restore_source_confirm(const struct ctl_restore_source *source) {
     const struct dump_manifest *origin = &source->directory.origin;
     fprintf(stderr,
-            "This creates a new cluster from %s, of cluster %s (id %" PRIx64 ").\n"
+            "This creates a new cluster from %s, of cluster %s (id %016" PRIx64 ").\n"
             "Whatever that node had not received is lost.\n"
             "The old cluster's nodes are not stopped. If they are only cut off, both clusters will "
             "accept writes.\n",

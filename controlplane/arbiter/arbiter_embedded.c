@@ -205,7 +205,7 @@ static int enter(struct embedded *embedded) {
     if (error == MRN_ERR_NOT_FOUND) {
         error = begin_cluster(embedded);
         if (!error)
-            mrn_log_info("genesis_written", "arbiter=embedded durable=%d cluster_id=%" PRIx64,
+            mrn_log_info("genesis_written", "arbiter=embedded durable=%d cluster_id=%016" PRIx64,
                          config->durable, base->genesis.cluster_id);
     } else if (!error) {
         error = check_name(embedded, &store);

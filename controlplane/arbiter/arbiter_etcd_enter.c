@@ -275,7 +275,7 @@ bool arbiter_etcd_store_fits(struct arbiter_etcd *arbiter) {
         return true;
     if (cluster_id)
         mrn_log_error("store_of_other_cluster",
-                      "dir=%s store=%" PRIx64 " cluster=%s cluster_id=%" PRIx64
+                      "dir=%s store=%016" PRIx64 " cluster=%s cluster_id=%016" PRIx64
                       " do=\"check that data-dir, cluster and etcd-endpoints refer to the same "
                       "cluster. If the running nodes raise an alarm about etcd, repair that first; "
                       "otherwise use another data-dir and keep this one\"",
@@ -283,7 +283,7 @@ bool arbiter_etcd_store_fits(struct arbiter_etcd *arbiter) {
                       cluster_id);
     else
         mrn_log_error("cluster_unknown",
-                      "what=cluster ours=%s dir=%s store=%" PRIx64
+                      "what=cluster ours=%s dir=%s store=%016" PRIx64
                       " do=\"etcd knows no cluster of this name, and this directory holds data of "
                       "one: correct cluster or etcd-endpoints; if etcd lost its data, see "
                       "docs/how-to/runbooks.md: etcd came back empty\"",
@@ -324,7 +324,7 @@ bool arbiter_etcd_may_found(struct arbiter_etcd *arbiter) {
         if (!member->cluster_id)
             continue;
         mrn_log_error("cluster_forgotten",
-                      "cluster=%s cluster_id=%" PRIx64
+                      "cluster=%s cluster_id=%016" PRIx64
                       " named_by=node_%u address=%s do=\"etcd has lost this cluster, or its "
                       "address leads to another etcd. Do not stop any running node; see "
                       "docs/how-to/runbooks.md: etcd came back empty\"",

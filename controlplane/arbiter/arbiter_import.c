@@ -290,7 +290,7 @@ static int mark_importing(const struct import *import, bool resumes) {
     int fd = import->directory_fd;
     if ((!resumes && renameat(fd, ARBITER_EMBEDDED_FILE, fd, IMPORTING_FILE)) || fsync(fd))
         return files_failed(import->config->data_dir, "rename " ARBITER_EMBEDDED_FILE);
-    mrn_log_info("arbiter_import_started", "cluster_id=%" PRIx64 " resumes=%d",
+    mrn_log_info("arbiter_import_started", "cluster_id=%016" PRIx64 " resumes=%d",
                  import->state.genesis.cluster_id, resumes);
     return 0;
 }
@@ -331,7 +331,8 @@ static int import_directory(struct import *import, bool resumes) {
     (void)unlinkat(import->directory_fd, ARBITER_EMBEDDED_FILE MIRRORED_FILE_SUFFIX, 0);
     if (unlinkat(import->directory_fd, IMPORTING_FILE, 0) || fsync(import->directory_fd))
         return files_failed(import->config->data_dir, "remove " IMPORTING_FILE);
-    mrn_log_info("arbiter_imported", "cluster_id=%" PRIx64 " term_base=%" PRIu64 " ranges=%" PRIu32,
+    mrn_log_info("arbiter_imported",
+                 "cluster_id=%016" PRIx64 " term_base=%" PRIu64 " ranges=%" PRIu32,
                  state->genesis.cluster_id, state->revision, state->range_count);
     return 0;
 }

@@ -152,7 +152,7 @@ int dump_catalog_check_order(const struct dump_listed *list, uint32_t count, cha
         if (!list[at].number || dump_catalog_precedes(list + at, end - at, &list[first]))
             continue;
         snprintf(text, DUMP_TEXT_BYTES,
-                 "the clusters with the ids %" PRIx64 " and %" PRIx64
+                 "the clusters with the ids %016" PRIx64 " and %016" PRIx64
                  " have written to this store at the same time; see `maroonctl dump list`, and "
                  "choose one with --cluster-id",
                  list[at].cluster_id, list[first].cluster_id);

@@ -238,7 +238,7 @@ int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t c
 
     if (first == count) {
         snprintf(text, DUMP_TEXT_BYTES,
-                 "the store holds no dump of format 2 from the cluster with the id %" PRIx64
+                 "the store holds no dump of format 2 from the cluster with the id %016" PRIx64
                  "; see `maroonctl dump list`",
                  id);
         error = MRN_ERR_NOT_FOUND;

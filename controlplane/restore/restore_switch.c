@@ -65,7 +65,7 @@ static int switch_files(const struct control_config *config, const struct arbite
         error = move("snapshots", new, dir);
     if (!error)
         mrn_log_warning("restored_in_place",
-                        "cluster_id=%" PRIx64 " seq=%" PRIu64
+                        "cluster_id=%016" PRIx64 " seq=%" PRIu64
                         " old_data=%s do=\"delete the old data when you no longer need it\"",
                         genesis->cluster_id, genesis->restored.seq, mrn_log_quote(old));
     return error;

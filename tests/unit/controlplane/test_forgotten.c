@@ -59,7 +59,7 @@ static void expect_refusal(struct arbiter_node *node, uint64_t cluster_id) {
     arbiter_node_close(node);
     assert_true(ready);
     assert_int_equal(node->error, MRN_ERR_MISMATCH);
-    (void)snprintf(id, sizeof id, " cluster_id=%llx ", (unsigned long long)cluster_id);
+    (void)snprintf(id, sizeof id, " cluster_id=%016llx ", (unsigned long long)cluster_id);
     if (!strstr(said, "cluster_forgotten") || !strstr(said, id) ||
         !strstr(said, "docs/how-to/runbooks.md: etcd came back empty\""))
         fail_msg("said was: %s", said);
