@@ -58,7 +58,8 @@ void outside_destination_fill(char *url, size_t base_bytes, uint32_t destination
 }
 
 /* A bug there must not fail the call here. With the time of the first attempt, the partition refuses a
- * retry whose key it may have forgotten. An operator's retry overrides that. */
+ * retry whose key it may have forgotten. An operator's retry overrides that. A worker passes
+ * the header on in an action's keyed calls of the application. */
 int outside_destination_add_preferences(const struct outside_call *call,
                                         struct outside_request *request) {
     char prefer[64] = "Prefer: retry-bugs";

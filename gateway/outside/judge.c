@@ -366,6 +366,8 @@ static void judge_worker(const struct judge_reply *r, struct judge_verdict *v) {
     }
     const struct error error = read_connect_error(r, v);
     v->outdated = header_is(r->outcome, "outdated");
+    /* The action's `app` has thrown this, as it would in every later attempt. */
+    v->unknowable = header_is(r->outcome, "unknown") && strstr(v->message, REFUSAL_KEY_FORGOTTEN);
     if (r->withheld || v->outdated || header_is(r->outcome, "not-started"))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (header_is(r->outcome, "failed"))

@@ -123,7 +123,7 @@ int outside_request_make(const struct outside_call *call, const struct services_
     snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway is out of memory");
     int error = call->format.rest ? make_rest(call, service, ret_request, ret_error)
                                   : make_connect(call, service, ret_request);
-    if (!error && call->queue->destination != DESTINATION_NONE)
+    if (!error && (call->queue->destination != DESTINATION_NONE || call->messages.action))
         error = outside_destination_add_preferences(call, ret_request);
     if (error)
         outside_request_free(ret_request);

@@ -2,7 +2,7 @@
 import type { Buffer } from "node:buffer";
 import { type Context, Failure as ActionFailure } from "./actions";
 import { Code, Failure } from "./common";
-import { appErrors } from "./context";
+import { appErrors, Unsettled } from "./context";
 import type { Layout, Method } from "./layout";
 import { receivePatch } from "./patches";
 import { encodeMessage } from "./protobuf";
@@ -42,6 +42,8 @@ export async function attempt(layout: Layout, { method, run }: Action, request: 
   try {
     value = await run(receivePatch(layout, method, request) as never, context as never);
   } catch (error) {
+    // A route action's client learns from Maroon-Outcome that the error is not final.
+    if (error instanceof Unsettled && method.allow !== undefined) return { outcome: "failed", error: error.refusal };
     if (!(error instanceof Failure && typeof error.code === "number" && error.code in Code)) return { outcome: "unknown", error };
     // A durable call would compensate, whereas a route action only passes the failure on to its client.
     if (appErrors.has(error) && method.allow === undefined) return { outcome: "unknown", error };

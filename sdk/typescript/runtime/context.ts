@@ -1,5 +1,5 @@
 // The context of actions, for the worker and for tests. The generated actions.ts gives `app` its types.
-import type { Context } from "./actions";
+import type { Context, Failure } from "./actions";
 import type { Project } from "./attempts";
 import type { Init } from "./common";
 import type { Caller } from "./identity";
@@ -31,6 +31,13 @@ export interface RouteContextOf<App> extends ContextOf<App> {
 
 /** The errors of `app`. They say nothing about what the action has done before. */
 export const appErrors = new WeakSet<Error>();
+
+/** A refusal of a keyed call, whose earlier request may have succeeded. It is no `Failure`, so that no action compensates. */
+export class Unsettled extends Error {
+  constructor(readonly refusal: Failure) {
+    super(`${refusal.message}; an earlier request with this key may have succeeded`);
+  }
+}
 
 export interface Target extends Method {
   path: string;

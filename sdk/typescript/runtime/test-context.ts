@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { type Context, Failure as ActionFailure } from "./actions";
 import type { Project } from "./attempts";
 import { Code, Failure } from "./common";
-import { createApp } from "./context";
+import { createApp, Unsettled } from "./context";
 import { encodeImage } from "./images";
 import { type Identity, sessions } from "./testing";
 
@@ -27,7 +27,7 @@ export function testContext(application: object, project: Project): Context & { 
     const request = `${target.path} ${encodeImage(project.layout, target.request, message)}`;
     const first = calls.get(key) ?? { request, result: call() };
     calls.set(key, first);
-    if (first.request !== request) throw new ActionFailure(Code.FailedPrecondition, "the idempotency key was used with another request");
+    if (first.request !== request) throw new Unsettled(new ActionFailure(Code.FailedPrecondition, "the idempotency key was used with another request"));
     return structuredClone(await first.result);
   });
   return { key: randomUUID(), signal: new AbortController().signal, app };

@@ -80,7 +80,7 @@ function bodyText(body: unknown): string {
 class Worker {
   private readonly actions: Map<string, Action>;
   private readonly isAuthorized = followSecrets();
-  private readonly createApp: (context: Context) => object;
+  private readonly createApp: ReturnType<typeof connectApp>;
   private readonly server: http.Server;
   private readonly firstUseMs = new WeakMap<Socket, number>();
   private readonly running = new RunningAttempts();
@@ -230,7 +230,7 @@ class Worker {
   private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context & { app: object; caller?: Caller } {
     const context = { key: String(headers["idempotency-key"]), signal, ...traceOf(headers) };
     const caller = action.method.allow && new Caller(Buffer.from(String(headers["maroon-caller"] ?? ""), "base64").toString());
-    return { ...context, app: this.createApp(context), ...(caller && { caller }) };
+    return { ...context, app: this.createApp(context, headers["prefer"]?.toString()), ...(caller && { caller }) };
   }
 
   private async run(action: Action, request: unknown, context: Context): Promise<Result> {

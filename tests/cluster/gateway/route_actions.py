@@ -4,6 +4,7 @@ import base64
 import concurrent.futures
 import json
 import os
+import re
 import shutil
 import signal
 import sys
@@ -159,6 +160,15 @@ def responds_as_methods_do(site):
     assert "check MAROON_WORKER_API_KEY" in site.worker.log_path.read_text()
 
 
+def writes_once_with_a_key(site):
+    """A refusal that does not settle the key is no Failure, and no retry outlives the key."""
+    answer = site.probe("reused").expect(400)
+    assert "used with another request" in answer.json()["error"] and answer.headers["maroon-outcome"] == "none", answer
+    call = site.send("POST", "/accounts.v1.Targets/Slow", {"step": "relapse"}, Prefer="respond-async").expect(202).json()["id"]
+    wait_until(lambda: "may have expired" in site.solo.ctl("task", "held").stdout, 120, f"call {call} is held")
+    assert len(set(re.findall(r"written by \d+", site.worker.log_path.read_text()))) <= 1
+
+
 def is_listed(site):
     services = {service["name"]: service["methods"] for service in site.send("GET", "/v1/services", token=site.api_key).json()["services"]}
     assert [(method["name"], method["allow"], method["action"]) for method in services["accounts.v1.Probes"]] == [
@@ -281,8 +291,8 @@ def production(cluster):
     reader = Reader(cluster, site.solo)
     epoch = reader.wait_current()
     cursor = f"{reader.request('/v1/tables').json()['cluster']}-{epoch}"
-    for step in (without_a_worker, signs_in, checks_callers, takes_other_credentials, responds_as_methods_do, is_listed, survives_floods,
-                 checks_the_partition, reports_doubt, follows_a_deployment, other_gateways):
+    for step in (without_a_worker, signs_in, checks_callers, takes_other_credentials, responds_as_methods_do, writes_once_with_a_key,
+                 is_listed, survives_floods, checks_the_partition, reports_doubt, follows_a_deployment, other_gateways):
         print(step.__name__, flush=True)
         step(site)
     keeps_no_secret(site, reader, cursor)

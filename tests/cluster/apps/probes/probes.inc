@@ -18,6 +18,7 @@ service Probes {
     option (google.api.http) = {post: "/basic" body: "*"};
   }
   rpc Echo(Script) returns (Report);
+  rpc Relapse(Script) returns (Report) { option idempotency_level = IDEMPOTENT; }
 }
 
 service Targets {
@@ -28,6 +29,10 @@ service Targets {
   rpc Slow(Script) returns (Report) {
     option (maroon.allow) = "anyone";
     option (maroon.durable) = true;
+  }
+  rpc Brief(Script) returns (Report) {
+    option (maroon.allow) = "worker";
+    option (maroon.idempotency_span_s) = 2;
   }
   rpc Forbidden(Script) returns (Report) { option (maroon.allow) = "staff"; }
 }

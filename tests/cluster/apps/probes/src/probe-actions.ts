@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import type { RouteContext, Script, Secret } from "../gen/actions";
+import { type Context, Failure, type RouteContext, type Script, type Secret } from "../gen/actions";
 
 process.setMaxListeners(0);
 process.on("SIGUSR2", () => undefined);
@@ -24,11 +24,22 @@ export async function probe(script: Script, { app, caller, key }: RouteContext) 
       return app.targets.forbidden({});
     case "foreign":
       return app.targets.target({ tenant: "p1.a" });
+    case "reused":
+      await app.targets.target({ step: "id" }, { key });
+      return app.targets.target(script, { key }).catch((error: unknown) => {
+        if (error instanceof Failure) return { text: "compensated" };
+        throw error;
+      });
     case "forever":
       return app.targets.slow(script);
     default:
       return app.targets.target(script, { key });
   }
+}
+
+export async function relapse(script: Script, { app, key }: Context): Promise<never> {
+  console.error(`written by ${(await app.targets.brief(script, { key })).number}`);
+  throw new Error("the provider is down");
 }
 
 export { probe as peek };

@@ -11,7 +11,8 @@ export function target({ step, language }: Script) {
 
 export async function slow(script: Script) {
   if (script.step === "forever") await sleep(3600_000);
-  return probes.echo(script);
+  return script.step === "relapse" ? probes.relapse(script) : probes.echo(script);
 }
 
+export const brief = () => ({ number: id() });
 export const forbidden = () => ({});

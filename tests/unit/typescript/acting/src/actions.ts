@@ -7,7 +7,7 @@ function act({ steps }: Script, { app, key }: Context) {
   const attempts = (attemptsByKey.get(key) ?? 0) + 1;
   attemptsByKey.set(key, attempts);
   const step = steps[attempts - 1] ?? steps.at(-1);
-  if (step?.startsWith("app")) return app.app.count({ action: step }, step === "app keyed" ? { key } : {});
+  if (step?.startsWith("app")) return app.app.count({ action: step }, step.startsWith("app keyed") ? { key } : {});
   if (step === "throw") throw new Error("boom");
   if (step === "fail" || step === "final") throw new Failure(Code.NotFound, `attempt ${attempts}`, { final: step === "final" });
   return { attempts: step === "invalid" ? -1 : attempts };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { JsonValue } from "../gen/actions";
 import type {} from "../gen/maroon/worker"; // Nothing else checks its types.
 import { Code, start } from "../gen/testing";
 
@@ -10,6 +11,7 @@ const CASES: [action: string, steps: string[], outcome: number | RegExp | object
   ["plain", ["app fails"], /would hold .*no counter/],
   ["idempotent", ["app"], 2],
   ["idempotent", ["app keyed"], 1],
+  ["idempotent", ["app keyed", "app keyed again"], /would keep retrying .*may have succeeded/],
   ["idempotent", ["ok"], 2],
   ["idempotent", ["fail"], { message: "attempt 1" }],
   ["idempotent", ["throw", "fail", "final"], { message: "attempt 3" }],
@@ -47,13 +49,24 @@ test("an action may return a provider's JSON", async (t) => {
     await app.buy({ cents: 5, reports: [{ attempts: "2", other: 1 }], rates: { 1: "0.5", 2: null }, time: "1970-01-01T01:00:01+01:00", other: 1 }),
     { cents: 5n, reports: [{ attempts: 2 }], rates: new Map([[1, 0.5]]), time: new Date(1000) },
   );
-  assert.deepEqual(await app.buy({ detail: 12, reports: [null], time: 1 }), { ...empty, detail: "12", time: new Date(1000) });
+  assert.deepEqual(await app.buy({ detail: 12, time: 1 }), { ...empty, detail: "12", time: new Date(1000) });
   assert.deepEqual(await app.buy({ fee_cents: 30, brand: "visa", state: "PAID" }), { ...empty, feeCents: 30, brand: 1, state: 0 });
-  assert.deepEqual(await app.buy({ fee_cents: {}, brand: "new" }), empty);
   assert.deepEqual(await app.buy({ fee_cents: 30, feeCents: null }), empty);
 });
 
-for (const reply of [{ cents: 2 ** 53 }, { cents: 1.5 }, { cents: "" }, { time: "2030-01-01T00:00:00" }, { time: 1.9e12 }, { state: "DECLINED" }, null]) {
+const INVALID_RESULTS: JsonValue[] = [
+  { cents: 2 ** 53 },
+  { cents: 1.5 },
+  { cents: "" },
+  { fee_cents: 2 ** 32 },
+  { reports: [null, {}] },
+  { time: "2030-01-01T00:00:00" },
+  { time: 1.9e12 },
+  { brand: "new" },
+  null,
+];
+
+for (const reply of INVALID_RESULTS) {
   test(`the result ${JSON.stringify(reply)} is invalid`, async (t) => {
     const { app } = await start(t, { actions: true });
     await assert.rejects(app.buy(reply), /would hold/);
