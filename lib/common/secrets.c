@@ -11,7 +11,7 @@
 
 /* ---- names ---- */
 
-/* From level 10 on, replicated errors depend on these lists (runtime/exec/key_text.h), so a change
+/* From level 10 on, replicated errors depend on these lists (runtime/tables/key_text.h), so a change
  * needs a new level.
  *
  * These are parts of a name in the form "_api_key_$": each word is between underscores. */

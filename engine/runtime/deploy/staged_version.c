@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/tables/key_text.h"
 
 /* ---- indexes ---- */
 
@@ -306,9 +307,10 @@ bool runtime_staged_step(struct runtime *runtime, struct deployed_application *a
     return !runtime_staged_complete(staged);
 }
 
-static void describe_violation(const struct rows *rows, const struct row_table *table,
+static void describe_violation(const struct runtime *runtime, const struct row_table *table,
                                uint32_t place, char text[RUNTIME_OUTCOME_TEXT_BYTES]) {
     static const uint64_t LEAST[BTREE_KEY_WORDS_MAX];
+    const struct rows *rows = &runtime->rows;
     uint32_t number = table->first_index + place;
     const struct schema_index *index = &table->schema->indexes[place];
     uint64_t row[ROW_WORDS] = {0}, other[ROW_WORDS] = {0};
@@ -316,7 +318,7 @@ static void describe_violation(const struct rows *rows, const struct row_table *
     const uint64_t *second = runtime_btree_above(&rows->doubles[number - ROWS_STAGED], LEAST, true);
     const struct schema_part *misfit = index_extended_misfit(index, second);
     schema_index_row(index, second, other);
-    schema_key_text(table->schema, other, two, sizeof two);
+    runtime_row_key_text(runtime, table->schema, other, two, sizeof two);
     if (misfit != NULL) {
         snprintf(
             text, RUNTIME_OUTCOME_TEXT_BYTES,
@@ -327,7 +329,7 @@ static void describe_violation(const struct rows *rows, const struct row_table *
         return;
     }
     schema_index_row(index, runtime_btree_below(&rows->btrees[number], second, false), row);
-    schema_key_text(table->schema, row, one, sizeof one);
+    runtime_row_key_text(runtime, table->schema, row, one, sizeof one);
     snprintf(text, RUNTIME_OUTCOME_TEXT_BYTES,
              "%.60s: %s and %s have the same values, and %.60s is to be unique",
              table->schema->message->name, one, two, index->name);
@@ -345,7 +347,7 @@ bool runtime_staged_allowed(const struct runtime *runtime,
                 &runtime->rows.doubles[table->first_index + k - ROWS_STAGED];
             if (doubles->key_words == 0 || doubles->key_count == 0)
                 continue;
-            describe_violation(&runtime->rows, table, k, ret_text);
+            describe_violation(runtime, table, k, ret_text);
             break;
         }
     }

@@ -9,6 +9,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/partition.h"
 #include "runtime/internal.h"
+#include "runtime/tables/key_text.h"
 #include "runtime/tables/row_values.h"
 #include "runtime/upcalls.h"
 #include "schema/app_config.h"
@@ -208,7 +209,7 @@ static void import_row(struct batch *batch, const uint8_t *bytes, uint32_t lengt
             mrn_row_save(batch->head.table, row);
         batch->counts.replaced++;
     } else {
-        schema_key_text(table->code, row, text, sizeof text);
+        runtime_row_key_text(module_current->runtime, table->code, row, text, sizeof text);
         module_stop_reason(REASON_IMPORT_ROW_DIFFERS, NULL, "%s", text);
     }
 }

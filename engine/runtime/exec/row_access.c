@@ -8,6 +8,7 @@
 #include "runtime/exec/observe.h"
 #include "runtime/exec/row_slots.h"
 #include "runtime/internal.h"
+#include "runtime/tables/key_text.h"
 #include "runtime/upcalls.h"
 #include "runtime/watch/hooks.h"
 #include "schema/app_config.h"
@@ -23,7 +24,7 @@ static void row_name(const struct schema_table *table, const void *row,
                      char ret_name[ROW_NAME_BYTES]) {
     char key[160];
     const char *name = strrchr(table->message->name, '.');
-    schema_key_text(table, row, key, sizeof key);
+    runtime_row_key_text(current->runtime, table, row, key, sizeof key);
     snprintf(ret_name, ROW_NAME_BYTES, "%s %s", name != NULL ? name + 1 : table->message->name,
              key);
 }
@@ -323,7 +324,7 @@ static void check_unique(const struct row_table *table, uint32_t place, const vo
     char name[160], matter[320];
     schema_index_row(index, found, other);
     module_observe_refused(table->schema, other);
-    schema_key_text(table->schema, other, name, sizeof name);
+    runtime_row_key_text(current->runtime, table->schema, other, name, sizeof name);
     snprintf(matter, sizeof matter, "has the same values as %s, and %s is unique", name,
              index->name);
     stop_row(MRN_CODE_ALREADY_EXISTS, table->schema, row, matter);

@@ -2,10 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/secrets.h"
+#include "proto/caller.h"
 #include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
+#include "runtime/tables/key_text.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/checkpoints.h"
@@ -18,6 +19,7 @@
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
+#include "schema/queue.h"
 
 #define LOOKED_AT_MAX 2000 /* calls for one page */
 
@@ -55,8 +57,11 @@ static void time_text(uint64_t time_us, char text[64]) {
 
 /* ---- on what it waits ---- */
 
+/* Which keys of rows and queues a text shows. */
+enum shown_keys { KEYS_ALL, KEYS_UNLESS_SECRET, KEYS_NONE };
+
 static void watch_text(const struct maroon_task *task, const struct maroon_watch *watch,
-                       bool hides_secrets, char *text, size_t room_bytes) {
+                       enum shown_keys shown, char *text, size_t room_bytes) {
     struct method_entry method;
     uint64_t key[KEY_WORDS];
     char name[100];
@@ -69,15 +74,27 @@ static void watch_text(const struct maroon_task *task, const struct maroon_watch
         schema_key_text(table, key, name, sizeof name);
     else /* a longer key is stored as text */
         (void)tasks_copy_message(name, sizeof name, watch->key, watch->key_bytes);
-    for (uint32_t i = 0; hides_secrets && i < table->key_count; i++)
-        if (secrets_is_name(table->key[i]->name))
-            snprintf(name, sizeof name, SECRETS_HIDDEN);
-    snprintf(text, room_bytes, "%.50s %s", schema_table_name(method.application->schema, table),
-             name);
+    if (shown != KEYS_ALL && runtime_row_key_is_secret(table))
+        snprintf(name, sizeof name, SECRETS_HIDDEN);
+    snprintf(text, room_bytes, shown == KEYS_NONE ? "%.50s" : "%.50s %s",
+             schema_table_name(method.application->schema, table), name);
 }
 
-void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
-                      bool hides_secrets, char text[200]) {
+static void queue_text(const struct runtime *runtime, const struct maroon_task *task,
+                       enum shown_keys shown, char text[160]) {
+    tasks_queue_text(runtime, task->id, text);
+    if (*text == '\0' || shown == KEYS_ALL)
+        return;
+    const struct schema_method *method =
+        tasks_method_of(runtime, task->code, task->service, task->method);
+    const struct schema_field *key =
+        method != NULL && method->queue != NULL ? method->queue->key : NULL;
+    if (shown == KEYS_NONE || (key != NULL && secrets_is_name(key->name)))
+        snprintf(text, 160, "queue");
+}
+
+static void waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
+                       enum shown_keys shown, char text[200]) {
     char until[64] = "";
     struct maroon_watch watch;
     enum turn_kind kind = turn_kind(turn);
@@ -94,11 +111,11 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
     if (turn != TURN_NEVER && kind == TURN_SERVICE)
         time_text(turn_at(turn) + tasks_head(runtime)->leaped_us, until);
     text[0] = '\0';
-    if (kind == TURN_WOKEN)
+    queue_text(runtime, task, shown, text);
+    if (kind == TURN_WOKEN && *text == '\0')
         snprintf(text, 200, "its turn");
-    tasks_queue_text(runtime, task->id, text);
     if (task->watches > 0 && maroon_watch_get(task->first_watch, &watch))
-        watch_text(task, &watch, hides_secrets, text, 160);
+        watch_text(task, &watch, shown, text, 160);
     else if (task->asks > 0 || tasks_is_compensating(task))
         tasks_externals_text(runtime, task, text);
     if (*text == '\0')
@@ -110,19 +127,31 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
                  until);
 }
 
+void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task,
+                      char text[200]) {
+    waits_text(runtime, task, task->turn, KEYS_UNLESS_SECRET, text);
+}
+
 /* ---- one call ---- */
 
 static uint64_t version_of(const struct runtime *runtime, uint32_t code) {
     return code != 0 ? runtime_code_record(runtime, code - 1)->version : 0;
 }
 
-/* A transaction keeps an undo log. Its result is hashed, so masking must not change it. */
-static bool is_client_read(void) {
-    return !module_current->runtime->state.undo_on && !module_current->context->local_read;
+/* A key may identify another user, so a client sees none. A transaction keeps an undo log; only the
+ * system sends one that lists calls, and its result is hashed, so masking must not change it. */
+static enum shown_keys keys_for_reader(const struct runtime *runtime) {
+    const struct mrn_context *context = &runtime->context;
+    if (runtime->state.undo_on && !context->local_read)
+        return KEYS_ALL;
+    const bool is_operator =
+        context->local_read ||
+        caller_has_role(context->caller, context->caller_bytes, CALLER_ROLE_OPERATOR);
+    return is_operator ? KEYS_UNLESS_SECRET : KEYS_NONE;
 }
 
 static void write_line(const struct runtime *runtime, const struct maroon_task *task,
-                       bool hides_secrets, struct maroon_task_line *line) {
+                       enum shown_keys shown, struct maroon_task_line *line) {
     const struct maroon_held held = call_unpaused(runtime, task);
     line->id = task->id;
     line->stage = (enum maroon_stage)task->stage;
@@ -140,7 +169,7 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
         return;
     }
     char text[200]; /* keys in it may be cut */
-    tasks_waits_text(runtime, task, held.turn, hides_secrets, text);
+    waits_text(runtime, task, held.turn, shown, text);
     line->repair = tasks_repair_verdict(runtime, task);
     line->blocked = call_state_of(task) == CALL_BLOCKED && line->repair != MAROON_REPAIR_NONE;
     if (line->blocked) {
@@ -154,7 +183,7 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
 
 void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
                    struct maroon_task_line *line) {
-    write_line(runtime, task, false, line);
+    write_line(runtime, task, KEYS_UNLESS_SECRET, line);
 }
 
 void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
@@ -285,7 +314,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
         return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND,
                         "there is no such call, or its end is no longer remembered");
     response->has_line = true;
-    write_line(runtime_here(), &task, is_client_read(), &response->line);
+    write_line(runtime_here(), &task, keys_for_reader(runtime_here()), &response->line);
     response->saved_bytes = task.saved_bytes;
     if (tasks_caller_bytes(&task) > 0)
         tasks_caller_id(runtime_here(), &task, response->caller);
@@ -328,7 +357,7 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
             continue;
 
         struct maroon_task_line *line = &response->tasks[response->tasks_count++];
-        write_line(runtime, &task, is_client_read(), line);
+        write_line(runtime, &task, keys_for_reader(runtime), line);
         if (is_local && request->dry_run)
             work += tasks_repair_preview(runtime, &task, line);
     }

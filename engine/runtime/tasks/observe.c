@@ -45,7 +45,7 @@ void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task 
 
 void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task *task) {
     char text[200];
-    tasks_waits_text(runtime, task, task->turn, true, text);
+    tasks_waits_text(runtime, task, text);
 
     uint64_t rows = 0;
     struct maroon_watch watch;

@@ -30,7 +30,7 @@ void tasks_observe_response(const struct runtime *runtime, const struct maroon_o
 void tasks_observe_kept(const struct runtime *runtime);
 
 /* list.c, within module_system: writes what the call waits for. */
-void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
-                      bool hides_secrets, char text[200]);
+void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task,
+                      char text[200]);
 
 #endif

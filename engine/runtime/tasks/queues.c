@@ -6,6 +6,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/observe.h"
+#include "runtime/tables/key_text.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
@@ -135,8 +136,8 @@ static void print_number(const struct schema_field *field, uint64_t bits, char *
 }
 
 /* Sets the key's text, and its id to the hash of its value. `field` may be NULL. */
-static void read_key(const struct schema_field *field, struct bytes request,
-                     struct maroon_queue_key *key) {
+static void read_key(const struct runtime *runtime, const struct schema_field *field,
+                     struct bytes request, struct maroon_queue_key *key) {
     struct bytes value = bytes_of(NULL, 0);
     size_t shown_bytes = 0;
     if (field != NULL && field->coding != SCHEMA_DELIMITED) {
@@ -153,6 +154,10 @@ static void read_key(const struct schema_field *field, struct bytes request,
     }
     const struct wire_hash hash = wire_hash_blake2b(value.at, pb_length(value));
     memcpy(&key->id, hash.bytes, sizeof key->id);
+    if (field != NULL && runtime_masks_keys(runtime) && secrets_is_name(field->name)) {
+        strncpy(key->text, SECRETS_HIDDEN, sizeof key->text);
+        shown_bytes = 0;
+    }
     if (shown_bytes < pb_length(value))
         snprintf(key->text + strlen(key->text), sizeof key->text - SHOWN_BYTES, "#%08" PRIx32,
                  (uint32_t)key->id);
@@ -177,8 +182,8 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
         return;
     struct maroon_queue_key fresh = {.method = queue->method, .due_us = QUEUE_NEVER};
     /* The request may be that of another version, in which the field is absent or not a key. */
-    read_key(join_find(method->request, queue->key_number), bytes_of(request, request_bytes),
-             &fresh);
+    read_key(runtime, join_find(method->request, queue->key_number),
+             bytes_of(request, request_bytes), &fresh);
     fresh.id = later_of(fresh.id ^ queue->method, 1);
     while (tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, fresh.id, key) &&
            key->method != queue->method) /* a collision must not mix the counts of two queues */

@@ -93,20 +93,8 @@ __attribute__((noinline)) static bool check_is_new(int position, const char *row
     return false;
 }
 
-/* The call is about to end, so nothing is freed. */
-static void format_key(const struct table *table, const char *row, char *ret_text,
-                       size_t room_bytes) {
-    JSValue object = decode_row(table, row);
-    size_t length = 0;
-    for (uint32_t i = 0; i < table->key_count && length < room_bytes; i++) {
-        const char *part =
-            JS_ToCString(ctx, JS_GetProperty(ctx, object, table->row->fields[i].name));
-        length += (size_t)snprintf(ret_text + length, room_bytes - length, "%s%s",
-                                   i > 0 ? ", " : "", part != NULL ? part : "?");
-    }
-}
-
-/* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line. */
+/* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line.
+ * The message omits the key, which may be a secret. */
 __attribute__((noinline)) static void check_is_current(int position, const char *row) {
     const struct table *table = &layout.tables[position];
     uint64_t change = *(const uint64_t *)(row + table->change_offset);
@@ -116,11 +104,8 @@ __attribute__((noinline)) static void check_is_current(int position, const char 
     bool found = mrn_row_get((uint32_t)position, row, stored) != 0;
     if (change == (found ? *(const uint64_t *)(stored + table->change_offset) : 0))
         return;
-    char key[100];
-    format_key(table, stored, key, sizeof key);
-    JS_ThrowTypeError(ctx,
-                      "%s.save: the row (%s) was %s after it was read; read it again after a wait",
-                      table->name, key,
+    JS_ThrowTypeError(ctx, "%s.save: the row was %s after it was read; read it again after a wait",
+                      table->name,
                       !found        ? "deleted"
                       : change == 0 ? "created"
                                     : "changed");

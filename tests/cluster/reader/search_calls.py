@@ -41,6 +41,10 @@ service Desk {
   rpc Fail(Job) returns (None) { ANYONE }
   rpc Await(Job) returns (None) { ANYONE option (maroon.durable) = true; }
   rpc Join(Invite) returns (None) { ANYONE option (maroon.durable) = true; }
+  rpc Issue(Invite) returns (None) { ANYONE }
+  rpc Redeem(Invite) returns (None) {
+    ANYONE option (maroon.durable) = true; option (maroon.queue) = {key: "token" concurrency: 1 backlog: 1};
+  }
   rpc Queued(Job) returns (None) { ANYONE option (maroon.durable) = true; option (maroon.queue) = {concurrency: 1}; }
   rpc Charge(Job) returns (None) { ANYONE option (maroon.durable) = true; }
   rpc Parent(Job) returns (None) { ANYONE option (maroon.durable) = true; }
@@ -80,6 +84,14 @@ enum mrn_code desk_join(struct mrn_task *task, const struct desk_invite *request
     desk_invite_wait(task, &invite, MRN_FOREVER);
     return MRN_CODE_OK;
 }
+enum mrn_code desk_issue(const struct desk_invite *request, struct desk_none *none) {
+    for (int i = 0; i < 2; i++)
+        desk_invite_insert(&(struct desk_invite){.token = request->token});
+    return MRN_CODE_OK;
+}
+enum mrn_code desk_redeem(struct mrn_task *task, const struct desk_invite *request, struct desk_none *none) {
+    return desk_join(task, request, none);
+}
 enum mrn_code desk_queued(struct mrn_task *task, ARGUMENTS) { mrn_sleep(task, 3600 * MRN_SECOND); return MRN_CODE_OK; }
 enum mrn_code desk_charge(struct mrn_task *task, ARGUMENTS) {
     desk_fail_on_failure(task, job);
@@ -110,7 +122,7 @@ class Desk:
 
     def call(self, method, message, caller=None, key=None):
         headers = {**({"authorization": f"Bearer {KEYS[caller]}"} if caller else {}), **({"idempotency-key": key} if key else {})}
-        if method in ("Put", "Drop", "Book", "Fail"):
+        if method in ("Put", "Drop", "Book", "Fail", "Issue"):
             return self.solo.call(DESK, method, message, headers).headers["maroon-tx-id"]
         number = self.solo.call(DESK, method, message, {**headers, "prefer": "respond-async"}).json()["id"]
         wait_until(lambda: self.history(number), 120, "the call has started")
@@ -198,8 +210,18 @@ def check_secrets(desk):
     ada = {"authorization": f"Bearer {KEYS['ada']}"}
     waits_for = wait_until(lambda: http.request(desk.solo.address, f"/v1/tx/{joining}", headers=ada).expect(200).json().get("waitsFor"),
                            60, "the call waits")
-    assert waits_for == "Invite (hidden)", waits_for
+    assert waits_for == "Invite", waits_for
+    assert "Invite (hidden)" in desk.solo.ctl("task", "show", joining).stdout
     desk.solo.ctl("task", "cancel", joining)
+
+    holding, queued = (desk.call("Redeem", {"token": SECRET}) for _ in range(2))
+    assert desk.history(queued)[-1]["for"] == "queue"
+    assert 'full for the key "(hidden)#' in desk.solo.call(DESK, "Redeem", {"token": SECRET}).expect(429).json()["message"]
+    desk.solo.ctl("task", "cancel", holding)
+    desk.solo.ctl("task", "cancel", queued)
+    repeated = desk.call("Issue", {"token": SECRET})
+    assert "Invite (hidden) exists already" in str(desk.history(repeated))
+    assert SECRET not in str([desk.history(call) for call in (queued, repeated)])
 
 
 def check_failing(desk):

@@ -141,7 +141,7 @@ test("a row that became stale during a wait ends the call with its line", async 
   assert.deepEqual([await wait("saveAfterWait", "other"), await wait("saveAfterWait", "other")], ["go", "go"]);
   await assert.rejects(wait("saveAfterWait", "go"), {
     code: Code.Aborted,
-    message: /signalsTable.save: the row \(go\) was changed after it was read.*\n {4}at saveAfterWait \(src\/waits\.ts:/,
+    message: /signalsTable.save: the row was changed after it was read.*\n {4}at saveAfterWait \(src\/waits\.ts:/,
   });
 });
 
