@@ -22,6 +22,8 @@ function wireOf({ kind, coding }: Field): Wire {
 
 // ---- decoding ----
 
+type UnknownFields = "skip" | "throw";
+
 class Input {
   private at = 0;
 
@@ -61,16 +63,16 @@ function decodeNumber(field: Field, item: Item): unknown {
 }
 
 /** Without an item, returns the default value. */
-function decodeSingle(layout: Layout, field: Field, item: Item | undefined): unknown {
+function decodeSingle(layout: Layout, field: Field, item: Item | undefined, unknownFields: UnknownFields): unknown {
   const wire = wireOf(field);
   if (wire !== Wire.Delimited) return decodeNumber(field, item ?? (wire === Wire.Varint ? 0n : Buffer.alloc(8)));
   const bytes = (item as Buffer | undefined) ?? Buffer.alloc(0);
-  if (field.kind === "boxed") return decodeSingle(layout, field.element!, bytes);
-  if (field.kind === "message") return decodeMessage(layout, field.message!, bytes);
+  if (field.kind === "boxed") return decodeSingle(layout, field.element!, bytes, unknownFields);
+  if (field.kind === "message") return decodeMessage(layout, field.message!, bytes, unknownFields);
   return field.kind === "string" || field.kind === "inlineString" ? bytes.toString() : new Uint8Array(bytes);
 }
 
-function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][]): unknown {
+function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][], unknownFields: UnknownFields): unknown {
   const repeated = field.kind === "list" || field.kind === "inlineList" || field.kind === "map";
   const single = repeated ? field.element! : field;
   const items: Item[] = [];
@@ -79,17 +81,17 @@ function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][]):
     else if (!repeated || wire !== Wire.Delimited) throw new TypeError(`the field ${field.name} has another type`);
     else for (const packed = new Input(item as Buffer); !packed.ended;) items.push(packed.item(wireOf(single)));
   }
-  if (!repeated) return decodeSingle(layout, field, items.at(-1));
-  const values = items.map((item) => decodeSingle(layout, single, item));
+  if (!repeated) return decodeSingle(layout, field, items.at(-1), unknownFields);
+  const values = items.map((item) => decodeSingle(layout, single, item, unknownFields));
   if (field.kind !== "map") return values;
   const valueField = layout.messages[single.message!]!.fields[1]!;
   return new Map(
-    (values as Properties[]).map((entry) => [entry["key"], "value" in entry ? entry["value"] : decodeSingle(layout, valueField, undefined)]),
+    (values as Properties[]).map((entry) => [entry["key"], "value" in entry ? entry["value"] : decodeSingle(layout, valueField, undefined, "skip")]),
   );
 }
 
-/** Skips unknown fields, and throws if the bytes are malformed. */
-export function decodeMessage(layout: Layout, position: number, bytes: Buffer): unknown {
+/** Throws if the bytes are malformed. */
+export function decodeMessage(layout: Layout, position: number, bytes: Buffer, unknownFields: UnknownFields = "skip"): unknown {
   const message = layout.messages[position]!;
   const found = new Map<number, [Wire, Item][]>();
   for (const input = new Input(bytes); !input.ended;) {
@@ -100,8 +102,10 @@ export function decodeMessage(layout: Layout, position: number, bytes: Buffer): 
   const fields: Properties = {};
   for (const field of message.fields) {
     const occurrences = found.get(field.number!);
-    if (occurrences !== undefined || field.hasOffset === undefined) fields[field.name] = decodeField(layout, field, occurrences ?? []);
+    if (occurrences !== undefined || field.hasOffset === undefined) fields[field.name] = decodeField(layout, field, occurrences ?? [], unknownFields);
+    found.delete(field.number!);
   }
+  if (unknownFields === "throw" && found.size > 0) throw new TypeError(`${message.name} has no field ${[...found.keys()].join(", ")}`);
   return valueOf(message, fields);
 }
 

@@ -198,9 +198,11 @@ class Worker {
     const body = await readBody(request);
     if (body === undefined) return;
 
+    // An action must not act on a part of its request. Only a route's client may send fields that its own version lacks.
+    const isOwnRoute = admitted.method.allow !== undefined && parseInt(String(request.headers["maroon-action"])) === this.project.version;
     let message: unknown;
     try {
-      message = decodeMessage(this.project.layout, admitted.method.request, body);
+      message = decodeMessage(this.project.layout, admitted.method.request, body, isOwnRoute ? "skip" : "throw");
     } catch (error) {
       return this.respond(response, { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` });
     }

@@ -330,19 +330,21 @@ def updates_the_application_first(site):
 
 
 def updates_the_workers_first(site):
-    """The new worker serves old calls, unless the gateway would repeat an action that is no longer idempotent."""
+    """The new worker serves old calls, unless it would drop a value, or the gateway would repeat an action that is no longer idempotent."""
     proto, previous = site.folder / "payout.proto", shutil.copytree(site.folder / "dist", site.cluster.workdir / "previous/dist").parent
     edit(proto, "(maroon.version) = 2", "(maroon.version) = 3")
-    edit(proto, "string memo = 4;", "string memo = 4; bool urgent = 5;")
+    edit(proto, "string memo = 4;", "reserved 4; bool urgent = 5;")
     edit(proto, "rpc Keyed(Order) returns (Receipt) { option idempotency_level = IDEMPOTENT; }", "rpc Keyed(Order) returns (Receipt);")
     refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
     assert refusal.returncode != 0 and re.search(r"Actions.Keyed +- IDEMPOTENT.*--allow waiting-calls", refusal.stdout), refusal
     site.replace_worker()
     once, keyed, read = site.begin_each("old call")
+    site.begin("old memo", "once", memo="important")
     site.wait_turned_away([keyed], "is not IDEMPOTENT")
+    site.wait_turned_away(["old memo"], "Order has no field 4")
     site.expect([once, read], [("ok", 1, 1)] * 2)
     site.replace_worker(previous)
-    site.expect([keyed], [("ok", 1, 1)])
+    site.expect([keyed, "old memo"], [("ok", 1, 1)] * 2)
 
 
 def rotates_the_secret_over_tls(site):
