@@ -10,6 +10,7 @@
 #define WIRE_ZONE_BYTES 32 /* with the terminating zero */
 
 #define WIRE_HELLO_FOLLOWS_MEMBERS 4 /* flag of a gateway's HELLO: it understands DIRECTORY */
+#define WIRE_HELLO_LEVEL_10 8        /* the same: it follows the rules of level 10 */
 
 #pragma pack(push, 1)
 

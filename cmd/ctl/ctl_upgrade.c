@@ -10,9 +10,10 @@
 #include "proto/levels.h"
 
 struct levels {
-    uint64_t level, newest; /* of the cluster; that some program knows. 0: nobody said */
-    int place;              /* of the node that runs that program */
-    char missing[512];      /* why the next level cannot be; "": it can */
+    uint64_t level, newest;   /* of the cluster; that some program knows. 0: nobody said */
+    int place;                /* of the node that runs that program */
+    char missing[512];        /* why the next level cannot be; "": it can */
+    char older_gateways[128]; /* the addresses of those that predate level 10 */
 };
 
 static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
@@ -22,6 +23,9 @@ static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
         uint64_t newest = ctl_number(statuses[i], "newestLevel");
         if (level > found.level)
             found.level = level;
+        if (json_is_string(json_object_get(statuses[i], "olderGateways")))
+            snprintf(found.older_gateways, sizeof found.older_gateways, "%s",
+                     ctl_text(statuses[i], "olderGateways"));
         if (newest <= found.newest)
             continue;
         const char *why = json_string_value(json_object_get(statuses[i], "notUpgradable"));
@@ -41,6 +45,13 @@ static struct levels levels_now(const struct ctl_options *options) {
     return levels;
 }
 
+static void print_older_gateways(const struct levels *levels) {
+    if (levels->older_gateways[0])
+        printf("upgrade the gateways at %s: they keep the bugs of their release, and at level 10 "
+               "they can refuse a valid retry\n",
+               levels->older_gateways);
+}
+
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     struct levels levels = levels_of(statuses);
     if (!levels.level)
@@ -51,6 +62,7 @@ void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     else if (levels.newest > levels.level)
         printf("; all nodes support level %" PRIu64 ": maroonctl upgrade", levels.level + 1);
     printf("\n");
+    print_older_gateways(&levels);
 }
 
 static enum ctl_admin_state check_step(void *context, struct ctl_admin_attempt *attempt) {
@@ -138,6 +150,7 @@ int ctl_upgrade(const struct ctl_options *options) {
         fprintf(stderr, "maroonctl: none of these nodes runs a release that supports upgrades\n");
         return 1;
     }
+    print_older_gateways(&levels);
     if (levels.newest <= levels.level)
         printf("the cluster is at level %" PRIu64 ", the newest that these nodes support\n",
                levels.level);

@@ -105,6 +105,8 @@ bool admin_gateways_refuse(const struct admin_setup *setup, enum wire_setting se
 #define ADMIN_GATEWAYS_TEXT_BYTES 128
 bool admin_gateways_outdated(const struct admin_setup *setup,
                              char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]);
+/* The addresses of recently heard gateways that predate level 10, or null. */
+json_t *admin_gateways_older_json(const struct admin_setup *setup);
 json_t *admin_bootstrap_json(const struct admin_setup *setup);
 #define ADMIN_ALARM_BYTES 512
 void admin_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,

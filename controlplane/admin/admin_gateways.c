@@ -55,20 +55,31 @@ static void find(const struct admin_setup *setup, enum wire_setting setting, uin
     }
 }
 
-bool admin_gateways_outdated(const struct admin_setup *setup,
-                             char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]) {
+static bool name_older(const struct admin_setup *setup, bool than_level_10,
+                       char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     uint64_t now_ns = clock_now_ms() * 1000000;
     struct those those = {0};
     for (uint32_t i = 0; i < MAILBOX_GATEWAYS_MAX; i++) {
         const struct mailbox_gateway *gateway = &status->gateways[i];
         uint64_t heard_ns = atomic_load(&gateway->heard_ns);
-        if (heard_ns && heard_ns + HEARD_NS >= now_ns && !atomic_load(&gateway->follows_members))
+        if (heard_ns && heard_ns + HEARD_NS >= now_ns &&
+            !atomic_load(than_level_10 ? &gateway->knows_level_10 : &gateway->follows_members))
             add(&those, atomic_load(&gateway->address), 0, false, false);
     }
     snprintf(ret_addresses, ADMIN_GATEWAYS_TEXT_BYTES, "%s%s", those.names,
              those.count > NAMED_MAX ? " and more" : "");
     return those.count > 0;
+}
+
+bool admin_gateways_outdated(const struct admin_setup *setup,
+                             char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]) {
+    return name_older(setup, false, ret_addresses);
+}
+
+json_t *admin_gateways_older_json(const struct admin_setup *setup) {
+    char addresses[ADMIN_GATEWAYS_TEXT_BYTES];
+    return name_older(setup, true, addresses) ? json_string(addresses) : json_null();
 }
 
 bool admin_gateways_refuse(const struct admin_setup *setup, enum wire_setting setting,

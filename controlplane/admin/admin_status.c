@@ -208,6 +208,7 @@ static void levels(json_t *root, const struct admin_setup *setup, uint32_t level
     set(root, "level", json_integer(level));
     set(root, "newestLevel", json_integer(wire_level_newest));
     set(root, "notUpgradable", waits ? admin_text(why) : json_null());
+    set(root, "olderGateways", admin_gateways_older_json(setup));
 }
 
 static json_t *calls_json(const struct mailbox_status *page) {

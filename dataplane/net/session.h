@@ -93,6 +93,7 @@ struct net_peer {
     bool knows_us;              /* its last HELLO named our session */
     uint8_t version;            /* of packets to it */
     bool follows_members;       /* its last HELLO had WIRE_HELLO_FOLLOWS_MEMBERS */
+    bool knows_level_10;        /* the same for WIRE_HELLO_LEVEL_10 */
     uint16_t packet_bytes;      /* of the longest that is filled for it */
     uint16_t takes_bytes;       /* what it says that its interface takes; 0: it does not say */
     uint32_t generation;        /* + 1 whenever the record stands for another process */

@@ -247,6 +247,7 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
         s->lineage = wire_lineage_of_hello(hello);
     peer->stage = hello->stage;
     peer->follows_members = flags & WIRE_HELLO_FOLLOWS_MEMBERS;
+    peer->knows_level_10 = flags & WIRE_HELLO_LEVEL_10;
     peer->incarnation = hello->incarnation;
     peer->process_token = hello->process_token;
     memcpy(peer->ranges, hello->ranges, sizeof(peer->ranges));
@@ -517,7 +518,7 @@ static uint32_t write_hello(struct net_sessions *s, void *bytes, struct channel 
     if (s->channels && !via)
         flags |= WIRE_HELLO_SECURABLE;
     if (s->own.follows_members)
-        flags |= WIRE_HELLO_FOLLOWS_MEMBERS;
+        flags |= WIRE_HELLO_FOLLOWS_MEMBERS | WIRE_HELLO_LEVEL_10;
     struct wire_hello *hello =
         wire_writer_frame(&writer, WIRE_HELLO, flags, sizeof(struct wire_hello));
     assert(hello);

@@ -351,6 +351,7 @@ struct mailbox_gateway {
     _Atomic uint64_t address;     /* IPv4, 16 bits of port */
     _Atomic uint64_t limits;      /* as wire_limits, transaction_bytes above; 0: it does not say */
     _Atomic bool follows_members; /* WIRE_HELLO_FOLLOWS_MEMBERS */
+    _Atomic bool knows_level_10;  /* WIRE_HELLO_LEVEL_10 */
 };
 #define MAILBOX_GATEWAYS_MAX 16384 /* by the number that its ingress has for it */
 

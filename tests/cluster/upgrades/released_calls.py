@@ -93,10 +93,12 @@ def upgrade(depot):
     depot.replace(depot.node, c.NODE)
     assert depot.status()["level"] == 9
     wait_until(lambda: not depot.status()["notUpgradable"], PATIENCE_S, "the cluster can be upgraded")
-    depot.ctl("upgrade")
+    wait_until(lambda: depot.status()["olderGateways"], PATIENCE_S, "the node hears the released gateway")
+    assert "upgrade the gateways at 127.0.0.1:" in depot.ctl("upgrade").stdout
     wait_until(lambda: depot.status()["level"] == c.LEVEL, PATIENCE_S, "the newest level")
     depot.workers[0].kill()
     depot.replace(depot.gateway, c.GATEWAY)
+    wait_until(lambda: not depot.status()["olderGateways"], PATIENCE_S, "the node forgets the released gateway")
     depot.start_worker()
 
 
