@@ -238,11 +238,12 @@ static void print_totals(FILE *out, const struct import_totals *totals, const ch
 }
 
 /* Rows that the table has already need no room and no ids, so a dry run counts the new ones if that
- * matters. Gateways have range 0 only if it is pinned. */
+ * matters. It also finds the expired rows that a table with an archive refuses. Gateways have range 0 only if it is pinned. */
 static bool check_first(struct job *job, uint32_t mode, struct import_totals *ret_totals) {
     *ret_totals = (struct import_totals){.inserted = job->spool.rows};
-    const bool compares = job->about.rows > 0 && (job->options->check || job->ids.ranges > 1 ||
-                                                  !fits(job, job->spool.rows));
+    const bool compares = job->table.schema->archives ||
+                          (job->about.rows > 0 && (job->options->check || job->ids.ranges > 1 ||
+                                                   !fits(job, job->spool.rows)));
     if ((!compares || import_batches_send(job->gateway, &job->about, mode | WIRE_IMPORT_DRY_RUN,
                                           &job->spool, ret_totals)) &&
         check_room(job, ret_totals->inserted))
@@ -267,7 +268,8 @@ static bool load(struct job *job) {
         return false;
     if (!job->options->check &&
         !import_batches_send(job->gateway, &job->about, mode, &job->spool, &totals)) {
-        fputs("maroonctl: the import stopped, and can be run again; so far: ", stderr);
+        fputs("maroonctl: the import stopped; fix the cause before you run it again; so far: ",
+              stderr);
         print_totals(stderr, &totals, "");
         return false;
     }

@@ -9,10 +9,12 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/partition.h"
 #include "runtime/internal.h"
+#include "runtime/stored_rows.h"
 #include "runtime/tables/key_text.h"
 #include "runtime/tables/row_values.h"
 #include "runtime/upcalls.h"
 #include "schema/app_config.h"
+#include "schema/index_extended.h"
 #include "wasm/wasm.h"
 
 #define SCHEMA_PART_BYTES 32768
@@ -180,6 +182,24 @@ static bool reads_as(const struct row_table *table, const void *stored, const ui
            memcmp(buffer + room_bytes - length_bytes, bytes, length_bytes) == 0;
 }
 
+/* An absent row whose time has come may be one that an earlier import has inserted, and that is archived. */
+static void check_not_archived(const struct schema_table *table, const void *row) {
+    const struct runtime *runtime = module_current->runtime;
+    uint64_t entry[STORED_INDEX_KEY_WORDS];
+    int64_t seconds;
+    int32_t nanos;
+    if (!table->archives || !runtime_has(runtime, FEATURE_ARCHIVES))
+        return;
+    schema_index_key(table->expiry, row, 1, 0, entry);
+    index_extended_time(entry, &seconds, &nanos);
+    if (entry[0] >= INDEX_FIRST_SET_WORD &&
+        seconds <= (int64_t)(region(runtime)->logical_time_us / 1000000))
+        module_stop(
+            MRN_CODE_INVALID_ARGUMENT,
+            "the row has expired, so each import would archive it again; remove such rows "
+            "from the file, and add those that PostgreSQL lacks to its table of expired rows");
+}
+
 static void import_row(struct batch *batch, const uint8_t *bytes, uint32_t length_bytes) {
     const struct row_table *table = module_table(batch->head.table);
     const struct schema_message *message = table->code->message;
@@ -194,6 +214,7 @@ static void import_row(struct batch *batch, const uint8_t *bytes, uint32_t lengt
                            schema_partition_of(batch->partition_key, bytes, length_bytes),
                            module_current->runtime->partition);
     if (!module_read_stored(table, row, stored)) {
+        check_not_archived(table->code, row);
         if (writes)
             mrn_row_insert(batch->head.table, row);
         else if ((batch->head.mode & WIRE_IMPORT_REPLACE) ==

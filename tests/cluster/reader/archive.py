@@ -5,7 +5,7 @@ import sys
 import time
 
 from lib import cluster as c
-from lib import http, local, released, scenario, wall_clock
+from lib import http, local, maroonctl, released, scenario, wall_clock
 from lib.postgres import Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -43,7 +43,8 @@ class Shop(Solo):
     def __init__(self, cluster, *flags, node=c.NODE):
         self.postgres, self.store = Postgres(cluster), cluster.workdir / "store"
         self.store.mkdir()
-        super().__init__(cluster, local.free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", 3600, *flags, node=node)
+        super().__init__(cluster, local.free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", 3600, *flags, node=node,
+                         gateway_flags=("--http-import", "on"))
         self.flags = ("--identity-file", cluster.identities.issue("sink", "data")) if cluster.secure else ()
         self.serial, self.expired, self.reader = 0, [], None
 
@@ -97,6 +98,19 @@ def transition(shop):
     shop.add(0)
     shop.once(*KEEP, "--resync")
     shop.check()
+
+
+def imports(shop):
+    """An import cannot tell whether it has inserted an expired row before."""
+    def load(*times, status):
+        path = shop.workdir / "orders.csv"
+        path.write_text("id,until\n" + "".join(f"{10 ** 6 + number},{until}\n" for number, until in enumerate(times)))
+        return maroonctl.output("import", "shop.Order", path, "--gateway", shop.address, status=status)
+    refusal = load(FUTURE, "", PAST, status=1)
+    assert "line 4: the row has expired" in refusal and "nothing was imported" in refusal, refusal
+    assert "2 inserted" in load(FUTURE, "", status=0)
+    for number in range(2):
+        shop.call("shop.v1.Shop", "Remove", {"id": 10 ** 6 + number}).expect(200)
 
 
 def kills(shop):
@@ -222,7 +236,7 @@ def archive(cluster):
     wall_clock.shift_clocks(cluster)
     shop.node.environment = cluster._environment("node")
     shop.restart()
-    for step in (transition, kills, gap, restore, full_state, discard):
+    for step in (transition, imports, kills, gap, restore, full_state, discard):
         print(step.__name__, flush=True)
         step(shop)
 
