@@ -19,6 +19,10 @@ void preflight_warn(const struct config *g) {
             "nodes=%u quorum=%u do=\"the first restart of any node can stop this "
             "cluster permanently: set durability = disk, or run more nodes than the quorum\"",
             g->node_count, g->quorum);
+    if (g->program == CONFIG_NODE && g->durability_auto &&
+        g->durability == CONFIG_DURABILITY_MEMORY)
+        mrn_log_warning("not_durable", "do=\"a single node loses its data when it stops: set "
+                                       "durability = disk, or memory to silence this warning\"");
     const char *other = g->fabric == CONFIG_FABRIC_AF_XDP ? preflight_cut_off(g, &system) : NULL;
     if (other)
         mrn_log_warning("interface_shared",

@@ -48,6 +48,7 @@ def loopback(cluster):
     wait_served(gateway, remote)
     wait_until(lambda: "udp_open" in node.log_path.read_text(), 60, "the node logs the warning", alive=[node])
     assert warned(node) == [True] * 3
+    wait_until(lambda: "not_durable" in node.log_path.read_text(), 60, "the node warns about its durability", alive=[node])
     gateway.kill()
     node.kill()
 
