@@ -5,6 +5,7 @@
 #include "runtime/tasks/attachments.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/playback_private.h"
+#include "runtime/tasks/wait_flags.h"
 #include "wasm/limits.h"
 
 #define NAME_BYTES 72
@@ -91,10 +92,14 @@ static const char *describe(const struct row_application *version, enum history_
     return ret_text;
 }
 
+static bool is_clock_read(const struct history_entry *entry) {
+    return entry->kind == HISTORY_WAIT && tasks_reads_clock(entry->subject);
+}
+
 /* Each step ends with a wait, after which its method cannot continue. */
 static struct history_entry *next_effect(const struct playback *p) {
     struct history_entry *entry = p->next;
-    while (entry->kind < HISTORY_SAVE)
+    while (entry->kind < HISTORY_SAVE || is_clock_read(entry))
         entry++;
     assert(entry < p->end);
     return entry;
@@ -310,12 +315,29 @@ static uint32_t playback_task_inherited(uint32_t method, uint32_t place) {
 
 /* ---- waits and outcomes ---- */
 
+/* An older engine has recorded none, and then there is no such time. */
+static uint32_t read_clock(uint32_t flags) {
+    struct playback *p = playback_here();
+    const struct history_entry *effect = next_effect(p);
+    for (struct history_entry *entry = p->next; entry < effect; entry++)
+        if (is_clock_read(entry) && entry->subject == flags && !entry->is_used) {
+            entry->is_used = true;
+            return (uint32_t)entry->result - 1;
+        }
+    return MRN_WAIT_OVER;
+}
+
 static bool playback_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     *ret_place = flags >> 8;
     if (tasks_declares_deadline(flags))
         return true;
+    if (tasks_reads_clock(flags)) {
+        *ret_place = read_clock(flags);
+        return true;
+    }
 
-    const struct history_entry *entry = playback_expect(HISTORY_WAIT, flags);
+    const struct history_entry *entry =
+        playback_expect(HISTORY_WAIT, flags & ~(uint32_t)WAIT_TICKS);
     if (entry->argument != limit_us + 1)
         playback_differ("waits with another time limit");
     *ret_place = (uint32_t)entry->result - 1;

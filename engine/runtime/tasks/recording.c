@@ -4,6 +4,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/copies.h"
 #include "runtime/tasks/playback.h"
+#include "runtime/tasks/wait_flags.h"
 
 static struct history_buffer *buffer_here(void) {
     return &module_current->step->history;
@@ -225,7 +226,8 @@ static bool record_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_pl
     const bool is_over = module_task_wait(limit_us, flags, ret_place);
     assert(module_current->step->in_turn == 0); /* tasks_may_block */
     if (!tasks_declares_deadline(flags))
-        append((struct history_entry){HISTORY_WAIT, .subject = flags, .argument = limit_us + 1,
+        append((struct history_entry){HISTORY_WAIT, .subject = flags & ~(uint32_t)WAIT_TICKS,
+                                      .argument = limit_us + 1,
                                       .result = is_over ? *ret_place + 1U : 0});
     return is_over;
 }

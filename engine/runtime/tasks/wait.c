@@ -10,10 +10,8 @@
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/tasks/wait_flags.h"
 #include "wasm/limits.h"
-
-/* Flags of mrn_task_wait that only the TypeScript engine uses (docs/internals/abi.md). */
-enum { WAIT_CLOCK_LOW = 16, WAIT_CLOCK_HIGH = 32, WAIT_TICKS = 64 };
 
 static void check_level(void) {
     if (module_current->context->runtime->deployment == NULL)
@@ -126,7 +124,7 @@ static uint32_t read_clock(const struct task_step *step, uint32_t flags) {
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     struct task_step *step = tasks_waiting_step();
     struct runtime *runtime = module_current->runtime;
-    if ((flags & (WAIT_CLOCK_LOW | WAIT_CLOCK_HIGH)) && runtime_has(runtime, FEATURE_ABI_4)) {
+    if (tasks_reads_clock(flags) && runtime_has(runtime, FEATURE_ABI_4)) {
         *ret_place = read_clock(step, flags);
         return true;
     }
