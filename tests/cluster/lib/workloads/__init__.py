@@ -19,6 +19,14 @@ STEP_PAUSE_S = 0.3
 REPORTED_ATTEMPT = 100  # a misspelled method would otherwise look like a hang
 
 
+def is_ready(address):
+    """Raises ValueError with the reason, which wait_until reports."""
+    answer = http.request(address, "/readyz")
+    if answer.status != 200:
+        raise ValueError(answer.status, answer.body, http.request(address, "/v1/status").body)
+    return True
+
+
 class Part:
     """A workload or a fault. run() gives it `site`, `cluster`, and a seeded generator of its own, `random`."""
 
@@ -102,8 +110,7 @@ class Site:
         servers = {**{cluster.admin(index): cluster.nodes[index] for index in self.members},
                    **dict(zip(cluster.gateway_addresses, cluster.gateways)), **{reader.address: reader.process for reader in self.readers}}
         for address, process in servers.items():
-            wait_until(lambda: http.request(address, "/readyz").status == 200, PATIENCE_S, f"{process.name} is ready",
-                       alive=servers.values())
+            wait_until(lambda: is_ready(address), PATIENCE_S, f"{process.name} is ready", alive=servers.values())
         for index in self.members:
             cluster.wait_executed(index, PATIENCE_S)
 
