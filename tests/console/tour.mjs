@@ -354,10 +354,9 @@ await step("changing one call, by keyboard", async () => {
   await openCall(waiting[1], "waiting");
   await button("Move…").click();
   await button("Move call").click();
-  await see("v2", labeled("Details"));
-  await see(/move.*STAGE_CANCELLED.*exists already/s, labeled("Timeline")); // the new run finds its order ID taken
-  await see("paused", heading);
-  await shot("call-moved", true);
+  await see(/was not moved, because its restart would fail.*exists already/s, dialog); // its order ID is taken
+  await shot("call-not-moved", true);
+  await button("Close").click();
   await button("Cancel…").click();
   await button("Cancel call").click();
   await see("canceled", heading);

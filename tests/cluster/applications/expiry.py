@@ -122,7 +122,7 @@ def expiry(cluster):
         passes.call("Put", {"pass": row})
     refused = passes.call("Put", {"pass": {**BRIEF, "email": PASSES[1]["email"]}}, 409)["message"]
     refused = failures.logged(cluster.admin(0), refused)
-    assert f"as tenant {A}, token 0x0100, number 2, and by_email is unique" in refused, refused
+    assert "as (hidden), and by_email is unique" in refused, refused  # the key has a token
     for event in (passes.idle, passes.failover, passes.restart):
         passes.expires_across(event)
     passes.check_app_rows()

@@ -52,7 +52,8 @@ static struct {
 
 static int reply(mrn_gateway_callback callback, void *user, const void *message) {
     uint8_t bytes[1024];
-    struct mrn_gateway_answer answer = {.bytes = bytes, .epoch_seq = 1};
+    struct mrn_gateway_answer answer = {
+        .bytes = bytes, .epoch_seq = 1, .logical_time_us = clock_read_us(CLOCK_REALTIME)};
     answer.length_bytes = protobuf_c_message_pack(message, bytes);
     callback(user, &answer);
     return 0;
@@ -185,6 +186,7 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
         ask.method = (char *)(uintptr_t) "Get";
         ask.unknown = nodes.asks[key->id - 1].unknown;
         ask.key = name;
+        ask.begun_us = clock_read_us(CLOCK_REALTIME);
         if (nodes.names_owner)
             ask.task_method = (char *)(uintptr_t) "outside.v1.Own/Run";
         ask.request = (ProtobufCBinaryData){nodes.older ? sizeof wish : 5, wish};

@@ -79,7 +79,8 @@ class Sdk(Case):
         shutil.copytree(ROOT / "tests/unit/rust/cleanup", self.home / "cleanup", dirs_exist_ok=True)
         shutil.copy(ROOT / "tests/unit/typescript/cleanup/cleanup.proto", self.home / "cleanup")
         self.check_and_test("cleanup")
-        for option in ("option (maroon.semantics) = 2;", "option (maroon.queue) = {concurrency: 1};"):
+        for option in ("option (maroon.semantics) = 2;", "option (maroon.queue) = {concurrency: 1};",
+                       'option (maroon.queue) = {key: "count" concurrency: 1};'):
             self.edit("cleanup/cleanup.proto", option, "")
         self.assertIn("HasOptionMaroonSemantics2", self.app("build", "cleanup", succeeds=False))
 

@@ -63,6 +63,10 @@ impl Jobs for App {
         Self::run(task, request)
     }
 
+    fn run_by_count(task: &mut Task, request: Job) -> Result<Job> {
+        Self::run(task, request)
+    }
+
     fn write(request: Job) -> Result<Job> {
         Note { id: Note::count() as u32, text: request.name, ..Default::default() }.insert();
         Ok(Job::default())
