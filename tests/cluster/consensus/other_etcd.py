@@ -1,5 +1,5 @@
 """Nodes in memory mode are started one by one with the address of an empty etcd: each refuses, since its peers run in a cluster which
-that etcd does not know. Nothing is founded over the data, and with the old address all goes on.
+that etcd does not know. No new cluster replaces the data, and the nodes work again with the old address.
 
 Then etcd loses its data, and later has another cluster's genesis. The alarm stays until the runbook's repair, which keeps the data."""
 import base64
