@@ -179,6 +179,11 @@ enum wire_drop net_session_receive(struct net_sessions *sessions, void *packet, 
  * A secured table also returns false while the peer needs a channel and has none. */
 bool net_session_may_send(struct net_sessions *sessions, struct net_peer *peer, uint64_t now_us);
 
+/* Asks a gateway to repeat its HELLO, at the same pace. A HELLO is acknowledged by session only, so
+ * a gateway can take the response to an earlier one for proof that its new ranges have arrived. */
+void net_session_request_hello(struct net_sessions *sessions, struct net_peer *gateway,
+                               uint64_t now_us);
+
 /* A packet to the peer in its version: begin as wire_writer_begin, end as wire_writer_end with the
  * next packet number (returns the length in bytes). In a secured table, end returns 0 if the peer has lost
  * its channel or address since begin: the packet must then not be sent. */

@@ -484,6 +484,12 @@ bool net_session_may_send(struct net_sessions *s, struct net_peer *peer, uint64_
     return s->channels ? may_send_secured(s, peer, now_us) : may_send_via(s, peer, NULL, now_us);
 }
 
+void net_session_request_hello(struct net_sessions *s, struct net_peer *gateway, uint64_t now_us) {
+    assert(gateway->role == WIRE_ROLE_GATEWAY);
+    gateway->knows_us = false;
+    (void)net_session_may_send(s, gateway, now_us);
+}
+
 void net_session_packet_begin(struct net_sessions *s, const struct net_peer *peer,
                               struct wire_writer *writer, void *bytes, uint32_t room_bytes) {
     if (s->channels)

@@ -132,7 +132,7 @@ static void take_txs(struct ingress *in, struct net_received *received, uint32_t
     received->cursor = cursor;
 }
 
-static void take_renew(struct ingress *in, const struct net_peer *peer, uint32_t number,
+static void take_renew(struct ingress *in, struct net_peer *peer, uint32_t number,
                        const struct wire_frame *frame) {
     struct ask ask = {ASK_RENEW, number, {{0}}};
     memcpy(&ask.renew, frame->payload, sizeof ask.renew);
@@ -140,6 +140,8 @@ static void take_renew(struct ingress *in, const struct net_peer *peer, uint32_t
         port_drop(&in->port, WIRE_DROP_FRAME_VALUE);
         return;
     }
+    if (!holds(peer, ask.renew.range))
+        net_session_request_hello(in->port.sessions, peer, in->worker->now_us);
     remember_gateway(in->stage, ask.renew.range, number);
     stage_limits_heard(in, peer, number);
     put(in, &ask);

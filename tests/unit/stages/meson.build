@@ -34,3 +34,6 @@ test('stages_slow_calls', executable('test_slow_calls', 'test_slow_calls.c', obj
     include_directories: root_inc, dependencies: [perf_deps, cmocka_dep],
     link_args: perf_link_args + ['-Wl,--wrap=mrn_respond,--wrap=runtime_read_as,--wrap=stage_poll,--wrap=perf_client_poll']),
   suite: 'unit', timeout: 60)
+test('stages_ingress', executable('test_ingress', 'test_ingress.c', objects: perf_cluster_objects,
+    include_directories: root_inc, dependencies: [perf_deps, cmocka_dep], link_args: perf_link_args),
+  suite: 'unit', timeout: 60)
