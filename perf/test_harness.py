@@ -425,7 +425,7 @@ class Page(unittest.TestCase):
 
     def test_the_readme_quotes_the_page(self):
         for texts in (self.pages(), self.measure()):
-            on_page, in_readme = (set(re.findall(r"\d[\d,.]*(?:/s| µs)", text)) for text in texts)
+            on_page, in_readme = (set(re.findall(r"\d[\d,.]*(?:/s\b| µs)", text)) for text in texts)
             self.assertTrue(in_readme)
             self.assertEqual(in_readme - on_page, set())
 

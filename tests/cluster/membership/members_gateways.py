@@ -61,10 +61,12 @@ def reads_stay_in_zone(cluster: c.Cluster) -> None:
         assert counts[3] + counts[4] + counts[5] >= READS * 3 / 4, counts
     wait_passes(local, 120, "zone b answers the reads of its gateway")
 
-    def never_remote() -> None:  # gateway 1 also reads now and then, to learn the services
+    def never_remote() -> None:
         counts = count_reads(cluster, 0)
-        assert counts[0] + counts[1] + counts[2] >= READS * 3 / 4 and counts[3] + counts[4] + counts[5] < READS / 8, counts
+        assert counts[0] + counts[1] + counts[2] >= READS and counts[3] + counts[4] + counts[5] == 0, counts
+    cluster.gateways[1].pause()  # its periodic reads would count too
     wait_passes(never_remote, 120, "the voters answer the reads of zone a")
+    cluster.gateways[1].resume()
     for index in (3, 4, 5):
         cluster.nodes[index].pause()
     for _ in range(READS):
