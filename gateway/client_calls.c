@@ -232,8 +232,9 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
                   const struct gateway_submit_options *options, bool system,
                   mrn_gateway_callback callback, void *user) {
     const struct wire_trace_context *trace = options->trace;
+    /* A longer key may be a caller's (proto/caller_key.h), so the public functions refuse it. */
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
-        request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
+        (request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES && options == &NO_OPTIONS))
         return MRN_ERR_TOO_LARGE;
     struct call *call =
         calloc(1, sizeof *call + request->length_bytes + (trace ? sizeof *trace : 0));

@@ -10,6 +10,9 @@
 #define REFUSAL_KEY_FORGOTTEN                                                                  \
     "the idempotency key is unknown, but it may have expired or been lost in a restore since " \
     "the first attempt"
+#define REFUSAL_KEY_NEEDS_CALLER                                                             \
+    "this request was already sent while signed in; sign in again, and retry with the same " \
+    "idempotency key"
 #define REFUSAL_RESULT_LOST                                                                   \
     "a request with this idempotency key has been executed, but its result was lost to disk " \
     "damage"

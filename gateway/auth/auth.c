@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "gateway/auth/address.h"
 #include "gateway/auth/cache.h"
+#include "gateway/auth/key_owner.h"
 #include "gateway/auth/refresh.h"
 #include "gateway/auth/token.h"
 #include "gateway/server/connections.h"
@@ -40,6 +41,12 @@ static struct { /* constant once the gateway serves */
     uint8_t token_salt[crypto_generichash_blake2b_SALTBYTES],
         rate_secret[crypto_shorthash_KEYBYTES];
 } setup;
+
+/* r->auth.failure points to one of these. */
+struct failure {
+    struct verdict verdict;
+    char key_owner[MRN_CALLER_ID_MAX_BYTES + 1]; /* of an expired cookie, or "" */
+};
 
 static struct refresh_snapshot *snapshot; /* NULL without an auth-file */
 static struct rates caller_rates, address_rates, bad_signatures;
@@ -192,7 +199,8 @@ static bool begin_check(const struct request *r, struct check *ret_check, struct
 
 /* While all addresses together exceed their share, one failure makes an address wait for a second. */
 static void end_check(const struct check *check, const struct verdict *verdict) {
-    if (verdict->kind != VERDICT_SIGNATURE && verdict->kind != VERDICT_TOO_LARGE)
+    if (verdict->kind != VERDICT_SIGNATURE && verdict->kind != VERDICT_TOO_LARGE &&
+        verdict->kind != VERDICT_EXPIRED)
         return;
     uint64_t cost_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - check->started_ns, now = now_ns();
     bool crowded = bad_signatures_paid_ns > now + RATES_SECOND_NS;
@@ -216,12 +224,14 @@ static void set_identity(struct request *r, struct auth_identity *identity) {
     r->caller = &identity->caller;
 }
 
-static void set_failure(struct request *r, const struct verdict *verdict) {
-    assert(verdict->kind != VERDICT_OK && !r->auth.identity); /* a refusal grants nothing */
-    r->auth.failure = malloc(sizeof *verdict);
-    r->auth.no_memory = !r->auth.failure;
-    if (r->auth.failure)
-        *r->auth.failure = *verdict;
+static void set_failure(struct request *r, const struct failure *failure) {
+    assert(failure->verdict.kind != VERDICT_OK && !r->auth.identity); /* a refusal grants nothing */
+    struct failure *copy = malloc(sizeof *copy);
+    r->auth.no_memory = !copy;
+    if (!copy)
+        return;
+    *copy = *failure;
+    r->auth.failure = &copy->verdict;
 }
 
 /* Gives the request a copy of `found`. Returns NULL if there is no memory. */
@@ -260,9 +270,9 @@ static const char *check_jwt(struct request *r, const struct jwt *jwt, struct au
     return may_wait ? jwt->issuer->name : NULL;
 }
 
-/* Returns true if the request waits. */
+/* Returns true if the request waits. `ret_expired_id`, unless NULL, gets the id in an expired token whose signature is valid. */
 static bool check_token(struct request *r, const char *token, size_t length,
-                        struct verdict *verdict) {
+                        struct verdict *verdict, char *ret_expired_id) {
     uint8_t hash[CACHE_HASH_BYTES];
     uint64_t now_s = unix_time_s();
     if (length > TOKEN_MAX_BYTES)
@@ -286,9 +296,13 @@ static bool check_token(struct request *r, const char *token, size_t length,
         found.rate = key->rate;
     else {
         struct jwt jwt;
-        if (jwt_open(&jwt, snapshot->file, token, length, now_s, verdict))
+        if (jwt_open(&jwt, snapshot->file, token, length, now_s, verdict) ||
+            (ret_expired_id && verdict->kind == VERDICT_EXPIRED))
             awaited = check_jwt(r, &jwt, &found, verdict);
         jwt_close(&jwt);
+        if (ret_expired_id && verdict->kind == VERDICT_EXPIRED)
+            snprintf(ret_expired_id, MRN_CALLER_ID_MAX_BYTES + 1, "%s",
+                     caller_id(found.caller.bytes, found.caller.length_bytes));
     }
     if (awaited) {
         server_suspend(r);
@@ -327,12 +341,13 @@ static bool check_authorization(struct request *r, struct verdict *verdict) {
     if (!length || head_differs(&r->head, HEAD_AUTHORIZATION))
         return verdict_refuse(verdict, VERDICT_MALFORMED,
                               "send one Authorization header, of the form `Bearer TOKEN`");
-    return check_token(r, token, length, verdict);
+    return check_token(r, token, length, verdict, NULL);
 }
 
 /* Returns true if the request waits. An invalid cookie counts as absent, so that its owner can sign in again. One that could
  * not be checked may be valid, so it fails the request. */
-static bool check_cookies(struct request *r, struct verdict *verdict) {
+static bool check_cookies(struct request *r, struct failure *failure) {
+    struct verdict *verdict = &failure->verdict;
     for (uint32_t i = 0; snapshot && i < snapshot->file->issuer_count; i++) {
         const char *name = snapshot->file->issuers[i]->cookie;
         size_t length = 0, other_bytes = 0;
@@ -344,7 +359,8 @@ static bool check_cookies(struct request *r, struct verdict *verdict) {
                          &other_bytes)) /* A sibling domain may have set one. */
             (void)verdict_refuse(verdict, VERDICT_MALFORMED,
                                  "the request has several cookies named %.60s; delete them", name);
-        else if (check_token(r, token, length, verdict))
+        else if (check_token(r, token, length, verdict,
+                             r->head.values[HEAD_KEY] ? failure->key_owner : NULL))
             return true;
         if (!verdict->kind || verdict->kind == VERDICT_UNAVAILABLE ||
             verdict->kind == VERDICT_THROTTLED)
@@ -357,16 +373,23 @@ static bool check_cookies(struct request *r, struct verdict *verdict) {
 bool auth_identify(struct request *r) {
     if ((!setup.required && !setup.dev) || r->auth.identified || !strcmp(r->method, "OPTIONS"))
         return false;
-    struct verdict verdict;
-    verdict.kind = VERDICT_OK;
+    struct failure failure;
+    failure.verdict.kind = VERDICT_OK;
+    *failure.key_owner = '\0';
     take_snapshot();
-    if (r->head.values[HEAD_AUTHORIZATION] ? check_authorization(r, &verdict)
-                                           : check_cookies(r, &verdict))
+    if (r->head.values[HEAD_AUTHORIZATION] ? check_authorization(r, &failure.verdict)
+                                           : check_cookies(r, &failure))
         return true;
     r->auth.identified = true;
-    if (verdict.kind)
-        set_failure(r, &verdict);
+    if (failure.verdict.kind)
+        set_failure(r, &failure);
     return false;
+}
+
+const char *auth_key_owner(const struct request *r) {
+    if (r->caller)
+        return caller_id(r->caller->bytes, r->caller->length_bytes);
+    return r->auth.failure ? ((const struct failure *)r->auth.failure)->key_owner : "";
 }
 
 bool auth_uses_cookies(void) {
@@ -622,7 +645,7 @@ static void check_webhook(struct request *r, const char *name) {
         end_check(&check, &verdict);
     }
     if (verdict.kind)
-        set_failure(r, &verdict);
+        set_failure(r, &(struct failure){.verdict = verdict});
     else
         (void)admit(r, &found);
 }
@@ -687,7 +710,7 @@ bool auth_renew(struct request *r, struct verdict *ret_verdict) {
     take_snapshot();
     r->auth.identity = NULL;
     r->auth.refresh = REFRESH_DONE; /* so that it does not wait */
-    bool waits = check_token(r, r->auth.token, r->auth.token_bytes, ret_verdict);
+    bool waits = check_token(r, r->auth.token, r->auth.token_bytes, ret_verdict, NULL);
     assert(!waits);
     const struct auth_identity *renewed = r->auth.identity;
     if (!renewed) {

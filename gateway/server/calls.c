@@ -8,13 +8,16 @@
 #include <strings.h>
 
 #include "common/clock.h"
+#include "gateway/auth/key_owner.h"
 #include "gateway/client_system.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tracing.h"
 #include "gateway/server/waits.h"
 #include "gateway/watch/watch.h"
+#include "proto/caller_key.h"
 #include "proto/wire.h"
+#include "proto/wire_hash.h"
 #include "schema/schema.h"
 #include "transcode/fingerprint.h"
 #include "transcode/transcode.h"
@@ -235,7 +238,18 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
                                                    .retries_bugs = r->retries_bugs,
                                                    .first_attempt_us =
                                                        preferred_number(r, "first-attempt")};
-    int error = gateway_submit_with(r->server->gateway, r->caller, call, &options, on_answer, r);
+
+    /* Nodes scope only the key of a call that has a caller. Below level 10, they would give the owner's
+     * result to an anonymous call. */
+    struct mrn_gateway_request sent = *call;
+    struct caller_key scoped;
+    if (call->key && !r->caller && *auth_key_owner(r) && r->has_decisions) {
+        scoped =
+            caller_key_make(wire_hash_blake2b(call->key, call->key_bytes).bytes, auth_key_owner(r));
+        sent.key = &scoped;
+        sent.key_bytes = sizeof scoped;
+    }
+    int error = gateway_submit_with(r->server->gateway, r->caller, &sent, &options, on_answer, r);
     free(fingerprint);
     return error;
 }

@@ -9,6 +9,7 @@
 
 #include "common/http/otlp.h"
 #include "common/log.h"
+#include "gateway/auth/key_owner.h"
 #include "gateway/outside/route_calls.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/connections.h"
@@ -56,8 +57,8 @@ bool server_message_fits(const struct schema_message *type, const void *bytes, s
 
 /* Every gateway derives the same key for a retry. The request is left out, because nodes store the key. */
 static void make_key(const struct request *r, struct route_call *call) {
-    const char *parts[] = {r->caller ? caller_id(r->caller->bytes, r->caller->length_bytes) : "",
-                           call->service, call->method, r->head.values[HEAD_KEY]};
+    const char *parts[] = {auth_key_owner(r), call->service, call->method,
+                           r->head.values[HEAD_KEY]};
     uint8_t hash[ROUTE_CALLS_KEY_BYTES / 2];
     if (r->head.values[HEAD_KEY]) {
         crypto_generichash_state state;

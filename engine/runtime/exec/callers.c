@@ -5,6 +5,7 @@
 
 #include "common/mutant.h"
 #include "proto/caller_denial.h"
+#include "proto/caller_key.h"
 #include "runtime/upcalls.h"
 #include "schema/access.h"
 
@@ -91,14 +92,7 @@ static bool retries_anonymous_call(const struct runtime *runtime, const struct m
 }
 
 struct wire_hash runtime_callers_key(const uint8_t key[16], const char *caller) {
-    /* An anonymous key is the hash of at most 64 bytes that a client chose. This input is longer,
-     * so no client can produce a caller's key. */
-    struct {
-        uint8_t key[16];
-        char id[MRN_CALLER_ID_MAX_BYTES + 1];
-    } input = {{0}, {0}};
-    memcpy(input.key, key, sizeof input.key);
-    memcpy(input.id, caller, strlen(caller));
+    const struct caller_key input = caller_key_make(key, caller);
     return wire_hash_blake2b(&input, sizeof input);
 }
 

@@ -64,15 +64,26 @@ static enum mrn_code check_room_for_result(struct runtime *runtime) {
 
 /* ---- retries ---- */
 
-/* Whether the request is the one that was first sent with its key. If not, refuses it. */
+/* Whether the request is the one that was first sent with its key, and may get its result. If not,
+ * refuses it. An anonymous call has a caller's key if its cookie has expired. */
 static bool is_retry(struct runtime *runtime, const struct wire_body_extension *key,
-                     const void *request_hash, enum mrn_code *ret_code) {
-    if (memcmp(request_hash, key->request_hash, sizeof key->request_hash) == 0) {
-        runtime->counters.idempotent_repeats++;
-        return true;
+                     const void *request_hash, bool had_caller, enum mrn_code *ret_code) {
+    struct mrn_context *context = &runtime->context;
+    if (memcmp(request_hash, key->request_hash, sizeof key->request_hash) != 0) {
+        *ret_code = runtime_fail(context, MRN_CODE_FAILED_PRECONDITION, REFUSAL_KEY_REUSED);
+        return false;
     }
-    *ret_code = runtime_fail(&runtime->context, MRN_CODE_FAILED_PRECONDITION, REFUSAL_KEY_REUSED);
-    return false;
+    if (had_caller && context->caller_bytes == 0 && runtime_has(runtime, FEATURE_DECISIONS)) {
+        *ret_code = runtime_fail(context, MRN_CODE_UNAUTHENTICATED, REFUSAL_KEY_NEEDS_CALLER);
+        return false;
+    }
+    runtime->counters.idempotent_repeats++;
+    return true;
+}
+
+static bool call_has_caller(const struct runtime *runtime, uint64_t call) {
+    struct maroon_task task;
+    return tasks_read(runtime, call, &task) && call_get(&task, CALL_CALLER_BYTES) > 0;
 }
 
 /* The gateway then waits for the durable call, or reads its result. */
@@ -102,16 +113,17 @@ bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_
     struct stored_key stored;
     struct maroon_joined joined;
     if (record != NULL) {
-        if (is_retry(runtime, key, record->request_hash, ret_code))
+        if (is_retry(runtime, key, record->request_hash, false, ret_code))
             *ret_code = repeat_from_ring(runtime, record);
     } else if (runtime_key_store_find(runtime, key->idempotency_key, &stored)) {
         if (stored.code == KEY_CODE_LOST)
             *ret_code = runtime_fail(&runtime->context, MRN_CODE_DATA_LOSS, REFUSAL_RESULT_LOST);
-        else if (is_retry(runtime, key, stored.request_hash, ret_code))
+        else if (is_retry(runtime, key, stored.request_hash, stored.caller != 0, ret_code))
             *ret_code = repeat(runtime, &stored);
     } else if (runtime->deployment != NULL &&
                tasks_joined(runtime, key->idempotency_key, &joined)) {
-        if (is_retry(runtime, key, &joined.hash_low, ret_code))
+        if (is_retry(runtime, key, &joined.hash_low, call_has_caller(runtime, joined.task),
+                     ret_code))
             *ret_code = join(runtime, joined.task);
     } else if (may_be_forgotten) {
         *ret_code =

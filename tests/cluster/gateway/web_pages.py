@@ -54,6 +54,7 @@ service Club {{
     post: "/club" additional_bindings [{{put: "/club"}}, {{patch: "/club"}}, {{delete: "/club"}}] }}; }}
   rpc Take(Upload) returns (Taken) {{ {ANYONE} option (google.api.http) = {{post: "/uploads" body: "data"}}; }}
   rpc Greet(Ask) returns (Taken) {{ {ANYONE} {READ} }}
+  rpc Await(Ask) returns (Seen) {{ {ANYONE} option (maroon.durable) = true; }}
   rpc Mine(Ask) returns (Seen) {{ option (maroon.allow) = "authenticated"; option (google.api.http) = {{post: "/mine"}}; }}
 }}
 """
@@ -85,6 +86,12 @@ enum mrn_code club_greet(const struct club_ask *request, struct club_taken *take
     taken->theme = MRN_STRING("visible");
     mrn_copy(taken->cookie, mrn_text(mrn_cookie_format("id", "secret;")));
     return MRN_CODE_OK;
+}
+enum mrn_code club_await(struct mrn_task *task, const struct club_ask *request, struct club_seen *seen) {
+    struct club_counter counter;
+    club_counter_get(0, &counter);
+    club_counter_wait(task, &counter, MRN_FOREVER);
+    return club_who(request, seen);
 }
 enum mrn_code club_mine(const struct club_ask *request, struct club_seen *seen) { return club_who(request, seen); }
 """
@@ -274,6 +281,28 @@ class WebPages(SharedCluster):
             self.assertIn(why, self.send("POST", "/mine", {**JSON, "Cookie": cookie}).expect(401).json()["message"])
         self.assertEqual(outcome(self.send("GET", "/club", {"Cookie": f"{SESSION}=bad; other={self.session}"})), "signed in")
         self.send("GET", "/club", {"Cookie": f"other={self.token(iss=self.down)}"}).expect(503)
+
+    def test_an_expired_cookie_keeps_its_keys(self):
+        expired, count = self.token(exp=1), self.count()
+
+        def write(key, token, path="/club", **headers):
+            return self.send("POST", path, {**JSON, "Idempotency-Key": key, "Cookie": f"{SESSION}={token}", **headers}, b"{}")
+        first = write("a", self.session).expect(200).json()
+        self.assertEqual(write("a", expired).expect(401).headers["maroon-outcome"], "none")
+        self.assertEqual(write("a", self.session).json(), first)
+        first = write("b", expired).expect(200).json()  # as a login would
+        self.assertEqual(first, {"id": "", "count": count + 2})
+        self.assertEqual([write("b", token).json() for token in (expired, self.session)], [first] * 2)
+
+        others = (self.token(sub="bob"), self.token(sub="eve", exp=1), self.token("wrong", exp=1))
+        self.assertEqual([write("a", token).expect(200).json()["count"] for token in others], [count + 3, count + 4, count + 5])
+
+        durable = f"{SERVICE}/Await"
+        write("c", self.session, durable, Prefer="respond-async").expect(202)
+        write("c", expired, durable).expect(401)
+        write("d", self.session).expect(200)
+        self.assertEqual(write("c", self.session, durable).expect(200).json()["id"], "club:ann")
+        write("c", expired, durable).expect(401)
 
     def test_authorization_comes_first(self):
         self.assertEqual(self.send("GET", "/club", {"Authorization": f"Bearer {self.token(sub='bob')}"}).json()["id"], "club:bob")
