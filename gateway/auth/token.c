@@ -9,24 +9,59 @@
 
 #include "common/text.h"
 #include "schema/access.h"
+#include "transcode/json_write.h"
 
 #define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define TIME_MAX_S 1e15
 #define QUOTED_VALUE_BYTES 100
+#define REPLACEMENT_CHARACTER "\xef\xbf\xbd"
 
-static const char *text_of(const json_t *object, const char *name) {
-    return json_string_value(json_object_get(object, name));
+/* ---- JSON values, which are NULL if absent ---- */
+
+static bool is_kind(const struct token *value, enum token_kind kind) {
+    return value && value->kind == kind;
+}
+
+/* Returns NULL unless the value is a string without U+0000. */
+static const char *string_of(const struct token *value) {
+    return value ? token_c_string(value) : NULL;
+}
+
+/* Returns the element after `item`, or the first if that is NULL. Returns NULL at the end, or if this is no array. */
+static const struct token *next_item(const struct token *array, const struct token *item) {
+    if (!is_kind(array, TOKEN_ARRAY))
+        return NULL;
+    item = item ? item + item->span : array + 1;
+    return item < array + array->span ? item : NULL;
+}
+
+static const struct token *member_sized(const struct token *object, const char *name,
+                                        size_t name_bytes) {
+    if (!is_kind(object, TOKEN_OBJECT))
+        return NULL;
+    for (const struct token *key = object + 1; key < object + object->span; key += 1 + key[1].span)
+        if (key->length_bytes == name_bytes && !memcmp(key->text, name, name_bytes))
+            return key + 1;
+    return NULL;
+}
+
+static const struct token *member(const struct token *object, const char *name) {
+    return member_sized(object, name, strlen(name));
+}
+
+static const char *text_of(const struct token *object, const char *name) {
+    return string_of(member(object, name));
 }
 
 /* Follows a path such as realm_access.roles. A name may itself contain periods, as a URL does. */
-static const json_t *find_claim(const json_t *object, const char *path) {
+static const struct token *find_claim(const struct token *object, const char *path) {
     for (;;) {
-        const json_t *value = json_object_get(object, path), *inner = NULL;
+        const struct token *value = member(object, path), *inner = NULL;
         if (value)
             return value;
         const char *period = path;
-        while (!json_is_object(inner) && (period = strchr(period, '.')))
-            inner = json_object_getn(object, path, (size_t)(period++ - path));
+        while (!is_kind(inner, TOKEN_OBJECT) && (period = strchr(period, '.')))
+            inner = member_sized(object, path, (size_t)(period++ - path));
         if (!period)
             return NULL;
         object = inner;
@@ -60,17 +95,19 @@ static void quote(struct quoted *list, const char *value, size_t length) {
 
 /* ---- the parts ---- */
 
-static json_t *decode_object(const char *start, const char *end) {
-    uint8_t bytes[TOKEN_MAX_BYTES];
+static const struct token *decode_object(struct json_tokens *ret_json, const char *start,
+                                         const char *end, bool *ret_has_surrogates) {
+    char text[TOKEN_MAX_BYTES + 1];
     size_t length = 0;
-    if (sodium_base642bin(bytes, sizeof bytes, start, (size_t)(end - start), NULL, &length, NULL,
-                          BASE64))
+    if (sodium_base642bin((uint8_t *)text, TOKEN_MAX_BYTES, start, (size_t)(end - start), NULL,
+                          &length, NULL, BASE64))
         return NULL;
-    json_t *value = json_loadb((const char *)bytes, length, JSON_REJECT_DUPLICATES, NULL);
-    if (json_is_object(value))
-        return value;
-    json_decref(value);
-    return NULL;
+    text[length] = '\0';
+    if (ret_has_surrogates)
+        *ret_has_surrogates = strcasestr(text, "\\ud") != NULL;
+    bool good =
+        json_tokens_parse(ret_json, text, length, JSON_TOKENS_DEPTH_MAX) && !ret_json->duplicate;
+    return good && is_kind(ret_json->tokens, TOKEN_OBJECT) ? ret_json->tokens : NULL;
 }
 
 static bool decode_parts(struct jwt *jwt) {
@@ -81,8 +118,10 @@ static bool decode_parts(struct jwt *jwt) {
         sodium_base642bin(signature, sizeof signature, second + 1, (size_t)(end - second - 1), NULL,
                           &jwt->signature_bytes, NULL, BASE64))
         return false;
-    jwt->header = decode_object(jwt->text, first);
-    jwt->claims = jwt->header ? decode_object(first + 1, second) : NULL;
+    jwt->header = decode_object(&jwt->header_json, jwt->text, first, NULL);
+    jwt->claims = jwt->header
+                      ? decode_object(&jwt->claims_json, first + 1, second, &jwt->has_surrogates)
+                      : NULL;
     return jwt->claims != NULL;
 }
 
@@ -95,22 +134,25 @@ static bool check_header(struct jwt *jwt, struct verdict *verdict) {
             verdict, VERDICT_ALGORITHM,
             "the token's algorithm is \"%.16s\"; it must be RS, PS or ES with 256, 384 or 512",
             jwt->algorithm ? jwt->algorithm : "");
-    if (json_object_get(jwt->header, "crit"))
+    if (member(jwt->header, "crit"))
         return verdict_refuse(verdict, VERDICT_MALFORMED,
                               "the token's header has `crit`; no extension is supported");
-    if (!jwt->key_id && json_object_get(jwt->header, "kid"))
+    if (!jwt->key_id && member(jwt->header, "kid"))
         return verdict_refuse(verdict, VERDICT_MALFORMED, "the token's `kid` is not a string");
     return true;
 }
 
+static bool is_string(const struct token *value, const char *wanted) {
+    const char *text = string_of(value);
+    return text && !strcmp(text, wanted);
+}
+
 /* Whether a string, or an array of strings, has this value. */
-static bool has_string(const json_t *value, const char *wanted) {
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        const char *text = json_string_value(json_array_get(value, i));
-        if (text && !strcmp(text, wanted))
+static bool has_string(const struct token *value, const char *wanted) {
+    for (const struct token *item = NULL; (item = next_item(value, item));)
+        if (is_string(item, wanted))
             return true;
-    }
-    return json_is_string(value) && !strcmp(json_string_value(value), wanted);
+    return is_string(value, wanted);
 }
 
 /* Whether `url` is `pattern`, with `tenant` in the place of `mark` if the pattern has one. */
@@ -158,38 +200,32 @@ static bool find_issuer(struct jwt *jwt, const struct auth_file *file, struct ve
 static const char *audience_claim_of(const struct jwt *jwt) {
     if (jwt->issuer->audience_claim)
         return jwt->issuer->audience_claim;
-    return !json_object_get(jwt->claims, "aud") && json_object_get(jwt->claims, "client_id")
-               ? "client_id"
-               : "aud";
+    return !member(jwt->claims, "aud") && member(jwt->claims, "client_id") ? "client_id" : "aud";
 }
 
 static bool check_audience(const struct jwt *jwt, struct verdict *verdict) {
     const struct auth_list *accepted = &jwt->issuer->audiences;
     const char *name = audience_claim_of(jwt);
-    const json_t *claim = find_claim(jwt->claims, name);
+    const struct token *claim = find_claim(jwt->claims, name);
     for (uint32_t i = 0; i < accepted->count; i++)
         if (has_string(claim, accepted->items[i]))
             return true;
     struct quoted found = {0};
-    if (json_is_string(claim))
-        quote(&found, json_string_value(claim), json_string_length(claim));
-    for (size_t i = 0; i < json_array_size(claim); i++) {
-        const json_t *item = json_array_get(claim, i);
-        if (json_is_string(item))
-            quote(&found, json_string_value(item), json_string_length(item));
-    }
+    if (is_kind(claim, TOKEN_STRING))
+        quote(&found, claim->text, claim->length_bytes);
+    for (const struct token *item = NULL; (item = next_item(claim, item));)
+        if (item->kind == TOKEN_STRING)
+            quote(&found, item->text, item->length_bytes);
     return verdict_refuse(verdict, VERDICT_AUDIENCE,
                           "the token's `%.40s` must include \"%.120s\", but it has %s", name,
                           accepted->items[0], *found.text ? found.text : "no audience");
 }
 
 /* Whether a claim is this string, an array with this string, or a number or boolean that is written so. */
-static bool has_value(const json_t *claim, const char *wanted) {
-    char text[32];
-    if (!json_is_number(claim) && !json_is_boolean(claim))
-        return has_string(claim, wanted);
-    size_t length = json_dumpb(claim, text, sizeof text, JSON_ENCODE_ANY);
-    return length <= sizeof text && length == strlen(wanted) && !memcmp(text, wanted, length);
+static bool has_value(const struct token *claim, const char *wanted) {
+    if (is_kind(claim, TOKEN_TRUE) || is_kind(claim, TOKEN_FALSE))
+        return !strcmp(wanted, claim->kind == TOKEN_TRUE ? "true" : "false");
+    return is_kind(claim, TOKEN_NUMBER) ? !strcmp(claim->text, wanted) : has_string(claim, wanted);
 }
 
 static bool check_required(const struct jwt *jwt, struct verdict *verdict) {
@@ -211,17 +247,33 @@ static bool check_required(const struct jwt *jwt, struct verdict *verdict) {
     return true;
 }
 
+/* A caller cannot hold U+0000. Half a surrogate pair is read as U+FFFD, which would give two subjects one id. */
+static bool check_caller(const struct jwt *jwt, struct verdict *verdict) {
+    const char *subject = text_of(jwt->claims, "sub");
+    if (!subject || !*subject || (jwt->has_surrogates && strstr(subject, REPLACEMENT_CHARACTER)))
+        return verdict_refuse(
+            verdict, VERDICT_MALFORMED,
+            "the token needs a string in `sub`, without U+0000 or a lone surrogate");
+    const struct auth_list *listed = &jwt->issuer->claims;
+    for (uint32_t i = 0; i < listed->count; i++) {
+        const struct token *claim = find_claim(jwt->claims, listed->items[i]);
+        if (is_kind(claim, TOKEN_STRING) && claim->has_nul)
+            return verdict_refuse(verdict, VERDICT_MALFORMED,
+                                  "the token's claim \"%.120s\" contains U+0000", listed->items[i]);
+    }
+    return true;
+}
+
 static bool check_times(struct jwt *jwt, uint64_t now_s, struct verdict *verdict) {
-    const json_t *expires = json_object_get(jwt->claims, "exp"),
-                 *starts = json_object_get(jwt->claims, "nbf");
-    if (!json_is_number(expires) || (starts && !json_is_number(starts)))
+    const struct token *expires = member(jwt->claims, "exp"), *starts = member(jwt->claims, "nbf");
+    if (!is_kind(expires, TOKEN_NUMBER) || (starts && !is_kind(starts, TOKEN_NUMBER)))
         return verdict_refuse(verdict, VERDICT_MALFORMED,
                               "the token needs a number in `exp`, and in `nbf` if it has one");
-    double end_s = json_number_value(expires) + JWT_SKEW_S;
+    double end_s = strtod(expires->text, NULL) + JWT_SKEW_S;
     jwt->expires_s = end_s < 0 ? 0 : (uint64_t)(end_s < TIME_MAX_S ? end_s : TIME_MAX_S);
     if (now_s >= jwt->expires_s)
         return verdict_refuse(verdict, VERDICT_EXPIRED, "the token has expired; get a new one");
-    if (starts && json_number_value(starts) > (double)(now_s + JWT_SKEW_S))
+    if (starts && strtod(starts->text, NULL) > (double)(now_s + JWT_SKEW_S))
         return verdict_refuse(verdict, VERDICT_EXPIRED,
                               "the token is not valid yet (`nbf`); check the clocks");
     return true;
@@ -241,15 +293,12 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
     assert(jwt->issuer);
     if (!check_audience(jwt, ret_verdict) || !check_required(jwt, ret_verdict))
         return false;
-    const char *subject = text_of(jwt->claims, "sub");
-    if (!subject || !*subject)
-        return verdict_refuse(ret_verdict, VERDICT_MALFORMED, "the token needs a string in `sub`");
-    return check_times(jwt, now_s, ret_verdict);
+    return check_caller(jwt, ret_verdict) && check_times(jwt, now_s, ret_verdict);
 }
 
 void jwt_close(struct jwt *jwt) {
-    json_decref(jwt->header);
-    json_decref(jwt->claims);
+    json_tokens_free(&jwt->header_json);
+    json_tokens_free(&jwt->claims_json);
 }
 
 /* ---- the caller ---- */
@@ -268,14 +317,14 @@ static int start_caller(struct mrn_gateway_caller *caller, const char *issuer,
 }
 
 /* A string holds roles that are separated by spaces, as the claim `scope` does. */
-static bool grants(enum auth_roles_format format, const json_t *claim, const char *role) {
+static bool grants(enum auth_roles_format format, const struct token *claim, const char *role) {
     if (format == AUTH_ROLES_FLAGS)
-        return json_is_true(json_object_get(claim, role));
+        return is_kind(member(claim, role), TOKEN_TRUE);
     if (format == AUTH_ROLES_KEYS) {
-        const json_t *value = json_object_get(claim, role);
-        return value && !json_is_null(value) && !json_is_false(value);
+        const struct token *value = member(claim, role);
+        return value && value->kind != TOKEN_NULL && value->kind != TOKEN_FALSE;
     }
-    const char *at = json_string_value(claim);
+    const char *at = string_of(claim);
     if (!at)
         return has_string(claim, role);
     for (; *(at += strspn(at, " ")); at += strcspn(at, " "))
@@ -284,17 +333,18 @@ static bool grants(enum auth_roles_format format, const json_t *claim, const cha
     return false;
 }
 
-static bool add_claim(struct mrn_gateway_caller *caller, const char *name, const json_t *value) {
-    char text[MRN_CALLER_MAX_BYTES];
-    if (!value || json_is_null(value))
+static bool add_claim(struct mrn_gateway_caller *caller, const char *name,
+                      const struct token *value) {
+    if (!value || value->kind == TOKEN_NULL)
         return true;
-    if (json_is_string(value))
-        return !mrn_gateway_caller_add_claim(caller, name, json_string_value(value));
-    size_t length = json_dumpb(value, text, sizeof text, JSON_COMPACT | JSON_ENCODE_ANY);
-    if (!length || length >= sizeof text)
-        return false;
-    text[length] = '\0';
-    return !mrn_gateway_caller_add_claim(caller, name, text);
+    if (value->kind == TOKEN_STRING)
+        return !mrn_gateway_caller_add_claim(caller, name, value->text);
+    struct buffer json = {0};
+    json_write_tokens(&json, value);
+    char *text = json_write_end(&json);
+    bool added = text && !mrn_gateway_caller_add_claim(caller, name, text);
+    free(text);
+    return added;
 }
 
 static const char *roles_claim_of(const struct auth_section *issuer) {
@@ -302,7 +352,7 @@ static const char *roles_claim_of(const struct auth_section *issuer) {
 }
 
 /* Flags are claims of their own, unless roles-claim names the object that holds them. */
-static const json_t *roles_of(const struct jwt *jwt) {
+static const struct token *roles_of(const struct jwt *jwt) {
     if (jwt->issuer->roles_format == AUTH_ROLES_FLAGS && !jwt->issuer->roles_claim)
         return jwt->claims;
     return find_claim(jwt->claims, roles_claim_of(jwt->issuer));
@@ -319,7 +369,7 @@ static int start_jwt_caller(const struct jwt *jwt, struct mrn_gateway_caller *ca
 
 static bool make_caller(const struct jwt *jwt, struct mrn_gateway_caller *caller) {
     const struct auth_section *issuer = jwt->issuer;
-    const json_t *roles = roles_of(jwt);
+    const struct token *roles = roles_of(jwt);
     bool fits = !start_jwt_caller(jwt, caller);
     for (uint32_t i = 0; fits && i < issuer->roles.count; i++)
         fits = !grants(issuer->roles_format, roles, issuer->roles.items[i]) ||
@@ -384,21 +434,21 @@ static void quote_if_unlisted(struct quoted *list, const struct auth_list *liste
 bool jwt_explain_roles(const struct jwt *jwt, char ret_text[JWT_EXPLANATION_BYTES]) {
     const struct auth_list *listed = &jwt->issuer->roles;
     const char *name = roles_claim_of(jwt->issuer);
-    const json_t *claim = roles_of(jwt);
+    const struct token *claim = roles_of(jwt);
     if (jwt->issuer->roles_format != AUTH_ROLES_LIST) {
         snprintf(ret_text, JWT_EXPLANATION_BYTES,
                  "the token's claim \"%.120s\" is %s, but `roles-format` needs an object", name,
                  claim ? "not an object" : "missing");
-        return !json_is_object(claim);
+        return !is_kind(claim, TOKEN_OBJECT);
     }
-    const char *string = json_string_value(claim);
-    bool readable = string || json_is_array(claim);
+    const char *string = string_of(claim);
+    bool readable = string || is_kind(claim, TOKEN_ARRAY);
     struct quoted ignored = {0};
     for (const char *at = string; at && !ignored.full && *(at += strspn(at, " "));
          at += strcspn(at, " "))
         quote_if_unlisted(&ignored, listed, at, strcspn(at, " "));
-    for (size_t i = 0; i < json_array_size(claim) && !ignored.full; i++) {
-        const char *role = json_string_value(json_array_get(claim, i));
+    for (const struct token *item = NULL; !ignored.full && (item = next_item(claim, item));) {
+        const char *role = string_of(item);
         if (role)
             quote_if_unlisted(&ignored, listed, role, strlen(role));
         else

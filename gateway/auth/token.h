@@ -8,10 +8,9 @@
 #ifndef MAROON_AUTH_TOKEN_H
 #define MAROON_AUTH_TOKEN_H
 
-#include <jansson.h>
-
 #include "gateway/auth/file.h"
 #include "gateway/auth/verdict.h"
+#include "transcode/json_tokens.h"
 
 #define TOKEN_MAX_BYTES 16384
 #define TOKEN_DEV_PREFIX "dev:"
@@ -21,14 +20,16 @@
 struct jwt {
     const char *text;
     size_t text_bytes, signature_bytes;
-    json_t *header, *claims;
+    struct json_tokens header_json, claims_json;
+    const struct token *header, *claims; /* their roots */
+    bool has_surrogates; /* the claims have an escape that may be half a surrogate pair */
     const char *algorithm, *key_id; /* key_id may be NULL */
     const struct auth_section *issuer;
     const char *tenant; /* NULL unless the issuer has tenants */
     uint64_t expires_s; /* the first second in which it is refused */
 };
 
-/* Checks everything except the signature. `now_s` is Unix time. */
+/* Checks everything except the signature. `now_s` is Unix time. jwt_verify may also follow VERDICT_EXPIRED. */
 bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *text,
               size_t text_bytes, uint64_t now_s, struct verdict *ret_verdict);
 /* VERDICT_UNKNOWN_KEY means that newer keys might help. */

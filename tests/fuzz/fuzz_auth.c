@@ -2,6 +2,7 @@
  * byte of the input selects which. Nothing that the harness has not signed may be accepted. */
 #include <assert.h>
 #include <cjose/jws.h>
+#include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>

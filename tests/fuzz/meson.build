@@ -15,7 +15,7 @@ fuzzers = {
     'sources': [gateway_auth_check_sources, fuzz_common,
       files('../../lib/common/lines.c', '../../gateway/ini/ini.c', '../../proto/caller.c',
             '../../proto/wire_blake2b.c', '../../lib/schema/access.c', '../../lib/schema/places.c', '../../lib/transcode/json_tokens.c',
-            '../../lib/transcode/number.c', '../../lib/transcode/decimal.c')]},
+            '../../lib/transcode/json_write.c', '../../lib/transcode/base64.c', '../../lib/transcode/number.c', '../../lib/transcode/decimal.c')]},
   'http1': {'seconds': 3, 'options': ['-max_len=600', '-len_control=0'], 'flags': ['-O1'],
     'sources': files('../../gateway/server/fields.c', '../../gateway/server/head.c', '../../gateway/server/http1_parser.c')},
   'grpc': {'seconds': 3, 'options': ['-max_len=5000'], 'flags': ['-O1'], 'linked': [grpc_own_files],

@@ -222,13 +222,15 @@ class Auth(SharedCluster):
         for key, algorithm in algorithms + [("p256", "ES256"), ("p384", "ES384"), ("p521", "ES512")]:
             assert t.who(t.token(key, {"alg": algorithm}))["id"] == "acme:ann", algorithm
         for claims in ({"aud": ["other", "app"]}, {"nbf": now + 50}, {"exp": now - 5}, {"exp": now + 99.5}, {"pad": "x" * 12000},
-                       {"header": {"kid": None}}):
+                       {"header": {"kid": None}}, {"name": "a\ud83d", "nul": "\0", "\0": 1, "big": 2**64 - 1}):
             assert t.who(t.token(**claims))["id"] == "acme:ann", claims
         for roles in (["boss", "staff"], "boss staff"):
             seen = t.who(t.token(realm_access={"roles": roles}))
             assert seen["staff"] and not seen["boss"], "an issuer grants only the roles that its section lists"
-        assert not t.who(t.token(roles=["staff"], realm_access={"roles": "staffer"}))["staff"]
-        for claims, text in (({"org": {"id": "7"}}, "7"), ({"org.id": 7}, "7"), ({"org": {"id": ["a", True]}}, '["a",true]'), ({}, "")):
+        for roles in ("staffer", "staff\0x", ["staff\0x"]):
+            assert not t.who(t.token(roles=["staff"], realm_access={"roles": roles}))["staff"]
+        for claims, text in (({"org": {"id": "7"}}, "7"), ({"org.id": 7}, "7"), ({"org": {"id": ["a", True]}}, '["a",true]'), ({}, ""),
+                             ({"org.id": 0.1}, "0.1"), ({"org.id": [2**64 - 1]}, f"[{2**64 - 1}]"), ({"org.id": "a\ud83d"}, "a\ufffd")):
             assert t.who(t.token(**claims))["claim"] == text, claims
         assert t.who(t.token(sub="s" * 58))["id"] == "acme:" + "s" * 58
         for subject in ("s" * 59, "#short"):
@@ -250,7 +252,8 @@ class Auth(SharedCluster):
         tokens = [(t.token(**claims), text) for claims, text in (
             ({"iss": t.url + "/"}, "not the url of an issuer"), ({"iss": None}, "not the url of an issuer"),
             ({"aud": "shops"}, 'include "shop", but it has "shops"'), ({"aud": ["other"]}, "`aud`"), ({"aud": None}, "`aud`"),
-            ({"sub": None}, "`sub`"), ({"sub": ""}, "`sub`"), ({"sub": 7}, "`sub`"), ({"sub": "ann\0x"}, "signed JWT"),
+            ({"sub": None}, "`sub`"), ({"sub": ""}, "`sub`"), ({"sub": 7}, "`sub`"), ({"sub": "ann\0x"}, "`sub`"),
+            ({"sub": "ann\ud83d"}, "`sub`"), ({"org.id": "7\0x"}, "contains U+0000"), ({"iss": t.url + "\0"}, "not the url of an issuer"),
             ({"exp": None}, "`exp`"), ({"exp": str(now + 99)}, "`exp`"), ({"exp": now - 61}, "has expired"),
             ({"nbf": now + 600}, "not valid yet"), ({"pad": "x" * 12400}, "the limit is 16384"),
             ({"header": {"crit": ["extension"], "extension": 1}}, "`crit`"),
