@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/secrets.h"
 #include "transcode/number.h"
 #include "transcode/transcode.h"
 #include "transcode/unpack.h"
@@ -25,7 +26,7 @@ int take_refuse(struct take *t, const char *field, const char *why, const struct
     const size_t bytes = value ? value->length_bytes : 0;
     const char *text = value ? value->text : NULL;
     const char *mark = value && value->kind == TOKEN_STRING ? "\"" : "";
-    if (text && !t->lenient)
+    if (text && !t->lenient && !secrets_is_name(field))
         snprintf(shown, sizeof shown, ", not %s%.*s%s%s", mark, cut(text, bytes, QUOTED_MAX), text,
                  bytes > QUOTED_MAX ? "..." : "", mark);
     snprintf(t->error, TRANSCODE_TEXT_BYTES, "field \"%.*s\": %s%s", cut(field, strlen(field), 80),
