@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 
@@ -82,6 +83,13 @@ class Site:
         self.tokens.append(self.send("POST", path, body, **headers).expect(200).json()["token"])
         return self.tokens[-1]
 
+    def expire(self, token):
+        script = """import { decodeJwt, importJWK, SignJWT } from "jose";
+            const jwk = JSON.parse(process.argv[1]), token = new SignJWT({ ...decodeJwt(process.argv[2]), exp: 1 });
+            console.log(await token.setProtectedHeader({ alg: "ES256", kid: jwk.kid }).sign(await importJWK(jwk)));"""
+        return subprocess.check_output(["node", "--input-type=module", "-e", script, self.signing_key, token], cwd=self.folder,
+                                       text=True).strip()
+
     def metric(self, name):
         lines = self.send("GET", "/metrics", token=self.api_key).expect(200).body.decode().splitlines()
         return next(float(line.split()[-1]) for line in lines if line.startswith(f"maroon_{name} "))
@@ -100,14 +108,17 @@ def signs_in(site):
     token = site.sign_in("/users", ADA)
     site.send("POST", "/users", ADA).expect(409)
     assert site.send("GET", "/me", token=token).expect(200).json() == {"email": EMAIL}
-    site.sign_in("/login", ADA, Idempotency_Key="a", Prefer="respond-async")
+    other = site.sign_in("/login", ADA, Idempotency_Key="a", Prefer="respond-async")
     site.sign_in("/accounts.v1.Sessions/Login", ADA, Idempotency_Key="a")
     site.send("POST", "/login", {**ADA, "password": OTHER_PASSWORD}).expect(401)
     for malformed in (json.dumps(ADA)[:-1], {**ADA, "password": [PASSWORD]}, {**ADA, "password": PASSWORD * 20}):
         site.send("POST", "/login", malformed, Idempotency_Key="b").expect(422)
+    assert b"4711" not in site.send("POST", "/login", {**ADA, "password": 4711}).expect(422).body
     change = {"oldPassword": PASSWORD, "newPassword": OTHER_PASSWORD}
     site.send("PUT", "/me/password", change).expect(401)
     site.send("PUT", "/me/password", change, token).expect(200)
+    site.send("GET", "/me", token=token, Maroon_Read="latest").expect(200)
+    site.send("GET", "/me", token=other, Maroon_Read="latest").expect(401)
     site.send("POST", "/login", ADA).expect(401)
 
 
@@ -129,6 +140,9 @@ def checks_callers(site):
 
     keys = [who(Idempotency_Key="a"), who(Idempotency_Key="b"), who(token, Idempotency_Key="a"), who(), who()]
     assert len({key[3] for key in keys}) == 5 and who(Idempotency_Key="a") == keys[0], keys
+    expired = site.expire(token)
+    lapsed = who(Idempotency_Key="a", Cookie=f"__Host-session={expired}")
+    assert (lapsed[0], lapsed[3]) == ("", keys[2][3]), "an expired cookie is anonymous, but keeps its keys"
     first, again, other = (site.probe("id", Idempotency_Key=key).expect(200).json()["number"] for key in "ccd")
     assert first == again != other
 

@@ -13,25 +13,27 @@ function hashNewPassword(password: string): Promise<string> {
   return hashPassword(password);
 }
 
-/** Returns the user's id. */
-async function checkPassword(user: UserKey, password: string, app: RouteContext["app"]): Promise<string> {
+async function checkPassword(user: UserKey, password: string, app: RouteContext["app"]) {
   const { id, passwordHash } = await app.accounts.beginLogin(user);
   if (!(await verifyPassword(password, passwordHash))) throw new Failure(Code.Unauthenticated, "wrong email or password");
-  return id;
+  return { userId: id, checkedHash: passwordHash };
 }
 
 /** A retry has a new salt, so it cannot use the context's key. The unique email decides instead. */
 export async function register({ email, password }: Credentials, { app }: RouteContext): Promise<Session> {
   if (!email.includes("@")) throw new Failure(Code.InvalidArgument, "the email is invalid");
   const id = USER_PREFIX + randomUUID();
-  await app.accounts.createUser({ id, email: email.toLowerCase(), passwordHash: await hashNewPassword(password) });
-  return { token: await signToken(id) };
+  const sessionId = randomUUID();
+  const passwordHash = await hashNewPassword(password);
+  await app.accounts.createUser({ id, email: email.toLowerCase(), passwordHash, sessionIds: [sessionId] });
+  return { token: await signToken(id, sessionId) };
 }
 
 export async function login({ email, password }: Credentials, { app }: RouteContext): Promise<Session> {
-  const id = await checkPassword({ email: email.toLowerCase() }, password, app);
-  await app.accounts.finishLogin({ id });
-  return { token: await signToken(id) };
+  const checked = await checkPassword({ email: email.toLowerCase() }, password, app);
+  const sessionId = randomUUID();
+  await app.accounts.finishLogin({ ...checked, sessionId });
+  return { token: await signToken(checked.userId, sessionId) };
 }
 
 export async function openSession(credentials: Credentials, context: RouteContext): Promise<SessionCookie> {
@@ -39,11 +41,12 @@ export async function openSession(credentials: Credentials, context: RouteContex
   return { cookie: formatCookie(COOKIE_NAME, token) };
 }
 
-export async function closeSession(): Promise<SessionCookie> {
+export async function closeSession(_: unknown, { app, caller }: RouteContext): Promise<SessionCookie> {
+  if (caller.id) await app.accounts.endSession({ userId: caller.id, sessionId: caller.claim("jti") });
   return { cookie: formatCookie(COOKIE_NAME, "", { maxAgeSeconds: 0 }) };
 }
 
 export async function changePassword({ oldPassword, newPassword }: PasswordChange, { app, caller }: RouteContext): Promise<void> {
-  const id = await checkPassword({ id: caller.id }, oldPassword, app);
-  await app.accounts.finishLogin({ id, passwordHash: await hashNewPassword(newPassword) });
+  const checked = await checkPassword({ id: caller.id }, oldPassword, app);
+  await app.accounts.setPassword({ ...checked, sessionId: caller.claim("jti"), newHash: await hashNewPassword(newPassword) });
 }

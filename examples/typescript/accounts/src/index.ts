@@ -1,13 +1,23 @@
 // The methods of accounts.v1.Accounts. They never see a password.
-import { attempts, caller, Code, Failure, type Init, type Profile, type User, type UserKey, users } from "../gen";
+import { attempts, caller, Code, Failure, type Init, type Profile, type SessionChange, type User, type UserKey, users } from "../gen";
 
 const ATTEMPTS_MAX = 10;
 const LOCKOUT_MS = 15 * 60_000;
+const SESSIONS_MAX = 20;
+
+function userOfSession(userId: string, sessionId = ""): User {
+  const user = users.get(userId);
+  if (!user?.sessionIds.includes(sessionId)) throw new Failure(Code.Unauthenticated, "this session has ended; log in again");
+  return user;
+}
+
+/** The gateway accepts a token until it expires, so every method for users must start with this. */
+function currentUser(): User {
+  return userOfSession(caller().id, caller().claim("jti"));
+}
 
 export function getProfile(): Profile {
-  const user = users.get(caller().id);
-  if (!user) throw new Failure(Code.Unauthenticated, "this user no longer exists");
-  return { email: user.email };
+  return { email: currentUser().email };
 }
 
 export function createUser(user: User): void {
@@ -24,8 +34,25 @@ export function beginLogin({ id, email = "" }: UserKey): Init<User> {
   return user ?? {};
 }
 
-export function finishLogin({ id, passwordHash }: User): void {
-  const user = users.get(id)!;
+/** The password may have changed while the worker checked it. */
+function acceptPassword(user: User, checkedHash: string): void {
+  if (user.passwordHash !== checkedHash) throw new Failure(Code.Unauthenticated, "wrong email or password");
   attempts.delete(user.email);
-  if (passwordHash) users.save({ ...user, passwordHash });
+}
+
+export function finishLogin({ userId, sessionId, checkedHash }: SessionChange): void {
+  const user = users.get(userId)!;
+  acceptPassword(user, checkedHash);
+  users.save({ ...user, sessionIds: [...user.sessionIds, sessionId].slice(-SESSIONS_MAX) });
+}
+
+export function setPassword({ userId, sessionId, checkedHash, newHash }: SessionChange): void {
+  const user = userOfSession(userId, sessionId);
+  acceptPassword(user, checkedHash);
+  users.save({ ...user, passwordHash: newHash, sessionIds: [sessionId] });
+}
+
+export function endSession({ userId, sessionId }: SessionChange): void {
+  const user = users.get(userId);
+  if (user) users.save({ ...user, sessionIds: user.sessionIds.filter((id) => id !== sessionId) });
 }

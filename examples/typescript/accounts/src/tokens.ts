@@ -8,12 +8,13 @@ if (!process.env.SIGNING_KEY) throw new Error("set SIGNING_KEY, which `maroonctl
 const jwk = JSON.parse(process.env.SIGNING_KEY) as JWK;
 const key = await importJWK(jwk);
 
-export function signToken(userId: string): Promise<string> {
+export function signToken(userId: string, sessionId: string): Promise<string> {
   return new SignJWT()
     .setProtectedHeader({ alg: "ES256", kid: jwk.kid })
     .setIssuer("accounts")
     .setAudience("accounts")
     .setSubject(userId.slice(USER_PREFIX.length))
+    .setJti(sessionId)
     .setExpirationTime("1h")
     .sign(key);
 }
