@@ -6,11 +6,14 @@
 #include <string.h>
 #include <strings.h>
 
+#include "schema/join.h"
 #include "schema/schema.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
 #define OWN_HEADERS_MAX 8
+#define SHAPES_MAX_BYTES 7000 /* proxies accept headers of 8 KiB */
+#define SHAPES_MAX 512
 
 _Static_assert(SERVICES_HEADERS_MAX + OWN_HEADERS_MAX <= HTTP_HEADERS_MAX, "all headers fit");
 
@@ -27,6 +30,75 @@ static const char *action_header(const struct messages *messages, struct outside
     return request->action;
 }
 
+/* ---- the header Maroon-Shapes ----
+ *
+ * It lets a worker compare the call's messages with its own. The request and the response come first,
+ * and each message ends with a semicolon:
+ *
+ *   1 string,2 int64 zigzag,3* message 2;1 enum 0 1 2;1 bool;
+ *
+ * A field has its number, a star if it is repeated, its kind, and then its coding, its enum's numbers or
+ * its message's position. Messages that do not fit are left out. */
+
+struct shapes {
+    FILE *out;
+    const struct schema_message *messages[SHAPES_MAX];
+    uint32_t count;
+};
+
+static uint32_t shape_position(struct shapes *shapes, const struct schema_message *message) {
+    uint32_t position = 0;
+    while (position < shapes->count && shapes->messages[position] != message)
+        position++;
+    if (position == shapes->count && position < SHAPES_MAX)
+        shapes->messages[shapes->count++] = message;
+    return position;
+}
+
+static void write_shape_field(struct shapes *shapes, const struct schema_field *field) {
+    static const char *const KINDS[] = {
+        [SCHEMA_BOOL] = "bool",   [SCHEMA_INT32] = "int32",  [SCHEMA_UINT32] = "uint32",
+        [SCHEMA_ENUM] = "enum",   [SCHEMA_INT64] = "int64",  [SCHEMA_UINT64] = "uint64",
+        [SCHEMA_TEXT] = "string", [SCHEMA_BYTES] = "bytes",  [SCHEMA_MESSAGE] = "message",
+        [SCHEMA_FLOAT] = "float", [SCHEMA_DOUBLE] = "double"};
+    const struct schema_field *value = field->element ? field->element : field;
+    fprintf(shapes->out, "%u%s %s", field->number, join_is_repeated(field) ? "*" : "",
+            KINDS[join_value_kind(value)]);
+
+    if (value->coding == SCHEMA_ZIGZAG || value->coding == SCHEMA_FIXED)
+        fputs(value->coding == SCHEMA_FIXED ? " fixed" : " zigzag", shapes->out);
+    if (value->kind == SCHEMA_MESSAGE)
+        fprintf(shapes->out, " %u", shape_position(shapes, value->message));
+    const Schema__Enum *values = value->kind == SCHEMA_ENUM ? value->values->declared : NULL;
+    for (size_t i = 0; values && i < values->n_value; i++)
+        fprintf(shapes->out, " %d", values->value[i]->number);
+}
+
+/* Returns it in the form of `field_headers`, or NULL without memory. */
+static char *shapes_header(const struct schema_method *action) {
+    char *text = calloc(1, SHAPES_MAX_BYTES + 2);
+    struct shapes shapes = {.out = text ? fmemopen(text, SHAPES_MAX_BYTES, "w") : NULL,
+                            .messages = {action->request, action->response},
+                            .count = 2};
+    if (!shapes.out) {
+        free(text);
+        return NULL;
+    }
+
+    fputs("Maroon-Shapes: ", shapes.out);
+    for (uint32_t m = 0; m < shapes.count; m++) {
+        for (uint32_t i = 0; i < shapes.messages[m]->field_count; i++) {
+            fputs(i > 0 ? "," : "", shapes.out);
+            write_shape_field(&shapes, &shapes.messages[m]->fields[i]);
+        }
+        fputc(';', shapes.out);
+    }
+    fclose(shapes.out); /* it may cut the last message, which workers then ignore */
+    return text;
+}
+
+/* ---- requests ---- */
+
 static int make_connect(const struct outside_call *call, const struct services_entry *service,
                         struct outside_request *request) {
     request->body =
@@ -40,6 +112,10 @@ static int make_connect(const struct outside_call *call, const struct services_e
     add_header(request, call->messages.action ? action_header(&call->messages, request)
                                               : "Connect-Protocol-Version: 1");
     add_header(request, request->timeout);
+    /* Without `bounds`, the call has ended and its version is only a guess. */
+    if (call->messages.action && call->messages.bounds &&
+        !(request->field_headers = shapes_header(call->messages.action)))
+        return MRN_ERR_NO_MEMORY;
     if (asprintf(&request->url, "%s/%s/%s", service->url, service->there, call->ask->method) >= 0)
         return 0;
     request->url = NULL;

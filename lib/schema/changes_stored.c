@@ -11,6 +11,8 @@
 #include "schema/patch.h"
 #include "schema/route_actions.h"
 
+#define UNKNOWN_RESULT "waiting calls are held if an action returns it"
+
 /* One message in each schema. `active` may be NULL; `stored` is set for rows only. */
 struct walk {
     struct changes *c;
@@ -19,7 +21,8 @@ struct walk {
     const struct schema_message *old, *active, *next, *stored;
     bool in_span; /* of a row: inside a list, a map or a recursive message that has no bound */
     bool of_action;
-    bool to_worker; /* a worker that knows the request as `next` gets it as `old` */
+    bool to_worker;   /* a worker that knows the request as `next` gets it as `old` */
+    bool from_worker; /* such a worker writes the response */
 };
 
 static bool is_response(enum changes_use use) {
@@ -123,6 +126,13 @@ static void check_enum(const struct walk *w, const struct schema_field *o,
                         strcmp(next->value[i]->name, old->value[i]->name) == 0;
         if (!in_place)
             check_value(w, &e, old->value[i]);
+    }
+    for (size_t i = 0; w->from_worker && i < next->n_value; i++) {
+        const int32_t number = next->value[i]->number;
+        if (changes_value_name(e.old, number, NULL) == NULL &&
+            (e.active == NULL || changes_value_name(e.active, number, NULL) == NULL))
+            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, changes_short_name(e.next->name),
+                        UNKNOWN_RESULT, "+ %s", next->value[i]->name);
     }
 }
 
@@ -261,6 +271,8 @@ static const char *hazard(const struct walk *w, const struct schema_field *old,
                           const struct schema_field *next) {
     if (w->use == CHANGES_CHILD_RESPONSE)
         return child_hazard(old, next);
+    if (w->from_worker && next == NULL)
+        return "new workers turn away waiting calls, which read it";
     if (w->use == CHANGES_EXTERNAL_RESPONSE && next == NULL)
         return "waiting calls no longer get it from the external service";
     if (w->use == CHANGES_STORED_REQUEST && next == NULL)
@@ -297,8 +309,22 @@ static void check_added(const struct walk *w, const struct schema_field *n) {
         join_find(w->old, n->number) == NULL && join_find(w->active, n->number) == NULL &&
         changes_field_text(w->path, NULL, n, text))
         changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject,
-                    "new workers read zero or empty from waiting calls: make it optional", "%s",
-                    text);
+                    join_is_repeated(n) ? "new workers read it as empty from waiting calls"
+                                        : "new workers turn away waiting calls: make it optional",
+                    "%s", text);
+}
+
+/* An older call would see none of the oneof's fields. */
+static void check_added_choice(const struct walk *w, const struct schema_field *n) {
+    char text[SCHEMA_WHAT_BYTES];
+    if (n->choice == 0 || join_find(w->old, n->number) != NULL ||
+        join_find(w->active, n->number) != NULL)
+        return;
+    for (uint32_t i = 0; i < w->next->field_count; i++)
+        if (w->next->fields[i].choice == n->choice &&
+            join_find(w->old, w->next->fields[i].number) != NULL &&
+            changes_field_text(w->path, NULL, n, text))
+            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject, UNKNOWN_RESULT, "%s", text);
 }
 
 /* ---- messages ---- */
@@ -349,6 +375,8 @@ static void walk_message(const struct walk *w) {
     }
     for (uint32_t i = 0; w->to_worker && i < w->next->field_count; i++)
         check_added(w, &w->next->fields[i]);
+    for (uint32_t i = 0; w->from_worker && i < w->next->field_count; i++)
+        check_added_choice(w, &w->next->fields[i]);
 }
 
 /* Below level 9, once a field is stored without a bound, no version that indexes it can return. */
@@ -429,7 +457,9 @@ static void walk_versions(struct changes *c, enum changes_use use, const struct 
                      .active = message_of(active, use),
                      .next = message_of(next, use),
                      .of_action = old->action,
-                     .to_worker = use == CHANGES_EXTERNAL_REQUEST && reaches_worker(c, old)};
+                     .to_worker = use == CHANGES_EXTERNAL_REQUEST && reaches_worker(c, old),
+                     .from_worker = use == CHANGES_EXTERNAL_RESPONSE && reaches_worker(c, old) &&
+                                    !schema_is_route_action(old)};
     if (w.old == NULL || w.next == NULL)
         return; /* the version that stored the request handles it */
     w.subject = changes_short_name(w.next->name);

@@ -13,7 +13,7 @@ enum Wire {
 /** One occurrence of a field: a varint, or its bytes. */
 type Item = bigint | Buffer;
 
-function wireOf({ kind, coding }: Field): Wire {
+export function wireOf({ kind, coding }: Field): Wire {
   if (kind === "list" || kind === "inlineList") return Wire.Delimited;
   if (kind === "float" || (coding === "fixed" && kind.endsWith("32"))) return Wire.Fixed32;
   if (kind === "double" || coding === "fixed") return Wire.Fixed64;
@@ -50,7 +50,7 @@ class Input {
   }
 }
 
-function decodeNumber(field: Field, item: Item): unknown {
+export function decodeNumber(field: Field, item: Item): unknown {
   const { kind, coding } = field;
   if (kind === "float") return (item as Buffer).readFloatLE();
   if (kind === "double") return (item as Buffer).readDoubleLE();
@@ -72,15 +72,21 @@ function decodeSingle(layout: Layout, field: Field, item: Item | undefined, unkn
   return field.kind === "string" || field.kind === "inlineString" ? bytes.toString() : new Uint8Array(bytes);
 }
 
-function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][], unknownFields: UnknownFields): unknown {
-  const repeated = field.kind === "list" || field.kind === "inlineList" || field.kind === "map";
-  const single = repeated ? field.element! : field;
+/** Unpacks the occurrences of a field whose values are like `single`. */
+export function itemsOf(single: Field, repeated: boolean, occurrences: [Wire, Item][]): Item[] {
   const items: Item[] = [];
   for (const [wire, item] of occurrences) {
     if (wire === wireOf(single)) items.push(item);
-    else if (!repeated || wire !== Wire.Delimited) throw new TypeError(`the field ${field.name} has another type`);
+    else if (!repeated || wire !== Wire.Delimited) throw new TypeError(`the field ${single.name} has another type`);
     else for (const packed = new Input(item as Buffer); !packed.ended;) items.push(packed.item(wireOf(single)));
   }
+  return items;
+}
+
+function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][], unknownFields: UnknownFields): unknown {
+  const repeated = field.kind === "list" || field.kind === "inlineList" || field.kind === "map";
+  const single = repeated ? field.element! : field;
+  const items = itemsOf(single, repeated, occurrences);
   if (!repeated) return decodeSingle(layout, field, items.at(-1), unknownFields);
   const values = items.map((item) => decodeSingle(layout, single, item, unknownFields));
   if (field.kind !== "map") return values;
@@ -90,15 +96,21 @@ function decodeField(layout: Layout, field: Field, occurrences: [Wire, Item][], 
   );
 }
 
-/** Throws if the bytes are malformed. */
-export function decodeMessage(layout: Layout, position: number, bytes: Buffer, unknownFields: UnknownFields = "skip"): unknown {
-  const message = layout.messages[position]!;
+/** Returns the occurrences of each field number. */
+export function splitFields(bytes: Buffer): Map<number, [Wire, Item][]> {
   const found = new Map<number, [Wire, Item][]>();
   for (const input = new Input(bytes); !input.ended;) {
     const tag = Number(input.varint());
     if (!found.has(tag >>> 3)) found.set(tag >>> 3, []);
     found.get(tag >>> 3)!.push([tag & 7, input.item(tag & 7)]);
   }
+  return found;
+}
+
+/** Throws if the bytes are malformed. */
+export function decodeMessage(layout: Layout, position: number, bytes: Buffer, unknownFields: UnknownFields = "skip"): unknown {
+  const message = layout.messages[position]!;
+  const found = splitFields(bytes);
   const fields: Properties = {};
   for (const field of message.fields) {
     const occurrences = found.get(field.number!);

@@ -22,6 +22,7 @@ import { knownSecretsMasker, maskSecrets } from "./secrets";
 import { connectApp, nameOfCode } from "./worker-app";
 import { RunningAttempts } from "./worker-running";
 import { followCertificate, followSecrets, listenAddress, log } from "./worker-settings";
+import { Exchange, ownShapes } from "./worker-shapes";
 import { inTrace, traceFetches, traceOf } from "./worker-tracing";
 
 /** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
@@ -40,6 +41,8 @@ const LISTEN_BACKLOG = 4096;
 const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 
 type Refusal = { outcome: "not-started" | "outdated"; code: Code; message: string };
+
+const outdated = (message: string): Refusal => ({ outcome: "outdated", code: Code.Unimplemented, message });
 
 const READY = { outcome: "ready" } as const;
 const STILL_RUNNING: Refusal = { outcome: "not-started", code: Code.Unavailable, message: "an earlier attempt still runs in the worker" };
@@ -79,6 +82,7 @@ function bodyText(body: unknown): string {
 
 class Worker {
   private readonly actions: Map<string, Action>;
+  private readonly shapes: ReturnType<typeof ownShapes>;
   private readonly isAuthorized = followSecrets();
   private readonly createApp: ReturnType<typeof connectApp>;
   private readonly server: http.Server;
@@ -95,6 +99,7 @@ class Worker {
 
   constructor(private readonly project: Project) {
     this.actions = new Map(project.actions.map((action) => [action.name, action]));
+    this.shapes = ownShapes(project.layout);
     this.createApp = connectApp(project);
     let secure: https.Server | undefined;
     followCertificate((certificate) => (secure ? secure.setSecureContext(certificate) : (secure = https.createServer(certificate))));
@@ -154,7 +159,6 @@ class Worker {
 
   /** Decides by the headers alone. The URL may have a prefix. */
   private admit({ method, url = "", headers }: http.IncomingMessage): Action | Refusal | typeof READY {
-    const outdated = (message: string): Refusal => ({ outcome: "outdated", code: Code.Unimplemented, message });
     const notStarted = (code: Code, message: string): Refusal => ({ outcome: "not-started", code, message });
     if (!this.isAuthorized(headers.authorization ?? "")) {
       return notStarted(Code.Unauthenticated, "the worker does not accept the secret; check `header = Authorization: Bearer ...`");
@@ -200,11 +204,14 @@ class Worker {
 
     // An action must not act on a part of its request. Only a route's client may send fields that its own version lacks.
     const isOwnRoute = admitted.method.allow !== undefined && parseInt(String(request.headers["maroon-action"])) === this.project.version;
+    const exchange = new Exchange(this.project.layout, this.shapes, admitted.method, String(request.headers["maroon-shapes"] ?? ""));
     let message: unknown;
     try {
+      const mismatch = exchange.checkRequest(body);
+      if (mismatch !== undefined) return this.respond(response, outdated(`${mismatch}; run a worker of the call's version`));
       message = decodeMessage(this.project.layout, admitted.method.request, body, isOwnRoute ? "skip" : "throw");
     } catch (error) {
-      return this.respond(response, { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` });
+      return this.respond(response, outdated(`the worker cannot decode the request: ${String(error)}`));
     }
 
     const context = this.contextOf(admitted, request, abort.signal);
@@ -218,7 +225,7 @@ class Worker {
         this.respond(response, { outcome: "unknown", error });
         abort.abort();
       };
-      return this.abandon.run(abandon, () => this.run(admitted, message, context));
+      return this.abandon.run(abandon, () => this.run(admitted, message, context, exchange));
     };
     const onOverdue = () => {
       log(`stops, because ${name} still runs ten minutes after its timeout; make the action honor \`signal\``);
@@ -235,10 +242,12 @@ class Worker {
     return { ...context, app: this.createApp(context, headers["prefer"]?.toString()), ...(caller && { caller }) };
   }
 
-  private async run(action: Action, request: unknown, context: Context): Promise<Result> {
+  private async run(action: Action, request: unknown, context: Context, exchange: Exchange): Promise<Result> {
     const { key, signal } = context;
     const { layout } = this.project;
-    const result = await inTrace(context, () => attempt(layout, action, request, context));
+    let result = await inTrace(context, () => attempt(layout, action, request, context));
+    const loss = result.outcome === "done" ? exchange.checkResponse(result.response) : undefined;
+    if (loss !== undefined) result = { outcome: "unusable", error: new RangeError(loss) };
     if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
     if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
     if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);

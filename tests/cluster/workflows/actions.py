@@ -151,6 +151,28 @@ def converts_values(site):
     assert again["seenByMethod"] == reflection["seenByMethod"], again
 
 
+def compares_shapes(site):
+    """Reflect returns its request in field 1. Each case is a call of a version with other messages."""
+    fields = "1 bool,3 uint64,4 int32 zigzag,6 int32 fixed,9 double fixed,10 string,12 bytes"
+    request, red = f"{fields},2 int32,13* enum 0 1 2,15 int64", b"\x68\x01"
+    for shapes, body, outcome, text in (
+            (f"{request};1 message 0;", red, "done", ""),
+            (f"{request};1 message 0,2 str", red, "done", ""),  # the gateway has cut the header
+            (f"{fields};;", b"", "outdated", "Values.small, which is not optional"),
+            (f"{fields},2 string;;", b"", "outdated", "another type for Values.small"),
+            (f"{fields},2 int64;;", b"\x10\x01", "done", ""),
+            (f"{fields},2 int64;;", b"\x10\x80\x80\x80\x80\x10", "outdated", "the worker lacks this value of small"),
+            (f"{request};;", b"\x68\x02", "outdated", "the worker lacks this value of colors"),
+            (f"{request};;", b"\x68\x07", "done", ""),  # neither version has a name for it
+            (f"{request};4 bool;", b"", "outdated", "Reflection has no field 4"),
+            (f"{request};1 message 2;13* enum 0;", b"", "done", ""),
+            (f"{request};1 message 2;13* enum 0;", red, "unusable", "version lacks this value of colors"),
+            (f"{request};1 message 2;16 message 3;;", b"\x78\x01", "unusable", "version lacks the choice number")):
+        headers = {"Maroon-Action": "1 NONE", "Authorization": f"Bearer {payout.SECRET}", "Idempotency-Key": "k", "Maroon-Shapes": shapes}
+        answer = http.request(site.address, "/payout.v1.Actions/Reflect", "POST", body, headers, timeout=60)
+        assert answer.headers["maroon-outcome"] == outcome and (not text or text in answer.json()["message"]), (shapes, answer)
+
+
 def compensates(site):
     site.begin("regretted", "once", method="Regret")
     assert site.outcomes(["regretted"]) == {"regretted": "aborted"}
@@ -255,8 +277,8 @@ def is_restored(site):
 def table(cluster):
     site = Site(cluster)
     for check in (waits_for_a_worker, waits_behind_a_proxy, stays_after_a_probe, follows_the_table, an_operator_retries, converts_values,
-                  compensates, times_out, drains_after_an_overdue_attempt, dies_while_blocked, survives_an_uncaught_exception,
-                  serves_until_it_can_restart):
+                  compares_shapes, compensates, times_out, drains_after_an_overdue_attempt, dies_while_blocked,
+                  survives_an_uncaught_exception, serves_until_it_can_restart):
         check(site)
     is_killed(site, site.worker)
     is_killed(site, site.solo.gateway)
@@ -333,18 +355,23 @@ def updates_the_workers_first(site):
     """The new worker serves old calls, unless it would drop a value, or the gateway would repeat an action that is no longer idempotent."""
     proto, previous = site.folder / "payout.proto", shutil.copytree(site.folder / "dist", site.cluster.workdir / "previous/dist").parent
     edit(proto, "(maroon.version) = 2", "(maroon.version) = 3")
-    edit(proto, "string memo = 4;", "reserved 4; bool urgent = 5;")
+    edit(proto, "string memo = 4;", "reserved 4; optional bool urgent = 5;")
+    edit(proto, "message Receipt {", "message Receipt { uint32 fee = 2;")
+    edit(proto, "seen_by_action = 2", "seen_by_action = 4")
     edit(proto, "rpc Keyed(Order) returns (Receipt) { option idempotency_level = IDEMPOTENT; }", "rpc Keyed(Order) returns (Receipt);")
     refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
     assert refusal.returncode != 0 and re.search(r"Actions.Keyed +- IDEMPOTENT.*--allow waiting-calls", refusal.stdout), refusal
     site.replace_worker()
     once, keyed, read = site.begin_each("old call")
     site.begin("old memo", "once", memo="important")
+    site.ids["mirror"] = site.solo.call(payout.PAYOUTS, "Mirror", {}, {"Prefer": "respond-async"}).expect(202).headers["maroon-tx-id"]
+    wait_until(lambda: site.state("mirror")["state"] in ("waiting", "executed"), 60, "mirror starts")
+    site.wait_turned_away(["mirror"], "Reflection has no field 2")
     site.wait_turned_away([keyed], "is not IDEMPOTENT")
     site.wait_turned_away(["old memo"], "Order has no field 4")
     site.expect([once, read], [("ok", 1, 1)] * 2)
     site.replace_worker(previous)
-    site.expect([keyed, "old memo"], [("ok", 1, 1)] * 2)
+    site.expect([keyed, "old memo", "mirror"], [("ok", 1, 1)] * 2 + [("ok", 0, 0)])
 
 
 def rotates_the_secret_over_tls(site):
