@@ -59,11 +59,48 @@ void changes_queue(struct changes *c, const char *name, const struct schema_meth
                     "queue now follows that of %.100s", overtaker->name);
 }
 
-/* ---- renamed methods ---- */
+/* ---- what waiting calls rely on ---- */
 
 static bool has_queue(const struct schema_method *method) {
     return method != NULL && method->queue != NULL;
 }
+
+/* Returns what goes wrong for code that was written for the queue `old`, or NULL. `next` may be NULL. */
+static const char *hazard(const struct schema_queue *old, const struct schema_queue *next) {
+    if (next == NULL || (old->concurrency == 1 && next->concurrency != 1))
+        return "waiting calls and their children no longer exclude each other";
+    if (schema_queue_key_number(old) != schema_queue_key_number(next))
+        return "children of waiting calls may lack the key, and run beside new calls";
+    return NULL;
+}
+
+/* A waiting call may start a queued one at any later step, so an empty queue proves nothing. */
+static void check_queues(struct changes *c) {
+    const struct schema *old = c->old->schema, *active = c->active, *next = c->next;
+    char name[SCHEMA_SUBJECT_BYTES], after[SCHEMA_WHAT_BYTES];
+    for (const struct schema_method *o = old->methods; o < old->methods + old->method_count; o++) {
+        const struct schema_method *a =
+            changes_find_method(active->methods, active->method_count, o);
+        const struct schema_method *n = changes_find_method(next->methods, next->method_count, o);
+        if (!has_queue(o) || !has_queue(a) || n == NULL)
+            continue;
+        const char *note = hazard(a->queue, n->queue) != NULL ? hazard(o->queue, n->queue) : NULL;
+        changes_method_name(o, name);
+        if (n->queue == NULL) {
+            changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, name, note, "- queue");
+            continue;
+        }
+
+        describe(n->queue, after);
+        if (note != NULL)
+            changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, name, note, "now queue %s", after);
+        if (n->queue->backlog < a->queue->backlog && n->queue->backlog < o->queue->backlog)
+            changes_add(c, SCHEMA_WARNS, name, "children of waiting calls fail if it is full",
+                        "now queue %s", after);
+    }
+}
+
+/* ---- renamed methods ---- */
 
 /* Only the runs of a durable method can overlap. */
 static bool has_schedule(const struct schema_method *method) {
@@ -97,6 +134,7 @@ void changes_exclusions(struct changes *c) {
         c->old = &c->basis->versions[i];
         if (c->old->calls == 0)
             continue;
+        check_queues(c);
         check_successors(c, has_queue, "queue");
         check_successors(c, has_schedule, "schedule");
     }

@@ -72,9 +72,9 @@ class Queues(SharedCluster):
     def start(cls):
         cls.solo = Solo(cls.cluster, local.free_port())
 
-    def deploy(self, send=SEND, bulk_first=False):
+    def deploy(self, send=SEND, bulk_first=False, allow=("--allow", "waiting-calls")):
         proto = PROTO % (BULK * bulk_first, send, BULK * (not bulk_first))
-        done = self.solo.ctl("app", "deploy", self.solo.write("mail", proto, SOURCE), "--yes", check=False)
+        done = self.solo.ctl("app", "deploy", self.solo.write("mail", proto, SOURCE), "--yes", *allow, check=False)
         return done.returncode == 0, done.stdout + done.stderr
 
     def setUp(self):
@@ -166,6 +166,8 @@ class Queues(SharedCluster):
         assert accepted and "now queue key tenant, concurrency 3, backlog 4" in output, output
         self.expect_counts("Send", 3, 2)
         assert self.solo.ctl("app", "remove", "mail", "--yes", check=False).returncode == 1
+        accepted, output = self.deploy("", allow=())
+        assert not accepted and "no longer exclude each other" in output, output
         accepted, output = self.deploy("")
         assert accepted and "queued calls start at once" in output, output
         self.expect_counts("Send", 5, 0)

@@ -113,6 +113,16 @@ class Rules(unittest.TestCase):
             self.check(0, "keep working", acting(3), acting(number=2, part=part), levels=[9])
             self.check(0, "keep working", acting(3), acting(3, number=2, part=part), acting(), levels=[9])
 
+    def test_results_that_waiting_calls_lack(self):
+        first = {"charge": "", "receipt": "Stage stage = 1; oneof c { bool a = 2; }"}
+        for change, line in (({"stage": "OPEN = 0; PAID = 1; SENT = 2;"}, r"Stage \+ SENT"),
+                             ({"receipt": "Stage stage = 1; oneof c { bool a = 2; bool b = 3; }"}, r"Receipt \+ b")):
+            changed = acting(number=2, **{**first, **change})
+            self.check(WAITING, f"! {line} .*are held .*3 calls", acting(3, **first), changed, levels=[9])
+            self.check(0, "keep working", acting(**first), changed, levels=[9])
+            self.check(0, "keep working", acting(3, **first), changed, acting(number=3, **{**first, **change}), levels=[9])
+            self.check(WORKERS, f"! {line} .*run this version's worker", acting(**first), changed, acting(**first), levels=[9])
+
     def places(self, calls=3):
         """Ways to store a field: functions from its declaration to a version."""
         def row(field, **more):
@@ -226,6 +236,21 @@ class Rules(unittest.TestCase):
             self.check(WAITING, line, named("Pay", 2), named(None), named("Send"), levels=[9])
             self.check(0, "Shop.Pay - method", named("Pay"), named("Send"), levels=[9])
             self.check(0, "Shop.Pay - method", named("Pay", 2), named(None), levels=[9])
+
+    def test_queues_of_waiting_calls(self):
+        def queued(queue, calls=0):
+            option = f"option (maroon.queue) = {{{queue}}};" if queue else ""
+            run = f"rpc Run(Job) returns (Nothing) {{ option (maroon.durable) = true; {option} }}"
+            text, _ = wide(job="uint32 a = 1; uint32 b = 2;", run=run)
+            return text.replace("enum Stage", "option (maroon.semantics) = 2; enum Stage"), calls
+        first = 'key: "a" concurrency: 1'
+        for queue, note in (("", "no longer exclude"), ('key: "a" concurrency: 2', "no longer exclude"),
+                            ('key: "a" rate: "1/s"', "no longer exclude"), ('key: "b" concurrency: 1', "may lack the key")):
+            self.check(WAITING, f"! Shop.Run .*queue .*{note}.*: 2 calls", queued(first, 2), queued(queue), levels=[9])
+            self.check(0, "Shop.Run .*queue", queued(first), queued(queue), levels=[9])
+            self.check(0, "Shop.Run .*queue", queued(queue, 2), queued(first), queued(queue), levels=[9])
+        self.check(0, "concurrency 3", queued("concurrency: 2", 2), queued("concurrency: 3"), levels=[9])
+        self.check(WARNS, "backlog 5 .*fail if it is full", queued(first, 2), queued(first + " backlog: 5"), levels=[9])
 
     def test_waiting_calls_are_clients_of_partitions(self):
         def bank(calls=0, request="uint32 amount = 2;", response="uint32 amount = 1;", key=" [(maroon.partition_key) = true]", name="Pay"):

@@ -83,7 +83,7 @@ test("a call that is queued behind a paused one names the bug", async (t) => {
   await sandbox.seed({ items: [tea] });
   const [first, second] = [await depot.ship.begin(tea), await depot.ship.begin(tea)];
   await assert.rejects(second.result(), new RegExp(`does not finish: .*; call ${first.id} of .* is paused: SyntaxError`));
-  await sandbox.deploy();
+  await sandbox.deploy(".", { allow: ["waiting-calls"] });
   await sandbox.repair();
   assert.deepEqual([(await first.result()).stock, (await second.result()).stock].sort(), [3n, 4n]);
 });
