@@ -236,6 +236,17 @@ void changes_compensations(struct changes *c) {
                     "older calls have registered it, so this version must reverse their work too",
                     "compensation");
     }
+    for (uint32_t i = 0; i < c->active->method_count; i++) {
+        const struct schema_method *method = &c->active->methods[i];
+        char name[SCHEMA_SUBJECT_BYTES];
+        if (changes_find_method(c->next->methods, c->next->method_count, method) != NULL ||
+            !basis->is_registered(basis->census, method))
+            continue;
+        changes_method_name(method, name);
+        changes_add(c, SCHEMA_WARNS, name,
+                    "older calls have registered it, so task repair cannot move them",
+                    "- compensation");
+    }
     if (basis->census_is_partial)
         changes_add(c, SCHEMA_WARNS, "calls",
                     "the node has not listed all that older calls have registered; they run in "
