@@ -1,4 +1,6 @@
 /* Facts that a module's sections give without validation, such as the cluster level that it needs. */
+#include "wasm/level.h"
+
 #include <string.h>
 
 #include "proto/levels.h"
@@ -37,28 +39,32 @@ static bool imports_function(struct reader imports_section, const char *source,
     return false;
 }
 
-static uint32_t exported_abi(struct reader *exports) {
-    uint32_t count = reader_u32(exports), abi = 1;
+static bool exports_function(struct reader exports_section, const char *wanted) {
+    struct reader *exports = &exports_section;
+    uint32_t count = reader_u32(exports);
     for (uint32_t i = 0; i < count && i < WASM_EXPORTS_MAX && exports->wrong == NULL; i++) {
         uint32_t name_bytes;
         const uint8_t *name = reader_name(exports, &name_bytes);
         bool function = reader_byte(exports) == IMPORT_KIND_FUNCTION;
         (void)reader_u32(exports); /* its index */
-        if (function && is_named(name, name_bytes, "call"))
-            return 1;
-        if (function && is_named(name, name_bytes, "call_v2"))
-            abi = 2;
+        if (function && is_named(name, name_bytes, wanted))
+            return true;
     }
-    return abi;
+    return false;
 }
 
-uint32_t wasm_abi(const void *file, size_t file_bytes) {
+static bool file_exports(const void *file, size_t file_bytes, const char *name) {
     struct reader reader = reader_open(file, file_bytes);
     struct reader_section section;
     for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++)
         if (section.id == EXPORT_SECTION)
-            return exported_abi(&section.body);
-    return 1;
+            return exports_function(section.body, name);
+    return false;
+}
+
+uint32_t wasm_abi(const void *file, size_t file_bytes) {
+    return file_exports(file, file_bytes, "call_v2") && !file_exports(file, file_bytes, "call") ? 2
+                                                                                                : 1;
 }
 
 struct wasm_extent wasm_code_section(const void *file, size_t file_bytes) {
@@ -94,6 +100,10 @@ bool wasm_uses_abi_3(const void *file, size_t file_bytes) {
 
 bool wasm_uses_abi_4(const void *file, size_t file_bytes) {
     return file_imports(file, file_bytes, IMPORT_MODULE_V4, NULL);
+}
+
+bool wasm_expects_level_10(const void *file, size_t file_bytes) {
+    return wasm_uses_abi_4(file, file_bytes) || file_exports(file, file_bytes, "rules_10");
 }
 
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {

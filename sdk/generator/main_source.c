@@ -78,7 +78,7 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
     for (uint32_t group = (schema->method_count + CASES_MAX - 1) / CASES_MAX; group-- > 0;)
         write_switch(text, group);
     if (schema->semantics >= 2)
-        fputs("__attribute__((export_name(\"abi\"))) uint64_t mrn_module_abi(void);\n"
+        fputs("__attribute__((export_name(\"rules_10\"))) uint64_t mrn_module_abi(void);\n"
               "uint64_t mrn_module_abi(void) {\n    return mrn_abi();\n}\n\n",
               out);
     fputs("#else\n\n", out);

@@ -51,7 +51,7 @@ static void write_root(struct rust *rust, const struct plugin_output *output) {
                rust->schema->semantics);
     if (rust->schema->semantics >= 2)
         rust_print(rust,
-                   "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"abi\"]\n"
+                   "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"rules_10\"]\n"
                    "extern \"C\" fn module_abi() -> u64 {\n    unsafe { "
                    "maroon::internal::mrn_abi() }\n}\n\n"
                    "impl maroon::internal::HasOptionMaroonSemantics2 for &maroon::App {}\n\n");

@@ -19,7 +19,7 @@ OK, EXHAUSTED, CODES = 0, 8, 17
 CANCEL, PAUSE, RESUME, MOVE, RECONCILE, REPAIR = 1, 3, 4, 5, 8, 9  # enum Change
 ANSWERED = 1  # enum Outcome
 STATE_BYTES = 1  # the number of the setting
-UNDOING, PAUSED = 2, 3  # enum Stage
+UNDOING, PAUSED, ENDED = 2, 3, 4  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
 OUTER, PLAIN, INNER, PACED, SHARED = range(5)
 Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 1 << 32))
@@ -286,6 +286,27 @@ def check_default_backlog(runtime):
     assert accepted(1, 2) == 1
 
 
+def check_module_rules(runtime, is_rebuilt):
+    """Only a rebuilt module inherits older calls, keeps its slot for a child, and cannot leave it then."""
+    runtime.command("create", 0)
+    first = runtime.submit(JOBS, "Outer", {4: 10_000, 10: 2})
+    second = runtime.submit(JOBS, "Outer", {1: 7})
+    rekeyed = runtime.submit(JOBS, "Outer", {2: 2, 4: 10_000, 10: 1, 11: 4})
+    ended = {call for now_us in range(SECOND, SECOND + 20) for call, code, _ in runtime.command("epoch", now_us) if code == OK}
+    lines = {line[1]: line for line in items(runtime.read(TASKS, "List", {}))}
+    inherited = [event[2] for event in items(runtime.read(JOBS, "Trace", {})) if event[4] == first]
+    assert first in ended and inherited == [2 if is_rebuilt else 0], inherited
+    if not is_rebuilt:
+        assert {second, rekeyed} <= ended and first not in lines, lines
+        return
+
+    assert second not in ended and lines[rekeyed][3] == PAUSED and lines[first][3] == ENDED, lines
+    child = int(lines[first][4].split()[2])
+    assert lines[first][4] == f"child call {child} {JOBS}/Plain".encode(), lines
+    runtime.submit(TASKS, "Change", {1: CANCEL, 2: child})
+    assert (second, OK) in [result[:2] for now_us in range(2 * SECOND, 2 * SECOND + 20) for result in runtime.command("epoch", now_us)]
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path)
@@ -309,6 +330,13 @@ def main():
             check_rate_after_outage(runtime, jobs)
         check_rate_after_outage(runtime, 30, (PACED, PLAIN, SHARED))
         check_default_backlog(runtime)
+        check_module_rules(runtime, is_rebuilt=True)
+        runtime.close()
+
+        older = pathlib.Path(cache, "older.wasm")
+        older.write_bytes((folder / "queued/queued_1.wasm").read_bytes().replace(b"rules_10", b"rules_09"))
+        runtime = Runtime(driver, cache, older, folder / "queued/queued_2.wasm")
+        check_module_rules(runtime, is_rebuilt=False)
         runtime.close()
     print(f"{options.seeds} seeds: {dict(seen)}")
 

@@ -17,7 +17,7 @@
  * Level 9 keeps an inherited call only until the next checkpoint. If it is unfinished then, a child becomes an
  * orphan (orphans.h), and an external call moves to TASKS_PLACE_DETACHED. Code that was written for that rule
  * must not take such an older call for its own. So older calls get the places after the new ones, and are
- * *dormant*: they end no wait for any event until mrn_task_inherited picks them up.
+ * *dormant*: they end no wait for any event until mrn_task_inherited picks them up. An older module cannot (module_rules.h).
  *
  * Such a call can change its version and its places, so each of its external calls and external
  * compensations has a *pin*: a piece with the number in its idempotency key, and the version that

@@ -14,6 +14,7 @@
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
+#include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/queues.h"
@@ -220,7 +221,9 @@ bool tasks_child_adopt(const struct task_step *step, uint32_t place,
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_child link;
     const bool found = find_open(&step->task, place, &link) &&
-                       inherited_method(application->schema, &link) == wanted;
+                       inherited_method(application->schema, &link) == wanted &&
+                       !((link.canceled & CHILD_DORMANT) &&
+                         tasks_keeps_level_9(runtime_here(), application->code));
     if (found)
         set_flags(&link, link.canceled & ~(uint32_t)(CHILD_UNAWAITED | CHILD_DORMANT));
     if (found && link.state == CHILD_NOTIFIED)

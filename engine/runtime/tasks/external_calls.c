@@ -14,6 +14,7 @@
 #include "runtime/tasks/destinations.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/traces.h"
@@ -385,7 +386,9 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
     struct maroon_outside ask;
     const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
-                       method_of(application->schema, &ask) == wanted;
+                       method_of(application->schema, &ask) == wanted &&
+                       !(external_get(&ask, EXTERNAL_IS_DORMANT) &&
+                         tasks_keeps_level_9(runtime_here(), application->code));
     if (found && external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
         external_set(&ask, EXTERNAL_IS_UNAWAITED, false);
         external_set(&ask, EXTERNAL_IS_DORMANT, false);

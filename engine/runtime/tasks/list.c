@@ -166,6 +166,8 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
         line->code = task->result;
         if (task->asks > 0 && runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
             tasks_externals_text(runtime, task, line->waits_for);
+        if (tasks_queue_holds_slot(runtime, task->id))
+            tasks_queue_descendant_text(runtime, task->id, line->waits_for);
         return;
     }
     char text[200]; /* keys in it may be cut */
@@ -334,6 +336,17 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
 
 /* ---- many ---- */
 
+/* A call that has ended is listed for as long as it keeps others out of its slot. */
+static bool is_listed(const struct runtime *runtime, const struct maroon_list_request *request,
+                      const struct maroon_task *task) {
+    if (request->dry_run || !call_has_ended(task) || !tasks_queue_holds_slot(runtime, task->id))
+        return tasks_fits(runtime, request, task);
+
+    struct maroon_list_request with_ended = *request;
+    with_ended.ended = true;
+    return tasks_fits(runtime, &with_ended, task);
+}
+
 enum mrn_code tasks_list(const struct maroon_list_request *request,
                          struct maroon_list_response *response) {
     struct runtime *runtime = runtime_here();
@@ -353,7 +366,7 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
             response->after = task.id - 1;
             break;
         }
-        if (!tasks_fits(runtime, request, &task) || !tasks_is_visible(runtime, &task))
+        if (!is_listed(runtime, request, &task) || !tasks_is_visible(runtime, &task))
             continue;
 
         struct maroon_task_line *line = &response->tasks[response->tasks_count++];

@@ -9,6 +9,7 @@
 #include "runtime/tables/key_text.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/ids.h"
+#include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
 #include "schema/bytes.h"
@@ -313,11 +314,16 @@ bool tasks_queue_has_call(const struct runtime *runtime, uint64_t id) {
     return find_call(runtime, id, &call);
 }
 
-bool tasks_queue_has_descendants(const struct runtime *runtime, uint64_t id) {
+/* Returns the key of a descendant's row, or 0. */
+static uint64_t first_descendant(const struct runtime *runtime, uint64_t id) {
     const uint64_t from[4] = {QUEUE_BELOW, id};
     const uint64_t *found = runtime_btree_above(
         tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY), from, true);
-    return found != NULL && found[0] == QUEUE_BELOW && found[1] == id;
+    return found != NULL && found[0] == QUEUE_BELOW && found[1] == id ? found[3] : 0;
+}
+
+bool tasks_queue_has_descendants(const struct runtime *runtime, uint64_t id) {
+    return first_descendant(runtime, id) != 0;
 }
 
 /* Positions rise from parent to child, so the nearest holder has the highest one. */
@@ -361,8 +367,10 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
 
     struct maroon_queue_call below = {
         .task = ticket.has_queue ? ~id : id, .state = QUEUE_BELOW, .method = above.method};
-    if (runtime_has(runtime, FEATURE_SETTLED_WRITES))
-        below.queue_key = above.state == QUEUE_BELOW ? above.queue_key : parent;
+    if (above.state == QUEUE_BELOW)
+        below.queue_key = above.queue_key;
+    else if (runtime_has(runtime, FEATURE_SETTLED_WRITES) && !tasks_keeps_level_9(runtime, code))
+        below.queue_key = parent;
     if (!ticket.has_queue || below.queue_key != 0)
         maroon_queue_call_insert(&below);
     return id;
@@ -421,7 +429,8 @@ void tasks_queue_continue(struct runtime *runtime, const struct task_step *step,
     tasks_queue_look(runtime, target->method, target->bytes, target->request_bytes, &ticket);
     const bool is_queued = find_call(runtime, id, &own) && own.state != QUEUE_BELOW;
     if (!runtime_has(runtime, FEATURE_SETTLED_WRITES) || !ticket.has_queue ||
-        ticket.queue.position == 0 || (is_queued && own.queue_key == ticket.key.id))
+        ticket.queue.position == 0 || (is_queued && own.queue_key == ticket.key.id) ||
+        tasks_keeps_level_9(runtime, module_current->application->code))
         return;
 
     const struct row_application *application = module_enter(tasks_application(runtime));
@@ -729,4 +738,20 @@ void tasks_queue_text(const struct runtime *runtime, uint64_t id, char text[160]
         return;
     (void)tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, call.queue_key, &key);
     snprintf(text, 160, *key.text != '\0' ? "queue (key %s)" : "queue%s", key.text);
+}
+
+void tasks_queue_descendant_text(const struct runtime *runtime, uint64_t id, char text[160]) {
+    const uint64_t row = first_descendant(runtime, id);
+    char name[200];
+    if (row == 0)
+        return;
+    const struct maroon_task child =
+        tasks_get(runtime, tasks_queue_has_call(runtime, ~row) ? ~row : row);
+    tasks_method_name(runtime, child.code, child.service, child.method, name);
+    snprintf(text, 160, "child call %" PRIu64 " %.100s", child.id, name);
+}
+
+bool tasks_queue_holds_slot(const struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    return find_call(runtime, id, &call) && call.state == QUEUE_RUNNING;
 }

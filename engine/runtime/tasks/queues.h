@@ -12,7 +12,8 @@
  *
  * From level 10 on, a call keeps its row, and so its slot, until its writes have settled and its descendants have
  * left. Each descendant has a row in the state `below` whose queue_key is the id of its nearest queued ancestor.
- * If the descendant is queued too, that is a second row, whose key is the complement of its id.
+ * If the descendant is queued too, that is a second row, whose key is the complement of its id. For the descendants
+ * of an older module's call (module_rules.h), queue_key is 0.
  *
  * From level 10 on, a running call whose request has waited long needs an extra turn of its key, so that
  * a backlog of requests reaches the service at the rate too. If no turn is free, the call books one
@@ -106,7 +107,8 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
 bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task *task);
 
 /* Within the method, for the target of its checkpoint. From level 10 on, the call joins the target's queue, even
- * if that is full, unless it has a slot of that key. It gives up any other slot, or stops if it still needs that. */
+ * if that is full, unless it has a slot of that key. It gives up any other slot, or stops if it still needs that.
+ * Does nothing in an older module (module_rules.h). */
 void tasks_queue_continue(struct runtime *runtime, const struct task_step *step,
                           const struct deferred_call *target);
 
@@ -135,6 +137,9 @@ void tasks_queues_refit(struct runtime *runtime);
 
 /* Writes nothing unless the call is in line. */
 void tasks_queue_text(const struct runtime *runtime, uint64_t id, char text[160]);
+/* Names a descendant for which the call keeps its slot. Writes nothing if there is none. */
+void tasks_queue_descendant_text(const struct runtime *runtime, uint64_t id, char text[160]);
+bool tasks_queue_holds_slot(const struct runtime *runtime, uint64_t id);
 
 /* Returns NULL, or what is broken. O(calls). */
 const char *tasks_queues_check(const struct runtime *runtime);

@@ -36,7 +36,27 @@ static void call_child(struct mrn_task *task, const struct queued_job *job) {
     }
 }
 
+/* The last method records the number of its inherited calls as its job's id. */
+static enum mrn_code leave_work(struct mrn_task *task, const struct queued_job *job) {
+    struct queued_job rest = {
+        .tenant = job->next_tenant, .next_tenant = job->next_tenant, .is_resumed = true};
+    uint32_t place;
+    if (!job->is_resumed) {
+        (void)jobs_plain_ask(task, &(struct queued_job){.sleep_ms = job->sleep_ms});
+        (void)provider_look_ask(task, &(struct queued_nothing){0});
+    }
+    if (job->rounds > 0) {
+        rest.rounds = job->rounds - 1;
+        return jobs_outer_continue_with(task, &rest);
+    }
+    rest.id = jobs_plain_inherited(task, &place, 1) + provider_look_inherited(task, &place, 1);
+    record(&rest, false);
+    return MRN_CODE_OK;
+}
+
 static enum mrn_code work(struct mrn_task *task, const struct queued_job *job) {
+    if (job->rounds > 0 || job->is_resumed)
+        return leave_work(task, job);
     if (job->has_bug && VERSION == 1)
         __builtin_trap();
     record(job, false);
