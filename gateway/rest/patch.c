@@ -1,7 +1,6 @@
 #include "gateway/rest/patch.h"
 
 #include "schema/patch.h"
-#include "transcode/pb.h"
 
 #define MASK_PATHS 1 /* the field of google.protobuf.FieldMask */
 
@@ -67,9 +66,10 @@ void rest_patch_derive(const struct rest_route *route, const struct plan *plan,
     if (!patch_is_route(route->rule) || plan->types->kind != PLAN_MESSAGE)
         return;
 
+    const struct http_rules *routes = &route->service->routes[route->method];
     struct walk walk = {.rule = route->rule,
                         .mask_field = patch_mask_field(type),
-                        .mask_root = patch_mask_root(route->rule, type)};
+                        .mask_root = patch_mask_root(routes, type)};
     buffer_add_text(&walk.given, ",");
     if (walk.mask_field || patch_has_copy(type))
         walk_object(&walk, plan->types, request);
@@ -83,4 +83,48 @@ void rest_patch_derive(const struct rest_route *route, const struct plan *plan,
     buffer_free(&walk.numbers);
     buffer_free(&walk.mask);
     buffer_free(&walk.given);
+}
+
+void rest_patch_keep(const ProtobufCMessageDescriptor *type, struct bytes body,
+                     struct buffer *out) {
+    if (!patch_has_copy(type))
+        return;
+
+    const struct bytes given = pb_bytes(pb_last(body, PATCH_GIVEN_NUMBER));
+    for (const uint8_t *at = given.at; at != given.end; at++)
+        if (*at != ',' && *at != '.' && (*at < '0' || *at > '9'))
+            return;
+    if (given.at != given.end)
+        pb_put_bytes(out, PATCH_GIVEN_NUMBER, given);
+}
+
+/* Stored keys depend on it. Each byte passes the finalizer of SplitMix64, so that sums do not collide. */
+static uint64_t hash_path(struct bytes path) {
+    uint64_t hash = 0;
+    for (const uint8_t *at = path.at; at != path.end; at++) {
+        hash += *at;
+        hash = (hash ^ hash >> 30) * 0xbf58476d1ce4e5b9U;
+        hash = (hash ^ hash >> 27) * 0x94d049bb133111ebU;
+        hash ^= hash >> 31;
+    }
+    return hash;
+}
+
+void rest_patch_digest(struct bytes derived, struct buffer *out) {
+    struct pb_reader fields = {.rest = derived};
+    if (!pb_next(&fields))
+        return;
+
+    /* The given fields are preferred to the mask, because numbers survive a rename. */
+    uint64_t sum = 0;
+    const struct bytes given = pb_bytes(pb_last(derived, PATCH_GIVEN_NUMBER));
+    for (const uint8_t *start = given.at, *at = start; at != given.end; at++)
+        if (*at == ',') {
+            sum += hash_path((struct bytes){start, at});
+            start = at + 1;
+        }
+    struct pb_reader mask = {.rest = pb_bytes(fields.value)};
+    while (given.at == given.end && pb_next(&mask))
+        sum += hash_path(pb_bytes(mask.value));
+    pb_put_number(out, PATCH_GIVEN_NUMBER, sum);
 }

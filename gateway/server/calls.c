@@ -10,6 +10,8 @@
 #include "common/clock.h"
 #include "gateway/auth/key_owner.h"
 #include "gateway/client_system.h"
+#include "gateway/rest/fill.h"
+#include "gateway/rest/patch.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tracing.h"
@@ -200,6 +202,12 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
         free(bytes);
         error = MRN_ERR_MALFORMED;
     }
+    if (!error && !r->route && !r->json) {
+        struct buffer given = {0};
+        rest_patch_keep(m->input, bytes_of(r->body, r->body_bytes), &given);
+        r->rest.derived_bytes = (uint32_t)given.length_bytes;
+        error = rest_append_derived(&given, &bytes, ret_length_bytes);
+    }
     if (!error)
         return bytes;
     r->routes_again = error == MRN_ERR_MALFORMED && server_look(r);
@@ -228,6 +236,12 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
     size_t fingerprint_bytes = call->length_bytes - r->rest.derived_bytes;
     uint8_t *fingerprint =
         call->key ? transcode_fingerprint(type, call->bytes, &fingerprint_bytes) : NULL;
+    if (fingerprint && r->rest.derived_bytes) {
+        const uint8_t *end = (const uint8_t *)call->bytes + call->length_bytes;
+        struct buffer digest = {0};
+        rest_patch_digest((struct bytes){end - r->rest.derived_bytes, end}, &digest);
+        (void)rest_append_derived(&digest, &fingerprint, &fingerprint_bytes);
+    }
     if (call->key && !fingerprint)
         return MRN_ERR_NO_MEMORY;
     const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,

@@ -15,8 +15,8 @@
 
 #define PATCH_COPY_SUFFIX "__Patch" /* of the copy's name */
 /* The additional field, a string. It has the paths of the given fields by their numbers, which
- * survive a rename: ",1,3,3.2,". It is empty if the call did not come by a PATCH route.
- * sdk/typescript/runtime/patches.ts reads it. */
+ * survive a rename: ",1,3,3.2,". It is empty unless the call came by a PATCH route, or from
+ * TypeScript: sdk/typescript/runtime/patches.ts reads and writes it. */
 #define PATCH_GIVEN_NAME "maroon_given"
 #define PATCH_GIVEN_NUMBER 536870911
 
@@ -54,17 +54,33 @@ static inline bool patch_is_variable(const struct http_rule *rule, const char *p
     return false;
 }
 
-/* Returns the field that the mask's paths start in, or NULL for the request itself. By convention, a mask
- * beside a single message names the fields of that message, even if the body is the whole request. */
-static inline const ProtobufCFieldDescriptor *
-patch_mask_root(const struct http_rule *rule, const ProtobufCMessageDescriptor *request) {
-    if (rule->body)
-        return rule->body;
+static inline bool patch_is_ever_variable(const struct http_rules *routes, const char *path) {
+    for (uint32_t i = 0; i < routes->count; i++)
+        if (patch_is_route(&routes->list[i]) && patch_is_variable(&routes->list[i], path))
+            return true;
+    return false;
+}
 
+/* Returns the field that the mask's paths start in, or NULL for the request itself. A method cannot tell
+ * its routes apart, so all have the same: the only field that any of them names as its body. By convention,
+ * a mask beside a single message names the fields of that message, even if the body is the whole request. */
+static inline const ProtobufCFieldDescriptor *
+patch_mask_root(const struct http_rules *routes, const ProtobufCMessageDescriptor *request) {
     const ProtobufCFieldDescriptor *mask = patch_mask_field(request), *root = NULL;
+    for (const struct http_rule *rule = routes->list; rule < routes->list + routes->count; rule++) {
+        if (!patch_is_route(rule) || !rule->body)
+            continue;
+        if (root && root != rule->body)
+            return NULL;
+        root = rule->body;
+    }
+    if (root)
+        return root;
+
     for (unsigned i = 0; i < request->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &request->fields[i];
-        if (field == mask || descriptors_header(field) || patch_is_variable(rule, field->name))
+        if (field == mask || descriptors_header(field) ||
+            patch_is_ever_variable(routes, field->name))
             continue;
         const ProtobufCMessageDescriptor *type = field->descriptor;
         if (root || field->type != PROTOBUF_C_TYPE_MESSAGE ||

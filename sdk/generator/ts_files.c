@@ -23,6 +23,8 @@ static void write_index(struct ts *ts) {
     ts_print(ts, "import { layout as $layout } from \"./layout\";\n"
                  "import type * as $ from \"./maroon\";\n"
                  "import { native as $native } from \"./maroon/native\";\n");
+    if (ts->schema->method_count > 0)
+        ts_print(ts, "import { createClient as $createClient } from \"./maroon/methods\";\n");
     if (ts->schema->table_count > 0)
         ts_print(ts, "import { createTable as $createTable } from \"./maroon/tables\";\n");
     ts_write_type_imports(ts);

@@ -8,9 +8,9 @@
 
 enum { TYPE_STRING = 9, LABEL_OPTIONAL = 1 };
 
-/* Returns the first PATCH route of a method that gateways serve, or NULL. */
-static const struct http_rule *find_route(const struct ts *ts, const char *service,
-                                          const char *name) {
+/* Returns the routes of a method that gateways serve, or NULL if none is a PATCH route. */
+static const struct http_rules *find_routes(const struct ts *ts, const char *service,
+                                            const char *name) {
     for (uint32_t s = 0; ts->descriptors != NULL && s < ts->descriptors->service_count; s++) {
         const struct descriptors_service *found = &ts->descriptors->services[s];
         const ProtobufCMethodDescriptor *method =
@@ -22,7 +22,7 @@ static const struct http_rule *find_route(const struct ts *ts, const char *servi
         const ptrdiff_t position = method - found->descriptor->methods;
         for (uint32_t i = 0; !found->reads[position] && i < found->routes[position].count; i++)
             if (patch_is_route(&found->routes[position].list[i]))
-                return &found->routes[position].list[i];
+                return &found->routes[position];
     }
     return NULL;
 }
@@ -96,7 +96,7 @@ static bool replace_requests(struct ts *ts, Schema__FileSet *set, const Schema__
     for (size_t m = 0; m < service->n_method; m++) {
         Schema__Method *method = service->method[m];
         const bool is_scheduled = method->options != NULL && method->options->every != NULL;
-        if (is_scheduled || find_route(ts, name, method->name) == NULL ||
+        if (is_scheduled || find_routes(ts, name, method->name) == NULL ||
             strncmp(method->input_type, WELL_KNOWN, strlen(WELL_KNOWN)) == 0)
             continue;
 
@@ -154,19 +154,30 @@ void ts_patches_close(struct ts *ts) {
 
 /* ---- layout.ts ---- */
 
+static bool is_always_variable(const struct http_rules *routes, const char *path) {
+    for (const struct http_rule *rule = routes->list; rule < routes->list + routes->count; rule++)
+        if (patch_is_route(rule) && !patch_is_variable(rule, path))
+            return false;
+    return true;
+}
+
 void ts_write_patch(struct ts *ts, const struct schema_method *method) {
-    const struct http_rule *rule = find_route(ts, method->service, method->name);
-    if (rule == NULL || !patch_is_copy(method->request->name, strlen(method->request->name)))
+    const struct http_rules *routes = find_routes(ts, method->service, method->name);
+    if (routes == NULL || !patch_is_copy(method->request->name, strlen(method->request->name)))
         return;
 
     const ProtobufCMessageDescriptor *request =
         descriptors_method(ts->descriptors, method->service, method->name, NULL)->input;
-    const ProtobufCFieldDescriptor *root = patch_mask_root(rule, request);
+    const ProtobufCFieldDescriptor *root = patch_mask_root(routes, request);
     ts_print(ts, ", patch: { hasMask: %s, bodyPrefix: \"%s%s\", outsideBody: [",
              patch_mask_field(request) != NULL ? "true" : "false", root != NULL ? root->name : "",
              root != NULL ? "." : "");
+    const struct http_rule *rule = routes->list;
+    while (!patch_is_route(rule))
+        rule++;
     for (uint32_t i = 0; i < rule->variable_count; i++)
-        ts_print(ts, "\"%s\", ", rule->variables[i].name);
+        if (is_always_variable(routes, rule->variables[i].name))
+            ts_print(ts, "\"%s\", ", rule->variables[i].name);
     for (unsigned i = 0; i < request->n_fields; i++)
         if (descriptors_header(&request->fields[i]) != NULL)
             ts_print(ts, "\"%s\", ", request->fields[i].name);

@@ -80,7 +80,7 @@ export interface Method {
   readOnly: boolean;
   /** The access rules of a route action. */
   allow?: string[];
-  /** Its first PATCH route. Paths have the names of the .proto file. */
+  /** For a method with PATCH routes. Paths have the names of the .proto file. */
   patch?: { hasMask: boolean; bodyPrefix: string; outsideBody: string[] };
 }
 

@@ -3,7 +3,7 @@ import { type Arguments, Code, Failure, hooks, httpOptions, type Init } from "./
 import { framesOf, inspect, originalName, summaryOf } from "./inspect";
 import type { Layout, Method } from "./layout";
 import { native } from "./native";
-import { receivePatch } from "./patches";
+import { receivePatch, sendPatch } from "./patches";
 
 /** Starts an external call or a child call. The promise rejects with a `Failure`. Only for durable methods. */
 export type Callable<Request, Response> = (...request: Arguments<Request>) => Promise<Response>;
@@ -155,6 +155,28 @@ function describe(error: unknown, method: Function, unhandled: boolean, hasMarks
 function withPatches(layout: Layout, method: Method, handler: Function): Function {
   if (method.patch === undefined) return handler;
   return Object.assign((request: unknown): unknown => handler(receivePatch(layout, method, request, native.cleared)), { [wrapped]: handler });
+}
+
+type Send = (...parameters: unknown[]) => unknown;
+
+/** For each function of a client, the position of the request among its parameters. */
+const REQUEST_POSITIONS = { begin: 0, later: 1, onFailure: 0, onFailureOf: 1, onEnd: 0, continueWith: 0 };
+
+/** Returns the client of one of the application's methods. */
+export function createClient(layout: Layout, position: number): unknown {
+  const method = layout.methods[position]!;
+  const client = native.ownMethod(position) as Send & Record<string, Send>;
+  if (method.patch === undefined) return client;
+
+  const wrap =
+    (send: Send, at: number): Send =>
+    (...parameters) => {
+      const attached = at > 0 ? (parameters[at + 1] as object | undefined) : undefined;
+      parameters[at] = sendPatch(layout, method, parameters[at], native.cleared, attached);
+      return send(...parameters);
+    };
+  const members = Object.entries(REQUEST_POSITIONS).flatMap(([name, at]) => (name in client ? [[name, wrap(client[name]!, at)]] : []));
+  return Object.assign(wrap(client, 0), Object.fromEntries(members), { inherited: client["inherited"] });
 }
 
 /** Takes the exported name and the function of each method, in the order of the layout. */

@@ -1,7 +1,10 @@
 // The requests of PATCH routes (lib/schema/patch.h). This file must not use the engine or Node.js.
+import { Code, Failure } from "./common";
 import type { Field, Kind, Layout, Message, Method } from "./layout";
 
 type Properties = Record<PropertyKey, unknown>;
+/** The names of the fields that a request has set to null. */
+export type Cleared = Record<string, true>;
 
 const GIVEN = "maroonGiven";
 const MASK = "updateMask";
@@ -10,6 +13,9 @@ const PATH_DEPTH_MAX = 32;
 
 /** On a message of a patch: the names of the properties that are not enumerable, for structuredClone. */
 export const omitted = Symbol("omitted");
+/** On a mask that was filled from the given fields: its text at that time. */
+const filled = Symbol("filled");
+type Mask = string[] & { [filled]?: string };
 
 /** Returns the field's type if it is a single message with properties. */
 function nestedType(layout: Layout, field: Field): Message | undefined {
@@ -43,14 +49,48 @@ export function defineOmitted(message: Properties, name: string, value: unknown)
   (message[omitted] as string[]).push(name);
 }
 
+/** Returns the .proto names of the fields on a path, which may also have their JSON names. */
+function resolvePath(layout: Layout, root: Message, path: string): string[] | undefined {
+  const names: string[] = [];
+  let type: Message | undefined = root;
+  for (const part of path.split(".")) {
+    const camel = part.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+    const fields: Field[] = type?.fields ?? [];
+    const field = fields.find(({ name, protoName }) => (protoName ?? name) === part) ?? fields.find(({ name }) => name === camel);
+    if (field === undefined || field.name === GIVEN || names.length === PATH_DEPTH_MAX) return undefined;
+    names.push(field.protoName ?? field.name);
+    type = nestedType(layout, field);
+  }
+  return names;
+}
+
+/** Makes copying the message fail, since the copy would lose a write. A method that interprets the mask itself makes none. */
+function refuseCopies(type: Message, message: Properties, path: string): void {
+  const get = () => {
+    const text = `update_mask: ${JSON.stringify(path.slice(0, 100))} is not a field of ${type.name}; name a map, list or Struct as a whole`;
+    throw new Failure(Code.InvalidArgument, text);
+  };
+  Object.defineProperty(message, "invalid mask", { get, enumerable: true, configurable: true });
+}
+
 /** Makes the enumerable properties of the updated message those that the mask names, and the path's variables. */
-function applyMask(layout: Layout, method: Method, request: Properties, mask: string[], cleared: Record<string, true>): void {
+function applyMask(layout: Layout, method: Method, request: Properties, mask: string[], cleared: Cleared): void {
   const { bodyPrefix, outsideBody } = method.patch!;
-  const named = new Set(mask);
+  const type = layout.messages[method.request]!;
+  const root = type.fields.find(({ name, protoName }) => `${protoName ?? name}.` === bodyPrefix);
+  const [rootType, message] = root === undefined ? [type, request] : [nestedType(layout, root), request[root.name]];
+  if (rootType === undefined || message === undefined) return;
+
+  const named = new Set<string>();
   const parents = new Set<string>();
   for (const path of mask) {
-    const names = path.split(".");
-    for (let count = 1; count < names.length && names.length <= PATH_DEPTH_MAX; count++) parents.add(names.slice(0, count).join("."));
+    const names = path === "*" ? [path] : resolvePath(layout, rootType, path);
+    if (names === undefined) {
+      refuseCopies(rootType, message as Properties, path);
+      continue;
+    }
+    named.add(names.join("."));
+    for (let count = 1; count < names.length; count++) parents.add(names.slice(0, count).join("."));
   }
 
   const visit = (type: Message, message: Properties, prefix: string, isWhole: boolean) => {
@@ -79,26 +119,24 @@ function applyMask(layout: Layout, method: Method, request: Properties, mask: st
     // The `undefined` of a oneof's other members removes the row's member.
     for (const { name, oneof } of hidden) if (!replacedOneofs.includes(oneof)) defineOmitted(message, name, message[name]);
   };
-
-  const type = layout.messages[method.request]!;
-  const root = type.fields.find(({ name, protoName }) => `${protoName ?? name}.` === bodyPrefix);
-  const [rootType, message] = root === undefined ? [type, request] : [nestedType(layout, root), request[root.name]];
-  if (rootType !== undefined && message !== undefined) visit(rootType, message as Properties, "", named.has("*"));
+  visit(rootType, message as Properties, "", named.has("*"));
 }
 
 /** Makes the request's enumerable properties those that the client wants to change. Adds the names of nulls to `cleared`. */
-export function receivePatch(layout: Layout, method: Method, request: unknown, cleared: Record<string, true> = {}): unknown {
+export function receivePatch(layout: Layout, method: Method, request: unknown, cleared: Cleared = {}): unknown {
   if (method.patch === undefined) return request;
   const paths = (request as Properties)[GIVEN] as string | undefined;
   delete (request as Properties)[GIVEN];
   const given = new Set(paths?.split(","));
   const requestType = layout.messages[method.request]!;
-  const mask = method.patch.hasMask ? ((request as Properties)[MASK] as string[] | undefined) : undefined;
-  if (mask?.length && (!paths || given.has(`${requestType.fields.find(({ name }) => name === MASK)!.number}`))) {
+  const mask = method.patch.hasMask ? ((request as Properties)[MASK] as Mask | undefined) : undefined;
+  if (mask !== undefined && paths && !given.has(`${requestType.fields.find(({ name }) => name === MASK)!.number}`)) {
+    Object.defineProperty(mask, filled, { value: mask.join() });
+  } else if (mask?.length) {
     applyMask(layout, method, request as Properties, mask, cleared);
     return request;
   }
-  if (!paths) return request;
+  if (!paths && mask === undefined) return request; // An empty mask stands for the fields that have a value.
 
   const visit = (type: Message, message: Properties, prefix: string) => {
     for (const field of type.fields) {
@@ -110,37 +148,48 @@ export function receivePatch(layout: Layout, method: Method, request: unknown, c
       } else if (value === undefined) {
         message[name] = undefined;
         cleared[name] = true;
-      } else {
-        const nested = nestedType(layout, field);
-        if (nested !== undefined) visit(nested, value as Properties, `${path}.`);
       }
+      const nested = nestedType(layout, field);
+      if (nested !== undefined && value !== undefined && (!paths || given.has(path))) visit(nested, value as Properties, `${path}.`);
     }
   };
   visit(requestType, request as Properties, "");
   return request;
 }
 
-/** For tests: adds to a request what gateway/rest/patch.c would. A property that is `undefined` stands for null. */
-export function sendPatch(layout: Layout, { patch, request: position }: Method, request: unknown = patch && {}): unknown {
+/**
+ * Adds to a request what gateway/rest/patch.c would, from its enumerable properties. In a test, `undefined` stands for
+ * null. A method or action passes its own `cleared`: only those fields can be null, and it sends a mask only if it has one.
+ * The fields in `attached` get their values later.
+ */
+export function sendPatch(layout: Layout, method: Method, request: unknown = method.patch && {}, cleared?: Cleared, attached: object = {}): unknown {
+  const { patch } = method;
   if (patch === undefined || typeof request !== "object" || request === null) return request;
+  const ownMask = patch.hasMask ? ((request as Properties)[MASK] as Mask | undefined) : undefined;
+  if (ownMask?.length && ownMask[filled] !== String(ownMask)) return request;
 
-  let given = ",";
+  const given: string[] = [];
   const mask: string[] = [];
-  const visit = (type: Message, message: object, numbers: string, names: string) => {
-    for (const [name, value] of Object.entries(message as Properties)) {
+  const copy = (type: Message, message: object, numbers: string, names: string) => {
+    const sent: Properties = { ...message };
+    for (const name of Object.keys(names ? sent : { ...sent, ...attached })) {
       const field = type.fields.find((candidate) => candidate.name === name);
-      if (field === undefined || (message === request && name === MASK && value === undefined)) continue;
-      const path = names + (field.protoName ?? name);
-      const nested = nestedType(layout, field);
-      const isInBody = path.startsWith(patch.bodyPrefix) && !patch.outsideBody.includes(path);
-      given += `${numbers}${field.number},`;
-      if (nested !== undefined && value && Object.keys(value).length > 0) visit(nested, value, `${numbers}${field.number}.`, `${path}.`);
-      else if (isInBody && path !== "update_mask") mask.push(path.slice(patch.bodyPrefix.length));
-    }
-  };
-  visit(layout.messages[position]!, request, "", "");
+      const value = sent[name];
+      const isSet = value !== undefined || cleared === undefined || cleared[name] === true || (!names && Object.hasOwn(attached, name));
+      if (field === undefined || !isSet || (!names && patch.hasMask && name === MASK)) continue;
 
-  const sent: Properties = { ...request, [GIVEN]: given };
-  if (patch.hasMask) sent[MASK] ??= mask;
+      const path = names + (field.protoName ?? name);
+      const nested = value ? nestedType(layout, field) : undefined;
+      const count = given.push(`${numbers}${field.number}`);
+      if (nested !== undefined) sent[name] = copy(nested, value!, `${numbers}${field.number}.`, `${path}.`);
+      const isInBody = path.startsWith(patch.bodyPrefix) && !patch.outsideBody.includes(path);
+      if (isInBody && given.length === count) mask.push(path.slice(patch.bodyPrefix.length));
+    }
+    return sent;
+  };
+
+  const sent = copy(layout.messages[method.request]!, request, "", "");
+  sent[GIVEN] = `,${given.sort().join()},`;
+  if (patch.hasMask && (cleared === undefined || ownMask !== undefined)) sent[MASK] = mask;
   return sent;
 }

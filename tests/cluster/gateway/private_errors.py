@@ -39,6 +39,7 @@ ACTIONS = """service Front {
   option (maroon.actions) = true;
   rpc Relay(Case) returns (Case) { ANYONE option (google.api.http).post = "/relay/{kind}"; }
   rpc Inspect(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/inspect/{id}" body: "*"}; }
+  rpc Send(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/send/{id}" body: "*"}; }
 }
 """
 FORGED = '[maroon:0 HTTP] 418 {}'
