@@ -272,9 +272,11 @@ void server_ready(struct request *r) {
                                  ? "no leader heard among the members\n"
                                  : "no leader heard among the nodes in node-urls\n";
     bool ready = f.ready && learn_settled();
+    const uint32_t outcome = f.range == MRN_GATEWAY_RANGE_NONE ? f.range_outcome : 0;
     const char *why = f.ready ? "no node has said yet which services there are\n"
-                      : f.range == MRN_GATEWAY_RANGE_NONE && f.range_outcome == WIRE_RANGE_TAKEN
+                      : outcome == WIRE_RANGE_TAKEN
                           ? "the pinned key range is held by another gateway\n"
+                      : outcome == WIRE_RANGE_EXHAUSTED             ? "the key range is used up\n"
                       : gateway_leaderless_us(r->server->gateway)   ? leaderless
                       : gateway_commits_stopped(r->server->gateway) ? "commits have stopped\n"
                       : f.range == MRN_GATEWAY_RANGE_NONE           ? "no key range yet\n"

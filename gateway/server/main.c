@@ -165,7 +165,15 @@ static void tell_leaderless(const struct mrn_gateway_facts *f,
                             const struct mrn_gateway_members *m) {
     static uint64_t next_us = LEADERLESS_US;
     uint64_t leaderless_us = gateway_leaderless_us(server.gateway);
-    if (leaderless_us >= next_us) {
+    const uint32_t outcome = f->range == MRN_GATEWAY_RANGE_NONE ? f->range_outcome : 0;
+    if (outcome == WIRE_RANGE_TAKEN) /* The leader speaks only to gateways that have a range. */
+        return;
+    if (leaderless_us >= next_us && outcome == WIRE_RANGE_EXHAUSTED) {
+        next_us = leaderless_us + LEADERLESS_REPEAT_US;
+        mrn_log_warning("range_exhausted",
+                        "do=\"the key range is used up, or was once assigned automatically; set "
+                        "another key-range, or none\"");
+    } else if (leaderless_us >= next_us) {
         next_us = leaderless_us + LEADERLESS_REPEAT_US;
         mrn_log_warning("leader_not_heard",
                         "seconds=%" PRIu64 " nodes_heard=%u node_urls=%s do=\"none of the nodes "
