@@ -305,7 +305,7 @@ int ctl_set(const struct ctl_options *listed) {
     if (!all_can(&options, name, value) || change(&options, name, value))
         return 1;
     if (strcmp(name, "idempotency-span-s") == 0)
-        (void)fprintf(stderr, "maroonctl: the span also applies to stored keys, so a retry of an "
-                              "older request runs again\n");
+        (void)fprintf(stderr, "maroonctl: the span also applies to stored keys, so after you "
+                              "shorten it, a retry of an older request runs again\n");
     return 0;
 }
