@@ -18,9 +18,8 @@
 #include <maroon/code.h>
 #include <maroon/error.h>
 
-#define LEARN_NS UINT64_C(5000000000)     /* gateways look for new versions every second */
-#define LOG_GAP_NS UINT64_C(10000000000)  /* between two failed requests of a service in the log */
-#define UNCONFIRMED_LAG_MIN_S (7 * 86400) /* JUMP_MAX_US in dataplane/replica/clock.c */
+#define LEARN_NS UINT64_C(5000000000)    /* gateways look for new versions every second */
+#define LOG_GAP_NS UINT64_C(10000000000) /* between two failed requests of a service in the log */
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
 #define WAIT_FOR_DEFAULT_S 3600 /* with (maroon.semantics) = 2 */
@@ -90,15 +89,20 @@ static uint64_t seconds_between(uint64_t since_us, uint64_t now_us) {
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
 }
 
-/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. But
- * that clock stays behind while a long jump waits for an operator, and the service's keys expire anyway. */
+/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. */
 static void update_age(struct outside_call *call) {
     const uint64_t now_us =
         call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
-    const uint64_t lag_s = seconds_between(now_us, clock_read_us(CLOCK_REALTIME));
-    call->state.age_s = seconds_between(outside_first_attempt_us(call), now_us) +
-                        (lag_s >= UNCONFIRMED_LAG_MIN_S ? lag_s : 0);
+    call->state.age_s = seconds_between(outside_first_attempt_us(call), now_us);
     call->state.waited_s = seconds_between(call->ask->begun_us, now_us);
+}
+
+/* The cluster's clock may lag after an outage, during which the service's keys expire anyway. Our own may
+ * be the wrong one, so it only delays a retry. */
+static bool is_expired_by_own_clock(const struct outside_call *call) {
+    struct judge_call state = call->state;
+    state.age_s = seconds_between(outside_first_attempt_us(call), clock_read_us(CLOCK_REALTIME));
+    return judge_before(&state, &call->policy) != JUDGE_SEND;
 }
 
 /* ---- after an attempt ---- */
@@ -557,6 +561,9 @@ static void attempt(void *context) {
     enum judge_action action = judge_before(&call->state, &call->policy);
     if (action != JUDGE_SEND)
         outside_call_report(call, action, NULL, 0);
+    else if (is_expired_by_own_clock(call))
+        leave(call, "the call is older than retry-for-s by the gateway's clock, but not by the "
+                    "cluster's; check the gateway's clock and maroonctl clock show");
     else if (!join_pace(call))
         outside_call_give_back(call);
     else if (probe_delay_ms(call))
