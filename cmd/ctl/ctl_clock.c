@@ -18,7 +18,9 @@ static const char *offset_text(int64_t offset_us, char ret_text[OFFSET_BYTES]) {
     char span[CTL_SPAN_BYTES];
     if (llabs(offset_us) < SECOND_US)
         return "within 1 s of";
-    snprintf(ret_text, OFFSET_BYTES, "%s %s", ctl_task_span((uint64_t)llabs(offset_us), span),
+    /* Spans are rounded down, and a sample of a clock that is whole days off falls just short. */
+    const uint64_t us = (uint64_t)llabs(offset_us);
+    snprintf(ret_text, OFFSET_BYTES, "%s %s", ctl_task_span(us + us / 1000, span),
              offset_us > 0 ? "ahead of" : "behind");
     return ret_text;
 }

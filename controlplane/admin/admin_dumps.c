@@ -7,8 +7,12 @@
 #include "controlplane/dump/dump_retention.h"
 #include "maroon/error.h"
 
-static uint64_t age_s(const struct dumper_status *status) {
-    const uint64_t now_ms = clock_read_us(CLOCK_REALTIME) / 1000;
+/* By the clocks of a majority of the voters, because ours may be wrong. */
+static uint64_t age_s(const struct admin_setup *setup, const struct dumper_status *status) {
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    const uint64_t offset_us = (uint64_t)facts.time.wall_offset_us[facts.node_index];
+    const uint64_t now_ms = (clock_read_us(CLOCK_REALTIME) - offset_us) / 1000;
     return now_ms > status->latest_wall_ms ? (now_ms - status->latest_wall_ms) / 1000 : 0;
 }
 
@@ -27,9 +31,9 @@ json_t *admin_dumps_json(const struct admin_setup *setup) {
                                   json_string(mrn_error_text(setup->dumps->snapshot_error)));
     admin_number(object, "latestSeq", status.latest_seq);
     admin_number(object, "latestWallMs", status.latest_wall_ms);
-    (void)json_object_set_new(object, "latestAgeS",
-                              status.latest_wall_ms ? json_integer((json_int_t)age_s(&status))
-                                                    : json_null());
+    (void)json_object_set_new(
+        object, "latestAgeS",
+        status.latest_wall_ms ? json_integer((json_int_t)age_s(setup, &status)) : json_null());
     (void)json_object_set_new(object, "diverged", json_boolean(status.diverged));
     admin_number(object, "pointerSeq", arbiter_dump(setup->arbiter)->seq);
     admin_number(object, "dumps", status.dumps);
