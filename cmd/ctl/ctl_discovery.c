@@ -316,14 +316,14 @@ bool ctl_discovery_is_cut_off(const json_t *leader_status, const json_t *respons
 }
 
 /* Visits every node once, and returns those that responded. */
-static uint8_t survey(struct ctl_discovery *discovery, bool *ret_has_leader) {
+static uint8_t survey(struct ctl_discovery *discovery, bool *ret_has_ready_leader) {
     uint8_t responded = 0;
-    *ret_has_leader = false;
+    *ret_has_ready_leader = false;
     for (int i = 0; i < discovery->candidate_count; i++) {
         struct ctl_candidate *candidate = &discovery->candidates[i];
         if (is_redundant(discovery, candidate))
             continue;
-        *ret_has_leader |= visit(discovery, candidate);
+        *ret_has_ready_leader |= visit(discovery, candidate) && candidate->is_ready;
         if (candidate->failed_ms || candidate->node < 0 || candidate->node >= WIRE_NODES_MAX)
             continue;
 
@@ -349,9 +349,9 @@ bool ctl_discovery_follow_members(struct ctl_options *options) {
         return false;
 
     struct ctl_discovery discovery;
-    bool has_leader;
+    bool has_ready_leader;
     ctl_discovery_open(&discovery, options);
-    const uint8_t responded = survey(&discovery, &has_leader);
+    const uint8_t responded = survey(&discovery, &has_ready_leader);
     const bool all_respond =
         responded && !(ctl_membership_of_status(discovery.status) & ~responded);
     const bool has_changed =
@@ -360,8 +360,8 @@ bool ctl_discovery_follow_members(struct ctl_options *options) {
 
     /* If every member responds, a silent address is that of a removed node. */
     const bool drops_silent = is_change && has_changed && all_respond;
-    /* During a failover no node is ready, and any may become the leader. */
-    const bool needs_ready = follows == CTL_FOLLOWS_READY && has_leader;
+    /* No node is ready during a failover, or while the leader holds transactions back. */
+    const bool needs_ready = follows == CTL_FOLLOWS_READY && has_ready_leader;
     options->node_count = 0;
     for (int i = 0; i < discovery.candidate_count && options->node_count < CTL_NODES_MAX; i++) {
         const struct ctl_candidate *candidate = &discovery.candidates[i];

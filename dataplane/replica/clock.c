@@ -10,7 +10,7 @@
 #define JUMP_MAX_US (7 * 86400 * UINT64_C(1000000))
 #define GAP_NS (10 * SECOND_NS)       /* between two epochs, beyond two idle ones: an outage */
 #define LAG_LASTS_NS (60 * SECOND_NS) /* until a leader believes that the clocks were set */
-#define FAILOVER_NS SECOND_NS         /* later promises still belong to the failover */
+#define TIE_WAIT_NS (60 * SECOND_NS)  /* for a clock that decides between two that disagree */
 #define POLL_NS (10 * SECOND_NS)
 #define SAMPLE_LASTS_NS (3 * POLL_NS)
 #define ROUND_TRIP_MAX_NS SECOND_NS /* a slower PONG is no sample */
@@ -67,6 +67,12 @@ static uint64_t ahead_us(const struct replica *r, uint64_t time_us) {
     return r->walls.known && time_us > high_us ? time_us - high_us : 0;
 }
 
+/* The most by which this time may lag, whatever the missing clocks show. */
+static uint64_t possible_lag_us(const struct replica *r, uint64_t time_us) {
+    uint64_t high_us = now_us(r) + r->walls.high_offset_us;
+    return r->walls.known && high_us > time_us ? high_us - time_us : 0;
+}
+
 uint64_t replica_clock_wall_us(const struct replica *r) {
     return r->walls.known ? now_us(r) + r->walls.low_offset_us : r->wall_us;
 }
@@ -97,6 +103,17 @@ bool replica_clock_waits(const struct replica *r) {
     return keys_may_come(r) && jump_us(r, &r->clock);
 }
 
+/* A tie is not worth a wait that is longer than the lag at stake. */
+bool replica_clock_holds_work(const struct replica *r) {
+    const struct clock *c = &r->clock;
+    if (!c->unsettled_ns || !level_has(r->level, FEATURE_KEPT_DATES))
+        return false;
+    uint64_t lag_us = behind_us(r, c->time_us);
+    return needs_operator(r, lag_us) ||
+           (r->now_ns < c->unsettled_ns &&
+            possible_lag_us(r, c->time_us + lag_us) > TIE_WAIT_NS / 1000);
+}
+
 static void slew(const struct replica *r, struct clock *c, uint64_t most_us) {
     uint64_t lag_us = behind_us(r, c->time_us), lead_us = ahead_us(r, c->time_us);
     if (MUTANT(clock_own_hurries) && r->wall_us > c->time_us)
@@ -113,6 +130,7 @@ static void advance(const struct replica *r, struct clock *c, uint64_t elapsed_u
     c->read_ns += elapsed_us * 1000;
     if (elapsed_us > most_us) { /* the process stalled, or nothing could be committed */
         c->lag_us += elapsed_us - most_us;
+        c->unsettled_ns = r->now_ns + TIE_WAIT_NS;
         elapsed_us = most_us;
     }
     c->time_us += elapsed_us;
@@ -121,6 +139,12 @@ static void advance(const struct replica *r, struct clock *c, uint64_t elapsed_u
         return;
     slew(r, c, c->unslewed_us / 1000); /* at most elapsed_us, so the clock does not go back */
     c->unslewed_us %= 1000;
+}
+
+/* A lag that may stem from an outage need not last before it is made up. */
+static void catch_up(const struct replica *r, struct clock *c) {
+    if (c->unsettled_ns && !MUTANT(clock_failover_lags))
+        c->lag_us = behind_us(r, c->time_us);
 }
 
 static uint64_t read_clock(const struct replica *r, struct clock *c) {
@@ -132,10 +156,13 @@ static uint64_t read_clock(const struct replica *r, struct clock *c) {
         return c->time_us;
     if (elapsed_us)
         advance(r, c, elapsed_us);
+    catch_up(r, c);
     uint64_t jump = !keys_may_come(r) || MUTANT(clock_leaps_over_keys) ? jump_us(r, c) : 0;
     assert(jump <= c->lag_us);
     c->time_us += jump;
     c->lag_us -= jump;
+    if (c->unsettled_ns && r->walls.known && possible_lag_us(r, c->time_us) < JUMP_MIN_US)
+        c->unsettled_ns = 0;
     return max_u64(replica_log_time(r, r->last_seq) + 1, c->time_us);
 }
 
@@ -160,21 +187,19 @@ uint64_t replica_clock_command(struct replica *r, uint16_t kind) {
         time_us -= ahead_us(r, time_us);
     if (kind == WIRE_ORDER_CONFIRM_JUMP && !MUTANT(clock_confirmation_ignored))
         time_us += behind_us(r, time_us);
-    r->clock = (struct clock){.time_us = time_us, .read_ns = r->now_ns};
+    r->clock = (struct clock){
+        .time_us = time_us, .read_ns = r->now_ns, .unsettled_ns = r->clock.unsettled_ns};
     return time_us;
 }
 
-/* Accepts the present lag without waiting for it to last. */
-static void catch_up(struct replica *r) {
-    find_majority(r);
-    r->clock.lag_us = MUTANT(clock_failover_lags) ? 0 : behind_us(r, r->clock.time_us);
-}
-
 void replica_clock_start(struct replica *r) {
-    r->clock = (struct clock){.time_us = replica_log_time(r, r->last_seq), .read_ns = r->now_ns};
+    r->clock = (struct clock){.time_us = replica_log_time(r, r->last_seq),
+                              .read_ns = r->now_ns,
+                              .unsettled_ns = r->now_ns + TIE_WAIT_NS};
     r->walls.lags_ns = r->walls.logical_wrong_ns = 0;
     r->walls.poll_ns = r->now_ns + POLL_NS;
-    catch_up(r);
+    find_majority(r);
+    catch_up(r, &r->clock);
 }
 
 /* ---- samples ---- */
@@ -183,8 +208,8 @@ void replica_clock_promise(struct replica *r, uint8_t peer, const struct wire_pr
     if (promise->term != r->promised_term)
         return;
     sample(r, peer, promise->wall_clock_us);
-    if (r->role == REPLICA_ROLE_LEADER && r->now_ns - r->takeover.established_ns < FAILOVER_NS)
-        catch_up(r);
+    if (r->role == REPLICA_ROLE_LEADER && r->clock.unsettled_ns)
+        find_majority(r);
 }
 
 void replica_clock_pong(struct replica *r, uint8_t peer, const struct wire_pong *pong) {

@@ -9,6 +9,9 @@ struct clock {
     uint64_t time_us, read_ns; /* and when it was read */
     uint64_t lag_us;           /* the part of its lag that it may make up by a jump */
     uint64_t unslewed_us;      /* elapsed, and too little to slew by a microsecond */
+    /* 0 once a majority of the clocks has ruled out a lag since the last failover or stall. Until then,
+     * the end of the wait for a clock that breaks a tie. */
+    uint64_t unsettled_ns;
 };
 
 /* wrong_ns, logical_wrong_ns and lags_ns: when that condition will have lasted; 0: it does not hold. */
@@ -38,5 +41,7 @@ uint64_t replica_clock_command(struct replica *r, uint16_t kind);
 uint64_t replica_clock_wall_us(const struct replica *r);
 /* Whether the next epoch's time will jump, once all epochs before it are executed. */
 bool replica_clock_waits(const struct replica *r);
+/* Whether transactions and timers must wait, because they might get a time from before an outage. */
+bool replica_clock_holds_work(const struct replica *r);
 
 #endif

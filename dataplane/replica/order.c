@@ -368,7 +368,7 @@ static uint32_t bodies_room(const struct replica *r) {
 static uint32_t cut_intervals(struct replica *r, const struct wire_control *controls,
                               uint32_t control_count, struct wire_interval *intervals,
                               struct wire_digest *digest) {
-    uint32_t count = 0, room = bodies_room(r);
+    uint32_t count = 0, room = replica_clock_holds_work(r) ? 0 : bodies_room(r);
     uint32_t turns = room ? min_u32(r->waiting.count, WIRE_EPOCH_INTERVALS_MAX) : 0;
     uint32_t share = turns ? max_u32(1, room / turns) : 0;
     for (uint32_t turn = 0; turn < turns; turn++) {
@@ -404,7 +404,7 @@ static uint32_t cut_intervals(struct replica *r, const struct wire_control *cont
 /* Orders change neither the rules nor the ranges, so others may stand behind one that is not committed.
  * They take turns with transactions, which would wait for all pieces of a long code otherwise. */
 static bool order_due(const struct replica *r) {
-    bool others = r->waiting.count || controls_due(r);
+    bool others = (r->waiting.count && !replica_clock_holds_work(r)) || controls_due(r);
     return r->lead.order_count &&
            (level_has(r->level, FEATURE_DEPLOYMENTS) || MUTANT(order_unfenced)) &&
            !(others && r->lead.order_seq == r->last_seq);
@@ -578,6 +578,8 @@ static bool may_propose(const struct replica *r) {
         return false; /* nothing stands on rules that may be cut again */
     if (r->last_seq - r->commit_seq >= r->config.epochs_in_flight || replica_clock_waits(r))
         return false;
+    if (replica_clock_holds_work(r))
+        return controls_due(r) || due_of_cluster(r);
     return r->waiting.count || controls_due(r) || due_of_cluster(r) || due_by_itself(r) ||
            idle_epoch_due(r);
 }

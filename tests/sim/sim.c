@@ -267,7 +267,7 @@ static void loop(struct sim *sim) {
         if (sim->healed && (sim->disasters.finale_ns || sim_check_quiet(sim)) &&
             sim_damage_finale(sim))
             return;
-        if (sim->now_ns > end_ns && !sim->disasters.finale_ns)
+        if (sim->now_ns > end_ns + sim_time_tie_ns(sim) && !sim->disasters.finale_ns)
             not_quiet(sim);
     }
 }

@@ -851,7 +851,7 @@ static bool timers_fired(struct sim *sim) {
     uint64_t due_us = sim_runtime_due_us(c->reference);
     uint64_t time_us = c->reference->logical_time_us + (sim->now_ns - c->executed_ns) / 1000;
     if (due_us != SIM_NEVER && time_us > due_us + TIMER_LATE_NS / 1000 &&
-        sim->now_ns > sim->config.fault_ns + TIMER_LATE_NS)
+        sim->now_ns > sim->config.fault_ns + sim_time_tie_ns(sim) + TIMER_LATE_NS)
         sim_fail(sim, "10.8 timers", "what was due at %llu us has not happened at %llu us",
                  U(due_us), U(time_us));
     bool quiet = sim_runtime_quiet(c->reference);

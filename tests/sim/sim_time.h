@@ -13,7 +13,9 @@ struct sim_random;
 
 struct sim_time {
     uint64_t set_ns; /* when all wall clocks were last set; 0: never */
-    uint64_t next_set_ns;
+    uint64_t next_set_ns, next_confirm_ns;
+    uint64_t outage_ns;   /* when all nodes last lost power for hours or months */
+    uint64_t return_ns;   /* when the node that was late after an outage starts */
     uint64_t behind_ns;   /* until then, samples may show one clock to be behind */
     struct sim_proposer { /* by node: its last epoch */
         uint64_t term, mono_ns;
@@ -22,6 +24,9 @@ struct sim_time {
 };
 
 void sim_fault_time(struct sim *sim, struct sim_random *random);
+
+/* How long a leader may hold work back after the last fault, because the clocks of two voters tie. */
+uint64_t sim_time_tie_ns(const struct sim *sim);
 
 /* After each step of a node, once node->seen is up to date. */
 void sim_time_check(struct sim *sim, const struct sim_node *node, uint64_t last_seq_before);

@@ -149,8 +149,22 @@ static bool ports_are_available(const struct dev *dev) {
            can_bind(SOCK_STREAM, strtoul(dev->http_port, NULL, 10));
 }
 
+static struct ctl_options options_of(const struct dev *dev) {
+    return (struct ctl_options){
+        .nodes = {dev->admin}, .node_count = 1, .quorum = UINT64_MAX, .yes = true};
+}
+
+/* A laptop may sleep for weeks. */
+static void follow_clock(struct dev *dev) {
+    if (dev->node <= 0 || clock_now_ms() - dev->clock_polled_ms < CLOCK_POLL_MS)
+        return;
+    struct ctl_options options = options_of(dev);
+    ctl_clock_confirm_waiting(&options);
+    dev->clock_polled_ms = clock_now_ms();
+}
+
 /* Waits until http://address/readyz says yes. */
-static bool ready(const char *address, pid_t pid) {
+static bool ready(struct dev *dev, const char *address, pid_t pid) {
     for (uint64_t until = clock_now_ms() + READY_MS; clock_now_ms() < until; usleep(20000)) {
         char *body = NULL;
         long status = ctl_http(address, "GET", "/readyz", &body);
@@ -159,6 +173,7 @@ static bool ready(const char *address, pid_t pid) {
             return true;
         if (ended(pid))
             return false;
+        follow_clock(dev);
     }
     return false;
 }
@@ -222,7 +237,7 @@ static void start_reader(struct dev *dev, char *applications, const char *data, 
     dev->reader = start((char *[]){program, "--applications", applications, "--admin", dev->admin,
                                    "--gateway", gateway, "--listen", address, "--data-dir",
                                    data_dir, "--changes-bytes=256M", "--log-level=error", NULL});
-    if (dev->reader > 0 && ready(address, dev->reader)) {
+    if (dev->reader > 0 && ready(dev, address, dev->reader)) {
         printf("console: http://%s/\n", address);
         return;
     }
@@ -246,7 +261,7 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway, char *data) 
         start((char *[]){node, "--applications", of_node, "--port", dev->node_port, "--admin",
                          dev->admin, "--data-dir", data, "--log-level", "error", "--address",
                          "127.0.0.1", "--durability=disk", "--segment-bytes=4M", NULL});
-    if (dev->node < 0 || !ready(dev->admin, dev->node))
+    if (dev->node < 0 || !ready(dev, dev->admin, dev->node))
         return false;
     follow_logs(dev);
     char auth[OUTSIDE_BYTES];
@@ -266,7 +281,7 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway, char *data) 
         gateway, "--applications", of_gateway, "--node-urls", url, "--key-range=1", "--http-port",
         dev->http_port, "--log-level=warn", "--outside-file", outside, "--auth-file", auth, tokens,
         import, "--address=127.0.0.1", "--drain-s=0", NULL});
-    if (dev->gateway < 0 || !ready(http, dev->gateway))
+    if (dev->gateway < 0 || !ready(dev, http, dev->gateway))
         return false;
     start_reader(dev, of_node, data, http);
     return true;
@@ -351,11 +366,6 @@ static void tell(const struct dev *dev, const char *object, const struct schema 
 }
 
 /* ---- by deployment ---- */
-
-static struct ctl_options options_of(const struct dev *dev) {
-    return (struct ctl_options){
-        .nodes = {dev->admin}, .node_count = 1, .quorum = UINT64_MAX, .yes = true};
-}
 
 /* This program is to end, or cannot go on. */
 static bool is_over(const struct dev *dev) {
@@ -508,15 +518,6 @@ static void follow_file(const struct dev *dev, struct linked_file *file) {
     if (dev->gateway && strcmp(target ? target : "", file->target ? file->target : "") != 0)
         link_file(dev, file, path);
     free(target);
-}
-
-/* A laptop may sleep for weeks. */
-static void follow_clock(struct dev *dev) {
-    if (dev->node <= 0 || clock_now_ms() - dev->clock_polled_ms < CLOCK_POLL_MS)
-        return;
-    struct ctl_options options = options_of(dev);
-    ctl_clock_confirm_waiting(&options);
-    dev->clock_polled_ms = clock_now_ms();
 }
 
 /* Until a signal, or until the first version does not start: then false. */

@@ -4,6 +4,7 @@ import json
 import shutil
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from lib import cluster as c
 from lib import feed, http, local, maroonctl, scenario, stored_lockers, typescript, wall_clock
@@ -17,7 +18,9 @@ HOUR, DAY = 3600, 86400
 YEAR = 365 * DAY
 START = -int(time.time()) % DAY + HOUR  # the correct clocks start at 01:00, because Daily runs at midnight
 NODE_WRONG, TIME_WRONG, JUMP_WAITS = "a node's wall clock is wrong", "the cluster's logical time is wrong", "a jump of logical time waits"
+STALLED = "commits have stopped"
 DAILY, HOUR_ROW, LONG_ROW, HOUR_SLEEP, LONG_SLEEP, HOUR_WAIT, KEYED, LATE_KEYED, LATE_SLEEP, LATE_WAIT, NEW_ROW, OTHER = range(12)
+EARLY_ROW, TIE_ROW = 12, 13
 
 
 class Almanac:
@@ -77,16 +80,18 @@ class Almanac:
 
     def dump(self):
         seq, _ = self.cluster.wait_equal()
-        assert http.request(self.cluster.admin(0), "/v1/dump", method="POST").status == 202
-        wait_until(lambda: int(self.cluster.status(0)["dumps"]["lastSeq"]) >= seq, 60, "the dump is written")
+        index = self.cluster.leader()
+        assert http.request(self.cluster.admin(index), "/v1/dump", method="POST").status == 202
+        wait_until(lambda: int(self.cluster.status(index)["dumps"]["lastSeq"]) >= seq, 60, "the dump is written")
 
 
 def one_wrong_clock(a):
     cluster, wrong = a.cluster, a.cluster.leader()
-    for seconds in (5 * HOUR, -3 * DAY - HOUR):
+    for seconds in (5 * HOUR, -3 * DAY):
         a.set_clocks(seconds, wrong)
         wait_until(lambda: abs(cluster.metric(wrong, "maroon_wall_clock_offset_seconds") - seconds) < 60, 60, "the gauge shows it")
         a.expect_alarms((wrong, NODE_WRONG))
+        assert (cluster.status(wrong)["dumps"]["latestAgeS"] or 0) < HOUR  # null if the leader has changed since the dump
         for to in ((wrong + 1) % 3, wrong):
             wait_until(lambda: cluster.try_ctl("leader", "--handover", "--to", to).returncode == 0, 60, f"n{to} leads")
         a.expect_time(0)
@@ -103,12 +108,15 @@ def jump(a):
     assert "needs confirmation" in a.cluster.try_ctl("clock", "confirm").stderr
     a.cluster.ctl("task", "pause", "--all", "--yes")
     a.cluster.ctl("task", "resume", "--all", "--yes")  # this is no restore
-    a.expect_time(0)
-    a.expect({DAILY: 0, HOUR_ROW: 1, HOUR_SLEEP: 0})
-    a.cluster.ctl("clock", "confirm", "--yes")
+    wall_clock.wait_ahead(a.cluster, START, "logical time has not moved")
+    with ThreadPoolExecutor() as pool:
+        put = pool.submit(a.call, "Put", EARLY_ROW, HOUR)
+        wait_until(lambda: put.done() or STALLED in a.cluster.try_ctl("status").stdout, 60, "the transaction waits")
+        maroonctl.run("clock", "confirm", "--yes", admin=a.cluster.admin((a.cluster.leader() + 1) % 3))
+        put.result()
     a.expect_time(YEAR)
     a.expect_alarms()
-    a.expect({DAILY: 1, HOUR_ROW: 0, LONG_ROW: 1, HOUR_SLEEP: 1, LONG_SLEEP: 0, HOUR_WAIT: 0})
+    a.expect({DAILY: 1, EARLY_ROW: 1, HOUR_ROW: 0, LONG_ROW: 1, HOUR_SLEEP: 1, LONG_SLEEP: 0, HOUR_WAIT: 0})
     a.keys_hold(KEYED, LATE_KEYED)
     a.begin("Sleep", LATE_SLEEP, HOUR)
     a.begin("Wait", LATE_WAIT, HOUR)
@@ -130,9 +138,22 @@ def rewind(a):
 
 
 def next_day(a):
-    a.restart_with(DAY)
+    """The first node's clock stops during the outage, and the last node returns late."""
+    cluster = a.cluster
+    for node in cluster.nodes:
+        node.kill()
+    a.set_clocks(DAY, 1, 2)
+    for node in cluster.nodes[:2]:
+        node.start()
+    with ThreadPoolExecutor() as pool:
+        put = pool.submit(a.call, "Put", TIE_ROW, HOUR)
+        wait_until(lambda: put.done() or STALLED in cluster.try_ctl("status").stdout, 60, "the transaction waits")
+        cluster.nodes[2].start()
+        put.result()
+    a.set_clocks(DAY)
+    cluster.wait_executed(2)
     a.expect_time(DAY)
-    a.expect({DAILY: 2, NEW_ROW: 0, LONG_ROW: 1, LATE_SLEEP: 1, LONG_SLEEP: 0, HOUR_WAIT: 0, LATE_WAIT: 0})
+    a.expect({DAILY: 2, TIE_ROW: 1, NEW_ROW: 0, LONG_ROW: 1, LATE_SLEEP: 1, LONG_SLEEP: 0, HOUR_WAIT: 0, LATE_WAIT: 0})
     a.keys_hold(KEYED, LATE_KEYED)
 
 
@@ -164,7 +185,7 @@ def restore(a, rewound_seq):
         cluster.wait_executed(index)
     cluster.gateways[0].start()
     a.expect_alarms(("leader", JUMP_WAITS))
-    a.expect_time(DAY)
+    wall_clock.wait_ahead(cluster, START + DAY, "logical time has not moved")
     cluster.ctl("task", "resume", "--all", "--yes")
     a.expect_time(3 * YEAR)
     a.expect_alarms()
@@ -214,22 +235,26 @@ def single_node(cluster):
 
 
 def write_in_doubt(cluster):
-    """The service forgets its keys during a long shutdown, although logical time waits for an operator."""
-    wall_clock.shift_clocks(cluster)
+    """The service forgets its keys during an outage, which the node's clock misses."""
+    wall_clock.shift_clocks(cluster, apart=["n0"])
     desk = Desk(cluster, {"durability": "disk"})
     desk.bank.answer = lambda method, message: desk.bank.echoes.wait() and {}
     desk.bank.echoes.clear()
-    desk.begin("Pay", {"wish": "in doubt"})
+    call = desk.begin("Pay", {"wish": "in doubt"})
     wait_until(lambda: desk.bank.requests, 60, "the charge arrives")
     for process in cluster.gateways + cluster.nodes:
         process.kill()
     desk.bank.echoes.set()
-    wall_clock.set_clocks(cluster, 8 * DAY)
+    wall_clock.set_clocks(cluster, 2 * DAY)
     for process in cluster.nodes + cluster.gateways:
         process.start()
     cluster.wait_executed(0)
-    wait_until(lambda: desk.json("task", "held") or len(desk.bank.requests) > 1, 240, "the charge is held or sent")
-    assert len(desk.bank.requests) == 1 and JUMP_WAITS in cluster.try_ctl("status").stdout
+    wait_until(lambda: "by the gateway's clock" in desk.ctl("task", "show", call) or len(desk.bank.requests) > 1, 240,
+               "the charge waits or is sent")
+    assert len(desk.bank.requests) == 1 and not desk.json("task", "held")
+    wall_clock.set_clocks(cluster, 2 * DAY, ["n0"])
+    wait_until(lambda: cluster.try_ctl("clock", "confirm", "--yes") and desk.json("task", "held"), 120, "the charge is held")
+    assert len(desk.bank.requests) == 1
 
 
 def app_dev(cluster):

@@ -70,6 +70,7 @@ class Depot:
         cluster, before = self.cluster, self.rows()
         cluster.wait_level(0, 9)
         wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the cluster can be upgraded")
+        cluster.ctl("clock", "confirm", "--yes")  # the sample may be over a week old
         cluster.ctl("upgrade")
         cluster.wait_level(0, c.LEVEL)
         assert self.rows() == before
