@@ -9,21 +9,26 @@
 
 #include "runtime/exec/read.h"
 #include "runtime/leases.h"
+#include "runtime/state/key_files.h"
+#include "runtime/stored_archive.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/wasm_machine.h"
 #include "tests/unit/runtime/orders.h"
 
-#define MESSAGE_BYTES 16384
+#define MESSAGE_BYTES 65536
 #define MODULE_BYTES (1 << 22)
 #define LEASE_CODE 255
 #define HASHES_CODE 256
+#define TABLE_IDS 256 /* more than the tests' deployments assign */
 
 static struct version versions[2];
 static struct wasm_machine *machines[2];
+static struct wire_hash second_variant; /* the latest variant of the second module */
 static struct feed *feed, *dump;
-static uint64_t identity; /* of the next cluster that is created; 0: the default */
-static uint8_t trace;     /* every byte of the next transaction's trace context; 0: it has none */
-static uint16_t flags;    /* added to the next transaction's header */
+static struct key_files *key_files; /* like a disk, they outlast crashes and restores */
+static uint64_t identity;           /* of the next cluster that is created; 0: the default */
+static uint8_t trace;  /* every byte of the next transaction's trace context; 0: it has none */
+static uint16_t flags; /* added to the next transaction's header */
 
 /* A machine forgets a call's fuel when the next call starts. */
 static void *uncounted;
@@ -67,7 +72,8 @@ static void open_version(int number, const char *path, const char *cache) {
 
 static void *find(void *user, const struct wire_hash *code) {
     (void)user;
-    return machines[memcmp(code, &versions[1].code, sizeof *code) == 0];
+    return machines[memcmp(code, &versions[1].code, sizeof *code) == 0 ||
+                    memcmp(code, &second_variant, sizeof *code) == 0];
 }
 
 static void replace(struct feed **old, struct feed *fresh) {
@@ -93,6 +99,7 @@ static void create(uint32_t level) {
     struct runtime_config config = small_config();
     config.application_count = 0;
     config.ranges_max = 64;
+    config.key_files = key_files;
     if (identity != 0)
         config.genesis_hash = wire_hash_blake2b(&identity, sizeof identity);
     config.idempotency_span_us = 5000000; /* results are forgotten while related calls run */
@@ -194,6 +201,22 @@ static uint64_t count_system_rows(void) {
     return count;
 }
 
+static void print_archived(void *user, uint64_t seq, const uint8_t *row, size_t length_bytes) {
+    (void)user, (void)row, (void)length_bytes;
+    print_result(seq, 0, "", 0);
+}
+
+/* Prints the id of each archive, and then the epoch of each entry that waits in it. */
+static void print_archives(void) {
+    struct stored_archive archive;
+    for (uint32_t table = 0; table < TABLE_IDS; table++) {
+        if (!stored_archive_of(feed->runtime, table, &archive))
+            continue;
+        print_result(archive.id, 0, "", 0);
+        assert_true(stored_archive_visit(feed->runtime, &archive, print_archived, NULL));
+    }
+}
+
 /* Prints the fuel that was used since the last time, and the start of the result hash and of the state hash. */
 static void print_hashes(void) {
     uint8_t bytes[32];
@@ -210,21 +233,22 @@ static void run_order(uint64_t time_us, const char *hex) {
     static uint8_t bytes[MESSAGE_BYTES];
     const uint32_t length_bytes = (uint32_t)from_hex(hex, bytes);
     feed->time_us = time_us - 1;
-    if (wire_order_kind(bytes) == WIRE_ORDER_SECRET)
+    if (wire_order_kind(bytes) == WIRE_ORDER_SECRET || wire_order_kind(bytes) == WIRE_ORDER_ARCHIVE)
         assert_int_equal(orders_try(feed, bytes, length_bytes), 0);
     else
         print_result(0, orders_run(feed, bytes, length_bytes).code, "", 0);
 }
 
-/* Uploads the first module with a custom section that changes its hash, and prints that. */
-static void upload_variant(uint8_t number) {
+/* Uploads a module with a custom section that changes its hash, and prints that. */
+static struct wire_hash upload_variant(const struct version *version, uint8_t number) {
     static uint8_t file[MODULE_BYTES + 4];
     const uint8_t section[] = {0, 2, 0, number};
-    memcpy(mempcpy(file, versions[0].file, versions[0].file_bytes), section, sizeof section);
-    struct version variant = {.file = file, .file_bytes = versions[0].file_bytes + sizeof section};
+    memcpy(mempcpy(file, version->file, version->file_bytes), section, sizeof section);
+    struct version variant = {.file = file, .file_bytes = version->file_bytes + sizeof section};
     variant.code = wire_hash_blake2b(file, variant.file_bytes);
     orders_upload(feed, &variant);
     print_result(0, 0, &variant.code, sizeof variant.code);
+    return variant.code;
 }
 
 static void obey(const char *command, uint64_t number, char *words) {
@@ -255,6 +279,10 @@ static void obey(const char *command, uint64_t number, char *words) {
         restore(number);
     } else if (strcmp(command, "rows") == 0) {
         print_result(count_system_rows(), 0, "", 0);
+    } else if (strcmp(command, "files") == 0) {
+        print_result(region_growth(feed->runtime)->sealed_keys.file_count, 0, "", 0);
+    } else if (strcmp(command, "archives") == 0) {
+        print_archives();
     } else if (strcmp(command, "trace") == 0) {
         trace = (uint8_t)number;
     } else if (strcmp(command, "genesis") == 0) {
@@ -266,7 +294,9 @@ static void obey(const char *command, uint64_t number, char *words) {
     } else if (strcmp(command, "order") == 0) {
         run_order(number, words);
     } else if (strcmp(command, "upload") == 0) {
-        upload_variant((uint8_t)number);
+        (void)upload_variant(&versions[0], (uint8_t)number);
+    } else if (strcmp(command, "upload_second") == 0) {
+        second_variant = upload_variant(&versions[1], (uint8_t)number);
     } else if (strcmp(command, "hashes") == 0) {
         print_hashes();
     } else if (strcmp(command, "pauses") == 0) {
@@ -292,6 +322,7 @@ int main(int argc, char **argv) {
     open_version(0, argv[2], argv[1]);
     open_version(1, argv[3], argv[1]);
     transition_observer = check_transition;
+    assert_int_equal(key_files_open(&(struct key_files_config){0}, &key_files), 0);
     create(0);
     while (fgets(line, sizeof line, stdin) != NULL) {
         char *words = line;
@@ -306,6 +337,7 @@ int main(int argc, char **argv) {
     }
     replace(&feed, NULL);
     replace(&dump, NULL);
+    key_files_close(key_files);
     wasm_close(machines[0]);
     wasm_close(machines[1]);
     return 0;

@@ -46,4 +46,5 @@ subdir('features')
 subdir('changes')
 test('durable_released_level_9', python, args: [files('released.py'), durable_model[0], meson.project_source_root() / 'tests/released/level-9'],
   suite: 'unit', timeout: 300, env: cluster_environment)
-alias_target('released-recorders', released_recorders, durable_model, transfers, queued_modules, features_modules) # for tests/released/record.sh
+alias_target('released-recorders', released_recorders, durable_model, transfers, queued_modules, features_modules,
+  changes_modules) # for tests/released/record.sh

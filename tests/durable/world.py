@@ -54,7 +54,7 @@ class Provider:
 
 class World:
     def __init__(self, runtime, seed, level, upgrades=False):
-        self.runtime, self.random = runtime, random.Random(seed)
+        self.runtime, self.random, self.first_level = runtime, random.Random(seed), level
         self.now_us = self.epoch_us = SECOND
         self.timers, self.serial = [], itertools.count(10)
         self.callbacks = {}  # by the id of a transaction in the next epoch
@@ -321,7 +321,7 @@ class World:
 
     def upgrade(self):
         self.takes_traces = True
-        self.runtime.command("raise", 9)
+        self.runtime.command("raise", self.first_level + 1)
         self.epoch()
         self.add_gateways()
 

@@ -8,7 +8,7 @@
  *   test_runtime_released           prints what this build makes (a release adds it as a file)
  *   test_runtime_released - SEED    prints it for other epochs and sizes, with each snapshot
  *   test_runtime_released - SEED 8  the same, but the state continues to that level
- *   test_runtime_released FILE 4    the same, but the state continues to a level from 4 to 9; - 4 prints it
+ *   test_runtime_released FILE 4    the same, but the state continues to a level from 4 to 10; - 4 prints it
  *
  * tests/cluster/upgrades/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
 #include <stdio.h>
@@ -161,6 +161,9 @@ static void of_cluster(struct feed *feed, unsigned epoch, unsigned level) {
         {355, 0, 9},
         {365, WIRE_SETTING_idempotency_keys, 400}, /* twice within a span */
         {366, WIRE_SETTING_idempotency_keys, 500},
+        {370, 0, 10},
+        {375, WIRE_SETTING_idempotency_keys, 100000}, /* enough to fill key files */
+        {376, WIRE_SETTING_idempotency_bytes, 1 << 20},
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if (!all[i].setting && all[i].value > level)
@@ -290,8 +293,9 @@ int main(int count, char **words) {
             (unsigned)strtoul(words[3], NULL, 10));
         return 0;
     }
-    if (count == 3 && words[2][0] >= '4' && words[2][0] <= '9' && words[2][1] == '\0')
-        later_level = (unsigned)(words[2][0] - '0');
+    const unsigned long long number = count == 3 ? strtoull(words[2], NULL, 10) : 0;
+    if (number >= 4 && number <= 10)
+        later_level = (unsigned)number;
     if (count != 2 && (!later_level || strcmp(words[1], "-") == 0)) {
         run(&(struct lines){0}, count < 3 || later_level ? SEED : strtoull(words[2], NULL, 10),
             later_level);
