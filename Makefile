@@ -111,7 +111,7 @@ test-compose: deps-compose ## starts the Compose stack, runs fault drills and re
 	@bash deploy/docker/test.sh
 
 image: ## builds the image for Kubernetes, named IMAGE; DOCKER=podman for another builder
-	@sh deploy/docker/build.sh $(or $(IMAGE),$(error name the image, as in: make image IMAGE=registry.example.com/maroon:0.3.0))
+	@sh deploy/docker/build.sh $(or $(IMAGE),$(error name the image, as in: make image IMAGE=registry.example.com/maroon:0.4.0))
 
 test-kubernetes: build typescript ## tests the Helm chart with real pods, in namespaces of its own (root, network, micromamba); takes minutes
 	@sh deploy/install-deps.sh kubernetes
