@@ -35,10 +35,11 @@ static const char *action_header(const struct messages *messages, struct outside
  * It lets a worker compare the call's messages with its own. The request and the response come first,
  * and each message ends with a semicolon:
  *
- *   1 string,2 int64 zigzag,3* message 2;1 enum 0 1 2;1 bool;
+ *   1 string,2 int64 zigzag,3* message 2;1 enum 0..2 7;1 bool;
  *
  * A field has its number, a star if it is repeated, its kind, and then its coding, its enum's numbers or
- * its message's position. Messages that do not fit are left out. */
+ * its message's position. Messages that do not fit are left out, and then only a worker of the call's own
+ * version accepts it. */
 
 struct shapes {
     FILE *out;
@@ -55,6 +56,17 @@ static uint32_t shape_position(struct shapes *shapes, const struct schema_messag
     return position;
 }
 
+static void write_enum_numbers(FILE *out, const Schema__Enum *values) {
+    for (size_t first = 0, last; first < values->n_value; first = last + 1) {
+        for (last = first; last + 1 < values->n_value; last++)
+            if (values->value[last + 1]->number != (int64_t)values->value[last]->number + 1)
+                break;
+        fprintf(out, " %d", values->value[first]->number);
+        if (last > first)
+            fprintf(out, "..%d", values->value[last]->number);
+    }
+}
+
 static void write_shape_field(struct shapes *shapes, const struct schema_field *field) {
     static const char *const KINDS[] = {
         [SCHEMA_BOOL] = "bool",   [SCHEMA_INT32] = "int32",  [SCHEMA_UINT32] = "uint32",
@@ -69,9 +81,8 @@ static void write_shape_field(struct shapes *shapes, const struct schema_field *
         fputs(value->coding == SCHEMA_FIXED ? " fixed" : " zigzag", shapes->out);
     if (value->kind == SCHEMA_MESSAGE)
         fprintf(shapes->out, " %u", shape_position(shapes, value->message));
-    const Schema__Enum *values = value->kind == SCHEMA_ENUM ? value->values->declared : NULL;
-    for (size_t i = 0; values && i < values->n_value; i++)
-        fprintf(shapes->out, " %d", values->value[i]->number);
+    if (value->kind == SCHEMA_ENUM && value->values->declared)
+        write_enum_numbers(shapes->out, value->values->declared);
 }
 
 /* Returns it in the form of `field_headers`, or NULL without memory. */

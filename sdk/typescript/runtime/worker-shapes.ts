@@ -31,10 +31,16 @@ export function ownShapes({ messages }: Layout): Shape[] {
   return messages.map(({ fields }) => new Map(fields.map((field) => [field.number!, ownValue(field)])));
 }
 
+/** Expands "3..5" or "7". */
+function parseRun(text: string): number[] {
+  const [first = 0, last = first] = text.split("..").map(Number);
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
+
 function parseField(text: string): [number, Value] {
   const [number = "", kind, ...details] = text.split(" ");
   const value: Value = { name: "", offset: 0, kind: kind === "enum" ? "int32" : (kind as Field["kind"]), repeated: number.endsWith("*") };
-  if (kind === "enum") value.values = Object.fromEntries(details.map((detail) => [detail, Number(detail)]));
+  if (kind === "enum") value.values = Object.fromEntries(details.flatMap(parseRun).map((each) => [each, each]));
   else if (kind === "message") value.message = Number(details[0]);
   else if (details[0] === "zigzag" || details[0] === "fixed") value.coding = details[0];
   return [parseInt(number), value];
@@ -64,7 +70,7 @@ function findLoss(bytes: Buffer, writer: Side, reader: Side): string | undefined
   return undefined;
 }
 
-/** Compares one call's messages with the worker's. Those that the header omits pass. Each method returns a problem, if there is one. */
+/** Compares one call's messages with the worker's. Older gateways send no header. Each method returns a problem, if there is one. */
 export class Exchange {
   private readonly theirs: Shape[];
 
@@ -72,7 +78,8 @@ export class Exchange {
     private readonly layout: Layout,
     private readonly own: Shape[],
     private readonly method: Method,
-    header: string,
+    private readonly header: string,
+    private readonly isOwnVersion: boolean,
   ) {
     const messages = header.split(";").slice(0, -1);
     this.theirs = messages.map((message) => new Map(message.split(",").filter(Boolean).map(parseField)));
@@ -93,7 +100,8 @@ export class Exchange {
 
   private compare(ownPosition: number, position: number, isRequest: boolean, seen: Set<string>): string | undefined {
     const [own, theirs, { name }] = [this.own[ownPosition]!, this.theirs[position], this.layout.messages[ownPosition]!];
-    if (theirs === undefined || seen.has(`${ownPosition} ${position}`)) return undefined;
+    if (theirs === undefined) return this.header && !this.isOwnVersion ? `${name} is too large to compare with another version's` : undefined;
+    if (seen.has(`${ownPosition} ${position}`)) return undefined;
     seen.add(`${ownPosition} ${position}`);
     const missing = isRequest ? undefined : [...theirs.keys()].find((number) => !own.has(number));
     if (missing !== undefined) return `the worker's ${name} has no field ${missing}, which the call reads`;

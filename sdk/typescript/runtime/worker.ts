@@ -203,8 +203,9 @@ class Worker {
     if (body === undefined) return;
 
     // An action must not act on a part of its request. Only a route's client may send fields that its own version lacks.
-    const isOwnRoute = admitted.method.allow !== undefined && parseInt(String(request.headers["maroon-action"])) === this.project.version;
-    const exchange = new Exchange(this.project.layout, this.shapes, admitted.method, String(request.headers["maroon-shapes"] ?? ""));
+    const isOwnVersion = parseInt(String(request.headers["maroon-action"])) === this.project.version;
+    const isOwnRoute = admitted.method.allow !== undefined && isOwnVersion;
+    const exchange = new Exchange(this.project.layout, this.shapes, admitted.method, String(request.headers["maroon-shapes"] ?? ""), isOwnVersion);
     let message: unknown;
     try {
       const mismatch = exchange.checkRequest(body);

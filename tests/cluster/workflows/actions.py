@@ -154,10 +154,19 @@ def converts_values(site):
 def compares_shapes(site):
     """Reflect returns its request in field 1. Each case is a call of a version with other messages."""
     fields = "1 bool,3 uint64,4 int32 zigzag,6 int32 fixed,9 double fixed,10 string,12 bytes"
-    request, red = f"{fields},2 int32,13* enum 0 1 2,15 int64", b"\x68\x01"
+    request, red = f"{fields},2 int32,13* enum 0..2,15 int64", b"\x68\x01"
+    cut = f"{request};1 message 0,2 str"  # at the header's limit
+
+    def reflect(version, shapes, body):
+        headers = {"Maroon-Action": f"{version} NONE", "Authorization": f"Bearer {payout.SECRET}", "Idempotency-Key": "k",
+                   "Maroon-Shapes": shapes}
+        return http.request(site.address, "/payout.v1.Actions/Reflect", "POST", body, headers, timeout=60)
+
+    answer = reflect(0, cut, red)
+    assert answer.headers["maroon-outcome"] == "outdated" and "Reflection is too large" in answer.json()["message"], answer
     for shapes, body, outcome, text in (
             (f"{request};1 message 0;", red, "done", ""),
-            (f"{request};1 message 0,2 str", red, "done", ""),  # the gateway has cut the header
+            (cut, red, "done", ""),
             (f"{fields};;", b"", "outdated", "Values.small, which is not optional"),
             (f"{fields},2 string;;", b"", "outdated", "another type for Values.small"),
             (f"{fields},2 int64;;", b"\x10\x01", "done", ""),
@@ -168,8 +177,7 @@ def compares_shapes(site):
             (f"{request};1 message 2;13* enum 0;", b"", "done", ""),
             (f"{request};1 message 2;13* enum 0;", red, "unusable", "version lacks this value of colors"),
             (f"{request};1 message 2;16 message 3;;", b"\x78\x01", "unusable", "version lacks the choice number")):
-        headers = {"Maroon-Action": "1 NONE", "Authorization": f"Bearer {payout.SECRET}", "Idempotency-Key": "k", "Maroon-Shapes": shapes}
-        answer = http.request(site.address, "/payout.v1.Actions/Reflect", "POST", body, headers, timeout=60)
+        answer = reflect(1, shapes, body)
         assert answer.headers["maroon-outcome"] == outcome and (not text or text in answer.json()["message"]), (shapes, answer)
 
 
