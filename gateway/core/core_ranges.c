@@ -142,6 +142,11 @@ enum wire_drop gateway_ranges_granted(struct gateway_core *c,
         return WIRE_DROP_STALE;
     c->range_outcome = grant->outcome;
     c->range_held_by = grant->held_by;
+    if (grant->outcome == WIRE_RANGE_EXHAUSTED && !c->had_range &&
+        c->config.pinned_range != WIRE_RANGE_NONE) {
+        c->had_range = true; /* an earlier process used it up, so any range will do */
+        c->range_nonce++;
+    }
     if (grant->outcome != WIRE_RANGE_GRANTED)
         return WIRE_DROP_NONE;
     c->range_nonce++;

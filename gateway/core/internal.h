@@ -111,7 +111,7 @@ struct gateway_core {
     uint32_t next_start;
     struct denial next_denial;
     bool left;      /* gateway_core_leave */
-    bool had_range; /* a grant came: the pinned range is never asked for again */
+    bool had_range; /* a grant or EXHAUSTED came: the pinned range is never asked for again */
     uint64_t range_nonce, ask_at_us, renew_at_us, resend_at_us; /* of any part, at the earliest */
     uint64_t close_at_us,
         close_wait_us;       /* what is given up: when it is said again; the next pause */

@@ -276,7 +276,7 @@ void server_ready(struct request *r) {
     const char *why = f.ready ? "no node has said yet which services there are\n"
                       : outcome == WIRE_RANGE_TAKEN
                           ? "the pinned key range is held by another gateway\n"
-                      : outcome == WIRE_RANGE_EXHAUSTED             ? "the key range is used up\n"
+                      : outcome == WIRE_RANGE_EXHAUSTED             ? "no key range is free\n"
                       : gateway_leaderless_us(r->server->gateway)   ? leaderless
                       : gateway_commits_stopped(r->server->gateway) ? "commits have stopped\n"
                       : f.range == MRN_GATEWAY_RANGE_NONE           ? "no key range yet\n"

@@ -171,8 +171,8 @@ static void tell_leaderless(const struct mrn_gateway_facts *f,
     if (leaderless_us >= next_us && outcome == WIRE_RANGE_EXHAUSTED) {
         next_us = leaderless_us + LEADERLESS_REPEAT_US;
         mrn_log_warning("range_exhausted",
-                        "do=\"the key range is used up, or was once assigned automatically; set "
-                        "another key-range, or none\"");
+                        "do=\"the cluster has no free key range; stop unused gateways, or raise "
+                        "ranges-max or ranges-retired-max\"");
     } else if (leaderless_us >= next_us) {
         next_us = leaderless_us + LEADERLESS_REPEAT_US;
         mrn_log_warning("leader_not_heard",

@@ -56,10 +56,9 @@ def three_nodes(cluster):
 
     assigned = http.call(cluster.add_gateway(), c.BANK, "Deposit", {"account": "1", "amount": "1"})
     assert cluster.gateways[1].stop() == 0
-    address = cluster.add_gateway(key_range=int(assigned.headers["maroon-tx-id"]) >> 30, wait=False)
-    process = cluster.gateways[2]
-    wait_until(lambda: " range_exhausted " in process.tail(1000), 60, "it names the used range", alive=[process])
-    assert http.request(address, "/readyz").body == b"the key range is used up\n"
+    used = int(assigned.headers["maroon-tx-id"]) >> 30  # nobody gets an assigned range again, as if it were used up
+    answer = http.call(cluster.add_gateway(key_range=used), c.BANK, "Deposit", {"account": "1", "amount": "1"})
+    assert int(answer.headers["maroon-tx-id"]) >> 30 > used, answer
 
 
 def range_restart(cluster):
