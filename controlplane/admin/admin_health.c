@@ -35,7 +35,9 @@ void admin_health_alarms(const struct admin_setup *setup, const struct mailbox_f
                     "check that it reaches a quorum of voters, and that they reach etcd");
     else if (facts->commit_wait_ns >= ALARM_WAIT_NS)
         ALARM_RAISE(alarms, commits_stopped, "the leader commits nothing",
-                    "check the disks and alarms of the voters with maroonctl status");
+                    facts->time.jump_waits
+                        ? "if the clocks are right, run maroonctl clock confirm"
+                        : "check the disks and alarms of the voters with maroonctl status");
     if (facts->journal_wait_ns >= ALARM_WAIT_NS)
         ALARM_RAISE(alarms, journal_stalled, setup->config->data_dir);
 }
