@@ -11,20 +11,20 @@
  * whose field was pruned stays in the value, under the name that it had while it was hidden. */
 static const char convert_function[] =
     "CREATE OR REPLACE FUNCTION pg_temp.maroon_convert(v jsonb, a jsonb, b jsonb, ma jsonb, mb "
-    "jsonb, keeps_zeros boolean, has_gap boolean)"
+    "jsonb, is_archive boolean, has_gap boolean)"
     " RETURNS jsonb LANGUAGE plpgsql IMMUTABLE AS $$"
     " DECLARE"
     "  integers text[] := '{bool,enum,int32,uint32,int64,uint64}';"
     "  digits text; fa jsonb; fb jsonb;"
     " BEGIN"
-    "  IF a->'optional' <> b->'optional' THEN"
+    "  IF a->'optional' <> b->'optional' AND NOT is_archive THEN"
     "   v := CASE WHEN b->'optional' = 'false' THEN coalesce(v, b->'default')"
-    "             WHEN keeps_zeros THEN v ELSE nullif(v, a->'default') END;"
+    "             ELSE nullif(v, a->'default') END;"
     "  END IF;"
     "  IF v IS NULL THEN RETURN NULL; END IF;"
     "  IF b->'repeated' = 'true' AND jsonb_typeof(v) = 'array' THEN"
     "   RETURN (SELECT coalesce(jsonb_agg("
-    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb, keeps_zeros, has_gap) ORDER "
+    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb, is_archive, has_gap) ORDER "
     "BY i), "
     "'[]')"
     "           FROM jsonb_array_elements(v) WITH ORDINALITY AS x(e, i));"
@@ -45,7 +45,7 @@ static const char convert_function[] =
     "   fa := jsonb_path_query_first(fa, '$.fields[*] ? (@.number == 2)');"
     "   fb := jsonb_path_query_first(fb, '$.fields[*] ? (@.number == 2)');"
     "   RETURN (SELECT coalesce(jsonb_object_agg(key,"
-    "            pg_temp.maroon_convert(value, fa, fb, ma, mb, keeps_zeros, has_gap)), '{}') FROM "
+    "            pg_temp.maroon_convert(value, fa, fb, ma, mb, is_archive, has_gap)), '{}') FROM "
     "jsonb_each(v));"
     "  END IF;"
     "  RETURN (SELECT (v - coalesce(array_agg(was) FILTER (WHERE was IS NOT NULL), '{}'))"
@@ -54,7 +54,7 @@ static const char convert_function[] =
     "                 coalesce(y->>'jsonName', concat(x->>'name', '#', x->>'number')) AS name,"
     "                 CASE WHEN x IS NULL THEN nullif(y->'default', 'null')"
     "                 WHEN y IS NULL THEN v->(x->>'jsonName')"
-    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb, keeps_zeros, "
+    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb, is_archive, "
     "has_gap) "
     "END AS value"
     "                FROM jsonb_array_elements(fb->'fields') AS y"
@@ -166,7 +166,7 @@ static void convert_json(struct buffer *sql, const char *table, const char *name
         sql_add(&call, ", ");
         add_json(&call, arguments[i]);
     }
-    sql_add(&call, ", %s, %s)", change->keeps_zeros ? "true" : "false",
+    sql_add(&call, ", %s, %s)", change->is_archive ? "true" : "false",
             change->has_gap ? "true" : "false");
     sql_add(sql,
             "%s UPDATE %s SET %I = %s WHERE %I IS DISTINCT FROM %s;"
@@ -206,6 +206,14 @@ static void convert_number(struct buffer *sql, const char *table, const char *na
                 "ALTER TABLE %s ALTER COLUMN %I TYPE %s USING (coalesce(%s->>%I%s, %I%s)%s)::%s;",
                 table, name, type, buffer_text(&map), name, cast, name, cast,
                 value_type_of(change->after) == VALUE_BOOL ? " <> '0'" : "", type);
+    else if (json_object_size(renamed) > 0 && member_flag(change->after, "isKey") &&
+             !change->is_archive)
+        /* Names may be swapped, and the primary key is checked row by row. No name starts with a space. */
+        sql_add(sql,
+                "UPDATE %s SET %I = ' ' || (%s->>%I) WHERE %s ? %I;"
+                "UPDATE %s SET %I = ltrim(%I) WHERE starts_with(%I, ' ');",
+                table, name, buffer_text(&map), name, buffer_text(&map), name, table, name, name,
+                name);
     else if (json_object_size(renamed) > 0)
         sql_add(sql, "UPDATE %s SET %I = %s->>%I WHERE %s ? %I;", table, name, buffer_text(&map),
                 name, buffer_text(&map), name);
@@ -240,7 +248,7 @@ void column_convert(struct buffer *sql, const char *table, const struct column_c
         convert_json(sql, table, name, change);
         return;
     }
-    if (is_optional && !was_optional && !change->keeps_zeros) {
+    if (is_optional && !was_optional && !change->is_archive) {
         sql_add(sql, "UPDATE %s SET %I = NULL WHERE %I = ", table, name, name);
         add_default(sql, change->before);
         sql_add(sql, ";");
@@ -249,7 +257,7 @@ void column_convert(struct buffer *sql, const char *table, const struct column_c
         convert_number(sql, table, name, change);
     else if (from != to)
         convert_time(sql, table, name, from, to);
-    if (was_optional && !is_optional) {
+    if (was_optional && !is_optional && !change->is_archive) {
         sql_add(sql, "UPDATE %s SET %I = ", table, name);
         add_default(sql, change->after);
         sql_add(sql, " WHERE %I IS NULL;", name);

@@ -15,8 +15,8 @@
 struct column_change {
     const json_t *before, *after;
     const json_t *messages_before, *messages_after; /* `messages` of the two schema records */
-    /* For expired rows: the feed cannot tell which zeros of a field that becomes optional were set. */
-    bool keeps_zeros;
+    /* Expired rows keep their zeros and NULLs when `optional` changes, because no other copy tells them apart. */
+    bool is_archive;
     /* Schema records may be missing in between, so a nested field is the same only under the same name. */
     bool has_gap;
 };
