@@ -5,6 +5,8 @@
 
 #include "transcode/json_write.h"
 
+#define LAST_MICROSECOND "9999-12-31T23:59:59.999999"
+
 enum value_type value_element_type_of(const json_t *field) {
     static const struct {
         const char *name;
@@ -110,6 +112,12 @@ enum value_result value_copy(enum value_type type, const struct token *value,
         json_write_tokens(out, value);
         return value->kind == TOKEN_ARRAY || value->kind == TOKEN_OBJECT ? VALUE_MALFORMED
                                                                          : VALUE_EXACT;
+    }
+    /* PostgreSQL would round up to the year 10000, which many clients cannot read. */
+    if (type == VALUE_TIMESTAMP &&
+        strncmp(value->text, LAST_MICROSECOND, strlen(LAST_MICROSECOND)) == 0) {
+        buffer_add_text(out, LAST_MICROSECOND "Z");
+        return VALUE_EXACT;
     }
     if (type == VALUE_BYTES)
         return copy_bytes(value, scratch, out);
