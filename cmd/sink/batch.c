@@ -335,15 +335,16 @@ static void add_returned_rows(struct buffer *sql, const char *stage, const char 
 
 /* A row that vanished while the sink was away may have expired, so it is kept as if it had. If another
  * cluster lacks a row that is not due yet, a restore has lost it, and a client may create it again. If the table had
- * an archive all along, no row has expired without an entry. */
+ * an archive all along, or cannot expire, no row has expired unnoticed. */
 static void add_vanished_rows(struct buffer *sql, const struct table *table,
                               const char *const *part, const struct batch_snapshot *snapshot) {
     const char *stage = table->stage;
-    const bool had_archive = table->stores_archive && member_flag(table->json, "hadArchive");
+    const bool none_expired =
+        member_flag(table->json, "hadArchive") || member_flag(table->json, "cannotExpire");
     struct buffer due = {0}, retired = {0};
-    if (had_archive && !snapshot->is_other_cluster)
+    if (none_expired && !snapshot->is_other_cluster)
         return;
-    if (had_archive)
+    if (none_expired)
         buffer_add_text(&due, "false");
     else if (snapshot->is_other_cluster && part[TARGET_TIME][0] != '\0')
         buffer_printf(&due, "%s <= timestamptz 'epoch' + interval '%" PRIu64 " us'",
@@ -392,6 +393,16 @@ static void add_replaced_entries(struct buffer *sql, const struct table *table,
 /* Makes the expired rows agree with a snapshot. Values that only the sink has are set aside, never deleted. */
 static void reconcile_expired(struct batch *batch, const struct table *table,
                               const char *const *part, const struct batch_snapshot *snapshot) {
+    /* A sink confirms only the cursor that it has stored. */
+    if (member_flag(table->json, "hadArchive") && !snapshot->is_other_cluster &&
+        table->confirmed_epoch > snapshot->stored_epoch)
+        mrn_log_always(MRN_LOG_WARNING, "expired_rows_missing",
+                       "table=%s after_epoch=%" PRIu64 " until_epoch=%" PRIu64 " why=%s do=%s",
+                       mrn_log_quote(table->name), snapshot->stored_epoch, table->confirmed_epoch,
+                       "\"the cluster has freed any rows that expired in these epochs, but this "
+                       "database has not stored them\"",
+                       "\"if PostgreSQL was restored, restore it again and start without --resync, "
+                       "while a reader still has these epochs\"");
     struct buffer sql = {0};
     sql_add(&sql, "CREATE TABLE %s AS TABLE %s WITH NO DATA; ALTER TABLE %s REPLICA IDENTITY FULL;",
             part[UNDONE], part[EXPIRED], part[UNDONE]);

@@ -38,6 +38,7 @@ size_t batch_memory_bytes(const struct batch *batch);
 
 struct batch_snapshot {
     uint64_t time_us;
+    uint64_t stored_epoch; /* of the cursor that the snapshot replaces */
     bool is_other_cluster; /* than the one that the tables followed, as after a restore */
 };
 

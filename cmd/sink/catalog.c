@@ -279,15 +279,15 @@ static bool has_same_key(const json_t *before, const json_t *after) {
     return true;
 }
 
-/* Tables are matched by id. A snapshot may come from another cluster, whose ids mean other tables: there
- * the name must fit too, and suffices. */
+/* Tables are matched by id. Another cluster's ids mean other tables, so there the name must fit too. In any
+ * snapshot, the name suffices for the remaining tables. */
 static void pair_tables(const struct catalog_change *change, struct pair *pairs, size_t count) {
     const json_t *old_tables = json_object_get(change->before, "tables");
     for (size_t i = 0; i < count; i++) {
         const json_t *after = pairs[i].after;
         const json_t *before = member_find(old_tables, "id", json_object_get(after, "id"));
-        if (has_same_key(before, after) &&
-            (!change->is_snapshot || name_is_listed(member_text(before, "name"), after)))
+        if (has_same_key(before, after) && (!change->is_snapshot || change->is_same_cluster ||
+                                            name_is_listed(member_text(before, "name"), after)))
             pairs[i].before = before;
     }
     for (size_t i = 0; i < count && change->is_snapshot; i++) {
@@ -299,16 +299,36 @@ static void pair_tables(const struct catalog_change *change, struct pair *pairs,
     }
 }
 
+static bool keeps_expired_name(struct pair table, const json_t *existing) {
+    return json_object_get(existing, member_text(table.before, "expiredName")) != NULL &&
+           strcmp(member_text(table.before, "sqlName"), member_text(table.after, "sqlName")) == 0;
+}
+
+/* Frees the names of the tables of expired rows that are about to be renamed. */
+static void free_expired_names(const struct plan *plan, const struct pair *pairs, size_t count,
+                               const json_t *existing) {
+    const json_t *old_tables = json_object_get(plan->change->before, "tables");
+    for (size_t i = 0; i < json_array_size(old_tables); i++) {
+        const char *name = member_text(json_array_get(old_tables, i), "expiredName");
+        if (json_object_get(existing, name) != NULL)
+            json_object_del(plan->taken, name);
+    }
+    for (size_t i = 0; i < count; i++)
+        if (keeps_expired_name(pairs[i], existing))
+            json_object_set_new(plan->taken, member_text(pairs[i].before, "expiredName"),
+                                json_true());
+}
+
 /* A table keeps its expired rows while it is listed or its table of expired rows exists. So neither a rename
  * nor a sink that was started without the option loses history. */
 static void choose_expired_name(const struct plan *plan, struct pair table, const json_t *existing,
                                 json_t *taken) {
     const char *had = member_text(table.before, "expiredName");
     const char *name = member_text(table.after, "sqlName");
-    bool exists = json_object_get(existing, had) != NULL;
-    if (exists && strcmp(member_text(table.before, "sqlName"), name) == 0)
-        json_object_set_new(table.after, "expiredName", name_claim(taken, had, ""));
-    else if (exists || name_is_listed(plan->change->keep_expired, table.after))
+    if (keeps_expired_name(table, existing))
+        json_object_set_new(table.after, "expiredName", json_string(had));
+    else if (json_object_get(existing, had) != NULL ||
+             name_is_listed(plan->change->keep_expired, table.after))
         json_object_set_new(table.after, "expiredName", name_claim(taken, name, "_expired"));
     else
         return;
@@ -318,6 +338,9 @@ static void choose_expired_name(const struct plan *plan, struct pair table, cons
         json_object_set_new(table.after, "storesArchive", json_true());
     if (plan->change->is_snapshot && json_equal(archive, json_object_get(table.before, "archive")))
         json_object_set_new(table.after, "hadArchive", json_true());
+    if (plan->change->is_snapshot && json_is_false(json_object_get(table.before, "expires")) &&
+        json_is_false(json_object_get(table.after, "expires")))
+        json_object_set_new(table.after, "cannotExpire", json_true());
 }
 
 static void rename_tables(const struct plan *plan, const struct pair *pairs, size_t count,
@@ -361,6 +384,7 @@ static void name_tables(const struct plan *plan, struct pair *pairs, size_t coun
         json_object_del(plan->taken, name);
     }
     choose_names(pairs, count, plan->taken, name_claim_table);
+    free_expired_names(plan, pairs, count, existing);
     for (size_t i = 0; i < count; i++)
         choose_expired_name(plan, pairs[i], existing, plan->taken);
     json_object_foreach(orphans, name, value) {
@@ -398,9 +422,9 @@ json_t *catalog_plan(struct database *database, const struct catalog_change *cha
     json_t *taken = json_deep_copy(existing);
     plan.taken = taken;
     const json_t *old_tables = json_object_get(change->before, "tables");
+    /* The names of tables of expired rows stay taken until all other tables have chosen. */
     for (size_t i = 0; i < json_array_size(old_tables); i++)
-        for (size_t m = 0; m < sizeof name_members / sizeof *name_members; m++)
-            json_object_del(taken, member_text(json_array_get(old_tables, i), name_members[m]));
+        json_object_del(taken, member_text(json_array_get(old_tables, i), "sqlName"));
 
     size_t count = json_array_size(tables);
     struct pair *pairs = sink_allocate(count * sizeof *pairs);

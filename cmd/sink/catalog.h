@@ -3,7 +3,8 @@
  * A catalog is a schema record with more members. Each table has `sqlName`, and `expiredName` if its expired
  * rows are kept; in a snapshot also `undoneName`, a free name for the rows that a restore has undone.
  * `storesArchive` says that the expired rows come from its archive, and `hadArchive`, in a snapshot, that the
- * previous catalog had that archive too. In a snapshot, `retired` lists the columns that it takes out of use.
+ * previous catalog had that archive too. In a snapshot, `retired` lists the columns that it takes out of use,
+ * and `cannotExpire` says that neither catalog lets the rows expire.
  * Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
  * so it changes in the same transaction as the tables.
  * Threads: the database's. Errors are recorded in the database. */
@@ -24,6 +25,7 @@ struct catalog_change {
     const json_t *before;     /* the current catalog, or NULL */
     const json_t *record;     /* the schema record */
     bool is_snapshot;         /* all rows follow, so missing tables may be created again */
+    bool is_same_cluster;     /* the snapshot names the cluster that `before` followed */
 };
 
 /* Appends the statements to `ddl`, and returns the new catalog, which the caller owns. It only reads the database. */

@@ -43,6 +43,7 @@ struct session {
     uint64_t current_us;           /* what that record means for the lag */
     bool wants_snapshot;           /* until it has been committed */
     bool in_snapshot;              /* the snapshot record has arrived */
+    bool is_same_cluster;          /* that record names the stored cursor's cluster */
     bool in_epoch;                 /* records have followed the last commit record */
     bool has_unsaved_commit;
     enum name_verdict names; /* for the last schema record */
@@ -122,6 +123,7 @@ static bool save(struct session *session) {
             return false;
         const struct batch_snapshot snapshot = {
             .time_us = position->time_us,
+            .stored_epoch = session->row.position.epoch,
             .is_other_cluster = strncmp(position->cursor, session->row.position.cursor,
                                         CURSOR_CLUSTER_DIGITS) != 0};
         batch_apply(session->batch, session->in_snapshot ? &snapshot : NULL);
@@ -290,7 +292,8 @@ static bool on_schema(struct session *session, const struct record *record, cons
                                     .keep_expired = options->keep_expired,
                                     .before = session->row.catalog,
                                     .record = json,
-                                    .is_snapshot = session->in_snapshot};
+                                    .is_snapshot = session->in_snapshot,
+                                    .is_same_cluster = session->is_same_cluster};
     struct buffer ddl = {0};
     if (!session->in_transaction)
         database_begin(&session->database);
@@ -327,6 +330,9 @@ static bool on_other(struct session *session, const struct record *record) {
     } else if (value_is(record->op, "snapshot") && session->wants_snapshot &&
                !session->in_snapshot) {
         session->in_snapshot = true;
+        session->is_same_cluster =
+            strncmp(member_text(json, "cluster"), session->row.position.cursor,
+                    CURSOR_CLUSTER_DIGITS) == 0;
         mrn_log_info("snapshot_started", "reader=%s epoch=%s", session->request.reader,
                      mrn_log_quote(member_text(json, "epoch")));
     } else if (value_is(record->op, "error")) {

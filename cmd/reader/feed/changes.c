@@ -310,7 +310,7 @@ static unsigned begin_snapshot(struct stream *s, char ret_error[READER_ERROR_BYT
     s->time_us = position.time_us;
     s->from_snapshot = true;
     value_write_number(&s->out, "{\"op\":\"snapshot\",\"epoch\":", s->cursor, true);
-    buffer_add_text(&s->out, "}\n");
+    buffer_printf(&s->out, ",\"cluster\":\"%016" PRIx64 "\"}\n", s->cluster_id);
     return 0;
 }
 

@@ -79,7 +79,8 @@ class Script:
         return self.postgres.once([self.feed.address], *self.flags, *flags, status=status)
 
     def snapshot(self, tables, rows, *flags, messages=(), status=0):
-        return self.send([{"op": "snapshot"}, self.define(tables, messages), *rows, self.commit()], *flags, status=status)
+        start = {"op": "snapshot", "cluster": self.cluster}
+        return self.send([start, self.define(tables, messages), *rows, self.commit()], *flags, status=status)
 
     def changes(self, *records):
         self.send([self.record, *records, self.commit()])
@@ -114,6 +115,8 @@ def awkward_values(script):
         [0, "NaN", "-Infinity", "\\x", "0001-01-01T00:00:00+00:00", "-315576000000.500000"],
         [1, "1e-45", "5e-324", "\\x005cff", None, None],
         [2**64 - 1, "3.4028235e+38", "0.1", "\\x00", "2026-12-27T04:20:53.25+00:00", "0.000001"]]
+    script.changes(put("a.Number", id="0", f=0, d=0, b="", at="9999-12-31T23:59:59.999999999Z"))
+    assert script.rows("a_number", "id, at")[0] == [0, "9999-12-31T23:59:59.999999+00:00"]
     script.changes(*(delete("a.Text", id=text) for text in texts[1:]))
     assert script.rows("a_text") == [["", "", {"": ""}]]
     deepest = '{"k": [' * 1024 + "null, true, false, 0.1234567890123456789012" + "]}" * 1024
@@ -200,6 +203,72 @@ def expired_rows(script):
     assert script.tables() == {"a_t", "a_other"}
 
 
+def expired_names(script):
+    """Neither a new table nor its expired rows take the name of other expired rows."""
+    def keyed(number, name):
+        return table(number, name, field(1, "id", "int32"), field(2, "v", "int32"))
+    long = "a." + "x" * 55
+    script.flags += ("--keep-expired", "a")
+    tables = [keyed(1, "a.T"), keyed(2, long + "1")]
+    script.snapshot(tables, [put(each["name"], id=1, v=2) for each in tables])
+    script.changes(*(expire(each["name"], id=1) for each in tables))
+    for deployed in ([keyed(3, "a.TExpired"), keyed(4, long + "2"), *tables], tables):
+        script.deploy(deployed)
+        assert script.rows("a_t_expired") == script.rows(f"a_{'x' * 53}_expired") == [[1, 2]], script.tables()
+    script.deploy([keyed(5, "a.T")])
+    assert script.rows("a_t_expired") == [] and script.rows(f"a_t_expired_pruned_{script.epoch}") == [[1, 2]]
+
+
+def expired_presence(script):
+    """A deployment and its rollback leave the zeros and NULLs of expired rows, also nested ones."""
+    def version(optional):
+        flag = field(2, "flag", "bool", optional=optional)
+        return [table(1, "a.T", field(1, "id", "int32"), flag, field(3, "part", "message", message=0))], [{"name": "a.P", "fields": [flag]}]
+    tables, messages = version(True)
+    script.snapshot(tables, [put("a.T", id=1, part={}), put("a.T", id=2, flag=False, part={"flag": False}), put("a.T", id=3, part={})],
+                    "--keep-expired", "a", messages=messages)
+    script.changes(expire("a.T", id=1), expire("a.T", id=2))
+    for optional, live in ((False, [3, False, {"flag": False}]), (True, [3, None, {}])):
+        tables, messages = version(optional)
+        script.deploy(tables, messages=messages)
+        assert script.rows("a_t") == [live] and script.rows("a_t_expired") == [[1, None, {}], [2, False, {"flag": False}]]
+
+
+def deleted_in_gap(script):
+    """A row that a snapshot lacks counts as expired only if its table has `expires` before or after the gap."""
+    def snapshot(expires, first):
+        tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32"), expires=expires),
+                  table(2, "a.Other", field(1, "id", "int32"), expires=True)]
+        script.snapshot(tables, [put("a.T", id=n, v=0) for n in range(first, 6)], "--keep-expired", "a", "--resync")
+    for first, expires in enumerate((False, False, True, False)):
+        snapshot(expires, first)
+    script.cluster = "00000000000000cd"
+    snapshot(False, 4)
+    assert script.rows("a_t_expired") == [[1, 0], [2, 0]] and script.rows(f"a_t_undone_{script.epoch}") == [[3, 0]]
+
+
+def renamed_in_gap(script):
+    """A prune has removed the former name of the table, and the values of its key have swapped theirs."""
+    def snapshot(name, *plans):
+        plan = field(1, "plan", "enum", values={str(number): each for number, each in enumerate(plans)})
+        script.snapshot([table(1, name, plan, field(2, "v", "int32"))], [put(name, plan=each, v=n) for n, each in enumerate(plans)],
+                        "--keep-expired", "a", "--resync")
+    snapshot("a.Old", "FREE", "BASIC", "PRO")
+    script.changes(expire("a.Old", plan="BASIC"), put("a.Old", plan="BASIC", v=7))
+    script.postgres.run("create view renamed.v as table renamed.a_old")
+    snapshot("a.New", "FREE", "PRO", "BASIC", "TEAM")
+    assert script.rows("v") == [["BASIC", 2], ["FREE", 0], ["PRO", 1], ["TEAM", 3]] and script.rows("a_new_expired") == [["PRO", 1]]
+    assert script.tables() == {"a_new", "a_new_expired"}
+
+
+def restored_database(script):
+    """The cluster has freed rows that were stored after PostgreSQL's backup."""
+    tables = [table(1, "a.T", field(1, "id", "int32"), archive="7")]
+    for ahead, warns in ((1, False), (0, False), (1, True)):  # the first load misses nothing
+        confirmed = {"op": "confirmed", "table": "a.T", "epoch": str(script.epoch + ahead)}
+        assert ("expired_rows_missing" in script.snapshot(tables, [confirmed], "--keep-expired", "a", "--resync")) == warns
+
+
 def reused_numbers(script):
     """During a gap, a prune may have given a number to another field. Only the key is certainly the same."""
     def snapshot(key, name, rows, *flags):
@@ -255,10 +324,9 @@ def shared_database(script):
     # An earlier release set neither a replica identity nor comments.
     postgres.run("alter table shared.a_t_expired replica identity default;"
                  "comment on table shared.a_t is null; comment on table shared.a_t_expired is null")
-    for optional in (False, True):
-        tables[0]["fields"][1] = field(2, "v", "int32", optional=optional)
-        script.deploy(tables)
-        assert script.rows("a_t_expired", "id, v") == [[1, 0], [2, 0]]
+    script.changes()
+    postgres.run("update shared.a_t_expired set seen = now()")
+    assert script.rows("a_t_expired", "id, v") == [[1, None], [2, 0]]
 
     before = script.record
     tables[0]["fields"].append(field(3, "new", "bool"))
@@ -399,7 +467,8 @@ def run(cluster):
     postgres, feed = Postgres(cluster), Feed()
     postgres.run("create publication downstream for all tables")  # it refuses updates to tables without a replica identity
     for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
-                          "reused": reused_numbers,
+                          "history": expired_names, "presence": expired_presence, "deleted": deleted_in_gap, "renamed": renamed_in_gap,
+                          "backup": restored_database, "reused": reused_numbers,
                           "restored": restored_rows, "shared": shared_database, "pooled": behind_pooler,
                           "huge": huge_epoch, "failures": failures, "syntax": config_syntax, "renewed": temporary_tables}.items():
         check(Script(postgres, feed, schema))
