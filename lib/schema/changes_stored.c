@@ -11,8 +11,6 @@
 #include "schema/patch.h"
 #include "schema/route_actions.h"
 
-#define UNKNOWN_RESULT "waiting calls are held if an action returns it"
-
 /* One message in each schema. `active` may be NULL; `stored` is set for rows only. */
 struct walk {
     struct changes *c;
@@ -20,6 +18,7 @@ struct walk {
     const char *subject, *path;
     const struct schema_message *old, *active, *next, *stored;
     bool in_span; /* of a row: inside a list, a map or a recursive message that has no bound */
+    bool has_rows;
     bool of_action;
     bool to_worker;   /* a worker that knows the request as `next` gets it as `old` */
     bool from_worker; /* such a worker writes the response */
@@ -45,6 +44,19 @@ static const char *holders(enum changes_use use) {
     return use == CHANGES_ROW ? "rows"
            : is_response(use) ? "responses to waiting calls"
                               : "stored requests";
+}
+
+/* What goes wrong if the next version can write an enum value or a oneof member that c->old lacks.
+ * NULL: no call of c->old would read it. */
+static const char *unknown_value_hazard(const struct walk *w) {
+    if (w->of_action)
+        return w->from_worker ? "waiting calls are held if an action returns it" : NULL;
+    if (w->use == CHANGES_ROW)
+        return changes_old_code_runs(w->c)
+                   ? "waiting calls do not know it, and may read it in a row"
+                   : NULL;
+    return is_response(w->use) ? "waiting calls do not know it, and may get it in a response"
+                               : NULL;
 }
 
 /* ---- enums ---- */
@@ -127,12 +139,13 @@ static void check_enum(const struct walk *w, const struct schema_field *o,
         if (!in_place)
             check_value(w, &e, old->value[i]);
     }
-    for (size_t i = 0; w->from_worker && i < next->n_value; i++) {
+    const char *unknown = unknown_value_hazard(w);
+    for (size_t i = 0; unknown != NULL && i < next->n_value; i++) {
         const int32_t number = next->value[i]->number;
         if (changes_value_name(e.old, number, NULL) == NULL &&
             (e.active == NULL || changes_value_name(e.active, number, NULL) == NULL))
-            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, changes_short_name(e.next->name),
-                        UNKNOWN_RESULT, "+ %s", next->value[i]->name);
+            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, changes_short_name(e.next->name), unknown,
+                        "+ %s", next->value[i]->name);
     }
 }
 
@@ -181,12 +194,22 @@ static void check_renamed_moved(const struct walk *w, const struct schema_field 
     check_moved(&renamed, a);
 }
 
+/* Rows have changed without the hidden field. If its table or message returns too, that has the line. */
+static void check_revived(const struct walk *w, const struct schema_field *n) {
+    char text[SCHEMA_WHAT_BYTES];
+    if (w->has_rows && w->active != NULL && changes_field_text(w->path, NULL, n, text))
+        changes_add(w->c, SCHEMA_NEEDS_STORED_VALUES, w->subject,
+                    "its values date from its removal, and may be stale", "%s", text);
+}
+
 /* The active version lacks the number of `n`, which last belonged to a field of this name. */
 static void check_reused(const struct walk *w, const struct schema_field *n, const char *name) {
     char note[SCHEMA_ERROR_BYTES];
     size_t length = strcspn(name, "#"); /* the stored schema appends "#number" to hidden fields */
-    if (strlen(n->name) == length && strncmp(n->name, name, length) == 0)
+    if (strlen(n->name) == length && strncmp(n->name, name, length) == 0) {
+        check_revived(w, n);
         return;
+    }
     snprintf(note, sizeof note, "in %s, number %u is the removed field %.*s: use a new number%s",
              holders(w->use), n->number, length < 60 ? (int)length : 60, name,
              w->use != CHANGES_ROW ? ", or let the waiting calls finish"
@@ -320,11 +343,12 @@ static void check_added_choice(const struct walk *w, const struct schema_field *
     if (n->choice == 0 || join_find(w->old, n->number) != NULL ||
         join_find(w->active, n->number) != NULL)
         return;
-    for (uint32_t i = 0; i < w->next->field_count; i++)
+    const char *unknown = unknown_value_hazard(w);
+    for (uint32_t i = 0; unknown != NULL && i < w->next->field_count; i++)
         if (w->next->fields[i].choice == n->choice &&
             join_find(w->old, w->next->fields[i].number) != NULL &&
             changes_field_text(w->path, NULL, n, text))
-            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject, UNKNOWN_RESULT, "%s", text);
+            changes_add(w->c, SCHEMA_NEEDS_WAITING_CALLS, w->subject, unknown, "%s", text);
 }
 
 /* ---- messages ---- */
@@ -375,7 +399,7 @@ static void walk_message(const struct walk *w) {
     }
     for (uint32_t i = 0; w->to_worker && i < w->next->field_count; i++)
         check_added(w, &w->next->fields[i]);
-    for (uint32_t i = 0; w->from_worker && i < w->next->field_count; i++)
+    for (uint32_t i = 0; i < w->next->field_count; i++)
         check_added_choice(w, &w->next->fields[i]);
 }
 
@@ -409,7 +433,8 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t) {
                      .path = "",
                      .active = t->active != NULL ? t->active->message : NULL,
                      .next = t->next->message,
-                     .stored = t->before->message};
+                     .stored = t->before->message,
+                     .has_rows = t->rows != 0};
     c->seen_count = 0;
     check_hidden(&w);
     for (uint32_t i = 0; i < c->basis->version_count; i++) {

@@ -161,8 +161,11 @@ static void add_removed_table(struct changes *c, const struct changes_table *t) 
 void changes_tables(struct changes *c, const struct changes_table *t) {
     if (t->active != NULL && t->next != NULL)
         compare_table(c, t);
+    else if (t->next != NULL && t->before != NULL && t->rows != 0)
+        changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name,
+                    "its rows date from its removal, and may be stale", "+ table");
     else if (t->next != NULL)
-        changes_add(c, 0, t->name, t->before != NULL ? "with the rows that it had" : "", "+ table");
+        changes_add(c, 0, t->name, "", "+ table");
     else if (t->active != NULL)
         add_removed_table(c, t);
     if (t->before != NULL && t->next != NULL)

@@ -53,8 +53,10 @@ static void list_kept_indexes(struct changes *c, const struct changes_table *t) 
     for (uint32_t i = t->next != NULL ? t->next->index_count : 0; i < t->after->index_count; i++) {
         const struct schema_index *index = &t->after->indexes[i],
                                   *was = find_same(t->before, index);
-        snprintf(note, sizeof note, "for calls of version %" PRIu64 ", until it is pruned%s",
-                 keeper_of(c, t, index), was != NULL && was->unique ? "; no longer unique" : "");
+        if (was != NULL && find_same(t->active, index) == NULL)
+            continue; /* an earlier plan has listed it */
+        snprintf(note, sizeof note, "until version %" PRIu64 " is pruned%s", keeper_of(c, t, index),
+                 was != NULL && was->unique ? "; no longer unique" : "");
         changes_add(c, 0, t->name, note, "index %s stays", index->name);
     }
 }
@@ -147,12 +149,12 @@ static void check_limits(struct changes *c, const struct changes_table *t,
 /* They stay in the state, hidden, but the next version no longer writes them. */
 static void add_removal(struct changes *c, const struct changes_table *t, bool is_watched,
                         const char *text) {
-    if (is_watched)
-        changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, t->name,
-                    "calls wait for rows of this table, and would wait in vain for this", "%s",
-                    text);
-    else
-        changes_add(c, SCHEMA_WARNS, t->name, "older calls may still read or write it", "%s", text);
+    changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, t->name,
+                is_watched
+                    ? "calls wait for rows of this table, and would read stale values or wait in "
+                      "vain for this"
+                    : "waiting calls that use it would read stale values, and write unseen ones",
+                "%s", text);
 }
 
 struct row_types {

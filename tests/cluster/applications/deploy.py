@@ -100,7 +100,7 @@ def changes(cluster, author):
     assert add(cluster, "a", 1)["value"] == "7"
     answer = http.request(cluster.admin(cluster.leader()), f"/v1/applications/activate?code={second}&replaces={first}&nonce=7", "POST")
     assert answer.status == 503 and "prepare" in answer.json()["message"], answer  # all would wait for the leader
-    author.run("activate", "counter", second[:12], "--yes")
+    author.run("activate", "counter", second[:12], "--yes", "--allow", "stored-values")
     assert add(cluster, "a", 0)["value"] == "7"
     wait_until(lambda: "changes" in add(cluster, "a", 0), 60, "the gateway knows the field again")
     assert int(add(cluster, "a", 0)["changes"]) > changed  # what the first version did not know is still there

@@ -205,7 +205,9 @@ def at_newest_level(shop):
         "^! Key id json_name orderID -> key", r"^ Order \d+ -> \d+ bytes per row \d+ in the state, 24 in indexes")
     shop.finish(103)
     shop.watch(105)
-    has(shop.deploy(1, more=""), r"^! Order - cents .*wait in vain.*\[--allow waiting-calls: 1 call\]")
+    has(said := shop.deploy(1, more=""), r"^! Order - cents .*wait in vain.*\[--allow waiting-calls: 1 call\]")
+    assert "by_customer" not in said, "an earlier plan has listed the index"
+    has(shop.deploy(1, stages="OPEN = 0; PAID = 1; SENT = 2; VOID = 3;"), r"^! Stage \+ VOID .*\[--allow waiting-calls: 1 call\]")
     shop.finish(105)
 
 

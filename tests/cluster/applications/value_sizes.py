@@ -34,7 +34,7 @@ class Pages(Sweep):
             code = "#define BOUNDED\n" + code
         (self.folder / "pages.proto").write_text(proto)
         (self.folder / "pages.c").write_text(code)
-        self.cluster.ctl("app", "deploy", self.folder, "--yes")
+        self.cluster.ctl("app", "deploy", self.folder, "--yes", "--allow", "stored-values")
 
     def get(self, number):
         return self.call("Get", {"id": number}, f"get-{next(self.gates)}")

@@ -123,6 +123,20 @@ class Rules(unittest.TestCase):
             self.check(0, "keep working", acting(3, **first), changed, acting(number=3, **{**first, **change}), levels=[9])
             self.check(WORKERS, f"! {line} .*run this version's worker", acting(**first), changed, acting(**first), levels=[9])
 
+    def test_values_that_older_readers_lack(self):
+        fields, stages = "Stage stage = 2; oneof c { bool a = 3; }", "OPEN = 0; PAID = 1; SENT = 2;"
+        for where, calls, more in (("row", 3, {}), ("part", 3, {"row": "map<bool, Part> parts = 2;"}), ("reply", "+3", {}),
+                                   ("receipt", 3, {})):
+            first = {where: fields, **more}
+            for change, line in (({"stage": stages}, r"Stage \+ SENT"), ({where: fields.replace("}", "bool b = 4; }")}, r"\+ [\w.]*b ")):
+                changed = {**first, **change}
+                self.check_8(WAITING, f"! .*{line}.*do not know it.*: 3 calls", wide(calls, **first), wide(**changed))
+                self.check_8(0, "keep working", wide(**first), wide(**changed))
+                self.check_8(0, "keep working", wide(calls, **first), wide(**changed), wide(**changed, job="bool b = 1;"))
+        self.check_8(0, "keep working", wide(3, reply=fields), wide(reply=fields, stage=stages))  # it makes no child calls
+        self.check_8(0, "keep working", wide(3, row=fields, wait=""), wide(row=fields, stage=stages))  # they run in the new version
+        self.check_8(0, "keep working", wide(3), wide(row=fields), wide(row=fields, stage=stages))  # their version lacks the field
+
     def places(self, calls=3):
         """Ways to store a field: functions from its declaration to a version."""
         def row(field, **more):
@@ -163,8 +177,8 @@ class Rules(unittest.TestCase):
         self.check(REFUSED, "PAID = 1 -> 2", version(key="Stage"), version(key="Stage", stage="OPEN = 0; HELD = 1; PAID = 2;"))
         self.check(REFUSED, "PAID = 1 -> 2", row("OPEN = 0; PAID = 1;", "Stage[3] a = 2;"),
                    row("OPEN = 0; H = 1; PAID = 2;", "Stage[3] a = 2;"))
-        self.check(REFUSED, "PAID = 1 -> 2", first, version(), moved)  # the field was hidden in between
-        self.check(REFUSED, "PAID = 1 -> 2", first, row("OPEN = 0;", options=None), moved)  # or the table
+        self.check(REFUSED | STORED, "PAID = 1 -> 2", first, version(), moved)  # the field was hidden in between
+        self.check(REFUSED | STORED, "PAID = 1 -> 2", first, row("OPEN = 0;", options=None), moved)  # or the table
         self.check(REFUSED, "PAID = 1 -> 2", first, row("OPEN = 0;", "int32 stage = 2;"), moved)
         self.check(REFUSED, "PAID = 1 -> 2", first, row("OPEN = 0; HELD = 1; PAID = 2;", name="Sale", options='was: "Order"'))
         self.check(STORED, "stage Stage -> int32", first, row("OPEN = 0;", "int32 stage = 2;"))
@@ -182,9 +196,10 @@ class Rules(unittest.TestCase):
             self.check(STORED | lost, "a = 5 -> 7 .*reads as empty", first, place("uint32 a = 7; uint32 b = 6;"))
             self.check(lost, "keep working", first, place("string<3> a = 7; uint32 b = 6;"), levels=(8,))
             self.check(REFUSED, "c = 5 .*removed field a:", first, place("uint32 b = 6;"), place("uint32 c = 5; uint32 b = 6;"))
-            self.check(0, "keep working", first, place("uint32 b = 6;"), place("uint32 b = 6; uint32 a = 5;"))
+            self.check(STORED if place.__name__ in ("row", "nested", "listed") else 0, "keep working", first, place("uint32 b = 6;"),
+                       place("uint32 b = 6; uint32 a = 5;"))
         first = version(row="uint32 a = 2;")
-        self.check(REFUSED, "c = 2 .*removed field a:", first, version(options=None), version(row="uint32 c = 2;"))
+        self.check(REFUSED | STORED, "c = 2 .*removed field a:", first, version(options=None), version(row="uint32 c = 2;"))
         self.check(STORED, "a = 2 -> 3", first, version(row="uint32 inserted = 2; uint32 a = 3;"))
         self.check(REFUSED, "is bytes, and its number 2 was a string", version(row="string<4> a = 2;"), version(row="bytes<4> a = 2;"))
         self.check(REFUSED, "was an int64", version(row="int64 a = 2;"), version(row="uint64 a = 2;"))
@@ -285,7 +300,7 @@ class Rules(unittest.TestCase):
         narrow, wide = "uint32 a = 2;", "uint64 a = 2;"
         self.check(WAITING, "id uint32 -> uint64", version(1), version(key="uint64"))
         self.check(WAITING, ": 5 calls", version(2, row=narrow), version(3, row=narrow, job="bool b = 1;"), version(row=wide))
-        self.check(WAITING, ": 2 calls", version(2, row=narrow), version(), version(row=wide))
+        self.check(WAITING | STORED, ": 2 calls", version(2, row=narrow), version(), version(row=wide))
         self.check(0, "keep working", version(2, row=narrow), version(row=wide), version(row=wide, job="bool b = 1;"))
         self.check(0, "calls stop at a row", version(2, row=wide), version(row=narrow))
         self.check(0, "keep working", version(2, row="int32 a = 2;"), version(row="sint32 a = 2;"))  # rows are not encoded
@@ -293,18 +308,26 @@ class Rules(unittest.TestCase):
         self.check(WAITING, ": 2 calls", version(2, row=narrow, wait=""), version(row=wide, run=""))  # unless it lacks the method
         self.check(0, "zero or empty values read as unset", version(row=narrow), version(row="optional " + narrow))
 
-    def test_removals_warn_while_older_calls_live(self):
-        self.check(WARNS, "! Order - a .*older calls may still read or write it", version(2, row="uint32 a = 2;"), version())
-        self.check(WARNS, "! Order - table .*older calls may still", version(2), version(options=None))
+    def test_removals_while_older_calls_live(self):
+        self.check(WAITING, "! Order - a .*stale values.*: 2 calls", version(2, row="uint32 a = 2;"), version())
+        self.check(WAITING, "! Order - table .*stale values.*: 2 calls", version(2), version(options=None))
         self.check(0, "Order - a ", version(row="uint32 a = 2;"), version())
+        self.check(0, "Order - a ", version(2), version(row="uint32 a = 2;"), version(job="bool b = 1;"), levels=[8])
+
+    def test_hidden_values_return(self):
+        first = version(row="uint32 a = 2; Part part = 3;", part="uint32 b = 1;")
+        for without, line in ((version(row="Part part = 3;", part="uint32 b = 1;"), "a uint32"), (version(options=None), "table"),
+                              (version(row="uint32 a = 2; Part part = 3;"), "part.b uint32")):
+            self.check_8(STORED, rf"! Order \+ {line} .*date from its removal", first, without, first)
+            self.check_8(0, rf"Order \+ {line}", first, without, first, rows=0)
 
     def test_indexes(self):
         def table(options, calls=0, row="uint64 a = 2; uint64 b = 3; Stage c = 4;", **more):
             return version(calls, row=row, options=options, **more)
         first = table(index("a"), 2)
-        for after, marks in ((table(""), 0), (table(index("a b")), 0), (table(None), WARNS)):
+        for after, marks in ((table(""), 0), (table(index("a b")), 0), (table(None), WAITING)):
             self.check(WAITING | marks, r"! Order - index by .*fail.*: 2 calls", first, after, levels=(7,))
-            self.check(marks, "index by stays for calls of version 1", first, after, levels=(8,))
+            self.check(marks, "index by stays until version 1 is pruned", first, after, levels=(8,))
         self.check(0, "keep working", first, table(index("a", name="renamed")))
         self.check(0, "- index by", table(index("a")), table(""))
         self.check(0, "keep working", first, table(""), table(index("b")), levels=(7,))  # it was gone already
@@ -401,7 +424,7 @@ class Rules(unittest.TestCase):
         for place in self.span_places():
             first = place("Stage s = 4; uint32 a = 5; uint32 b = 6;")
             without = place("Stage s = 4; uint32 b = 6;")
-            self.check_8(0, "keep working", first, without, first)
+            self.check_8(0 if first[1] else STORED, "keep working", first, without, first)
             self.check_8(REFUSED, "PAID = 1 -> 2", first, place("Stage s = 4; uint32 a = 5; uint32 b = 6;", stage=moved))
             self.check_8(REFUSED, "a = 5 -> 6 .* is b", first, place("Stage s = 4; uint32 a = 6; uint32 b = 5;"))
             self.check_8(REFUSED, "c = 5 .*removed field a:", first, without, place("Stage s = 4; uint32 c = 5; uint32 b = 6;"))
@@ -423,7 +446,7 @@ class Rules(unittest.TestCase):
             self.check_8(0, "keep working", (older[0], 2), newer, wide(row=row, part="uint32 a = 1; int64 tax = 2;", job="bool b = 1;"))
             self.check_8(STORED, "- .*parts.tax a change of an element erases it", older, newer, older)
             self.check_8(WARNS, "- .*parts.tax a change of an element erases it", newer, older)
-            self.check_8(WAITING | WARNS, "- .*parts.tax waiting calls would read its default", (newer[0], 2), older)
+            self.check_8(WAITING | WARNS, "- .*parts.tax .*waiting calls", (newer[0], 2), older)
         for row in ("map<bool, Part> parts = 2;", "Part part = 2;"):
             self.check_8(0, "tax", wide(2, row=row), wide(row=row, part="int64 tax = 2;"))
 
