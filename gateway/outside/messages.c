@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "schema/patch.h"
 #include "schema/spans.h"
+#include "transcode/pb.h"
 #include "transcode/transcode.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -33,6 +35,15 @@ static const struct schema_method *declaration_of(const struct schema *schema,
     return NULL;
 }
 
+/* Returns the length of the request without the given fields of a patch, which come last. */
+static size_t declared_bytes(const Maroon__V1__Ask *ask) {
+    struct pb_reader field = {.rest = bytes_of(ask->request.data, ask->request.len)};
+    for (size_t rest_bytes = ask->request.len; pb_next(&field); rest_bytes = pb_length(field.rest))
+        if (field.number == PATCH_GIVEN_NUMBER && pb_length(field.rest) == 0)
+            return ask->request.len - rest_bytes;
+    return ask->request.len;
+}
+
 enum match { MATCH_NONE, MATCH_METHOD, MATCH_REQUEST, MATCH_APPLICATION, MATCH_VERSION };
 
 /* Applications that come from the key `applications` have only one version. */
@@ -42,7 +53,7 @@ static enum match match_of(const struct catalog_service *service,
     bool own = task && service->schema && serves(service->schema, task->method);
     if (own && *service->code && service->version == task->version)
         return MATCH_VERSION;
-    if (!gateway_transcode_whole(method->input, ask->request.data, ask->request.len))
+    if (!gateway_transcode_whole(method->input, ask->request.data, declared_bytes(ask)))
         return MATCH_METHOD;
     if (!task || (!*service->code && (own || !service->schema)))
         return MATCH_VERSION;

@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "gateway/outside/form.h"
+#include "schema/patch.h"
 #include "transcode/give.h"
 #include "transcode/unpack.h"
 #include <maroon/error.h>
@@ -28,6 +29,8 @@ struct builder {
     struct pb_value message;
     struct member used[HTTP_RULE_SEGMENTS_MAX + 1]; /* already in the path or the body */
     uint32_t used_count;
+    struct bytes given; /* the fields of a patch (schema/patch.h); empty for other requests */
+    bool in_patch;      /* the body of a patch is being written */
     struct buffer target, body, headers;
     char *error;
 };
@@ -80,25 +83,78 @@ static bool is_empty(const struct member *member) {
     return field->type == PROTOBUF_C_TYPE_BYTES && !read_member(member).value.bits;
 }
 
+static bool is_sent_elsewhere(const struct builder *b, const struct member *member) {
+    if (member->type == b->give.plan->types && member->message.data == b->message.data &&
+        descriptors_header(&b->type->fields[member->index]))
+        return true;
+    for (uint32_t i = 0; i < b->used_count; i++)
+        if (b->used[i].type == member->type && b->used[i].message.data == member->message.data &&
+            b->used[i].index == member->index)
+            return true;
+    return false;
+}
+
 static const char *name_of(const struct give *give, const struct plan_type *type,
                            struct pb_value message, unsigned index) {
     const struct builder *b = (const struct builder *)give;
-    if (type == give->plan->types && message.data == b->message.data &&
-        descriptors_header(&b->type->fields[index]))
-        return NULL;
-    for (uint32_t i = 0; i < b->used_count; i++)
-        if (b->used[i].type == type && b->used[i].message.data == message.data &&
-            b->used[i].index == index)
-            return NULL;
-    return is_empty(&(struct member){type, message, index})
+    const struct member member = {type, message, index};
+    return is_sent_elsewhere(b, &member) || is_empty(&member)
                ? NULL
                : rest_field_name(b->style, type, index);
+}
+
+/* Whether the member is a single message, whose fields a patch gives one by one. */
+static bool has_members(const struct member *member) {
+    const struct plan_type *inner = member->type->fields[member->index].type;
+    return inner && inner->kind == PLAN_MESSAGE && !is_absent(member) &&
+           member->type->shape.fields[member->index].label != PROTOBUF_C_LABEL_REPEATED;
+}
+
+/* Writes exactly the given fields, with null for those that are unset. `prefix` starts their paths. */
+/* NOLINTNEXTLINE(misc-no-recursion): unpack_ordered has limited the depth */
+static void give_patch(struct builder *b, const struct plan_type *type, struct pb_value message,
+                       const char *prefix) {
+    struct buffer *out = &b->give.out, path = {0};
+    const char *comma = "";
+    buffer_add_text(out, "{");
+    for (unsigned i = 0; i < type->shape.n_fields; i++) {
+        const struct member member = {type, message, i};
+        path.length_bytes = 0;
+        buffer_printf(&path, "%s%u,", prefix, type->shape.fields[i].id);
+        if (path.failed || is_sent_elsewhere(b, &member) ||
+            !memmem(b->given.at, pb_length(b->given), path.bytes, path.length_bytes))
+            continue;
+
+        const char *name = rest_field_name(b->style, type, i);
+        buffer_add_text(out, comma);
+        json_write_string(out, name, strlen(name));
+        buffer_add_text(out, ":");
+        comma = ",";
+
+        struct pb_reader in = read_member(&member);
+        path.bytes[path.length_bytes - 1] = '.';
+        if (is_absent(&member))
+            buffer_add_text(out, "null");
+        else if (has_members(&member))
+            give_patch(b, type->fields[i].type, in.value, buffer_text(&path));
+        else
+            give_field(&b->give, type, i, &in);
+    }
+    buffer_add_text(out, "}");
+    out->failed |= path.failed;
+    buffer_free(&path);
 }
 
 /* Returns a field as JSON, or the whole request if `member` is NULL. */
 static char *json_of(struct builder *b, const struct member *member) {
     b->give.out = (struct buffer){0};
-    if (!member)
+    if (b->in_patch && !member)
+        give_patch(b, b->give.plan->types, b->message, ",");
+    else if (b->in_patch && has_members(member)) {
+        char prefix[sizeof ",4294967295."];
+        snprintf(prefix, sizeof prefix, ",%u.", member->type->shape.fields[member->index].id);
+        give_patch(b, member->type->fields[member->index].type, read_member(member).value, prefix);
+    } else if (!member)
         give_message(&b->give, b->give.plan->types, b->message);
     else if (!is_absent(member)) {
         struct pb_reader in = read_member(member);
@@ -281,6 +337,7 @@ static bool write_body(struct builder *b, const struct member *member) {
         buffer_add(&b->body, raw.data, raw.bits);
         return true;
     }
+    b->in_patch = pb_length(b->given) > 0;
     if (b->style.form)
         return write_pairs(b, member, &b->body);
     char *text = json_of(b, member);
@@ -318,6 +375,8 @@ int rest_request_make(const struct http_rule *route, struct rest_style style,
                         .message = {length_bytes, bytes},
                         .error = ret_error};
     *ret_request = (struct rest_request){0};
+    if (patch_has_copy(type) && patch_is_route(route))
+        b.given = pb_bytes(pb_last(pb_bytes(b.message), PATCH_GIVEN_NUMBER));
     uint8_t *copy = NULL;
     bool written = b.give.plan && unpack_ordered(b.give.plan->types, &b.message, 0, &copy)
                        ? write_request(&b)

@@ -2,8 +2,8 @@
  *
  * In any language, the gateway fills the request's `update_mask`. TypeScript also shows it in the request's
  * properties, without a mask. For that, the generator gives the method a copy of its request type with one
- * more field, since the type itself may be a row. Nodes see an ordinary message, and descriptors.h hides
- * the copy from clients.
+ * more field, since the type itself may be a row. So it does for the methods and external PATCH routes that
+ * such a request can be passed on to. Nodes see an ordinary message, and descriptors.h hides the copy.
  *
  * Pure, any thread. */
 #ifndef MAROON_SCHEMA_PATCH_H

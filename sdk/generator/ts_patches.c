@@ -1,4 +1,4 @@
-/* Gives each method with a PATCH route a copy of its request type (schema/patch.h). */
+/* Gives each method that can get a patch a copy of its request type (schema/patch.h). */
 #include <stdlib.h>
 
 #include "schema/descriptors.h"
@@ -8,23 +8,69 @@
 
 enum { TYPE_STRING = 9, LABEL_OPTIONAL = 1 };
 
-/* Returns the routes of a method that gateways serve, or NULL if none is a PATCH route. */
-static const struct http_rules *find_routes(const struct ts *ts, const char *service,
-                                            const char *name) {
+/* As in sdk/typescript/runtime/layout.ts. */
+enum role { ROLE_NONE, ROLE_ROUTE, ROLE_CALLEE, ROLE_EXTERNAL };
+
+struct receiver {
+    enum role role;
+    const ProtobufCMessageDescriptor *request;
+    const struct http_rules *routes; /* that define its mask; a callee may have none */
+};
+
+/* A read changes no row, and a stream that watches it must have the same request type. */
+static bool has_patch_route(const struct descriptors_service *service, unsigned position) {
+    for (uint32_t i = 0; !service->reads[position] && i < service->routes[position].count; i++)
+        if (patch_is_route(&service->routes[position].list[i]))
+            return true;
+    return false;
+}
+
+static bool is_or_has(const ProtobufCMessageDescriptor *message, const void *type) {
+    for (const ProtobufCFieldDescriptor *field = message->fields;
+         field < message->fields + message->n_fields; field++)
+        if (field->descriptor == type && field->label != PROTOBUF_C_LABEL_REPEATED)
+            return true;
+    return message == type;
+}
+
+/* A method is a callee if its request can hold the request or the body of a PATCH route. */
+static struct receiver find_callee(const struct descriptors *descriptors,
+                                   const ProtobufCMessageDescriptor *request) {
+    struct receiver callee = {.request = request};
+    for (const struct descriptors_service *service = descriptors->services;
+         service < descriptors->services + descriptors->service_count; service++)
+        for (unsigned m = 0; !service->external && m < service->descriptor->n_methods; m++) {
+            if (!has_patch_route(service, m))
+                continue;
+            const ProtobufCMessageDescriptor *input = service->descriptor->methods[m].input;
+            if (input == request)
+                return (struct receiver){ROLE_CALLEE, request, &service->routes[m]};
+
+            const ProtobufCFieldDescriptor *root = patch_mask_root(&service->routes[m], input);
+            const bool has_body = root != NULL && root->type == PROTOBUF_C_TYPE_MESSAGE;
+            if (is_or_has(request, input) || (has_body && is_or_has(request, root->descriptor)))
+                callee.role = ROLE_CALLEE;
+        }
+    return callee;
+}
+
+static struct receiver find_receiver(const struct ts *ts, const char *service, const char *name) {
+    struct receiver receiver = {0};
     for (uint32_t s = 0; ts->descriptors != NULL && s < ts->descriptors->service_count; s++) {
         const struct descriptors_service *found = &ts->descriptors->services[s];
         const ProtobufCMethodDescriptor *method =
             protobuf_c_service_descriptor_get_method_by_name(found->descriptor, name);
-        if (found->external || method == NULL || strcmp(found->descriptor->name, service) != 0)
+        if (method == NULL || strcmp(found->descriptor->name, service) != 0)
             continue;
 
-        /* A read changes no row, and a stream that watches it must have the same request type. */
-        const ptrdiff_t position = method - found->descriptor->methods;
-        for (uint32_t i = 0; !found->reads[position] && i < found->routes[position].count; i++)
-            if (patch_is_route(&found->routes[position].list[i]))
-                return &found->routes[position];
+        const unsigned position = (unsigned)(method - found->descriptor->methods);
+        if (has_patch_route(found, position))
+            return (struct receiver){found->external ? ROLE_EXTERNAL : ROLE_ROUTE, method->input,
+                                     &found->routes[position]};
+        if (!found->external && !found->route_actions && !found->reads[position])
+            receiver = find_callee(ts->descriptors, method->input);
     }
-    return NULL;
+    return receiver;
 }
 
 /* ---- the copy ---- */
@@ -96,7 +142,8 @@ static bool replace_requests(struct ts *ts, Schema__FileSet *set, const Schema__
     for (size_t m = 0; m < service->n_method; m++) {
         Schema__Method *method = service->method[m];
         const bool is_scheduled = method->options != NULL && method->options->every != NULL;
-        if (is_scheduled || find_routes(ts, name, method->name) == NULL ||
+        if (is_scheduled || method->server_streaming ||
+            find_receiver(ts, name, method->name).role == ROLE_NONE ||
             strncmp(method->input_type, WELL_KNOWN, strlen(WELL_KNOWN)) == 0)
             continue;
 
@@ -154,32 +201,33 @@ void ts_patches_close(struct ts *ts) {
 
 /* ---- layout.ts ---- */
 
-static bool is_always_variable(const struct http_rules *routes, const char *path) {
-    for (const struct http_rule *rule = routes->list; rule < routes->list + routes->count; rule++)
-        if (patch_is_route(rule) && !patch_is_variable(rule, path))
-            return false;
-    return true;
+static void write_outside_body(struct ts *ts, const struct receiver *receiver) {
+    for (uint32_t r = 0; r < receiver->routes->count; r++) {
+        const struct http_rule *rule = &receiver->routes->list[r];
+        for (uint32_t i = 0; patch_is_route(rule) && i < rule->variable_count; i++)
+            ts_print(ts, "\"%s\", ", rule->variables[i].name);
+    }
+    for (unsigned i = 0; i < receiver->request->n_fields; i++)
+        if (descriptors_header(&receiver->request->fields[i]) != NULL)
+            ts_print(ts, "\"%s\", ", receiver->request->fields[i].name);
 }
 
 void ts_write_patch(struct ts *ts, const struct schema_method *method) {
-    const struct http_rules *routes = find_routes(ts, method->service, method->name);
-    if (routes == NULL || !patch_is_copy(method->request->name, strlen(method->request->name)))
+    static const char *const ROLES[] = {
+        [ROLE_ROUTE] = "route", [ROLE_CALLEE] = "callee", [ROLE_EXTERNAL] = "external"};
+    const struct receiver receiver = find_receiver(ts, method->service, method->name);
+    if (receiver.role == ROLE_NONE ||
+        !patch_is_copy(method->request->name, strlen(method->request->name)))
         return;
 
-    const ProtobufCMessageDescriptor *request =
-        descriptors_method(ts->descriptors, method->service, method->name, NULL)->input;
-    const ProtobufCFieldDescriptor *root = patch_mask_root(routes, request);
-    ts_print(ts, ", patch: { hasMask: %s, bodyPrefix: \"%s%s\", outsideBody: [",
-             patch_mask_field(request) != NULL ? "true" : "false", root != NULL ? root->name : "",
-             root != NULL ? "." : "");
-    const struct http_rule *rule = routes->list;
-    while (!patch_is_route(rule))
-        rule++;
-    for (uint32_t i = 0; i < rule->variable_count; i++)
-        if (is_always_variable(routes, rule->variables[i].name))
-            ts_print(ts, "\"%s\", ", rule->variables[i].name);
-    for (unsigned i = 0; i < request->n_fields; i++)
-        if (descriptors_header(&request->fields[i]) != NULL)
-            ts_print(ts, "\"%s\", ", request->fields[i].name);
+    const bool has_routes = receiver.routes != NULL;
+    const ProtobufCFieldDescriptor *root =
+        has_routes ? patch_mask_root(receiver.routes, receiver.request) : NULL;
+    ts_print(ts, ", patch: { role: \"%s\", hasMask: %s, bodyPrefix: \"%s%s\", outsideBody: [",
+             ROLES[receiver.role],
+             has_routes && patch_mask_field(receiver.request) != NULL ? "true" : "false",
+             root != NULL ? root->name : "", root != NULL ? "." : "");
+    if (has_routes)
+        write_outside_body(ts, &receiver);
     ts_print(ts, "] }");
 }

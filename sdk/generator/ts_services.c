@@ -39,8 +39,8 @@ static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
     if (schema_is_route_action(method))
         return;
     ts_write_comment(ts, "  ", ts_method_subject(ts, method), NULL);
-    ts_print(ts, "  %s: %s%u) as $.%sCallable<%s>", ts_camel(ts, method->name, false),
-             methods.external ? "$native.externalMethod(" : "$createClient($layout, ", i,
+    ts_print(ts, "  %s: $createClient($layout, %u, %s) as $.%sCallable<%s>",
+             ts_camel(ts, method->name, false), i, methods.external ? "true" : "false",
              !methods.external && method->durable ? "Durable" : "", both_types(ts, method));
     if (!methods.external && !method->reads)
         ts_print(ts, " & $.Startable<%s>", request);

@@ -2,7 +2,7 @@
 import type { Buffer } from "node:buffer";
 import { type Context, Failure as ActionFailure } from "./actions";
 import { Code, Failure } from "./common";
-import { appErrors, appNulls, Unsettled } from "./context";
+import { appErrors, Unsettled } from "./context";
 import type { Layout, Method } from "./layout";
 import { receivePatch } from "./patches";
 import { encodeMessage } from "./protobuf";
@@ -40,8 +40,7 @@ export type Result =
 export async function attempt(layout: Layout, { method, run }: Action, request: unknown, context: Context): Promise<Result> {
   let value;
   try {
-    const cleared = appNulls.get((context as Context & { app: object }).app);
-    value = await run(receivePatch(layout, method, request, cleared) as never, context as never);
+    value = await run(receivePatch(layout, method, request) as never, context as never);
   } catch (error) {
     // A route action's client learns from Maroon-Outcome that the error is not final.
     if (error instanceof Unsettled && method.allow !== undefined) return { outcome: "failed", error: error.refusal };

@@ -1,7 +1,7 @@
 // structuredClone. Unlike the standard one, it keeps a row's change number and a Timestamp's nanoseconds.
 import { extraNsOf, withExtraNs } from "./dates";
 import { native } from "./native";
-import { defineOmitted, omitted } from "./patches";
+import { defineOmitted, origin } from "./patches";
 
 type Properties = Record<PropertyKey, unknown>;
 type ViewConstructor = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => object;
@@ -39,8 +39,9 @@ function cloneProperties(from: Properties, to: Properties, copies: Map<object, u
     if (key === "__proto__") Object.defineProperty(to, key, { value, writable: true, enumerable: true, configurable: true });
     else to[key] = value;
   }
-  if (omitted in from) {
-    for (const key of from[omitted] as string[]) if (!Object.hasOwn(to, key)) defineOmitted(to, key, clone(from[key], copies));
+  if (origin in from) {
+    to[origin] = from[origin];
+    for (const key of Object.getOwnPropertyNames(from)) if (!Object.hasOwn(to, key)) defineOmitted(to, key, clone(from[key], copies));
   }
   if (native.change in from) to[native.change] = from[native.change];
 }

@@ -4,7 +4,7 @@ import type { Project } from "./attempts";
 import type { Init } from "./common";
 import type { Caller } from "./identity";
 import type { Method } from "./layout";
-import { type Cleared, sendPatch } from "./patches";
+import { sendPatch } from "./patches";
 
 export type { JsonObject, JsonValue } from "./common";
 
@@ -33,9 +33,6 @@ export interface RouteContextOf<App> extends ContextOf<App> {
 /** The errors of `app`. They say nothing about what the action has done before. */
 export const appErrors = new WeakSet<Error>();
 
-/** For each `app`, the nulls of its action's request, which it passes on. */
-export const appNulls = new WeakMap<object, Cleared>();
-
 /** A refusal of a keyed call, whose earlier request may have succeeded. It is no `Failure`, so that no action compensates. */
 export class Unsettled extends Error {
   constructor(readonly refusal: Failure) {
@@ -51,19 +48,16 @@ export interface Target extends Method {
 /** Returns the value of `app`. */
 export function createApp({ layout, paths }: Project, call: (target: Target, request: unknown, options: CallOptions) => Promise<unknown>): object {
   const services = new Map<string, Record<string, unknown>>();
-  const cleared: Cleared = {};
   layout.methods.forEach((method, position) => {
     const [service, name] = method.name.split(".") as [string, string];
     const path = paths[position];
     if (path === undefined) return;
     const client = (request: unknown, options: CallOptions = {}) =>
-      call({ ...method, path, position }, sendPatch(layout, method, request, cleared), options).catch((error: unknown) => {
+      call({ ...method, path, position }, sendPatch(layout, method, request), options).catch((error: unknown) => {
         if (error instanceof Error) appErrors.add(error);
         throw error;
       });
     services.set(service, { ...services.get(service), [name]: client });
   });
-  const app = Object.fromEntries(services);
-  appNulls.set(app, cleared);
-  return app;
+  return Object.fromEntries(services);
 }

@@ -80,8 +80,11 @@ export interface Method {
   readOnly: boolean;
   /** The access rules of a route action. */
   allow?: string[];
-  /** For a method with PATCH routes. Paths have the names of the .proto file. */
-  patch?: { hasMask: boolean; bodyPrefix: string; outsideBody: string[] };
+  /**
+   * For a method that can get a patch: by a PATCH route, as the callee of a method that passes one on, or as an
+   * external PATCH route. Paths have the names of the .proto file.
+   */
+  patch?: { role: "route" | "callee" | "external"; hasMask: boolean; bodyPrefix: string; outsideBody: string[] };
 }
 
 export interface Layout {

@@ -162,17 +162,17 @@ type Send = (...parameters: unknown[]) => unknown;
 /** For each function of a client, the position of the request among its parameters. */
 const REQUEST_POSITIONS = { begin: 0, later: 1, onFailure: 0, onFailureOf: 1, onEnd: 0, continueWith: 0 };
 
-/** Returns the client of one of the application's methods. */
-export function createClient(layout: Layout, position: number): unknown {
-  const method = layout.methods[position]!;
-  const client = native.ownMethod(position) as Send & Record<string, Send>;
+/** Returns the client of a method of the application, or of an external service. */
+export function createClient(layout: Layout, position: number, isExternal: boolean): unknown {
+  const method = (isExternal ? layout.externals : layout.methods)[position]!;
+  const client = (isExternal ? native.externalMethod(position) : native.ownMethod(position)) as Send & Record<string, Send>;
   if (method.patch === undefined) return client;
 
   const wrap =
     (send: Send, at: number): Send =>
     (...parameters) => {
-      const attached = at > 0 ? (parameters[at + 1] as object | undefined) : undefined;
-      parameters[at] = sendPatch(layout, method, parameters[at], native.cleared, attached);
+      const attached = (at > 0 && (parameters[at + 1] as object | undefined)) || {};
+      parameters[at] = sendPatch(layout, method, parameters[at], { attached });
       return send(...parameters);
     };
   const members = Object.entries(REQUEST_POSITIONS).flatMap(([name, at]) => (name in client ? [[name, wrap(client[name]!, at)]] : []));

@@ -1,21 +1,28 @@
 // The requests of PATCH routes (lib/schema/patch.h). This file must not use the engine or Node.js.
+//
+// A patch gives the fields that are its enumerable properties. A call reads them from the object at that moment,
+// and the callee gets the same properties. `undefined` gives a field only where the client has sent null.
 import { Code, Failure } from "./common";
 import type { Field, Kind, Layout, Message, Method } from "./layout";
 
 type Properties = Record<PropertyKey, unknown>;
-/** The names of the fields that a request has set to null. */
-export type Cleared = Record<string, true>;
 
 const GIVEN = "maroonGiven";
 const MASK = "updateMask";
+/** A property that throws, on a message whose mask is invalid. Among the given fields, it has the number 0. */
+const INVALID = "invalid mask";
 /** No message is nested deeper, so a longer path names nothing. */
 const PATH_DEPTH_MAX = 32;
 
-/** On a message of a patch: the names of the properties that are not enumerable, for structuredClone. */
-export const omitted = Symbol("omitted");
-/** On a mask that was filled from the given fields: its text at that time. */
-const filled = Symbol("filled");
-type Mask = string[] & { [filled]?: string };
+/** Marks each message of a patch. It is enumerable, so that spreading copies it. */
+export const origin = Symbol("patch");
+
+interface Origin {
+  /** The message's fields that were null. */
+  nulls: string[];
+  /** The text of the mask that the properties reflect. */
+  mask: string | undefined;
+}
 
 /** Returns the field's type if it is a single message with properties. */
 function nestedType(layout: Layout, field: Field): Message | undefined {
@@ -45,8 +52,37 @@ function emptyMessage({ fields }: Message): Properties {
 export function defineOmitted(message: Properties, name: string, value: unknown): void {
   const set = (assigned: unknown) => Object.defineProperty(message, name, { value: assigned, writable: true, enumerable: true });
   Object.defineProperty(message, name, { get: () => value, set, enumerable: false, configurable: true });
-  if (!(omitted in message)) Object.defineProperty(message, omitted, { value: [] });
-  (message[omitted] as string[]).push(name);
+}
+
+/** A field with a name such as valueOf is unset if the object only inherits that method. */
+function readField(message: Properties, name: string): unknown {
+  return typeof message[name] === "function" && !Object.hasOwn(message, name) ? undefined : message[name];
+}
+
+function hasValue(message: Properties, { name, hasOffset }: Field): boolean {
+  return hasOffset === undefined ? !isDefault(message[name]) : readField(message, name) !== undefined;
+}
+
+function maskField(type: Message, { patch }: Method): Field | undefined {
+  return patch!.hasMask ? type.fields.find(({ name }) => name === MASK) : undefined;
+}
+
+/** Makes the message a patch whose enumerable properties are the given fields. */
+type Select = (type: Message, message: Properties, given: Field[]) => void;
+
+function selectFor(mask: string | undefined, cleared: Record<string, true>): Select {
+  return (type, message, given) => {
+    const nulls = given.filter(({ name }) => readField(message, name) === undefined).map(({ name }) => name);
+    for (const name of nulls) [message[name], cleared[name]] = [undefined, true];
+
+    // The `undefined` of a oneof's other members removes the row's member.
+    const replacedOneofs = given.filter(({ name, oneof }) => oneof !== undefined && !nulls.includes(name)).map(({ oneof }) => oneof);
+    for (const field of type.fields) {
+      const isOmitted = Object.hasOwn(message, field.name) && !given.includes(field) && !replacedOneofs.includes(field.oneof);
+      if (isOmitted) defineOmitted(message, field.name, message[field.name]);
+    }
+    message[origin] = { nulls, mask } satisfies Origin;
+  };
 }
 
 /** Returns the .proto names of the fields on a path, which may also have their JSON names. */
@@ -67,14 +103,13 @@ function resolvePath(layout: Layout, root: Message, path: string): string[] | un
 /** Makes copying the message fail, since the copy would lose a write. A method that interprets the mask itself makes none. */
 function refuseCopies(type: Message, message: Properties, path: string): void {
   const get = () => {
-    const text = `update_mask: ${JSON.stringify(path.slice(0, 100))} is not a field of ${type.name}; name a map, list or Struct as a whole`;
-    throw new Failure(Code.InvalidArgument, text);
+    throw new Failure(Code.InvalidArgument, `update_mask: ${path} is not a field of ${type.name}; name a map, list or Struct as a whole`);
   };
-  Object.defineProperty(message, "invalid mask", { get, enumerable: true, configurable: true });
+  Object.defineProperty(message, INVALID, { get, enumerable: true, configurable: true });
 }
 
-/** Makes the enumerable properties of the updated message those that the mask names, and the path's variables. */
-function applyMask(layout: Layout, method: Method, request: Properties, mask: string[], cleared: Cleared): void {
+/** Selects the fields that the mask names, and the path's variables. */
+function applyMask(layout: Layout, method: Method, request: Properties, mask: string[], select: Select): void {
   const { bodyPrefix, outsideBody } = method.patch!;
   const type = layout.messages[method.request]!;
   const root = type.fields.find(({ name, protoName }) => `${protoName ?? name}.` === bodyPrefix);
@@ -86,7 +121,7 @@ function applyMask(layout: Layout, method: Method, request: Properties, mask: st
   for (const path of mask) {
     const names = path === "*" ? [path] : resolvePath(layout, rootType, path);
     if (names === undefined) {
-      refuseCopies(rootType, message as Properties, path);
+      refuseCopies(rootType, message as Properties, JSON.stringify(path.slice(0, 100)));
       continue;
     }
     named.add(names.join("."));
@@ -94,102 +129,122 @@ function applyMask(layout: Layout, method: Method, request: Properties, mask: st
   }
 
   const visit = (type: Message, message: Properties, prefix: string, isWhole: boolean) => {
-    const replacedOneofs: unknown[] = [];
-    const hidden: Field[] = [];
-    for (const field of type.fields) {
+    const given = type.fields.filter((field) => {
       const { name } = field;
       const path = prefix + (field.protoName ?? name);
       const nested = nestedType(layout, field);
       const isNamed = isWhole || named.has(path);
-      const isParent = !isNamed && nested !== undefined && parents.has(path);
-      let value = Object.hasOwn(message, name) ? message[name] : undefined;
-      if (isParent && field.oneof === undefined) value ??= emptyMessage(nested);
+      const isParent = nested !== undefined && parents.has(path);
+      if (isParent && !isNamed && field.oneof === undefined) message[name] = readField(message, name) ?? emptyMessage(nested);
+      if (!hasValue(message, field)) return isNamed && name !== GIVEN;
 
-      if (value !== undefined && (isNamed || isParent)) {
-        message[name] = value;
-        if (field.oneof !== undefined) replacedOneofs.push(field.oneof);
-      } else if (isNamed && name !== GIVEN) {
-        message[name] = undefined;
-        cleared[name] = true;
-      } else if (Object.hasOwn(message, name) && (isDefault(value) || !outsideBody.includes(bodyPrefix + path))) {
-        hidden.push(field);
-      }
-      if (value !== undefined && nested !== undefined) visit(nested, value as Properties, `${path}.`, isNamed);
-    }
-    // The `undefined` of a oneof's other members removes the row's member.
-    for (const { name, oneof } of hidden) if (!replacedOneofs.includes(oneof)) defineOmitted(message, name, message[name]);
+      if (nested !== undefined) visit(nested, message[name] as Properties, `${path}.`, isNamed);
+      return isNamed || isParent || outsideBody.includes(bodyPrefix + path);
+    });
+    select(type, message, given);
   };
   visit(rootType, message as Properties, "", named.has("*"));
 }
 
+/** Removes the list of given fields from a request, and returns it. */
+export function takeGiven(request: unknown): string | undefined {
+  const paths = (request as Properties | null)?.[GIVEN] as string | undefined;
+  if (paths !== undefined) delete (request as Properties)[GIVEN];
+  return paths;
+}
+
 /** Makes the request's enumerable properties those that the client wants to change. Adds the names of nulls to `cleared`. */
-export function receivePatch(layout: Layout, method: Method, request: unknown, cleared: Cleared = {}): unknown {
-  if (method.patch === undefined) return request;
-  const paths = (request as Properties)[GIVEN] as string | undefined;
-  delete (request as Properties)[GIVEN];
-  const given = new Set(paths?.split(","));
+export function receivePatch(layout: Layout, method: Method, request: unknown, cleared: Record<string, true> = {}): unknown {
+  const { patch } = method;
+  if (patch === undefined) return request;
+  const paths = takeGiven(request);
   const requestType = layout.messages[method.request]!;
-  const mask = method.patch.hasMask ? ((request as Properties)[MASK] as Mask | undefined) : undefined;
-  if (mask !== undefined && paths && !given.has(`${requestType.fields.find(({ name }) => name === MASK)!.number}`)) {
-    Object.defineProperty(mask, filled, { value: mask.join() });
-  } else if (mask?.length) {
-    applyMask(layout, method, request as Properties, mask, cleared);
+  const mask = patch.hasMask ? ((request as Properties)[MASK] as string[] | undefined) : undefined;
+  if (!paths && (mask === undefined || patch.role !== "route")) return request;
+
+  const given = new Set(paths?.split(","));
+  const select = selectFor(mask?.join(), cleared);
+  const masking = maskField(requestType, method);
+  if (mask?.length && (!paths || given.has(`${masking!.number}`))) {
+    applyMask(layout, method, request as Properties, mask, select);
     return request;
   }
-  if (!paths && mask === undefined) return request; // An empty mask stands for the fields that have a value.
 
   const visit = (type: Message, message: Properties, prefix: string) => {
-    for (const field of type.fields) {
-      const { name } = field;
-      const path = `${prefix}${field.number}`;
-      const value = Object.hasOwn(message, name) ? message[name] : undefined;
-      if (!given.has(path)) {
-        if (field.hasOffset === undefined && name !== GIVEN && isDefault(value)) defineOmitted(message, name, value);
-      } else if (value === undefined) {
-        message[name] = undefined;
-        cleared[name] = true;
-      }
+    // Without a list of given fields, the mask is empty, and stands for the fields that have a value.
+    const isUnlisted = (field: Field) => !paths || (!prefix && (field === masking || patch.outsideBody.includes(field.protoName ?? field.name)));
+    const fields = type.fields.filter((field) => given.has(`${prefix}${field.number}`) || (hasValue(message, field) && isUnlisted(field)));
+    for (const field of fields) {
       const nested = nestedType(layout, field);
-      if (nested !== undefined && value !== undefined && (!paths || given.has(path))) visit(nested, value as Properties, `${path}.`);
+      if (nested !== undefined && hasValue(message, field)) visit(nested, message[field.name] as Properties, `${prefix}${field.number}.`);
     }
+    select(type, message, fields);
+    if (given.has(`${prefix}0`)) refuseCopies(type, message, "a path");
   };
   visit(requestType, request as Properties, "");
   return request;
 }
 
-/**
- * Adds to a request what gateway/rest/patch.c would, from its enumerable properties. In a test, `undefined` stands for
- * null. A method or action passes its own `cleared`: only those fields can be null, and it sends a mask only if it has one.
- * The fields in `attached` get their values later.
- */
-export function sendPatch(layout: Layout, method: Method, request: unknown = method.patch && {}, cleared?: Cleared, attached: object = {}): unknown {
-  const { patch } = method;
-  if (patch === undefined || typeof request !== "object" || request === null) return request;
-  const ownMask = patch.hasMask ? ((request as Properties)[MASK] as Mask | undefined) : undefined;
-  if (ownMask?.length && ownMask[filled] !== String(ownMask)) return request;
+interface Sender {
+  /** A test stands for a client, so its `undefined` is null, and its mask is filled. */
+  isTest?: boolean;
+  /** Its properties name the fields that get their values later. */
+  attached?: object;
+}
 
+/** Returns the given fields by their numbers and as a mask, and the messages that are patches. */
+function listGiven(layout: Layout, method: Method, request: Properties, { isTest = false, attached = {} }: Sender) {
+  const { bodyPrefix, outsideBody } = method.patch!;
+  const requestType = layout.messages[method.request]!;
+  const masking = maskField(requestType, method);
   const given: string[] = [];
   const mask: string[] = [];
-  const copy = (type: Message, message: object, numbers: string, names: string) => {
-    const sent: Properties = { ...message };
-    for (const name of Object.keys(names ? sent : { ...sent, ...attached })) {
-      const field = type.fields.find((candidate) => candidate.name === name);
-      const value = sent[name];
-      const isSet = value !== undefined || cleared === undefined || cleared[name] === true || (!names && Object.hasOwn(attached, name));
-      if (field === undefined || !isSet || (!names && patch.hasMask && name === MASK)) continue;
+  const patches: Properties[] = [];
+
+  const visit = (type: Message, message: Properties, numbers: string, names: string) => {
+    const nulls = (message[origin] as Origin | undefined)?.nulls;
+    if (nulls !== undefined) patches.push(message);
+    if (INVALID in message) given.push(`${numbers}0`);
+    for (const field of type.fields) {
+      const { name } = field;
+      const value = readField(message, name);
+      const isEnumerable = Object.getOwnPropertyDescriptor(message, name)?.enumerable;
+      const isGiven = value === undefined ? isEnumerable && (isTest || nulls?.includes(name)) : isEnumerable !== false;
+      if (field === masking || !(isGiven || (!names && Object.hasOwn(attached, name)))) continue;
 
       const path = names + (field.protoName ?? name);
-      const nested = value ? nestedType(layout, field) : undefined;
+      const nested = value && typeof value === "object" ? nestedType(layout, field) : undefined;
       const count = given.push(`${numbers}${field.number}`);
-      if (nested !== undefined) sent[name] = copy(nested, value!, `${numbers}${field.number}.`, `${path}.`);
-      const isInBody = path.startsWith(patch.bodyPrefix) && !patch.outsideBody.includes(path);
-      if (isInBody && given.length === count) mask.push(path.slice(patch.bodyPrefix.length));
+      if (nested !== undefined) visit(nested, value as Properties, `${numbers}${field.number}.`, `${path}.`);
+      // The gateway names an empty message, but an external service would erase it.
+      const isLeaf = nested === undefined || (isTest && given.length === count);
+      if (isLeaf && path.startsWith(bodyPrefix) && !outsideBody.includes(path)) mask.push(path.slice(bodyPrefix.length));
     }
-    return sent;
   };
+  visit(requestType, request, "", "");
+  return { given, mask, patches };
+}
 
-  const sent = copy(layout.messages[method.request]!, request, "", "");
-  sent[GIVEN] = `,${given.sort().join()},`;
-  if (patch.hasMask && (cleared === undefined || ownMask !== undefined)) sent[MASK] = mask;
-  return sent;
+/** Adds to a request what gateway/rest/patch.c would, if it contains a patch or the method has a PATCH route. */
+export function sendPatch(layout: Layout, method: Method, request: unknown = method.patch && {}, sender: Sender = {}): unknown {
+  const { patch } = method;
+  if (patch === undefined || typeof request !== "object" || request === null) return request;
+  const { given, mask, patches } = listGiven(layout, method, request as Properties, sender);
+  if (patches.length === 0 && patch.role !== "route") return request;
+
+  const type = layout.messages[method.request]!;
+  const masking = maskField(type, method);
+  const sent = Object.fromEntries(type.fields.map(({ name }) => [name, readField(request as Properties, name)]));
+  const withGiven = (paths: string[]) => Object.assign(sent, { [GIVEN]: `,${paths.sort().join()},` });
+
+  // The mask decides if it says more than the properties do: the sender has written it, or it is invalid.
+  const text = String((masking && sent[MASK]) ?? "");
+  const isReflected = patches.some((message) => (message[origin] as Origin).mask === text) && !patches.some((message) => INVALID in message);
+  if (text && !isReflected) return patch.role === "external" ? request : withGiven([`${masking!.number}`]);
+
+  // Without that mask, a route would lose a write, so this throws.
+  if (patch.role !== "callee") for (const message of patches) Reflect.get(message, INVALID);
+
+  if (masking !== undefined && (sender.isTest || patch.role === "external")) sent[MASK] = mask;
+  return withGiven(masking !== undefined && patch.role === "external" ? [...given, `${masking.number}`] : given);
 }

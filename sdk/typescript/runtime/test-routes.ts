@@ -39,7 +39,7 @@ export function routeClient(application: object, method: Method, load: () => Pro
     const context = { ...testContext(application, project), caller: callerOf(identity) };
     const action = project.actions.find((candidate) => candidate.method.name === method.name)!;
     encodeImage(layout, method.request, request); // Throws for a request that a method's client would refuse.
-    const sent = encodeMessage(layout, method.request, sendPatch(layout, method, request));
+    const sent = encodeMessage(layout, method.request, sendPatch(layout, method, request, { isTest: true }));
     const result = await attempt(layout, action, decodeMessage(layout, method.request, sent), context);
     if (result.outcome === "done") return decodeMessage(layout, method.response, result.response);
     if (result.outcome === "failed" || result.outcome === "failed-final") throw result.error;

@@ -5,7 +5,7 @@ import { type Arguments, Code, Failure, httpOptions, type Init } from "./common"
 import { Connection, type Line } from "./connection";
 import { decodeImage, encodeImage } from "./images";
 import type { Layout, Method } from "./layout";
-import { sendPatch } from "./patches";
+import { sendPatch, takeGiven } from "./patches";
 
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
@@ -191,7 +191,7 @@ class Session {
     const command = (op: string, request: unknown) => ({
       op,
       method: position,
-      request: encodeImage(this.layout, method.request, sendPatch(this.layout, method, request)),
+      request: encodeImage(this.layout, method.request, sendPatch(this.layout, method, request, { isTest: true })),
     });
     const call = async (request: unknown) => this.outcome(method, command("call", request));
     call.begin = async (request: unknown): Promise<Call<unknown>> => {
@@ -212,12 +212,18 @@ class Session {
     return { response: encodeImage(this.layout, method.response, answer) };
   }
 
+  private requestOf(method: Method, line: Line): unknown {
+    const request = decodeImage(this.layout, method.request, String(line["request"]));
+    if (method.patch?.role === "external") takeGiven(request);
+    return request;
+  }
+
   private async answer(event: Line): Promise<Line> {
     const method = this.layout.externals[Number(event["method"])]!;
     const mock = this.functions.get(Number(event["method"]));
     if (mock === undefined) return { op: "hold" };
     try {
-      return { op: "return", ...this.encodeAnswer(method, await mock(decodeImage(this.layout, method.request, String(event["request"])))) };
+      return { op: "return", ...this.encodeAnswer(method, await mock(this.requestOf(method, event))) };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       return { op: "return", ...this.encodeAnswer(method, error) };
@@ -239,7 +245,7 @@ class Session {
       requests: async () => {
         const numbers = Array.from({ length: Number((await send("asked"))["count"]) }, (_, number) => number);
         const replies = await Promise.all(numbers.map((number) => send("request", { number })));
-        return replies.map((reply) => decodeImage(this.layout, method.request, String(reply["request"])));
+        return replies.map((reply) => this.requestOf(method, reply));
       },
     };
   }

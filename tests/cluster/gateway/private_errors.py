@@ -178,9 +178,11 @@ class Site:
             patches.add_code(work / "risk")
         print(maroonctl.run("app", "test", "risk", cwd=work).stdout)
         bank = mock.Server(lambda request: request.reply(403, {"code": "permission_denied", "message": MARKER}))
+        self.partner = patches.Partner()
         self.worker_address = payout.free_address()
         (work / "outside.conf").write_text(f"[risk.v1.Bank]\nurl = {bank.url}\n[risk.v1.Front]\nurl = http://{self.worker_address}\n"
-                                           f"header = Authorization: Bearer {payout.SECRET}\n")
+                                           f"header = Authorization: Bearer {payout.SECRET}\n"
+                                           f"[risk.v1.Partner]\nurl = {self.partner.url}\nprotocol = rest\nfield-names = json\n")
         (work / "auth.conf").write_text("".join(f"[key {role}]\nsha256 = {hashlib.sha256(key.encode()).hexdigest()}\nroles = {role}\n"
                                                 for role, key in KEYS.items()))
         self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", "outside.conf", "--auth-file", "auth.conf"))
@@ -311,7 +313,7 @@ def run(cluster):
         hides_a_child_that_the_client_may_not_call(site, cluster.workdir / "risk", *paused)
     if LANGUAGE == "ts":
         passes_through_a_route_action(site, cluster)
-        patches.check(site.solo)
+        patches.check(site.solo, site.partner)
 
 
 if __name__ == "__main__":

@@ -25,7 +25,7 @@ class Request(http.server.BaseHTTPRequestHandler):
             self.server.respond(self)
         self.close_connection |= not self.replied
 
-    do_GET = do_POST
+    do_GET = do_PATCH = do_POST
 
     def json(self):
         return json.loads(self.body)

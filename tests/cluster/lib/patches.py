@@ -1,20 +1,36 @@
 """PATCH routes in TypeScript. The same steps run in `app test` and in a cluster, as part of gateway/private_errors.py."""
+import itertools
 import json
+import urllib.parse
 
-from lib import http
+from lib import http, mock
 
 PROTO = """import "google/protobuf/field_mask.proto";
 message Item {
   option (maroon.table) = {key: "id"};
-  message Place { string zip_code = 1; repeated string lines = 2; }
+  message Place { string zip_code = 1; repeated string lines = 2; optional string phone = 3; }
   uint32 id = 1; string title = 2; optional string phone = 3; repeated string tags = 4; Place place = 5; map<string, bool> flags = 6;
   oneof price { uint32 cents = 7; string ask = 8; }
-  string line_1 = 9;
+  string line_1 = 9; uint32 stock = 10;
 }
 message Rename { uint32 id = 1; optional string title = 2 [(maroon.max_bytes) = 8]; }
 message Masked { google.protobuf.FieldMask update_mask = 1; Item item = 2; }
 message Checked { uint32 id = 1; Item item = 2; google.protobuf.FieldMask update_mask = 3; bool validate_only = 4; }
+message Flow { Item item = 1; google.protobuf.FieldMask update_mask = 2; string source = 3; string edit = 4; string to = 5; }
+message Nested { Item item = 1; }
+service Partner {
+  option (maroon.external) = true;
+  rpc Edit(Item) returns (Nested) { option (google.api.http) = {patch: "/edit/{id}" body: "*"}; }
+  rpc EditMasked(Masked) returns (Nested) { option (google.api.http) = {patch: "/edit/{item.id}" body: "item"}; }
+}
 service Store {
+  rpc Forward(Flow) returns (Item) {
+    ANYONE option (maroon.durable) = true;
+    option (google.api.http) = {patch: "/forward/{item.id}" body: "item" additional_bindings {patch: "/forward" body: "item"}};
+  }
+  rpc Apply(Flow) returns (Item) { option (maroon.internal) = true; }
+  rpc Finish(Flow) returns (Item) { option (maroon.internal) = true; option (maroon.durable) = true; }
+  rpc Nest(Nested) returns (Item) { ANYONE }
   rpc Update(Item) returns (Item) { ANYONE option (google.api.http) = {patch: "/update/{id}" body: "*"}; }
   rpc Retitle(Rename) returns (Item) {
     ANYONE option (maroon.durable) = true; option (google.api.http) = {patch: "/retitle/{id}" body: "*"};
@@ -43,8 +59,8 @@ STEPS = [  # the method, the body, and fields of the response
     ("update", {"tags": [], "place": None}, {"tags": [], "place": None}),
     ("update", {"title": "Sale"}, {"tags": ["sale"]}),
     ("update", {"tags": None}, {"title": "Sale", "tags": []}),
-    ("mask", {"phone": None, "place": {"zipCode": ""}, "tags": []}, {"tags": ["phone", "place.zip_code", "tags"]}),
-    ("wrap", {"item": {"phone": None, "title": "a"}}, {"tags": ["phone", "title"]}),
+    ("mask", {"phone": None, "tags": [], "place": {"zipCode": ""}}, {"tags": ["phone", "tags", "place.zip_code"]}),
+    ("wrap", {"item": {"title": "a", "phone": None}}, {"tags": ["title", "phone"]}),
     ("inspect", {"phone": None, "title": ""}, {"tags": ["id", "phone", "title"]}),
 ]
 FORWARDED_STEPS = [  # for the methods that pass their request on
@@ -69,7 +85,25 @@ MASKED_STEPS = [  # the client's mask, its item, and fields of the response
 STEPS += [("merge", {"updateMask": mask, "item": item}, wanted) for mask, item, wanted in MASKED_STEPS]
 STEPS += [("check", {"updateMask": "title", "item": STALE}, {"title": "Old", "phone": None})]
 
-CODE = {"src/index.ts": """import { type Item, items, type Masked, type Rename, sleep, store } from "../gen";
+# A patch from each source, after each edit, must have the same effect at each destination.
+ROW = {"id": 7, "title": "Tea", "phone": "555", "tags": ["green"], "place": {"zipCode": "1", "lines": ["a"], "phone": "6"},
+       "cents": 5, "line1": "a", "stock": 3}
+SENT = {"title": "New", "tags": [], "place": {"zipCode": "2", "phone": None}, "cents": None}
+MASK = "title,tags,place.zipCode,place.phone,cents"
+UNMASKED = {**SENT, "id": 7, "phone": "0", "line1": "old", "stock": 9}
+SOURCES = {  # the fields that each gives
+    "route": SENT, "mask": SENT, "connect": SENT, "empty": {}, "emptyPlace": {"place": {}},
+    "literal": {"title": "New", "place": {"zipCode": "2"}},
+}
+EDITS = {
+    "none": dict, "clone": dict, "spread": dict, "undefined": dict,
+    "set": lambda given: {**given, "stock": 0},
+    "delete": lambda given: {name: value for name, value in given.items() if name != "title"},
+}
+FOR_PATCHES_ONLY = ["callee", "nested", "durable", "external", "externalMasked"]  # they take a literal as a whole message
+DESTINATIONS = ["route", "maskedRoute", "compensation", *FOR_PATCHES_ONLY]
+
+CODE = {"src/index.ts": """import { type Flow, type Item, items, type Masked, partner, type Rename, sleep, store } from "../gen";
 
 export function update(request: Item) {
   const row = items.getOrDefault(request.id);
@@ -89,6 +123,30 @@ export const check = ({ item }: { item?: Item }) => update(item!);
 // Unlike a null of the client, an `undefined` of the method clears nothing.
 export const pass = (patch: Item) => store.update({ phone: undefined, ...patch });
 export const hand = (request: Masked) => store.merge(request);
+
+export const apply = check;
+export const nest = check;
+export const finish = (flow: Flow) => store.apply(flow);
+export async function forward(received: Flow): Promise<Item> {
+  const flow = received.edit === "clone" ? structuredClone(received) : { ...received };
+  if (flow.source === "literal") flow.item = { id: 7, title: "New", place: { zipCode: "2" } } as Item;
+  if (flow.edit === "spread") flow.item = { ...flow.item! };
+  const item: Partial<Item> = flow.item!;
+  if (flow.edit === "set") item.stock = 0;
+  if (flow.edit === "delete") delete item.title;
+  if (flow.edit === "undefined") item.phone = undefined;
+
+  if (flow.to === "route") await store.update(item);
+  if (flow.to === "maskedRoute") await store.merge(flow);
+  if (flow.to === "callee") await store.apply(flow);
+  if (flow.to === "nested") await store.nest({ item });
+  if (flow.to === "durable") return store.finish.continueWith(flow);
+  if (flow.to === "external") await partner.edit(item);
+  if (flow.to === "externalMasked") await partner.editMasked(flow);
+  if (flow.to === "compensation") store.update.onFailure(item);
+  await sleep(1);
+  throw new Failure(Code.Aborted, "forwarded");
+}
 """, "src/actions.ts": """export const inspect = (patch: object) => ({ tags: Object.keys(patch).sort() });
 export const send = (patch: object, { app }: RouteContext) => app.store.update(patch);
 """, "test/risk.test.ts": """
@@ -112,10 +170,58 @@ def add_code(project):
         (project / name).write_text((project / name).read_text() + text)
 
 
-def check(solo):
+class Partner(mock.Server):
+    """Keeps the mask and the body of the last request."""
+
+    def respond(self, request):
+        self.mask = urllib.parse.parse_qs(urllib.parse.urlsplit(request.path).query).get("updateMask", [""])[0]
+        self.body = request.json()
+        request.reply(200, {})
+
+
+def merged(row, given):
+    row = {**row, **{name: merged(row[name], value) if isinstance(value, dict) else value for name, value in given.items()}}
+    return {name: value for name, value in row.items() if value is not None}
+
+
+def paths_of(given):
+    return {f"{name}.{inner}" if inner else name for name, value in given.items()
+            for inner in (value if isinstance(value, dict) else [None])}
+
+
+def check_forwarding(send, partner):
+    for (source, fields), (edit, edited), to in itertools.product(SOURCES.items(), EDITS.items(), DESTINATIONS):
+        if source == "literal" and to in FOR_PATCHES_ONLY:
+            continue
+        case, given, status = {"source": source, "edit": edit, "to": to}, edited(fields), 200 if to == "durable" else 409
+        row = send("/risk.v1.Store/Nest", "POST", {"item": ROW})
+        path = f"/forward/7?{urllib.parse.urlencode(case)}"
+        if source == "connect":
+            send("/risk.v1.Store/Forward", "POST", {**case, "item": UNMASKED, "updateMask": MASK}, status)
+        elif source == "mask":
+            send(f"{path}&updateMask={MASK}", "PATCH", UNMASKED, status)
+        else:
+            send(path, "PATCH", {} if source == "literal" else fields, status)
+
+        if to == "external":
+            assert partner.body == given, (case, partner.body)
+        elif to == "externalMasked":
+            assert partner.body == {**given, "id": 7}, (case, partner.body)
+            assert set(partner.mask.split(",")) - {""} == paths_of(given), (case, partner.mask)
+        else:
+            stored = send("/update/7", "PATCH", {})
+            assert stored == merged(row, given), (case, stored)
+
+    for to in "route", "callee", "nested", "durable", "external":
+        assert "is not a field of Item" in send(f"/forward/7?to={to}&updateMask=titel", "PATCH", {}, 400)["message"]
+
+
+def check(solo, partner):
     def send(path, verb, body, status=200, **headers):
         headers["content-type"] = "application/json"
         return http.request(solo.address, path, verb, json.dumps(body).encode(), headers, 300).expect(status).json()
+
+    check_forwarding(send, partner)
 
     for method, body, wanted in STEPS:
         response = send(f"/{method}/0", "PATCH", body)
