@@ -102,8 +102,9 @@ bool wasm_uses_abi_4(const void *file, size_t file_bytes) {
     return file_imports(file, file_bytes, IMPORT_MODULE_V4, NULL);
 }
 
-bool wasm_expects_level_10(const void *file, size_t file_bytes) {
-    return wasm_uses_abi_4(file, file_bytes) || file_exports(file, file_bytes, "rules_10");
+bool wasm_expects_level_10(const void *file, size_t file_bytes, bool began_at_level_10) {
+    return wasm_uses_abi_4(file, file_bytes) ||
+           (began_at_level_10 && file_exports(file, file_bytes, "rules_10"));
 }
 
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {

@@ -12,6 +12,7 @@ from world import OK, PAUSE, PLAYS, RESUME, SECOND
 
 HOUR = 3600 * SECOND
 BLOCKED = 10  # the field of TaskLine
+ANSWERED = 1  # enum Outcome
 
 
 class Changes(unittest.TestCase):
@@ -151,6 +152,23 @@ class Changes(unittest.TestCase):
         self.change(RESUME, 0)
         claim = self.runtime.submit(TASKS, "Claim", {1: 7, 2: 100, 4: [name_id("plays.v1.Mailer")], 5: 1})
         self.assertEqual(len(items(self.epoch(1000)[claim])), 1, "no reconciliation would release it")
+
+    def check_late_waits(self, counts):
+        for event in range(3):
+            self.begin("Late", 10 * event, event)
+        claim = self.runtime.submit(TASKS, "Claim", {1: 7, 2: 100, 4: [name_id("plays.v1.Mailer")], 5: 1})
+        request, = items(self.epoch(1000)[claim])
+        self.runtime.submit(TASKS, "Answer", {1: request[1], 2: 7, 3: ANSWERED})
+        for after_us in (1000, HOUR, SECOND):
+            self.epoch(after_us)
+        self.assertEqual(([self.count(10 * event) for event in range(3)], self.calls()), (counts, []))
+
+    def test_first_wait_for_past_event_commits(self):
+        self.check_late_waits([1, 1, 2])
+
+    def test_wait_for_past_event_at_level_9(self):
+        self.runtime.command("create", 9)
+        self.check_late_waits([0, 0, 0])
 
     def check_cleanup(self, is_removed):
         self.begin("Lock", 1, is_removed)

@@ -307,6 +307,17 @@ def check_module_rules(runtime, is_rebuilt):
     assert (second, OK) in [result[:2] for now_us in range(2 * SECOND, 2 * SECOND + 20) for result in runtime.command("epoch", now_us)]
 
 
+def check_rules_across_upgrade(runtime):
+    """The calls of a rebuilt module that began at level 9 keep its rules."""
+    runtime.command("create", 9)
+    calls = {runtime.submit(JOBS, "Outer", job) for job in ({1: 6, 4: 500}, {4: 10_000, 10: 2}, {1: 7}, {4: 10_000, 10: 1, 11: 4})}
+    runtime.command("epoch", SECOND)
+    runtime.command("raise", 10)
+    ended = {call for now_us in range(2 * SECOND, 2 * SECOND + 40) for call, code, _ in runtime.command("epoch", now_us) if code == OK}
+    assert calls <= ended, (calls, ended)
+    assert sorted(event[2] for event in items(runtime.read(JOBS, "Trace", {})) if event[4] in calls) == [0, 2, 6, 7]
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path)
@@ -331,6 +342,7 @@ def main():
         check_rate_after_outage(runtime, 30, (PACED, PLAIN, SHARED))
         check_default_backlog(runtime)
         check_module_rules(runtime, is_rebuilt=True)
+        check_rules_across_upgrade(runtime)
         runtime.close()
 
         older = pathlib.Path(cache, "older.wasm")

@@ -195,14 +195,16 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
     return deferred->place;
 }
 
-bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place) {
+bool tasks_child_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place) {
     const struct row_application *before = module_enter(tasks_application(runtime_here()));
     struct maroon_child link;
     bool over = find_awaited(&step->task, CHILD_ENDED, flags, &link);
-    if (over)
+    if (over) {
         set_state(&link, CHILD_NOTIFIED);
-    else if (!tasks_waits_for_any(flags))
+        step->ready = link.place; /* no wait has returned it before */
+    } else if (!tasks_waits_for_any(flags)) {
         over = find_awaited(&step->task, CHILD_NOTIFIED, flags, &link);
+    }
     (void)module_enter(before);
     if (over)
         *ret_place = link.place;
@@ -223,7 +225,7 @@ bool tasks_child_adopt(const struct task_step *step, uint32_t place,
     const bool found = find_open(&step->task, place, &link) &&
                        inherited_method(application->schema, &link) == wanted &&
                        !((link.canceled & CHILD_DORMANT) &&
-                         tasks_keeps_level_9(runtime_here(), application->code));
+                         tasks_keeps_level_9(runtime_here(), &step->task, application->code));
     if (found)
         set_flags(&link, link.canceled & ~(uint32_t)(CHILD_UNAWAITED | CHILD_DORMANT));
     if (found && link.state == CHILD_NOTIFIED)
@@ -337,7 +339,7 @@ void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
                                 .state = CHILD_RUNNING,
                                 .place = deferred->place,
                                 .method = deferred->position};
-    link.id = tasks_queue_begin_child(runtime, parent->id, deferred, code);
+    link.id = tasks_queue_begin_child(runtime, parent, deferred, code);
     link.canceled = (deferred->is_attached ? CHILD_ATTACHED : 0) |
                     (deferred->is_unawaited ? CHILD_UNAWAITED : 0);
     if (deferred->is_attached)

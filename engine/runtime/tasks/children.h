@@ -56,7 +56,7 @@ bool tasks_child_link(const struct runtime *runtime, uint64_t id, struct maroon_
 /* ---- within the parent's method ---- */
 
 /* Whether a child's end completes a wait with these flags. */
-bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
+bool tasks_child_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Returns the response type of the ended child at `place`, or NULL if there is none. */
 const struct schema_message *tasks_child_response(uint32_t place);
 /* mrn_task_answer for a child. Returns false if no ended child is at `place`. */

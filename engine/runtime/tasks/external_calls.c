@@ -388,7 +388,7 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
     const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
                        method_of(application->schema, &ask) == wanted &&
                        !(external_get(&ask, EXTERNAL_IS_DORMANT) &&
-                         tasks_keeps_level_9(runtime_here(), application->code));
+                         tasks_keeps_level_9(runtime_here(), &step->task, application->code));
     if (found && external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
         external_set(&ask, EXTERNAL_IS_UNAWAITED, false);
         external_set(&ask, EXTERNAL_IS_DORMANT, false);
@@ -571,6 +571,8 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
             state == EXTERNAL_ANSWERED || (state == EXTERNAL_REPORTED && !any);
         over = is_available && tasks_external_is_awaited(&ask, flags);
     }
+    if (over && external_state_of(&ask) == EXTERNAL_ANSWERED)
+        step->ready = ask.place; /* no wait has returned it before */
     if (over)
         external_set_reported(&ask, !MUTANT(answer_counted_twice));
     (void)module_enter(before);

@@ -344,7 +344,7 @@ void tasks_queue_check_child(const struct runtime *runtime, uint64_t parent,
 }
 
 /* A refused child stores its error in place of its request. */
-uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
+uint64_t tasks_queue_begin_child(struct runtime *runtime, const struct maroon_task *parent,
                                  const struct deferred_call *deferred, uint32_t code) {
     const uint64_t turn = call_turn_now(runtime);
     struct queue_ticket ticket;
@@ -362,15 +362,16 @@ uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
     }
     const uint64_t id = tasks_queue_begin(runtime, &ticket, deferred->method, code, deferred->bytes,
                                           deferred->request_bytes, turn);
-    if (!find_call(runtime, parent, &above) || MUTANT(queue_ancestor_lost))
+    if (!find_call(runtime, parent->id, &above) || MUTANT(queue_ancestor_lost))
         return id;
 
     struct maroon_queue_call below = {
         .task = ticket.has_queue ? ~id : id, .state = QUEUE_BELOW, .method = above.method};
     if (above.state == QUEUE_BELOW)
         below.queue_key = above.queue_key;
-    else if (runtime_has(runtime, FEATURE_SETTLED_WRITES) && !tasks_keeps_level_9(runtime, code))
-        below.queue_key = parent;
+    else if (runtime_has(runtime, FEATURE_SETTLED_WRITES) &&
+             !tasks_keeps_level_9(runtime, parent, code))
+        below.queue_key = parent->id;
     if (!ticket.has_queue || below.queue_key != 0)
         maroon_queue_call_insert(&below);
     return id;
@@ -430,7 +431,7 @@ void tasks_queue_continue(struct runtime *runtime, const struct task_step *step,
     const bool is_queued = find_call(runtime, id, &own) && own.state != QUEUE_BELOW;
     if (!runtime_has(runtime, FEATURE_SETTLED_WRITES) || !ticket.has_queue ||
         ticket.queue.position == 0 || (is_queued && own.queue_key == ticket.key.id) ||
-        tasks_keeps_level_9(runtime, module_current->application->code))
+        tasks_keeps_level_9(runtime, &step->task, module_current->application->code))
         return;
 
     const struct row_application *application = module_enter(tasks_application(runtime));

@@ -101,7 +101,7 @@ uint64_t tasks_queue_begin(struct runtime *runtime, struct queue_ticket *ticket,
 void tasks_queue_check_child(const struct runtime *runtime, uint64_t parent,
                              const struct schema_method *method);
 /* Like tasks_begin, for a child. If the backlog is full, the child fails in its first turn. */
-uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
+uint64_t tasks_queue_begin_child(struct runtime *runtime, const struct maroon_task *parent,
                                  const struct deferred_call *deferred, uint32_t code);
 /* In that turn: sets the context's error. Returns false for any other call. */
 bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task *task);

@@ -7,6 +7,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/history.h"
+#include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored_legacy.h"
 #include "runtime/tasks/tasks.h"
@@ -111,6 +112,13 @@ static bool should_yield(void) {
     return tasks_has_large_calls(module_current->runtime) && module_spent() > fuel / 4;
 }
 
+/* Whether the first wait for an event ends the step even if that event has already happened. Otherwise timing
+ * decides whether a later failure rolls back the writes and compensations from before the wait. */
+static bool always_commits(const struct task_step *step) {
+    const uint32_t code = module_current->application->code;
+    return code != 0 && !tasks_keeps_level_9(module_current->runtime, &step->task, code);
+}
+
 /* Returns half of a time. The low half is even, so that MRN_WAIT_OVER can mean "none". */
 static uint32_t read_clock(const struct task_step *step, uint32_t flags) {
     const bool of_call = flags >> 8 != TASKS_WAIT_PLACES - 1;
@@ -148,13 +156,16 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     bool over =
         tasks_external_ends_wait(step, flags, ret_place) ||
         (tasks_open_children(&step->task) > 0 && tasks_child_ends_wait(step, flags, ret_place));
-    if (over && limit_us != 0 && should_yield()) {
+    const bool yields = over && limit_us != 0 && should_yield();
+    const bool is_repeated = over && step->ready == MRN_WAIT_OVER;
+    step->ready = MRN_WAIT_OVER;
+    over = over || tasks_watch_over(step, flags, ret_place);
+    if (over && limit_us != 0 && (yields || (!is_repeated && always_commits(step)))) {
         step->limit_us = 0;
         step->ready = *ret_place;
         step->watch_count = 0;
         return false;
     }
-    over = over || tasks_watch_over(step, flags, ret_place);
     if (!over && limit_us == 0) {
         *ret_place = MRN_WAIT_OVER;
         over = true;

@@ -106,6 +106,25 @@ enum mrn_code plays_await(struct mrn_task *task, const struct plays_counter *req
     return MRN_CODE_OK;
 }
 
+enum { LATE_CHILD, LATE_RESPONSE, LATE_ROW }; /* in `value` */
+
+/* Waits twice for an event that has happened during its sleep, and fails. It registers a count before each wait. */
+enum mrn_code plays_late(struct mrn_task *task, const struct plays_counter *request,
+                         struct plays_counter *response) {
+    (void)plays_counter_get(request->id + 1, response);
+    uint32_t place = request->value == LATE_RESPONSE
+                         ? mailer_send_ask(task, request)
+                         : plays_count_ask(task, &(struct plays_counter){.id = response->id});
+    mrn_sleep(task, MINUTE);
+    for (uint32_t i = 0; i < 2; i++) {
+        plays_count_on_failure(task, request);
+        if (request->value == LATE_ROW)
+            place = plays_counter_watch(task, response);
+        (void)mrn_task_wait(MINUTE, MRN_WAIT_FOR(place));
+    }
+    return MRN_CODE_ABORTED;
+}
+
 enum { ORDER_IS_DROPPED = 1, ORDER_IS_LATE = 2 }; /* flags in `value` */
 
 /* Inserts a row under its id. It counts when it starts, and when it compensates. */

@@ -233,7 +233,7 @@ static void check_slot(int r) {
         if (started_ms < released_ms)
             report_since(alive_ms(r), SLOT_SHARED, r * STRIDE);
         else if (started_ms < family_ms)
-            report_since(calls[r].started_ms, SLOT_OUTLIVED, r * STRIDE);
+            report_since(calls[r].accepted_ms, SLOT_OUTLIVED, r * STRIDE);
     }
 }
 
@@ -346,7 +346,7 @@ static void check_outcomes(int r) {
             keep_first(&checkpoint_ms, ops[n].performed_ms);
     }
     if (call->miscounted_ms)
-        report_since(checkpoint_ms, OUTCOME_LOST, r * STRIDE);
+        report_since(call->accepted_ms, OUTCOME_LOST, r * STRIDE);
 
     EACH_OP_OF(n, r) {
         const struct op_history *op = &ops[n];
