@@ -228,5 +228,11 @@ pub unsafe fn serve_durable<Q: Message, R: Message>(
     super::moves::enable();
     let value = Q::load(request);
     heap::clear_request(request);
-    respond(method(&mut Task::new(), value), response)
+    match method(&mut Task::new(), value) {
+        // This pauses an accepted call. The client of any other gets the same private error.
+        Err(status) if status.is_converted => {
+            stop(status.code(), format_args!("{}", status.message()))
+        }
+        result => respond(result, response),
+    }
 }

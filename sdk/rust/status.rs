@@ -16,6 +16,8 @@ pub struct Status {
     message: Cow<'static, str>,
     /// Tells the gateway what clients get (maroon/module.h). Usually empty.
     mark: Cow<'static, str>,
+    /// `?` has made it from another error, so it is nobody's decision.
+    pub(super) is_converted: bool,
 }
 
 const MARK_DETAIL: &str = "[maroon:0 DETAIL] ";
@@ -84,7 +86,7 @@ codes! {
 impl Status {
     /// The caller gets the first 1,024 bytes of the message.
     pub fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Status {
-        Status { code, message: message.into(), mark: Cow::Borrowed("") }
+        Status { code, message: message.into(), mark: Cow::Borrowed(""), is_converted: false }
     }
 
     /// Sets the status (400 to 599, or 0) and the JSON body (or "") for REST routes. The body may have 56 KiB.
@@ -107,7 +109,7 @@ impl Status {
     }
 
     pub(super) fn with_mark(self, mark: impl Into<Cow<'static, str>>) -> Status {
-        Status { mark: mark.into(), ..self }
+        Status { mark: mark.into(), is_converted: false, ..self }
     }
 
     pub(super) fn mark(&self) -> &str {
@@ -116,11 +118,11 @@ impl Status {
 
     /// An error whose message is not the author's.
     fn converted(code: Code, message: String) -> Status {
-        Status::new(code, message).with_mark(if App::MAROON_SEMANTICS >= 2 {
-            MARK_DETAIL
-        } else {
-            ""
-        })
+        let status = Status::new(code, message);
+        if App::MAROON_SEMANTICS < 2 {
+            return status;
+        }
+        Status { is_converted: true, ..status.with_mark(MARK_DETAIL) }
     }
 
     pub fn code(&self) -> Code {

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::marker::PhantomData;
-use std::mem::{ManuallyDrop, MaybeUninit};
+use std::mem::{take, ManuallyDrop, MaybeUninit};
 use std::time::Duration;
 
 use super::flat::{self, Message};
@@ -32,6 +32,8 @@ pub struct Task {
     open: Vec<(u32, State)>,
     /// Rows are watched for the next wait.
     watching: bool,
+    /// Another wait than `wait_any` has ended a watch.
+    has_lost_watch: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,17 +70,41 @@ fn micros(span: Duration) -> u64 {
 
 impl Task {
     pub(super) fn new() -> Task {
-        Task { open: Vec::new(), watching: false }
+        Task { open: Vec::new(), watching: false, has_lost_watch: false }
     }
 
     fn wait(&mut self, limit: Duration, flags: u32) -> Option<u32> {
         super::heap::prepare_wait();
-        self.watching = false;
+        self.has_lost_watch |= take(&mut self.watching);
         Some(unsafe { sys::mrn_task_wait(micros(limit), flags) }).filter(|&p| p != sys::WAIT_OVER)
     }
 
     fn find(&self, place: u32) -> Option<usize> {
         self.open.binary_search_by_key(&place, |call| call.0).ok()
+    }
+
+    /// The node commits the first wait that gets an outcome. If that was a `join` of other calls,
+    /// the method's own wait must still commit.
+    fn commit_if_finished(&mut self, places: &[u32], timeout: Duration) {
+        let is_finished = |&place: &u32| matches!(self.find(place), Some(at) if self.open[at].1 == State::Finished);
+        if App::MAROON_SEMANTICS >= 2 && !timeout.is_zero() && places.iter().any(is_finished) {
+            self.sleep(Duration::ZERO);
+        }
+    }
+
+    /// Ends the watches for `wait_any`, which would never report one that is lost. A method that
+    /// has watched again may have replaced the lost one.
+    fn take_watches(&mut self) {
+        const LOST: &str =
+            "another wait has ended a watch; call `watch` after that wait, just before `wait_any`";
+        let is_watching = take(&mut self.watching);
+        if !take(&mut self.has_lost_watch) {
+            return;
+        }
+        super::log!(Warning, "{LOST}");
+        if !is_watching && App::MAROON_SEMANTICS >= 2 {
+            super::call::stop(Code::Internal, format_args!("{LOST}"));
+        }
     }
 
     fn mark(&mut self, place: u32, state: State) {
@@ -124,10 +150,15 @@ impl Task {
     }
 
     /// Waits for the first watched row to change or pending call to finish; `None` is a timeout.
-    /// All watches then end, while calls continue. Each call is reported once.
+    /// All watches then end, while calls continue. Each call is reported once. Another wait between
+    /// `watch` and this one is a bug.
     pub fn wait_any(&mut self, timeout: Duration) -> Option<Event> {
+        self.take_watches();
         let place = match self.open.iter().find(|call| call.1 == State::Finished) {
-            Some(&(place, _)) => self.wait(FOREVER, sys::wait_for(place))?,
+            Some(&(place, _)) => {
+                self.commit_if_finished(&[place], timeout);
+                self.wait(FOREVER, sys::wait_for(place))?
+            }
             None => self.wait(timeout, 0)?,
         };
         self.mark(place, State::Reported);
@@ -151,6 +182,7 @@ impl Task {
     fn join_places<R: Message>(&mut self, places: &[u32]) -> Result<Vec<R>> {
         let mut responses: Vec<Option<R>> = places.iter().map(|_| None).collect();
         let mut running = places.len();
+        self.commit_if_finished(places, FOREVER);
         for (&place, response) in places.iter().zip(&mut responses) {
             if !matches!(self.find(place), Some(at) if self.open[at].1 == State::Running) {
                 *response = Some(self.collect(place)?);
@@ -196,6 +228,7 @@ impl<R: Message> Pending<R> {
 
     /// Waits for the call to finish, and returns false on timeout. The call then continues.
     pub fn ready(&self, task: &mut Task, timeout: Duration) -> bool {
+        task.commit_if_finished(&[self.place], timeout);
         let finished = task.wait(timeout, sys::wait_for(self.place)).is_some();
         if finished {
             task.mark(self.place, State::Reported);
@@ -206,6 +239,7 @@ impl<R: Message> Pending<R> {
     /// Returns the call's outcome, after waiting for it if necessary.
     pub fn answer(self, task: &mut Task) -> Result<R> {
         let place = self.into_place();
+        task.commit_if_finished(&[place], FOREVER);
         task.wait(FOREVER, sys::wait_for(place));
         task.collect(place)
     }
@@ -361,9 +395,13 @@ where
 }
 
 #[inline(never)]
+fn start_watch<R: Row>(row: &R) -> u32 {
+    unsafe { flat::lend(row, |at| sys::mrn_task_watch(R::TABLE, at)) }
+}
+
 pub fn watch<R: Row>(task: &mut Task, row: &R) -> Event {
     task.watching = true;
-    Event(unsafe { flat::lend(row, |at| sys::mrn_task_watch(R::TABLE, at)) })
+    Event(start_watch(row))
 }
 
 #[inline(never)]
@@ -377,7 +415,7 @@ fn reload<R: Row>(row: &mut R) {
 }
 
 pub fn changed<R: Row>(task: &mut Task, row: &mut R, timeout: Duration) -> bool {
-    let Event(place) = watch(task, row);
+    let place = start_watch(row);
     let changed = task.wait(timeout, sys::wait_for(place)).is_some();
     reload(row);
     changed

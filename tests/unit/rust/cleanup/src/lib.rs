@@ -14,6 +14,25 @@ fn job(name: &str) -> Job {
     Job { name: name.into(), ..Default::default() }
 }
 
+/// Registers a compensation, and then waits for a child that has already failed.
+fn receive_late(task: &mut Task, name: &str, is_joining: bool) -> Result<Job> {
+    let failed = jobs::run::ask(task, &job("fail"));
+    let slow = jobs::run::ask(task, &job("sleep"));
+    if is_joining {
+        task.join([slow])?;
+    } else {
+        slow.answer(task)?;
+    }
+
+    jobs::write::on_failure(task, &job("undo"));
+    match name {
+        "lateAnswer" => failed.answer(task),
+        "lateJoin" => task.join([failed]).map(|_| Job::default()),
+        "lateTimeout" => failed.with_timeout(task, SECOND),
+        _ => task.wait_any(SECOND).map_or(Ok(Job::default()), |_| failed.answer(task)),
+    }
+}
+
 impl Jobs for App {
     fn run(task: &mut Task, request: Job) -> Result<Job> {
         match request.name.as_str() {
@@ -51,6 +70,22 @@ impl Jobs for App {
                     assert!(task.join(calls).is_err());
                     task.sleep(SECOND / 2);
                 }
+            }
+            name if name.starts_with("late") => return receive_late(task, name, request.count > 0),
+            "parse" => {
+                for _ in 0..request.count {
+                    task.sleep(SECOND);
+                }
+                request.name.parse::<u32>()?;
+            }
+            "loseWatch" => {
+                let note = Note::get_or_default(0);
+                note.watch(task);
+                jobs::write(task, &request)?;
+                if request.count > 0 {
+                    note.watch(task);
+                }
+                assert!(task.wait_any(SECOND).is_some());
             }
             "draw" => return Ok(job(&format!("{:?}", maroon::secure_random::<16>()))),
             "sleep" => task.sleep(SECOND),

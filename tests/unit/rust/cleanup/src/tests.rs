@@ -57,6 +57,45 @@ fn a_loop_outlives_the_limit_on_uncollected_calls() {
 }
 
 #[test]
+fn a_wait_commits_even_if_its_outcome_has_arrived() {
+    for name in ["lateAnswer", "lateJoin", "lateTimeout", "lateAny"] {
+        for count in [0, 1] {
+            let mut app = sandbox();
+            let error = app.call(jobs::RUN, &Job { count, ..job(name) }).unwrap_err();
+            assert_eq!(
+                (error.code(), &*notes(&mut app)),
+                (Code::Aborted, "undo"),
+                "{name} {count}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_converted_error_pauses_an_accepted_call() {
+    let mut app = sandbox();
+    let refusal = app.call(jobs::RUN, &job("parse")).unwrap_err();
+    assert_eq!(refusal, Status::invalid_argument("invalid digit found in string"));
+
+    let call = app.begin(jobs::RUN, &Job { count: 1, ..job("parse") });
+    app.skip(5 * SECOND);
+    assert!(format!("{:?}", app.paused(&call)).contains("invalid digit"));
+    app.log();
+}
+
+#[test]
+fn a_lost_watch_pauses_the_call_unless_it_watches_again() {
+    let mut app = sandbox();
+    let request = Job { count: 1, ..job("loseWatch") };
+    assert_eq!(app.call(jobs::RUN, &request), Ok(request));
+
+    let call = app.begin(jobs::RUN, &job("loseWatch"));
+    app.skip(5 * SECOND);
+    assert!(format!("{:?}", app.paused(&call)).contains("another wait has ended a watch"));
+    app.log();
+}
+
+#[test]
 fn secure_random_values_differ() -> Result<()> {
     let mut app = sandbox();
     assert_ne!(app.call(jobs::RUN, &job("draw"))?, app.call(jobs::RUN, &job("draw"))?);
