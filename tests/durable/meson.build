@@ -44,7 +44,9 @@ subdir('queued')
 subdir('tenants')
 subdir('features')
 subdir('changes')
-test('durable_released_level_9', python, args: [files('released.py'), durable_model[0], meson.project_source_root() / 'tests/released/level-9'],
-  suite: 'unit', timeout: 300, env: cluster_environment)
+foreach level : ['9', '10']
+  test('durable_released_level_' + level, python, suite: 'unit', timeout: 300, env: cluster_environment,
+    args: [files('released.py'), durable_model[0], meson.project_source_root() / 'tests/released' / ('level-' + level)])
+endforeach
 alias_target('released-recorders', released_recorders, durable_model, transfers, queued_modules, features_modules,
   changes_modules) # for tests/released/record.sh
