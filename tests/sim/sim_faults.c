@@ -147,6 +147,9 @@ static void clock_fault(struct sim *sim, struct sim_random *random) {
         jump = 24 * 365 * 10 * hour_us;
     if (!sim_clock_outvoted(sim))
         return;
+    /* A tie lasts a minute, in which a rough seed would seal more ranges than the state holds. */
+    if (kind >= 2 && sim_rough(sim->seed) && sim_time_may_tie(sim))
+        return;
     struct sim_node *node = &sim->nodes[sim->seed % sim_nodes(sim)];
     SIM_TRACE(sim, sim_name(node->index), "CLOCK jumps by %lld us", (long long)jump);
     sim->tally[kind == 3 ? SIM_TALLY_clock_years : SIM_TALLY_clock_step]++;

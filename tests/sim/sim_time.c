@@ -104,10 +104,13 @@ struct proposal {
     uint64_t led_ns;
 };
 
+bool sim_time_may_tie(const struct sim *sim) {
+    return sim_nodes(sim) == 2 || sim->config.faults >> SIM_FAULT_MEMBERS & 1;
+}
+
 uint64_t sim_time_tie_ns(const struct sim *sim) {
-    bool may_be_two = sim_nodes(sim) == 2 || sim->config.faults >> SIM_FAULT_MEMBERS & 1;
     bool is_fast = sim->nodes[suspect(sim)].wall_offset_us > 55 * SECOND_US;
-    return may_be_two && is_fast ? 60 * SIM_SECOND : 0;
+    return sim_time_may_tie(sim) && is_fast ? 60 * SIM_SECOND : 0;
 }
 
 static bool was_set_within(const struct sim *sim, uint64_t ns) {

@@ -25,6 +25,9 @@ struct sim_time {
 
 void sim_fault_time(struct sim *sim, struct sim_random *random);
 
+/* Whether the cluster may have exactly two voters. */
+bool sim_time_may_tie(const struct sim *sim);
+
 /* How long a leader may hold work back after the last fault, because the clocks of two voters tie. */
 uint64_t sim_time_tie_ns(const struct sim *sim);
 
