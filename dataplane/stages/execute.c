@@ -43,9 +43,7 @@ static void tell_calls(struct stage *s) {
     struct runtime_facts facts;
     runtime_calls_facts(s->execute.runtime, &calls);
     runtime_facts(s->execute.runtime, &facts);
-    uint64_t late_us = calls.due_since_us && calls.due_since_us < facts.logical_time_us
-                           ? facts.logical_time_us - calls.due_since_us
-                           : 0;
+    const uint64_t late_us = runtime_calls_late_us(s->execute.runtime, &s->execute.lateness);
     atomic_store_explicit(&s->status->calls.living, calls.living, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.undoing, calls.undoing, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.held, calls.held, memory_order_relaxed);

@@ -378,7 +378,8 @@ struct execute {
     uint64_t reclaim_at_ns;                /* when the next sweep starts */
     uint64_t settings_at_ns, settings_seq; /* as told last */
     uint64_t untaken_at_ns; /* when a service without a gateway is reported; 0: there is none */
-    uint8_t teller;         /* of the epoch under way */
+    struct runtime_lateness_probe lateness;
+    uint8_t teller; /* of the epoch under way */
     uint8_t *result_buffer;
     uint8_t *pieces;
     struct reads reads;

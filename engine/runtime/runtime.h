@@ -240,10 +240,8 @@ void runtime_on_step(struct runtime *runtime, runtime_step_callback callback, vo
 struct runtime_calls_facts { /* durable calls */
     uint64_t living;         /* that have not ended */
     uint64_t undoing;        /* of them, those that failed and are undone */
-    uint64_t
-        due_since_us; /* logical time at which the first that has not had its turn was due; 0: all had */
-    uint64_t held;         /* external calls that wait for an operator */
-    uint32_t tables_short; /* table numbers that are missing for the system tables of level 8 */
+    uint64_t held;           /* external calls that wait for an operator */
+    uint32_t tables_short;   /* table numbers that are missing for the system tables of level 8 */
     bool paused;   /* none goes on: the state came from another cluster, or an operator said so */
     bool restored; /* from level 9 on: they have been paused since a restore */
     char untaken[200]; /* a service outside that some wait for, and no gateway may call; "": none */
@@ -256,6 +254,15 @@ struct runtime_calls_facts { /* durable calls */
 };
 /* O(log calls). */
 void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_facts *ret_facts);
+
+/* Steps that are ready to run wait in a line that stores no times, so a probe follows one position through it.
+ * It belongs to the caller, starts as zeros, and is not part of the state. */
+struct runtime_lateness_probe {
+    uint64_t position, since_us; /* position 0: the line was empty */
+    uint64_t last_wait_us;       /* of the position before */
+};
+/* Returns how late steps are running, whether a timer or an event has made them due. Call it regularly. */
+uint64_t runtime_calls_late_us(const struct runtime *runtime, struct runtime_lateness_probe *probe);
 
 /* For the callback: execution is to pause after this transaction. Who never asks for it always gets the
  * whole epoch executed.

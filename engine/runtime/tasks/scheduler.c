@@ -1,6 +1,7 @@
 /* Decides which durable calls run in an epoch, and in which order. */
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/mutant.h"
 #include "runtime/choice.h"
@@ -320,8 +321,6 @@ void runtime_on_step(struct runtime *runtime, runtime_step_callback callback, vo
 }
 
 void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_facts *ret_facts) {
-    struct turn turn;
-    uint64_t now_us = region(runtime)->logical_time_us;
     *ret_facts = (struct runtime_calls_facts){0};
     if (runtime->deployment == NULL)
         return;
@@ -336,10 +335,35 @@ void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_fac
     (void)tasks_first_blocked(runtime, &ret_facts->blocked_id, ret_facts->blocked);
     ret_facts->has_held_failure = call_first_held_failure(runtime, &ret_facts->held_failure_id);
     tasks_archives_facts(runtime, ret_facts);
-    if (first_due(runtime, &turn) && turn.at <= now_us)
-        ret_facts->due_since_us = turn.at;
-    else if (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn))
-        ret_facts->due_since_us = now_us;
+}
+
+static uint64_t probe_line_us(const struct runtime *runtime, struct runtime_lateness_probe *probe) {
+    struct turn turn;
+    uint64_t first = first_of(runtime, TURN_WOKEN, &turn) ? turn.at : UINT64_MAX;
+    if (first_changed(runtime, &turn))
+        first = MIN(first, turn.at);
+    if (first == UINT64_MAX) {
+        *probe = (struct runtime_lateness_probe){0};
+        return 0;
+    }
+
+    const uint64_t now_us = tasks_service_us(runtime);
+    const uint64_t wait_us = probe->position != 0 ? now_us - MIN(now_us, probe->since_us) : 0;
+    if (first > probe->position)
+        *probe = (struct runtime_lateness_probe){tasks_head(runtime)->queued, now_us, wait_us};
+    return MAX(wait_us, probe->last_wait_us);
+}
+
+uint64_t runtime_calls_late_us(const struct runtime *runtime,
+                               struct runtime_lateness_probe *probe) {
+    if (runtime->deployment == NULL)
+        return 0;
+
+    struct turn timer;
+    const uint64_t now_us = region(runtime)->logical_time_us;
+    const uint64_t line_us = probe_line_us(runtime, probe);
+    return first_due(runtime, &timer) && timer.at < now_us ? MAX(now_us - timer.at, line_us)
+                                                           : line_us;
 }
 
 /* Accounts for a step. Returns 1 if the caller has asked to pause the epoch. */
