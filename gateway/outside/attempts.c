@@ -37,6 +37,7 @@ static void leave_pace(struct outside_call *call) {
     if (call->is_paced)
         pace_abandon(&call->queue->pace, &call->paced);
     call->is_paced = false;
+    outage_legacy_end(call);
 }
 
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage) {
@@ -45,8 +46,6 @@ void outside_call_set_stage(struct outside_call *call, enum outside_stage stage)
     call->stage = stage;
     if (stage >= OUTSIDE_DECIDED)
         leave_pace(call);
-    if (stage >= OUTSIDE_DECIDED && call->queue->probe == call)
-        call->queue->probe = NULL;
 }
 
 void outside_call_abort(struct outside_call *call) {
@@ -70,8 +69,6 @@ void outside_call_end(struct outside_call *call) {
     leave_pace(call);
     outside_leases_remove(call);
     queue->calls[call->stage]--;
-    if (queue->probe == call)
-        queue->probe = NULL;
     if (call->ask)
         maroon__v1__ask__free_unpacked(call->ask, NULL);
     messages_release(&call->messages);
@@ -185,16 +182,11 @@ static void decide(struct outside_call *call, struct judge_verdict *v) {
 
 static void conclude(struct outside_call *call, struct judge_verdict *v) {
     struct outside_queue *queue = call->queue;
-    const uint64_t now_ms = outside_now_ms(call->of);
-    if (call->is_paced) {
-        pace_end(&queue->pace, &call->paced, &call->policy, queue->waiting > 0, now_ms, v);
-        call->is_paced = false;
-        queue->outage = (struct judge_outage){0};
-    } else
-        judge_outage_add(&queue->outage, &call->policy, v->outdated ? JUDGE_TURNED_AWAY : v->class,
-                         now_ms);
-    if (!queue->outage.probing)
-        queue->probe = NULL;
+    outage_legacy_count(call, v);
+    if (call->is_paced)
+        pace_end(&queue->pace, &call->paced, &call->policy, queue->waiting > 0,
+                 outside_now_ms(call->of), v);
+    call->is_paced = false;
 
     mask(call, v->message);
     if (!v->excused)
@@ -525,15 +517,6 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->state.keyless = !call->sent_key && verb != HTTP_RULE_PUT && verb != HTTP_RULE_DELETE;
 }
 
-/* Below level 10, the probe of an outage is claimed ahead of its time, because the nodes raise an alarm
- * about a service whose calls no gateway has. */
-static uint64_t probe_delay_ms(const struct outside_call *call) {
-    uint64_t due_ms = call->queue->outage.probe_ms, now_ms = outside_now_ms(call->of);
-    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms &&
-                 !level_has(call->ask->level, FEATURE_LINES);
-    return waits ? due_ms - now_ms : 0;
-}
-
 /* Returns false if the service has no room for the call's method. */
 static bool join_pace(struct outside_call *call) {
     const char *method = call->ask->method;
@@ -566,8 +549,8 @@ static void attempt(void *context) {
                     "cluster's; check the gateway's clock and maroonctl clock show");
     else if (!join_pace(call))
         outside_call_give_back(call);
-    else if (probe_delay_ms(call))
-        loop_timer_set(call->of->loop, &call->timer, probe_delay_ms(call), attempt, call);
+    else if (outage_legacy_delay_ms(call))
+        loop_timer_set(call->of->loop, &call->timer, outage_legacy_delay_ms(call), attempt, call);
     else if (lacks_version(call))
         leave_for_version(call);
     else if (call->messages.action)
@@ -758,8 +741,7 @@ void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claim
     call->id = id;
     call->claimed_ns = claimed_ns;
     queue->calls[OUTSIDE_FETCHING]++;
-    if (queue->outage.probing && !queue->probe)
-        queue->probe = call;
+    outage_legacy_begin(call);
     outside_leases_add(call);
     if (!has_room || !may_send(call))
         outside_call_give_back(call);

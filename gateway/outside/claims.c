@@ -58,7 +58,8 @@ uint32_t outside_queue_calls(const struct outside_queue *queue) {
 
 uint32_t outside_queue_limit(const struct outside_queue *queue) {
     const uint32_t outages = pace_outages(&queue->pace, outside_now_ms(queue->of));
-    const bool is_down = queue->outage.probing || (outages && outages == queue->pace.method_count);
+    const bool is_down =
+        outage_legacy_is_on(&queue->legacy) || (outages && outages == queue->pace.method_count);
     return is_down ? 1 : queue->pace.limit;
 }
 
@@ -77,11 +78,10 @@ static bool may_call(const struct outside_queue *queue) {
     return queue->limit && (!queue->needs_level || queue->of->nodes_track_doubt);
 }
 
-/* A probe does not wait for earlier requests. */
 uint32_t outside_queue_room(const struct outside_queue *queue) {
     uint32_t calls = outside_queue_calls(queue);
     uint32_t room = queue->pace.limit > calls ? queue->pace.limit - calls : 0;
-    return queue->outage.probing ? room && !queue->probe : room;
+    return outage_legacy_room(&queue->legacy, room);
 }
 
 /* Fetching calls shares the gateway's window of reads with its clients, so claims stay at most one batch

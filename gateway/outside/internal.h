@@ -19,6 +19,7 @@
 #include "gateway/outside/messages.h"
 #include "gateway/outside/nodes.h"
 #include "gateway/outside/oauth.h"
+#include "gateway/outside/outage_legacy.h"
 #include "gateway/outside/outside.h"
 #include "gateway/outside/pace.h"
 #include "gateway/outside/services.h"
@@ -91,10 +92,7 @@ struct outside_queue {
     bool backlog_logged;
     bool away;               /* its last attempt failed, and the log says so */
     uint64_t quiet_until_ns; /* until then, the log omits failed requests */
-
-    /* Below level 10, a Claim cannot leave a method out, so an outage slows the whole service. */
-    struct judge_outage outage;
-    struct outside_call *probe; /* NULL unless `outage.probing` */
+    struct outage_legacy legacy;
 };
 
 struct outside_call {

@@ -103,7 +103,7 @@ static void set_limits(struct outside *o) {
 
 static void log_backlog(struct outside_queue *queue) {
     bool lasts = outside_queue_backlog_s(queue) >= BACKLOG_LOGGED_S;
-    if (lasts && !queue->backlog_logged && !queue->outage.probing &&
+    if (lasts && !queue->backlog_logged && !outage_legacy_is_on(&queue->legacy) &&
         !pace_outages(&queue->pace, outside_now_ms(queue->of))) {
         mrn_log_warning("outside_backlog",
                         "service=%s limit=%u why=\"calls have been queuing for %d s\" "
