@@ -2,14 +2,13 @@
 
 #include <sys/param.h>
 
-#include "maroon/error.h"
+#include "controlplane/dump/dump_turns_legacy.h"
 #include "proto/levels.h"
 
 #define TICK_MS 500
 #define SECOND_NS UINT64_C(1000000000)
 #define PAUSE_NS (15 * SECOND_NS)
 #define ASKED_RETRY_NS (2 * SECOND_NS)
-#define MARK_OLD_NS (4 * SECOND_NS) /* besides the time between two looks */
 #define TURN_RETRY_NS SECOND_NS
 #define TURN_STALL_NS (60 * SECOND_NS)
 #define TURN_ASKED_NS (60 * SECOND_NS)
@@ -19,19 +18,15 @@
 
 static void on_snapshot(void *context, int error, struct snapshot_chain *chain, uint64_t seq) {
     struct dump_turns *turns = context;
+    (void)seq;
     turns->waiting = false;
     if (!turns->dumper)
         return;
-    if (error == MRN_ERR_NOT_FOUND &&
-        !turns->archives) { /* nothing has happened since the newest dump */
-        turns->asked &= turns->must_look;
-        return;
-    }
     if (error) {
         turns->snapshot_error = error;
         turns->snapshot_failures++;
-    } else if (dumper_take(turns->dumper, chain) && !turns->archives && seq >= turns->asked_seq)
-        turns->asked &= turns->must_look;
+    } else
+        (void)dumper_take(turns->dumper, chain);
 }
 
 /* A store in trouble is left alone for 1, 2, 4, ... s. */
@@ -77,8 +72,8 @@ static bool is_due(const struct dump_turns *turns, const struct dumper_status *s
     if (!since_ns || !interval_ns || !status->latest_known ||
         now_ns - turns->tried_ns < interval_ns)
         return false;
-    if (status->other_ns && now_ns - status->other_ns < look_ns(turns) + MARK_OLD_NS)
-        return false; /* another node is at it */
+    if (dump_turns_legacy_other_is_dumping(status, now_ns, look_ns(turns)))
+        return false;
     uint32_t leader = arbiter_leader(turns->arbiter)->node;
     if (leader >= WIRE_NODES_MAX)
         return false;
@@ -132,20 +127,11 @@ static bool continue_archive(struct dump_turns *turns, const struct dumper_statu
 }
 
 static void begin(struct dump_turns *turns) {
-    struct dumper_status status;
     turns->may_write_base = true;
-    if (turns->archives) {
+    if (turns->archives)
         append(turns);
-        return;
-    }
-    dumper_status(turns->dumper, &status);
-    turns->tried_ns = loop_now_ns(turns->loop);
-    turns->waiting = true;
-    dumper_announce(turns->dumper);
-    /* A cached snapshot may be older than the operator's request. */
-    bool later = turns->asked && turns->asked_seq > status.latest_seq;
-    snapshot_want(turns->snapshot, later ? turns->asked_seq - 1 : status.latest_seq, 0, on_snapshot,
-                  turns);
+    else
+        dump_turns_legacy_begin(turns);
 }
 
 static void give_back(struct dump_turns *turns) {
@@ -251,11 +237,10 @@ static void on_tick(void *context) {
     if (turns->ours)
         keep_turn(turns, &status, now_ns);
     if (turns->taking || turns->waiting || status.dumping || status.looking ||
-        status.fetch.under_way || is_pausing(&status, now_ns))
+        status.fetch.under_way || is_pausing(&status, now_ns) ||
+        dump_turns_legacy_look_first(turns))
         return;
-    if (turns->must_look && !turns->archives) {
-        turns->must_look = !dumper_peek(turns->dumper);
-    } else if (is_due(turns, &status, &facts, now_ns)) {
+    if (is_due(turns, &status, &facts, now_ns)) {
         if (turns->ours)
             give_back(turns);
         turns->taking = true;

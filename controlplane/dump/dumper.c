@@ -12,10 +12,8 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/words.h"
-#include "controlplane/dump/dump_base.h"
 #include "controlplane/dump/dump_fetch.h"
-#include "controlplane/dump/dump_keep.h"
-#include "controlplane/dump/dump_write.h"
+#include "controlplane/dump/dumper_internal.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
 #include "proto/levels.h"
@@ -23,43 +21,9 @@
 #define BASE_RETRY_NS (UINT64_C(60) * 1000000000)
 #define REPLAY_NS_MAX (UINT64_C(300) * 1000000000) /* a restore executes this much of the log */
 
-struct dumper {
-    struct dump_store store;
-    struct dump_writer writer;
-    struct dump_key key;
-    struct dump_signer signer;
-    char tmp_dir[480];
-    uint64_t configuration_id;
-    struct dump_journal journal;
-    char base[DUMP_NAME_MAX]; /* the newest one that an append has seen */
-    uint64_t base_busy_ns;    /* at that time */
-    uint64_t reported_lies;
-    pthread_t thread;
-    _Atomic bool stop;
-
-    pthread_mutex_t lock; /* of all below */
-    pthread_cond_t wake;
-    bool peek, announce;
-    uint64_t announced_ns, beats;
-    struct snapshot_chain *chain; /* to dump, or being dumped; NULL: none */
-    bool append;                  /* is pending or running */
-    struct dump_position position;
-    uint64_t busy_ns;
-    bool is_behind;
-    uint64_t base_failed_ns; /* its error stands until any node stores a base; 0: none has failed */
-    char newest_base[DUMP_NAME_MAX];
-    uint64_t diverged_seq; /* of a dump that contradicts this node's log; 0: none */
-    bool error_of_look;
-    char mark[DUMP_MARK_MAX]; /* of a dump under way, when it was last looked for */
-    bool fetch;
-    uint64_t fetch_above;
-    char fetch_pointer[DUMPER_POINTER_MAX];
-    struct dumper_status status;
-};
-
 /* With the lock held; of a look or a dump. A dump's trouble is over when a dump succeeds, here or
  * on another node; a look's with the next look. Says what is new, once. */
-static void note_outcome(struct dumper *dumper, bool looked, int error, const char *text) {
+void dumper_note_outcome(struct dumper *dumper, bool looked, int error, const char *text) {
     struct dumper_status *status = &dumper->status;
     char words[DUMP_TEXT_BYTES];
     if (error == MRN_ERR_CLOSED)
@@ -85,14 +49,14 @@ static void note_outcome(struct dumper *dumper, bool looked, int error, const ch
 }
 
 /* With the lock held. */
-static void see_latest(struct dumper *dumper, uint64_t seq, const char *pointer) {
+void dumper_see_latest(struct dumper *dumper, uint64_t seq, const char *pointer) {
     struct dumper_status *status = &dumper->status;
     snprintf(status->pointer, sizeof status->pointer, "%s", pointer);
     if (!status->latest_known || seq != status->latest_seq)
         status->latest_change_ns =
             status->latest_known || !seq ? clock_read_ns(CLOCK_MONOTONIC) : 0;
     if (status->latest_known && seq > status->latest_seq)
-        note_outcome(dumper, false, 0, "");
+        dumper_note_outcome(dumper, false, 0, "");
     status->latest_known = true;
     status->latest_seq = seq;
     if (dumper->diverged_seq != seq)
@@ -113,49 +77,14 @@ static void see_pointer(struct dumper *dumper, const struct dump_pointer *pointe
         status->latest_write_ns = clock_read_ns(CLOCK_MONOTONIC);
     status->latest_number = pointer->number;
     status->latest_wall_ms = pointer->wall_us / 1000;
-    see_latest(dumper, pointer->seq, text);
-}
-
-/* With the lock held. A mark that has not changed since is that of a node that died. */
-static void see_mark(struct dumper *dumper, const char *mark, uint32_t node) {
-    if (!mark[0] || node == dumper->writer.node)
-        dumper->status.other_ns = 0;
-    else if (strcmp(mark, dumper->mark) != 0)
-        dumper->status.other_ns = clock_read_ns(CLOCK_MONOTONIC);
-    memcpy(dumper->mark, mark, sizeof dumper->mark);
-}
-
-/* Returns false if the store has no dump of format 1 from this cluster. */
-static bool look_at_format_1(struct dumper *dumper) {
-    char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES] = "", pointer[DUMPER_POINTER_MAX];
-    char mark[DUMP_MARK_MAX] = "";
-    uint64_t seq = 0, wall_ms = dumper->status.latest_wall_ms; /* only this thread writes these */
-    uint32_t node = 0;
-    bool lost;
-    int error =
-        dump_newest(&dumper->store, &dumper->key, pointer, sizeof pointer, path, &seq, &lost, text);
-    /* Another cluster's later epoch would suppress our dumps. */
-    if (!error && seq != dumper->status.latest_seq)
-        error = dump_base_check_cluster(&dumper->store, &dumper->key, path,
-                                        dumper->configuration_id, &wall_ms, text);
-    if (!error || error == MRN_ERR_NOT_FOUND)
-        dump_mark_get(&dumper->store, mark, &node);
-
-    pthread_mutex_lock(&dumper->lock);
-    see_mark(dumper, mark, node);
-    if (!error) {
-        see_latest(dumper, seq, pointer);
-        dumper->status.latest_wall_ms = wall_ms;
-    }
-    pthread_mutex_unlock(&dumper->lock);
-    return !error;
+    dumper_see_latest(dumper, pointer->seq, text);
 }
 
 static void look(struct dumper *dumper) {
     char text[DUMP_TEXT_BYTES] = "";
     struct dump_pointer pointer;
     int error = dump_pointer_load(&dumper->writer, &pointer, text);
-    const bool has_format_1 = error == MRN_ERR_NOT_FOUND && look_at_format_1(dumper);
+    const bool has_format_1 = error == MRN_ERR_NOT_FOUND && dumper_legacy_look(dumper);
     if (!has_format_1 && dump_is_damage(error))
         error = dump_pointer_find(&dumper->writer, &pointer, text);
 
@@ -163,19 +92,8 @@ static void look(struct dumper *dumper) {
     dumper->status.looking = false;
     if (!error)
         see_pointer(dumper, &pointer);
-    note_outcome(dumper, true, has_format_1 ? 0 : error, text);
+    dumper_note_outcome(dumper, true, has_format_1 ? 0 : error, text);
     dumper->status.counters = *object_store_counters(dumper->store.store);
-    pthread_mutex_unlock(&dumper->lock);
-}
-
-static void announce(struct dumper *dumper) {
-    dump_mark_put(&dumper->store, dumper->writer.node, dumper->writer.incarnation,
-                  UINT64_C(1) << 32 | dumper->beats++);
-    int error = dump_store_wait(&dumper->store);
-    if (!error)
-        return;
-    pthread_mutex_lock(&dumper->lock);
-    note_outcome(dumper, true, error, dumper->store.text);
     pthread_mutex_unlock(&dumper->lock);
 }
 
@@ -231,7 +149,7 @@ static void note_dump(struct dumper *dumper, const struct dump_outcome *outcome,
 
     const bool is_overtaken = error == MRN_ERR_EXISTS; /* another node was faster: as good */
     status->overtaken += is_overtaken;
-    note_outcome(dumper, false, is_overtaken ? 0 : error, text);
+    dumper_note_outcome(dumper, false, is_overtaken ? 0 : error, text);
 }
 
 static bool wants_append(void *context) {
@@ -291,22 +209,15 @@ static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
     int error = refuse_if_diverged(dumper, text);
     if (!error)
         error = is_base ? dump_archive_base(&dumper->writer, chain, &interlude, &outcome, text)
-                        : dump_write(&dumper->writer, chain, &outcome.report, text);
+                        : dumper_legacy_write(dumper, chain, &outcome.report, text);
     snapshot_chain_release(chain);
 
-    const struct dump_manifest *manifest = &dumper->writer.state.manifest;
-    char *pointer = error || is_base ? NULL : dump_pointer_text(manifest, outcome.report.path);
     pthread_mutex_lock(&dumper->lock);
     dumper->chain = NULL;
-    if (pointer) {
-        see_latest(dumper, outcome.report.seq, pointer);
-        dumper->status.latest_wall_ms = manifest->wall_us / 1000;
-    }
     note_dump(dumper, &outcome, error, since_ns, text);
     if (is_base && error && *outcome.pointer.base)
         dumper->base_failed_ns = clock_read_ns(CLOCK_MONOTONIC);
     pthread_mutex_unlock(&dumper->lock);
-    free(pointer);
     if (is_base)
         dump_state_free(&dumper->writer.state);
 }
@@ -356,7 +267,7 @@ static void *run(void *context) {
         if (atomic_load(&dumper->stop))
             break;
         if (announces)
-            announce(dumper);
+            dumper_legacy_announce(dumper);
         if (peek)
             look(dumper);
         if (wants)
@@ -467,17 +378,6 @@ bool dumper_peek(struct dumper *dumper) {
     }
     pthread_mutex_unlock(&dumper->lock);
     return taken;
-}
-
-void dumper_announce(struct dumper *dumper) {
-    uint64_t now = clock_read_ns(CLOCK_MONOTONIC);
-    pthread_mutex_lock(&dumper->lock);
-    if (now - dumper->announced_ns >= UINT64_C(1000000000) && !dumper->chain) {
-        dumper->announced_ns = now;
-        dumper->announce = true;
-        pthread_cond_signal(&dumper->wake);
-    }
-    pthread_mutex_unlock(&dumper->lock);
 }
 
 bool dumper_append(struct dumper *dumper, const struct dump_position *position, uint64_t busy_ns) {
