@@ -175,7 +175,9 @@ enum mrn_code board_read(const struct board_request *request, struct board_respo
     response->digest = read_digest((enum board_read)request->kind, request->number) +
                        sizeof((struct board_post *)NULL)->topic;
     response->padding_bytes = request->kind == READ_LONG ? sizeof response->padding : 0;
-    for (uint32_t i = 0; i < response->padding_bytes; i++)
-        response->padding[i] = (uint8_t)(response->digest + i / 7);
+    for (size_t at = 0; at < response->padding_bytes; at += sizeof(uint64_t)) {
+        const uint64_t word = response->digest + at;
+        memcpy(response->padding + at, &word, sizeof word);
+    }
     return MRN_CODE_OK;
 }
