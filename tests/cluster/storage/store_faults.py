@@ -106,7 +106,7 @@ def troubled(cluster, store, arguments):
     cluster.wait_equal(60)
     store.fault("wrong_down", method="GET", match="chunks")
     done = store.ctl("dump", "verify", check=False, keys={"store-tries": 2})
-    assert done.returncode == 1 and "checksum" in done.stderr, done
+    assert done.returncode == 1 and "do not fit their hash" in done.stderr, done
     print(f"wrong bytes are found: {done.stderr.strip().splitlines()[-1][:150]}", flush=True)
     store.clear()
     assert "sound" in store.ctl_beside_dumps("dump", "verify").stdout
