@@ -1,9 +1,11 @@
 #include "perf/cluster.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "applications/applications.h"
 #include "config/config.h"
@@ -119,6 +121,16 @@ static void addresses(uint32_t node_count, char *text, size_t room) {
                                PERF_FABRIC_PORT);
 }
 
+/* A real node's control plane creates `tmp`, which takes the key files in memory mode. */
+static bool prepare_memory_dir(const char *directory) {
+    char tmp[520], code[520];
+    snprintf(tmp, sizeof tmp, "%s/tmp", directory);
+    snprintf(code, sizeof code, "%s/code", directory);
+    if (mkdir(directory, 0700))
+        return errno == EEXIST;
+    return !mkdir(tmp, 0700) && !symlink("../code", code);
+}
+
 static int configure(struct perf_cluster *c, uint32_t index, char *ret_error) {
     char nodes[512], own[32], directory[512], error[CONFIG_ERROR_BYTES];
     const char *arguments[KEYS_MAX + 8] = {
@@ -134,6 +146,14 @@ static int configure(struct perf_cluster *c, uint32_t index, char *ret_error) {
         (void)mkdir(directory + strlen("--data-dir="), 0700); /* the node says why it cannot */
     } else {
         arguments[count++] = "--durability=memory";
+    }
+    if (c->config.module_dir) {
+        snprintf(directory, sizeof directory, "--data-dir=%.400s/n%u", c->config.module_dir, index);
+        arguments[count++] = directory;
+        if (!prepare_memory_dir(directory + strlen("--data-dir="))) {
+            snprintf(ret_error, NET_TEXT_BYTES, "%.400s: %s", directory, strerror(errno));
+            return MRN_ERR_IO;
+        }
     }
     for (uint32_t i = 0; i < c->config.key_count && count < KEYS_MAX; i++)
         arguments[count++] = c->config.keys[i];

@@ -27,6 +27,8 @@ struct perf_cluster_config {
     bool unhurried;       /* few transactions are under way: nodes have a turn more in each pass */
     bool timed;           /* perf_cluster_nodes_ns counts; of CPU; takes two system calls a turn */
     const char *data_dir; /* of all nodes, each in a directory there; NULL: durability = memory */
+    const char
+        *module_dir; /* in memory: as data_dir, and its folder `code` is theirs; may be NULL */
     const char *identities; /* a directory from maroonctl cert init; NULL: security is off */
     perf_client_done done;
     void *context;

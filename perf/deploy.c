@@ -37,17 +37,15 @@ const char *perf_deploy_prepare(const char *path) {
 
     /* Otherwise a large module would start with tcc's code, and switch during the measurement. */
     setenv(WASM_COMPILERS_VARIABLE, "gcc", false);
-    char copy[500], directory[512], error[WASM_ERROR_BYTES];
+    static char copy[500];
+    char directory[512], error[WASM_ERROR_BYTES];
     snprintf(copy, sizeof copy, "%s", path);
     const char *data_dir = dirname(copy);
     snprintf(directory, sizeof directory, "%.500s/code", data_dir);
     module.machine = wasm_open(module.bytes, module.length_bytes, directory, error);
     if (!module.machine)
         probe_die("%s: %s", path, error);
-
-    static char flag[512];
-    snprintf(flag, sizeof flag, "--data-dir=%.500s", data_dir);
-    return flag;
+    return data_dir;
 }
 
 /* Whether all nodes have reached the goal's status, received_bytes and readiness. */

@@ -8,8 +8,8 @@
 #include "perf/cluster.h"
 
 /* Reads and compiles the module, and keeps it until the process ends. Call it once, before the cluster
- * opens. The machine code is cached in the folder `code` beside the module. Returns the flag with
- * which nodes in memory mode find it there. */
+ * opens. The machine code is cached in the folder `code` beside the module. Returns the module's
+ * directory. */
 const char *perf_deploy_prepare(const char *path);
 
 /* Returns once all nodes of the ready cluster serve the module. */

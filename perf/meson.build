@@ -38,6 +38,8 @@ if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none' a
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [maroonctl_exe, protoc_gen_maroon])
   test('perf_harness', find_program('python3'), args: [files('test_harness.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 120,
     env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()})
+  test('perf_training', find_program('python3'), args: files('test_training.py'), suite: ['perf', 'long'], timeout: 300,
+    env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()}, depends: [maroon_perf_probe, maroonctl_exe, protoc_gen_maroon])
   test('perf_watches', find_program('python3'), args: files('test_watches.py'), suite: ['perf', 'long'], timeout: 300,
     env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()},
     depends: [maroon_perf_probe, maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon])

@@ -281,7 +281,7 @@ int probe_inproc(void) {
     CALLGRIND_STOP_INSTRUMENTATION;
     if (module) {
         key_list[config.key_count++] = "--applications=echo"; /* the module may be a bank */
-        key_list[config.key_count++] = perf_deploy_prepare(module);
+        config.module_dir = perf_deploy_prepare(module);
     }
     run.cluster = perf_cluster_open(&config, error);
     if (!run.cluster)
