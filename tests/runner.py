@@ -3,7 +3,7 @@ CPU time, and fails a scenario if any of its processes wrote a sanitizer report.
 
 usage: runner.py BUILD [--sanitized BUILD_ASAN [--soak]] [SUITE-OR-TEST...]
 Without --sanitized, it runs the tests of `make test`, or those named. With it, it runs the long tests: those named, or else all that
-soak-only.txt does not list, and a tenth of those that it does. The commit's hash chooses the tenth, unless SOAK_TENTH is 0 to 9, or
+soak-only.txt does not list, and one of 20 groups of those that it does. The commit's hash chooses it, unless SOAK_GROUP is 0 to 19, or
 "none". With --soak, it runs all that the file lists."""
 import argparse
 import contextlib
@@ -26,6 +26,7 @@ SKIP_STATUS = 77
 CACHE = pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
 DURATIONS = CACHE / "test-durations.json"
 SOAK_ONLY = pathlib.Path(__file__).with_name("soak-only.txt")
+SOAK_GROUPS = 20
 USUAL_COST_S = 20  # of a test for which soak-only.txt gives none
 
 
@@ -94,9 +95,9 @@ def soak_costs_s():
     return {name: int(cost or USUAL_COST_S) for name, _, cost in lines}
 
 
-def tenths(costs_s):
-    """Splits the tests into ten groups of about equal cost. Durations from the cache would give each machine other groups."""
-    groups = [{} for _ in range(10)]
+def soak_groups(costs_s):
+    """Splits the tests into groups of about equal cost. Durations from the cache would give each machine other groups."""
+    groups = [{} for _ in range(SOAK_GROUPS)]
     for name in sorted(costs_s, key=lambda name: (-costs_s[name], name)):
         min(groups, key=lambda group: sum(group.values()))[name] = costs_s[name]
     return groups
@@ -110,12 +111,12 @@ def commit_hash():
     return 0
 
 
-def chosen_tenth(costs_s):
-    choice = os.environ.get("SOAK_TENTH") or str(commit_hash() % 10)
-    groups = {str(number): group for number, group in enumerate(tenths(costs_s))} | {"none": {}}
+def chosen_group(costs_s):
+    choice = os.environ.get("SOAK_GROUP") or str(commit_hash() % SOAK_GROUPS)
+    groups = {str(number): group for number, group in enumerate(soak_groups(costs_s))} | {"none": {}}
     if choice not in groups:
-        sys.exit(f"SOAK_TENTH is {choice!r}, but it must be 0 to 9, or none")
-    print(f"SOAK_TENTH={choice} adds {len(groups[choice])} soak-only tests", *sorted(groups[choice]), sep="\n    ", flush=True)
+        sys.exit(f"SOAK_GROUP is {choice!r}, but it must be 0 to {SOAK_GROUPS - 1}, or none")
+    print(f"SOAK_GROUP={choice} adds {len(groups[choice])} soak-only tests", *sorted(groups[choice]), sep="\n    ", flush=True)
     return groups[choice]
 
 
@@ -126,7 +127,7 @@ def select(build, sanitized_build, soak, names):
         tests = [test for test in tests if test.belongs("long")] + [test for test in sanitized if test.belongs("unit", "asan")]
         if not names:
             deferred = soak_costs_s()
-            added = {} if soak else chosen_tenth(deferred)
+            added = {} if soak else chosen_group(deferred)
             tests = [test for test in tests if (test.name in deferred) == soak or test.name in added]
     elif not names:
         tests = [test for test in tests if not test.belongs("long", "slow", "asan")]
