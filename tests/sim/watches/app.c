@@ -69,12 +69,25 @@ static void pop_tag(uint64_t number) {
         board_tag_delete(tag.id);
 }
 
+/* Native code keeps the scans of every durable call in one list, and searches it for each row. No call here
+ * resumes its method, so only the newest entry is needed. */
+static void forget_earlier_calls(void) {
+    while (mrn_native_scans->next != NULL) {
+        struct mrn_native_scans *entry = mrn_native_scans->next;
+        mrn_native_scans->next = entry->next;
+        while (entry->scans.list != NULL)
+            mrn_moves_close(&entry->scans.list, entry->scans.list);
+        mrn_moves_free(entry, sizeof *entry);
+    }
+}
+
 enum mrn_code board_write(struct mrn_task *task, const struct board_request *request,
                           struct board_nothing *response) {
     const enum board_write kind = (enum board_write)request->kind;
     uint64_t number = request->number;
     uint32_t place;
     (void)task, (void)response;
+    forget_earlier_calls();
     switch (kind) {
     case WRITE_POST:
     case WRITE_POST_VALUE:
