@@ -85,18 +85,22 @@ class World:
         self.now_us += 1
         results = self.runtime.command(*command or ("epoch", self.now_us))
         accept(results)
-        started = []
+        started, children = [], []
         while page := items(self.runtime.read(JOBS, "Trace", {1: self.events})):
             self.events += len(page)
             for event in page:
                 if event[3]:
-                    self.adopt(event[2] + 1, event[4])
+                    children.append(self.adopt(event[2] + 1, event[4]))
                 elif not self.calls[event[4]].started:  # it may start again in its slot
                     self.calls[event[4]].started = True
                     started.append(self.calls[event[4]])
         for call, code, _ in results:
             if code < CODES and self.calls.pop(call, None):
                 self.seen["refused child"] += code == EXHAUSTED
+        for child in children:
+            if child in self.calls and not self.calls[child].started and self.is_held(child):
+                del self.calls[child]
+                self.seen["held refusal"] += 1
         self.read_stages()
         for call in started:
             self.check_start(call)
@@ -109,6 +113,12 @@ class World:
         assert queues == sorted(set(queues)), f"a child call along {route} was accepted, although it could deadlock"
         child = max(decode(value)[1] for field, value in fields(self.runtime.read(TASKS, "Show", {1: parent})) if field == 11)
         self.calls[child] = Call(route, tenant, self.now_us)
+        return child
+
+    def is_held(self, call):
+        """A full queue fails a child at once. After a restore, that failure waits for reconciliation outside the queue."""
+        lines = items(self.runtime.read(TASKS, "List", {3: UNDOING}))
+        return any(line[1] == call and line[4] == b"reconciliation (held)" for line in lines)
 
     def read_stages(self):
         page = {3: 0}
