@@ -6,6 +6,7 @@ action. Each month has restarts, a crash, a greedy caller, a full queue and an o
 calls, and one fills the state. The last day is replayed."""
 import argparse
 import collections
+import contextlib
 import datetime
 import hashlib
 import json
@@ -28,6 +29,8 @@ SERVICE = "year.v1.Year"
 HOUR_S = 3600
 PATIENCE_S = 1800
 CALLERS = ("shop", "greedy")
+CLIENTS = 16
+WORKER_PORT = 7000
 BUSY_DAYS = (2, 3)
 RESERVE_CALLS = 11  # its queue's slot and backlog
 CHANGES_BYTES = 4 << 20  # the reader's history is full before month 6
@@ -56,7 +59,7 @@ class Partner(mock.Server):
 
 class Year:
     def __init__(self, cluster, options):
-        self.cluster, self.options, self.pool = cluster, options, futures.ThreadPoolExecutor(16)
+        self.cluster, self.options, self.pool = cluster, options, futures.ThreadPoolExecutor(CLIENTS)
         self.orders = self.visits = self.versions = 0
         self.fee = 0
         self.traced = None  # the id of the last traced order, and an epoch between the last deployment and that order
@@ -82,7 +85,7 @@ class Year:
         cluster, auth, outside = self.cluster, self.cluster.workdir / "auth.conf", self.cluster.workdir / "outside.conf"
         cluster.start_network()
         host = cluster.network.hosts["client"]
-        self.partner, self.collector, worker = Partner(host), otlp.Collector(host), f"{host}:7000"
+        self.partner, self.collector, worker = Partner(host), otlp.Collector(host), f"{host}:{WORKER_PORT}"
         payout.start_worker(cluster, cluster.workdir / "year", worker, self.partner)
         outside.write_text(f"[year.v1.Payments]\nurl = {self.partner.url}\n"
                            f"[year.v1.Actions]\nurl = http://{worker}\nheader = Authorization: Bearer {payout.SECRET}\n")
@@ -121,6 +124,19 @@ class Year:
         setting = next(each for each in http.request(self.cluster.admin(0), "/v1/settings").json()["settings"] if each["name"] == name)
         return int(setting["inUse"]) / int(setting["value"])
 
+    def descriptors(self, process):
+        """Leaves out the connections to the partner and the worker. A gateway keeps one for each call that was in flight at once, so
+        their number is a matter of chance, within a bound."""
+        proc, targets = pathlib.Path(f"/proc/{process.pid}"), []
+        for link in (proc / "fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                targets.append(os.readlink(link))
+        sockets = [line.split() for line in (proc / "net/tcp").read_text().splitlines()[1:]]
+        pooled = sum(int(remote.split(":")[1], 16) in (self.partner.server_port, WORKER_PORT) and f"socket:[{inode}]" in targets
+                     for _, _, remote, _, _, _, _, _, _, inode, *_ in sockets)
+        assert pooled <= 2 * max(CLIENTS, self.options.orders // 10), pooled
+        return len(targets) - pooled
+
     def measure(self, month):
         cluster = self.cluster
         addresses = [*map(cluster.admin, range(3)), *cluster.gateway_addresses, self.reader.address]
@@ -129,7 +145,7 @@ class Year:
             headers = authorization("shop") if process in cluster.gateways else {}
             metrics = http.request(address, "/metrics", headers=headers).expect(200).body
             values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]),
-                      "descriptors": len(os.listdir(f"/proc/{process.pid}/fd")), "lines of metrics": metrics.count(b"\n")}
+                      "descriptors": self.descriptors(process), "lines of metrics": metrics.count(b"\n")}
             if process not in cluster.gateways:
                 used = subprocess.run(["du", "-sk", self.cluster.workdir / f"{process.name}.data"], capture_output=True, check=False)
                 values["KiB of disk"] = int(used.stdout.split()[0])
