@@ -567,7 +567,7 @@ await step(
     await see("Sign in", heading);
     assert.deepEqual(await context.cookies(), []);
   },
-  /50[23]|401|ERR_(CONNECTION|EMPTY)/,
+  /50[23]|401|net::ERR_/, // Chromium has several names for a request that the reader's death cuts off
 );
 
 await finish();
