@@ -141,6 +141,7 @@ try sim_storage "$BUILD/tests/sim/sim" --seed-base "$((12000000000 + seed))" --s
 try sim_channels "$BUILD/tests/sim/sim-channels" --seed-base "$seed" --seeds 10000 --all-faults
 try sim_reads "$BUILD/tests/sim/reads/sim-reads" --seed-base "$seed" --seeds 3000 --all-faults
 try sim_watches "$BUILD/tests/sim/watches/sim-watches" --seed-base "$seed" --seeds 3000 --all-faults
+try sim_keys "$BUILD/tests/sim/keys/sim-keys" --seed-base "$seed" --seeds 200
 try model_channels "$BUILD/tests/model/channels" 3
 try fuzz_auth sh "$here/fuzz/run.sh" "$BUILD" auth -max_total_time=600 -max_len=9000
 try fuzz_channels sh "$here/fuzz/run.sh" "$BUILD" channels -max_total_time=600 -max_len=4096
