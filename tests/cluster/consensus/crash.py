@@ -36,21 +36,6 @@ class Crashes:
     def others(self, index):
         return [i for i in range(len(self.cluster.nodes)) if i != index]
 
-    def leading(self):
-        """The highest term that a node leads, and the node; or None. A deposed one may not know it yet."""
-        found = {}
-        for index in range(len(self.cluster.nodes)):
-            try:
-                status = self.cluster.status(index)
-            except OSError:
-                continue
-            if status["role"] == "leader":
-                found[status["term"]] = index
-        return (max(found), found[max(found)]) if found else None
-
-    def wait_leading(self):
-        return wait_until(self.leading, 60, "a node leads")
-
     def wait_whole(self):
         """Every node takes part and none is far behind."""
         def whole():
@@ -60,7 +45,7 @@ class Crashes:
         wait_until(whole, 120, "all nodes take part", alive=self.cluster.nodes)
 
     def kill(self):
-        term, leader = self.wait_leading()
+        term, leader = takeover.wait_leader(self.cluster)
         victim = self.random.choice([leader, leader, self.random.randrange(len(self.cluster.nodes))])
         ended_us = time.monotonic_ns() // 1000
         self.cluster.nodes[victim].kill()
@@ -72,7 +57,7 @@ class Crashes:
         return f"kill -9 of n{victim}{' (leads)' if victim == leader else ''}"
 
     def pause(self):
-        _, leader = self.wait_leading()
+        _, leader = takeover.wait_leader(self.cluster)
         victim = self.random.choice([leader, self.random.randrange(len(self.cluster.nodes))])
         self.cluster.nodes[victim].pause()
         time.sleep(LEASE_S + self.random.uniform(0.5, 1.5))
@@ -80,7 +65,7 @@ class Crashes:
         return f"SIGSTOP of n{victim}{' (leads)' if victim == leader else ''} past its lease"
 
     def partition(self):
-        _, leader = self.wait_leading()
+        _, leader = takeover.wait_leader(self.cluster)
         fabric_only = self.random.random() < 0.5
         self.cluster.network.isolate(f"n{leader}", "udp" if fabric_only else None)
         time.sleep(self.random.uniform(0.5, LEASE_S + 1))
@@ -103,7 +88,7 @@ class Crashes:
             time.sleep(self.random.uniform(0.3, 1.0))
             what = getattr(self, kind)()
             began = time.monotonic()
-            wait_until(self.leading, 60, "a leader again", interval=0.01, alive=self.cluster.nodes)
+            wait_until(lambda: takeover.leading(self.cluster), 60, "a leader again", interval=0.01, alive=self.cluster.nodes)
             print(f"round {number + 1} of {self.rounds}: {what}; a leader {time.monotonic() - began:.2f} s later", flush=True)
         self.wait_whole()
 

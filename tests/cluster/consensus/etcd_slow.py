@@ -53,8 +53,7 @@ def add_proxies(cluster):
 
 def kill_leader(cluster):
     """Returns what the next one noted, or None when the one that was killed had just been replaced."""
-    leader = cluster.leader()
-    term = cluster.status(leader)["term"]
+    term, leader = takeover.wait_leader(cluster)
     ended_us = time.monotonic_ns() // 1000
     cluster.nodes[leader].kill()
     noted = takeover.wait_next(cluster, [index for index in range(3) if index != leader], term, ended_us)

@@ -48,8 +48,7 @@ def wait_whole(cluster):
 
 
 def kill_leader(cluster, rng):
-    leader = cluster.leader()
-    term = cluster.status(leader)["term"]
+    term, leader = takeover.wait_leader(cluster)
     ended_us = time.monotonic_ns() // 1000
     cluster.nodes[leader].kill()
     found = takeover.wait_next(cluster, [i for i in range(len(cluster.nodes)) if i != leader], term, ended_us)

@@ -30,6 +30,24 @@ class Takeover:
                 f"{self.longest_gap_ms:.1f})")
 
 
+def leading(cluster):
+    """Returns the highest term that a node leads and that node, or None. Both come from one status, because a deposed node reports
+    its successor's term."""
+    found = {}
+    for index in range(len(cluster.nodes)):
+        try:
+            status = cluster.status(index)
+        except OSError:
+            continue
+        if status["role"] == "leader":
+            found[status["term"]] = index
+    return max(found.items(), default=None)
+
+
+def wait_leader(cluster):
+    return wait_until(lambda: leading(cluster), 60, "a node leads")
+
+
 def wait_next(cluster, indexes, term, ended_us, seconds=60):
     """The take-over of the first term above `term` that one of the nodes leads and commits in; False when that was before
     `ended_us`, so that it was no leader that ended."""
