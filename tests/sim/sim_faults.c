@@ -162,7 +162,7 @@ void sim_clocks_set(struct sim *sim, int64_t by_us) {
     SIM_COUNT(sim, clocks);
     sim->start_wall_us += (uint64_t)by_us;
     sim->wall_back_us = back_us > 0 ? (uint64_t)back_us : 0;
-    sim->time.set_ns = sim->now_ns;
+    sim_time_clocks_set(sim, by_us);
 }
 
 /* The machines slept, or were told a wrong time. */

@@ -104,6 +104,12 @@ struct proposal {
     uint64_t led_ns;
 };
 
+void sim_time_clocks_set(struct sim *sim, int64_t by_us) {
+    sim->time.set_ns = sim->now_ns;
+    if (by_us > 0 && by_us <= 7 * DAY_US)
+        sim->time.raised_us += by_us;
+}
+
 bool sim_time_may_tie(const struct sim *sim) {
     return sim_nodes(sim) == 2 || sim->config.faults >> SIM_FAULT_MEMBERS & 1;
 }
@@ -140,7 +146,9 @@ static void check_safety(struct sim *sim, const struct sim_node *node, const str
         fail(sim, p, "goes back without a rewind");
     if (!p->first && p->gain_us > 2 && p->ahead_us > correct_max_us(sim))
         fail(sim, p, "hurries beyond every correct clock");
-    if (p->step_us > 7 * DAY_US + 100 * SECOND_US && p->command != WIRE_ORDER_CONFIRM_JUMP &&
+    /* A leader follows several smaller steps in a row, even if it proposes nothing between them. */
+    int64_t most_us = 7 * DAY_US + 100 * SECOND_US + (p->first ? 0 : sim->time.raised_us);
+    if (p->step_us > most_us && p->command != WIRE_ORDER_CONFIRM_JUMP &&
         level_has(node->seen.facts.level, FEATURE_GUARDED_TIME))
         fail(sim, p, "jumps by over seven days without confirmation");
 }
@@ -226,6 +234,7 @@ void sim_time_check(struct sim *sim, const struct sim_node *node, uint64_t last_
                                       p.first ? sim->now_ns : last->first_ns};
         p.led_ns = sim->now_ns - last->first_ns;
         check_safety(sim, node, &p);
+        sim->time.raised_us = 0;
         if (sim->config.faults >> SIM_FAULT_TIME & 1)
             check_corrections(sim, node, &p);
     }

@@ -17,6 +17,7 @@ struct sim_time {
     uint64_t outage_ns;   /* when all nodes last lost power for hours or months */
     uint64_t return_ns;   /* when the node that was late after an outage starts */
     uint64_t behind_ns;   /* until then, samples may show one clock to be behind */
+    int64_t raised_us;    /* by steps of up to seven days, since the last epoch was proposed */
     struct sim_proposer { /* by node: its last epoch */
         uint64_t term, mono_ns;
         uint64_t first_ns; /* when it proposed the first epoch of that term */
@@ -24,6 +25,9 @@ struct sim_time {
 };
 
 void sim_fault_time(struct sim *sim, struct sim_random *random);
+
+/* Notes that all wall clocks were just set. */
+void sim_time_clocks_set(struct sim *sim, int64_t by_us);
 
 /* Whether the cluster may have exactly two voters. */
 bool sim_time_may_tie(const struct sim *sim);
