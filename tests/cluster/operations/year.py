@@ -33,6 +33,7 @@ CLIENTS = 16
 WORKER_PORT = 7000
 BUSY_DAYS = (2, 3)
 RESERVE_CALLS = 11  # its queue's slot and backlog
+SEGMENT_BYTES = 64 << 20
 CHANGES_BYTES = 4 << 20  # the reader's history is full before month 6
 
 
@@ -119,9 +120,12 @@ class Year:
     def alarms(self):
         return [alarm for index in range(3) for alarm in self.cluster.status(index)["alarms"]]
 
+    def setting(self, name):
+        return next(each for each in http.request(self.cluster.admin(0), "/v1/settings").json()["settings"] if each["name"] == name)
+
     def usage(self, name):
         self.cluster.wait_executed(0, PATIENCE_S)
-        setting = next(each for each in http.request(self.cluster.admin(0), "/v1/settings").json()["settings"] if each["name"] == name)
+        setting = self.setting(name)
         return int(setting["inUse"]) / int(setting["value"])
 
     def descriptors(self, process):
@@ -137,6 +141,18 @@ class Year:
         assert pooled <= 2 * max(CLIENTS, self.options.orders // 10), pooled
         return len(targets) - pooled
 
+    def disk_kib(self, process):
+        """Leaves out key files and snapshots. They are deleted in real time, so their size depends on the machine's speed, within the
+        bounds of size.md."""
+        def kib(path, *options):
+            return int(subprocess.run(["du", "-sk", *options, path], capture_output=True, check=False).stdout.split()[0])
+        data = self.cluster.workdir / f"{process.name}.data"
+        snapshots = "checkpoints" if process is self.reader.process else "snapshots"
+        keys_bytes, state_bytes = (int(self.setting(name)["value"]) for name in ("idempotency-bytes", "state-bytes"))
+        assert kib(data / snapshots / "keys") << 10 <= keys_bytes + max(keys_bytes // 4, 512 << 20)
+        assert kib(data / snapshots, "--exclude=keys") << 10 <= 2.5 * state_bytes
+        return kib(data, f"--exclude={snapshots}")
+
     def measure(self, month):
         cluster = self.cluster
         addresses = [*map(cluster.admin, range(3)), *cluster.gateway_addresses, self.reader.address]
@@ -147,8 +163,7 @@ class Year:
             values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]),
                       "descriptors": self.descriptors(process), "lines of metrics": metrics.count(b"\n")}
             if process not in cluster.gateways:
-                used = subprocess.run(["du", "-sk", self.cluster.workdir / f"{process.name}.data"], capture_output=True, check=False)
-                values["KiB of disk"] = int(used.stdout.split()[0])
+                values["KiB of disk"] = self.disk_kib(process)
             self.peaks[month] |= collections.Counter({f"{process.name[0]}: {name}": value for name, value in values.items()})
 
     # ---- work ----
@@ -302,10 +317,12 @@ class Year:
                                  "select paid, visits from year_totals").stdout
         assert restored.split() == ["paid,visits", f"{self.orders},{self.visits}"], restored
         self.replay()
-        print(f"{options.days} days, {self.orders} orders, {self.versions} versions; peaks of the last month:",
-              dict(self.peaks[max(self.peaks)]), flush=True)
+        print(f"{options.days} days, {self.orders} orders, {self.versions} versions; peaks by month:")
+        for name in self.peaks[1]:
+            print(f"  {name}:", *(peaks[name] for peaks in self.peaks.values()), flush=True)
         if 12 in self.peaks:
-            grown = {name: (self.peaks[6][name], peak) for name, peak in self.peaks[12].items() if peak > 1.1 * self.peaks[6][name]}
+            slack = {"n: KiB of disk": SEGMENT_BYTES >> 10}  # a journal grows by whole segments
+            grown = [name for name, peak in self.peaks[12].items() if peak > 1.1 * self.peaks[6][name] + slack.get(name, 0)]
             assert not grown, grown
 
 
