@@ -426,7 +426,9 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
     if (node->seen.valid)
         sim->tally[SIM_TALLY_replaced] += f.bodies_replaced - node->seen.facts.bodies_replaced;
     node->seen.facts = f;
-    if (sim->steps % sim->config.check_every == 0 && !node->restoring) {
+    /* A check hashes the whole log, which is too slow for every step of a very long seed. */
+    uint64_t check_every = sim->config.check_every * (1 + sim->steps / 100000);
+    if (sim->steps % check_every == 0 && !node->restoring) {
         const char *broken = replica_check(node->replica);
         if (broken)
             sim_fail(sim, "replica_check", "n%u: %s", node->index, broken);
