@@ -161,6 +161,10 @@ void replica_order_heartbeat_frame(struct replica *r, const struct replica_event
     }
     if (beat->last_seq > r->matched)
         r->ack.again_due = true; /* throttled: proposals under way may still come */
+    /* The leader has released its whole log, so no proposal can confirm or replace our tail. */
+    if (beat->last_seq > r->matched && beat->last_seq < r->gone.below &&
+        r->gone.term == r->promised_term)
+        replica_recovery_want_snapshot(r, frame->peer);
     take_commit(r, beat->commit_seq);
     r->ack.due = true;
 }
@@ -173,7 +177,8 @@ void replica_order_tick_follower(struct replica *r) {
     uint64_t seq = min_u64(MUTANT(ack_unheld) ? r->last_seq : r->acked_seq,
                            MUTANT(ack_unmatched) ? r->last_seq : r->matched);
     replica_follower_commit_advance(r, seq);
-    bool again = r->ack.again_due && r->now_ns >= r->ack.again_at_ns;
+    bool is_full = r->matched >= r->base_seq + r->config.log_epochs; /* a resend would be dropped */
+    bool again = r->ack.again_due && r->now_ns >= r->ack.again_at_ns && !is_full;
     if (!r->ack.due && !again && seq <= r->ack.sent)
         return;
     if (again) {

@@ -19,6 +19,7 @@ struct world {
     struct follower node;
     const char *stopped;
     uint32_t drops[WIRE_DROP_COUNT];
+    uint32_t catch_ups, resend_requests;
 };
 
 static void see(void *context, const struct replica_action *action) {
@@ -27,6 +28,9 @@ static void see(void *context, const struct replica_action *action) {
         w->stopped = action->reason;
     if (action->kind == REPLICA_ACTION_DROPPED)
         w->drops[action->outcome]++;
+    w->catch_ups += action->kind == REPLICA_ACTION_NEED_SNAPSHOT;
+    w->resend_requests += action->kind == REPLICA_ACTION_SEND && action->frame_kind == WIRE_ACK &&
+                          action->frame_flags & WIRE_ACK_AGAIN;
 }
 
 static void open_world(struct world *w) {
@@ -219,6 +223,51 @@ static void a_difference_that_is_repeated_is(void **state) {
     follower_close(&w.node);
 }
 
+static void heartbeat(struct world *w, uint64_t term, uint64_t last_seq) {
+    const struct wire_heartbeat beat = {.term = term, .last_seq = last_seq, .commit_seq = last_seq};
+    follower_hear(&w->node, 0, WIRE_HEARTBEAT, 0, &beat, sizeof beat);
+    follower_tick(&w->node, MS);
+}
+
+/* A new term leaves epoch 1 unmatched, as a restart does. */
+static void an_unmatched_tail_is_fetched_if_no_proposal_follows(void **state) {
+    (void)state;
+    static struct world w;
+    const struct wire_epoch_head tail = first(TERM, 1000);
+    const struct wire_epoch_gone gone = {.below_seq = 2};
+    for (uint64_t last_seq = 1; last_seq <= 2; last_seq++) {
+        open_world(&w);
+        propose(&w, &tail, 0);
+        heartbeat(&w, TERM + 1, last_seq);
+        assert_int_equal(w.catch_ups, 0);
+        follower_hear(&w.node, 0, WIRE_EPOCH_GONE, 0, &gone, sizeof gone);
+        heartbeat(&w, TERM + 1, last_seq);
+        assert_int_equal(w.catch_ups, last_seq == 1);
+        follower_close(&w.node);
+    }
+}
+
+static void a_full_log_asks_for_no_resend(void **state) {
+    (void)state;
+    static struct world w;
+    struct wire_epoch_head head = first(TERM, 1000);
+    open_world(&w);
+    for (; head.seq <= follower_config().log_epochs; head.seq++, head.logical_time_us++) {
+        propose(&w, &head, 0);
+        const struct wire_hash hash = wire_hash_blake2b(&head, sizeof head);
+        memcpy(head.previous_hash, hash.bytes, sizeof head.previous_hash);
+    }
+    heartbeat(&w, TERM, head.seq);
+    assert_int_equal(w.resend_requests, 0);
+
+    struct replica_event executed = {.kind = REPLICA_EVENT_EXECUTED, .executed = {.seq = 1}};
+    follower_step(&w.node, &executed);
+    heartbeat(&w, TERM, head.seq);
+    heartbeat(&w, TERM, head.seq);
+    assert_true(w.resend_requests > 0);
+    follower_close(&w.node);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_learned_epoch_outlives_an_older_leader),
@@ -228,6 +277,8 @@ int main(void) {
         cmocka_unit_test(nobodys_body_is_refused),
         cmocka_unit_test(a_difference_of_before_is_no_evidence),
         cmocka_unit_test(a_difference_that_is_repeated_is),
+        cmocka_unit_test(an_unmatched_tail_is_fetched_if_no_proposal_follows),
+        cmocka_unit_test(a_full_log_asks_for_no_resend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
