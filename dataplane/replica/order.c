@@ -177,13 +177,15 @@ void replica_order_tick_follower(struct replica *r) {
     uint64_t seq = min_u64(MUTANT(ack_unheld) ? r->last_seq : r->acked_seq,
                            MUTANT(ack_unmatched) ? r->last_seq : r->matched);
     replica_follower_commit_advance(r, seq);
-    bool is_full = r->matched >= r->base_seq + r->config.log_epochs; /* a resend would be dropped */
-    bool again = r->ack.again_due && r->now_ns >= r->ack.again_at_ns && !is_full;
+    bool again = r->ack.again_due && r->now_ns >= r->ack.again_at_ns;
     if (!r->ack.due && !again && seq <= r->ack.sent)
         return;
     if (again) {
         r->ack.again_due = false;
-        r->ack.again_at_ns = r->now_ns + max_u64(2 * replica_hop_ns(r), REPEAT_MIN_NS);
+        /* A full log drops the resent epochs, but must still learn when they are gone. */
+        bool is_full = r->matched >= r->base_seq + r->config.log_epochs;
+        uint64_t wait_ns = is_full ? r->timeout.election_ns : 2 * replica_hop_ns(r);
+        r->ack.again_at_ns = r->now_ns + max_u64(wait_ns, REPEAT_MIN_NS);
     }
     struct wire_ack ack = {r->promised_term, seq, r->commit_seq};
     replica_send_frame(r, r->leader, WIRE_ACK, again ? WIRE_ACK_AGAIN : 0, &ack, sizeof ack, NULL,

@@ -247,7 +247,7 @@ static void an_unmatched_tail_is_fetched_if_no_proposal_follows(void **state) {
     }
 }
 
-static void a_full_log_asks_for_no_resend(void **state) {
+static void a_full_log_rarely_asks_for_a_resend(void **state) {
     (void)state;
     static struct world w;
     struct wire_epoch_head head = first(TERM, 1000);
@@ -257,14 +257,12 @@ static void a_full_log_asks_for_no_resend(void **state) {
         const struct wire_hash hash = wire_hash_blake2b(&head, sizeof head);
         memcpy(head.previous_hash, hash.bytes, sizeof head.previous_hash);
     }
-    heartbeat(&w, TERM, head.seq);
-    assert_int_equal(w.resend_requests, 0);
-
-    struct replica_event executed = {.kind = REPLICA_EVENT_EXECUTED, .executed = {.seq = 1}};
-    follower_step(&w.node, &executed);
-    heartbeat(&w, TERM, head.seq);
-    heartbeat(&w, TERM, head.seq);
-    assert_true(w.resend_requests > 0);
+    for (int ms = 0; ms < 10; ms++) /* the election timeout is at least that long */
+        heartbeat(&w, TERM, head.seq);
+    assert_int_equal(w.resend_requests, 1);
+    for (int ms = 0; ms < 100; ms++)
+        heartbeat(&w, TERM, head.seq);
+    assert_true(w.resend_requests > 1);
     follower_close(&w.node);
 }
 
@@ -278,7 +276,7 @@ int main(void) {
         cmocka_unit_test(a_difference_of_before_is_no_evidence),
         cmocka_unit_test(a_difference_that_is_repeated_is),
         cmocka_unit_test(an_unmatched_tail_is_fetched_if_no_proposal_follows),
-        cmocka_unit_test(a_full_log_asks_for_no_resend),
+        cmocka_unit_test(a_full_log_rarely_asks_for_a_resend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
