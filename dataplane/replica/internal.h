@@ -568,6 +568,8 @@ void replica_range_tell_not_owner(struct replica *r, const struct range *g, uint
 /* Of a range that is over, and of which no more is known. */
 void replica_range_tell_over(struct replica *r, uint64_t range, uint32_t gateway);
 void replica_range_hello(struct replica *r, uint64_t range, uint64_t owner, uint32_t gateway);
+/* Whether another gateway's claim may replace that of `hello_owner`. */
+bool replica_range_silent(const struct replica *r, const struct range *g);
 void replica_range_left(struct replica *r, uint64_t range, uint64_t owner, uint32_t gateway);
 void replica_range_checked(struct replica *r, uint64_t range, uint64_t owner, bool owned,
                            uint32_t start);

@@ -205,7 +205,7 @@ void replica_range_hello(struct replica *r, uint64_t range, uint64_t owner, uint
         return;
     }
     if (g->hello_owner != owner && g->hello_owner && g->state != RANGE_OPEN &&
-        r->now_ns < g->hello_ns + r->config.seal_after_ns) {
+        !replica_range_silent(r, g)) {
         hello_of_another(r, g, owner);
         return;
     }

@@ -158,7 +158,7 @@ static bool range_rests(const struct replica *r, const struct range *g) {
 }
 
 /* Who left is not waited for, but the arbiter's word on his claim is: he may have to be told. */
-static bool range_silent(const struct replica *r, const struct range *g) {
+bool replica_range_silent(const struct replica *r, const struct range *g) {
     if (!g->hello_ns)
         return !g->hello_owner || r->now_ns >= g->check_at_ns;
     return r->now_ns - g->hello_ns >= r->config.seal_after_ns;
@@ -173,13 +173,13 @@ bool replica_range_retire(struct replica *r, struct range *g) {
     case RANGE_SEALED:
         if (g->sealed_executed && g->released < g->logged)
             r->sealed_kept = r->sealed_kept_now = true;
-        if (denies || !g->sealed_executed || (g->hello_owner && !range_silent(r, g)) ||
+        if (denies || !g->sealed_executed || (g->hello_owner && !replica_range_silent(r, g)) ||
             !range_rests(r, g) ||
             !replica_retired_put(r, g->range, g->logged, retired_mark(g->owner), g->for_good))
             return false;
         break;
     case RANGE_UNOPENED:
-        if (denies || g->logged || g->received || !range_silent(r, g) || !range_rests(r, g))
+        if (denies || g->logged || g->received || !replica_range_silent(r, g) || !range_rests(r, g))
             return false;
         break;
     }

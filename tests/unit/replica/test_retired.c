@@ -102,6 +102,8 @@ static void test_who_leaves_what_is_anothers_is_told(void **state) {
     left.range_hello.owner = owner_of(2);
     left.range_hello.gateway = GATEWAY;
     step(b, &left);
+    left.range_hello.owner = owner_of(3); /* must not displace the first claim */
+    step(b, &left);
     pass(b, 8 * MS);
     b->seen.count = 0;
     struct replica_event checked = {.kind = REPLICA_EVENT_RANGE_CHECKED};
