@@ -78,7 +78,7 @@ soak rejoin_100mb rejoin --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap --mib 1024 --kills 3 --interval 10 --seed "$seed"
 soak random_damage random_damage --damages 200 --seed "$seed"
 soak outside_scale outside_scale --calls 5000 --call-s 60 --flood 10000 --queued 15000 --outage-s 600
-# A hundredth of the orders and keyed calls, and a third of the deployments, so that two cores finish in about 90 minutes.
+# A hundredth of the orders and keyed calls, and a third of the deployments, so that two cores finish within two hours.
 soak year year --orders 20 --deployments 1 --busy-calls 43200 --memory-budget 256M
 soak outside_sizes outside_sizes --all
 soak outside_table_rest outside_table --rest --all

@@ -427,7 +427,8 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
         sim->tally[SIM_TALLY_replaced] += f.bodies_replaced - node->seen.facts.bodies_replaced;
     node->seen.facts = f;
     /* A check hashes the whole log, which is too slow for every step of a very long seed. */
-    uint64_t check_every = sim->config.check_every * (1 + sim->steps / 100000);
+    uint64_t check_every =
+        sim->config.check_every > 1 ? sim->config.check_every : 1 + sim->steps / 100000;
     if (sim->steps % check_every == 0 && !node->restoring) {
         const char *broken = replica_check(node->replica);
         if (broken)
