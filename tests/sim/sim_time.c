@@ -123,8 +123,9 @@ static bool was_set_within(const struct sim *sim, uint64_t ns) {
     return sim->time.set_ns && sim->now_ns - sim->time.set_ns < ns;
 }
 
-/* How far ahead of the true time any sample of a correct clock can be. */
-static int64_t correct_max_us(const struct sim *sim) {
+/* How far ahead of the true time any sample of a correct clock can have been since the previous epoch. */
+static int64_t correct_max_us(const struct sim *sim, const struct proposal *p) {
+    const uint64_t span_ns = SAMPLED_NS + (uint64_t)(p->step_us - p->gain_us) * 1000;
     int64_t most_us = INT64_MIN;
     for (uint32_t i = 0; i < sim_nodes(sim); i++)
         if ((i != suspect(sim) || !sim_clock_outvoted(sim)) &&
@@ -132,7 +133,7 @@ static int64_t correct_max_us(const struct sim *sim) {
             most_us = sim->nodes[i].wall_offset_us;
     if (sim->config.faults >> SIM_FAULT_CLOCK & 1) /* monotonic clocks drift */
         most_us += (int64_t)(sim->now_ns / 1000000);
-    return most_us + 100 + (was_set_within(sim, SAMPLED_NS) ? (int64_t)sim->wall_back_us : 0);
+    return most_us + 100 + (was_set_within(sim, span_ns) ? (int64_t)sim->wall_back_us : 0);
 }
 
 static void fail(struct sim *sim, const struct proposal *p, const char *what) {
@@ -144,7 +145,7 @@ static void fail(struct sim *sim, const struct proposal *p, const char *what) {
 static void check_safety(struct sim *sim, const struct sim_node *node, const struct proposal *p) {
     if (p->step_us <= 0 && p->command != WIRE_ORDER_REWIND)
         fail(sim, p, "goes back without a rewind");
-    if (!p->first && p->gain_us > 2 && p->ahead_us > correct_max_us(sim))
+    if (!p->first && p->gain_us > 2 && p->ahead_us > correct_max_us(sim, p))
         fail(sim, p, "hurries beyond every correct clock");
     /* A leader follows several smaller steps in a row, even if it proposes nothing between them. */
     int64_t most_us = 7 * DAY_US + 100 * SECOND_US + (p->first ? 0 : sim->time.raised_us);
