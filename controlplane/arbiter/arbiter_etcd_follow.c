@@ -238,6 +238,14 @@ static void member_changed(struct arbiter_etcd *arbiter, const struct etcd_kv *k
 
 /* ---- the watch ---- */
 
+/* The leader reads the listing and its marks ahead of the watch, whose older events must not undo a mark. */
+static bool precedes_mark(const struct arbiter_etcd *arbiter, const struct etcd_kv *kv) {
+    uint64_t index;
+    return kv->mod_revision < arbiter->base.listing_revision &&
+           number_after(arbiter, kv->key, "nodes/", &index) && index < WIRE_NODES_MAX &&
+           arbiter->base.members[index].removed;
+}
+
 static void event_seen(struct arbiter_etcd *arbiter, const struct etcd_event *event) {
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
     const struct etcd_kv *kv = &event->kv;
@@ -254,7 +262,7 @@ static void event_seen(struct arbiter_etcd *arbiter, const struct etcd_event *ev
         if (arbiter_etcd_leader_zone_seen(arbiter, event->deleted ? NULL : kv))
             sink->members(sink->context);
     } else if (strncmp(name, "nodes/", 6) == 0) {
-        if (!event->deleted)
+        if (!event->deleted && !precedes_mark(arbiter, kv))
             member_changed(arbiter, kv);
     } else if (number_after(arbiter, kv->key, "ranges/", &number)) {
         if (event->deleted)

@@ -36,6 +36,10 @@ static void update_peers(struct replica *r) {
             replica_order_peer_reset(r, &r->peers[i]);
         if (wire_nodes_have(peers, i) || i == r->config.index)
             r->node_limit = (uint8_t)max_u32(r->node_limit, i + 1u);
+        /* A restore of etcd can erase a mark before its node has read it. If the index is a member
+         * again, no leader writes that mark again, so the node would never exit. */
+        if (wire_nodes_have(r->members.now.members & r->members.registered, i))
+            r->peers[i].accepted_from = 0;
     }
     r->peer_mask = peers;
     replica_ring_update(r);

@@ -68,14 +68,15 @@ void sim_members_check_elected(struct sim *sim, const struct sim_node *node,
     sim->tally[SIM_TALLY_members_elected_joint] += wire_members_joint(&f->members);
 }
 
-/* Once a node has read that an incarnation was removed, it drops all frames from it. */
+/* A node drops all frames from an incarnation that its last read of etcd showed as removed. */
 void sim_members_check_event(struct sim *sim, struct sim_node *node,
                              const struct replica_event *event) {
     uint64_t *removed = node->seen.removed;
     for (uint8_t i = 0; event->kind == REPLICA_EVENT_INCARNATIONS && i < WIRE_NODES_MAX; i++)
-        if (wire_nodes_have(event->incarnations.removed, i) &&
-            event->incarnations.newest[i] > removed[i])
+        if (wire_nodes_have(event->incarnations.removed, i))
             removed[i] = event->incarnations.newest[i];
+        else if (event->incarnations.newest[i] <= removed[i])
+            removed[i] = 0;
     if (event->kind != REPLICA_EVENT_FRAME || event->frame.incarnation > removed[event->frame.peer])
         return;
     SIM_COUNT(sim, members_removed_frame);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "arbiter_node.h"
+#include "controlplane/arbiter/arbiter_etcd.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/membership.h"
 #include "maroon/error.h"
@@ -171,6 +172,39 @@ static void test_lost_keys_are_written_again(void **state) {
     assert_true(arbiter_await(loop, arbiter_members(founder.arbiter)[JOINER].removed, PATIENCE_MS));
 }
 
+/* Returns once the founder has seen all earlier writes. */
+static void await_watch(void) {
+    const bool had_zone = arbiter_leader_zone(founder.arbiter)[0];
+    write_key("leader-zone", had_zone ? NULL : "{\"zone\":\"a\"}");
+    assert_true(arbiter_await(loop, (arbiter_leader_zone(founder.arbiter)[0] != '\0') != had_zone,
+                              PATIENCE_MS));
+}
+
+static void test_only_a_newer_event_undoes_a_mark(void **state) {
+    (void)state;
+    join();
+    arbiter_node_close(&joiner);
+    const struct arbiter_member *seen = &arbiter_members(founder.arbiter)[JOINER];
+    char *unmarked =
+        arbiter_encode_member(JOINER, cluster, joiner.config.member_keys[JOINER], seen);
+    list(2, FOUNDER);
+    assert_true(arbiter_await(loop,
+                              !etcd_arbiter(founder.arbiter)->syncing &&
+                                  !etcd_arbiter(founder.arbiter)->listing.running,
+                              PATIENCE_MS));
+    etcd_arbiter(founder.arbiter)->syncing = true; /* so that no poll overtakes the watch */
+    await_watch();
+
+    const uint64_t revision = founder.arbiter->listing_revision;
+    for (int is_older = 1; is_older >= 0; is_older--) {
+        founder.arbiter->listing_revision = is_older ? UINT64_MAX : revision;
+        write_key("nodes/3", unmarked);
+        await_watch();
+        assert_int_equal(seen->removed, is_older);
+    }
+    free(unmarked);
+}
+
 static void test_placement(void **state) {
     (void)state;
     static const struct {
@@ -236,6 +270,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_deposed_leader_cannot_write, before, after),
         cmocka_unit_test_setup_teardown(test_removal_and_reuse, before, after),
         cmocka_unit_test_setup_teardown(test_lost_keys_are_written_again, before, after),
+        cmocka_unit_test_setup_teardown(test_only_a_newer_event_undoes_a_mark, before, after),
         cmocka_unit_test(test_placement),
     };
     return cmocka_run_group_tests_name("members", tests, start, stop);

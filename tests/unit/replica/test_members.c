@@ -31,6 +31,7 @@ struct cluster {
     bool handovers_lost;
     uint32_t handovers;
     uint64_t now_ns, revision, packets;
+    uint8_t want_snapshot[NODES]; /* the nodes that have asked each one */
     struct replica_action verdict;
     struct replica_actions actions;
     struct message queue[QUEUE_MAX];
@@ -98,7 +99,7 @@ static void react(struct cluster *c, uint8_t node, const struct replica_action *
     else if (a->kind == REPLICA_ACTION_CAMPAIGN)
         elect(c, node);
     else if (a->kind == REPLICA_ACTION_NEED_SNAPSHOT)
-        send_snapshot(c, a->peer, node);
+        c->want_snapshot[a->peer] |= wire_node_bit(node);
     else if (a->kind == REPLICA_ACTION_DELIVER)
         c->delivered_seq[node] = a->seq;
     else if (a->kind == REPLICA_ACTION_MEMBERS_VERDICT)
@@ -137,6 +138,11 @@ static void run(struct cluster *c, uint64_t duration_ns) {
             post(c, i, REPLICA_EVENT_TICK);
             deliver_all(c);
             execute(c, i);
+            deliver_all(c);
+            for (uint8_t to = 0; to < NODES; to++)
+                if (wire_nodes_have(c->want_snapshot[i], to))
+                    send_snapshot(c, i, to);
+            c->want_snapshot[i] = 0;
             deliver_all(c);
         }
     }
@@ -308,18 +314,37 @@ static void a_new_voter_must_have_recovered(void **state) {
     assert_int_equal(facts(c, 4).committed_members.generation, 3); /* add, joint, final */
 }
 
+static void register_node_3(struct cluster *c, bool is_marked) {
+    struct replica_event *event = &post(c, 0, REPLICA_EVENT_INCARNATIONS)->event;
+    event->incarnations.newest[3] = 1;
+    event->incarnations.removed = is_marked ? 0x08 : 0;
+    deliver_all(c);
+}
+
 static void a_removed_node_does_not_vouch_for_its_index(void **state) {
     struct cluster *c = *state;
     add_two(c);
     change(c, 0x17, 0x07, 2);
     c->paused = 0x08;
-    struct replica_event *event = &post(c, 0, REPLICA_EVENT_INCARNATIONS)->event;
-    event->incarnations.newest[3] = 1;
-    event->incarnations.removed = 0x08;
-    deliver_all(c);
+    register_node_3(c, true);
     change(c, 0x1f, 0x07, 2);
     assert_int_equal(request(c, 0x1f, 0x1f, 3), WIRE_MEMBERS_UNRECOVERED);
     assert_int_equal(c->verdict.peer, 0x08);
+}
+
+static void a_member_whose_mark_etcd_has_lost_is_accepted(void **state) {
+    struct cluster *c = *state;
+    add_two(c);
+    change(c, 0x17, 0x07, 2);
+    register_node_3(c, true);
+    register_node_3(c, false);
+    const uint64_t heard_ns = facts(c, 0).peer_heard_ns[3];
+    run(c, 300 * MS);
+    assert_int_equal(facts(c, 0).peer_heard_ns[3], heard_ns);
+
+    change(c, 0x1f, 0x07, 2);
+    run(c, SECOND);
+    change(c, 0x1f, 0x1f, 3);
 }
 
 static void a_new_voter_must_respond(void **state) {
@@ -457,6 +482,7 @@ int main(void) {
         TEST(invalid_changes_are_refused),
         TEST(a_new_voter_must_have_recovered),
         TEST(a_removed_node_does_not_vouch_for_its_index),
+        TEST(a_member_whose_mark_etcd_has_lost_is_accepted),
         TEST(a_new_voter_must_respond),
         TEST(a_new_voter_must_keep_up),
         TEST(a_new_voter_must_not_have_diverged),
