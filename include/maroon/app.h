@@ -143,11 +143,44 @@ static inline uint64_t mrn_task_id(struct mrn_task *task) {
     return mrn_call_id();
 }
 
+/* For generated code, with (maroon.semantics) = 2. A task is one byte of these flags, but sources may pass NULL. */
+enum { MRN_TASK_IS_WATCHING = 1, MRN_TASK_HAS_LOST_WATCH = 2 };
+
+static inline void mrn_note_watch(struct mrn_task *task) {
+    if (task != NULL)
+        *(uint8_t *)task |= MRN_TASK_IS_WATCHING;
+}
+
+static inline void mrn_note_wait(struct mrn_task *task) {
+    (void)task;
+#ifndef MRN_SEMANTICS_1
+    if (task != NULL && *(uint8_t *)task != 0)
+        *(uint8_t *)task = MRN_TASK_HAS_LOST_WATCH;
+#endif
+}
+
+/* mrn_wait_any would never report a lost watch. A method that has watched again may have replaced it. */
+static inline void mrn_take_watches(struct mrn_task *task) {
+    (void)task;
+#ifndef MRN_SEMANTICS_1
+    static const char mrn_lost[] = "another wait has ended a watch; call the _watch function after "
+                                   "that wait, just before mrn_wait_any";
+    uint8_t *flags = (uint8_t *)task;
+    if (flags == NULL)
+        return;
+    if (*flags == MRN_TASK_HAS_LOST_WATCH)
+        mrn_call_stop(MRN_CODE_INTERNAL, mrn_lost);
+    if (*flags & MRN_TASK_HAS_LOST_WATCH)
+        mrn_call_log(MRN_LOG_WARNING, mrn_lost, sizeof mrn_lost - 1);
+    *flags = 0;
+#endif
+}
+
 /* Commits the current step and sleeps. Time passes even while the cluster is down. A sleep of 0 starts
  * the next step at once, but other calls may run in between, so read rows
  * again afterwards. */
 static inline void mrn_sleep(struct mrn_task *task, uint64_t time_us) {
-    (void)task;
+    mrn_note_wait(task);
     mrn_task_wait(MRN_SPAN_US(time_us), MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
 }
 
@@ -163,9 +196,10 @@ static inline void mrn_sleep_until(struct mrn_task *task, uint64_t time_us) {
 }
 
 /* Waits for the first watched row or external call, and returns its index from _watch or _ask, or
- * MRN_WAIT_OVER on timeout. All watches then end, while external calls stay in flight. */
+ * MRN_WAIT_OVER on timeout. All watches then end, while external calls stay in flight. Another wait between
+ * _watch and this one is a bug. */
 static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
-    (void)task;
+    mrn_take_watches(task);
     return mrn_task_wait(MRN_SPAN_US(limit_us), 0);
 }
 
@@ -224,6 +258,7 @@ MRN_NEEDS_SEMANTICS_2 static inline bool mrn_cancel(uint64_t id) {
 MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_timeout(struct mrn_task *task, uint32_t place,
                                                          uint64_t limit_us) {
     const uint64_t deadline_us = mrn_call_time_us() + MRN_SPAN_US(limit_us);
+    mrn_note_wait(task);
     if (mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place)) == MRN_WAIT_OVER) {
         mrn_sleep(task, 0); /* a result in the deadline's epoch wins */
         mrn_task_expire(place);

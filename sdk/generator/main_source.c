@@ -71,10 +71,10 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
     for (size_t i = 0; i < set_bytes; i++)
         fprintf(out, "%s%s%u", i > 0 ? "," : "", i % BYTES_IN_LINE == 0 ? " \\\n    " : "", set[i]);
     if (plugin_waits(schema))
-        fputs("\n\n/* What durable methods get: that they have it is all that it says. */\n"
-              "static struct mrn_task {\n    char nothing;\n} mrn_the_task;",
-              out);
+        fputs("\n\nstruct mrn_task {\n    uint8_t flags;\n};", out);
     fprintf(out, "\n%s", WASM_HEAD);
+    if (plugin_waits(schema)) /* only in WebAssembly does each call have its own globals */
+        fputs("static struct mrn_task mrn_the_task;\n\n", out);
     for (uint32_t group = (schema->method_count + CASES_MAX - 1) / CASES_MAX; group-- > 0;)
         write_switch(text, group);
     if (schema->semantics >= 2)
@@ -87,7 +87,8 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
         fprintf(out,
                 "static uint32_t mrn_entry_%u(const void *request, void *response) {\n"
                 "    %sreturn %s(%srequest, response);\n}\n",
-                i, prologue(schema, i), name, schema->methods[i].durable ? "&mrn_the_task, " : "");
+                i, prologue(schema, i), name,
+                schema->methods[i].durable ? "&(struct mrn_task){0}, " : "");
     }
     fputs("\nstatic const struct mrn_entry mrn_entries[] = {\n", out);
     for (uint32_t i = 0; i < schema->method_count; i++)

@@ -31,6 +31,11 @@ bool plugin_waits(const struct schema *schema) {
     return false;
 }
 
+/* The first statement of a function that waits. */
+static const char *note_wait(const struct plugin_text *text) {
+    return text->schema->semantics >= 2 ? "mrn_note_wait(task);" : "(void)task;";
+}
+
 /* Begins `static inline TYPE NAME_word(`. False: the name is something else's. */
 static bool begin(struct plugin_text *text, const char *type, const char *name, const char *word,
                   const char *by) {
@@ -103,17 +108,18 @@ static void write_table(struct plugin_text *text, uint32_t place) {
     if (begin(text, "bool ", name, "_wait", by))
         fprintf(out,
                 "struct mrn_task *task, struct %s *row, uint64_t limit_us) {\n"
-                "    (void)task;\n"
+                "    %s\n"
                 "    uint32_t place = mrn_task_watch(%u, row);\n"
                 "    place = mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place));\n"
                 "    mrn_row_get(%u, row, row);\n"
                 "    return place != MRN_WAIT_OVER;\n}\n",
-                name, place, place);
+                name, note_wait(text), place, place);
     if (begin(text, "uint32_t ", name, "_watch", by))
         fprintf(out,
                 "struct mrn_task *task, const struct %s *row) {\n"
-                "    (void)task;\n    return mrn_task_watch(%u, row);\n}\n",
-                name, place);
+                "    %s\n    return mrn_task_watch(%u, row);\n}\n",
+                name, text->schema->semantics >= 2 ? "mrn_note_watch(task);" : "(void)task;",
+                place);
     fputc('\n', out);
 }
 
@@ -136,10 +142,10 @@ static void write_outside(struct plugin_text *text, uint32_t place) {
     fprintf(
         out,
         "static inline enum mrn_code %s_answer(struct mrn_task *task, uint32_t place, struct %s "
-        "*ret_response) {\n    (void)task;\n"
+        "*ret_response) {\n    %s\n"
         "    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
         "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
-        called.name, called.response);
+        called.name, called.response, note_wait(text));
     fprintf(
         out,
         "static inline enum mrn_code %s(struct mrn_task *task, const struct %s *request, struct "
@@ -181,16 +187,16 @@ static void write_child(struct plugin_text *text, uint32_t place) {
     if (begin_child(text, "enum mrn_code ", &called, "_answer"))
         fprintf(out,
                 "struct mrn_task *task, uint32_t place, struct %s *ret_response) {\n"
-                "    (void)task;\n    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+                "    %s\n    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
                 "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
-                called.response);
+                called.response, note_wait(text));
     if (begin_child(text, "enum mrn_code ", &called, "_call"))
         fprintf(out,
                 "struct mrn_task *task, const struct %s *request, struct %s *ret_response) {\n"
-                "    (void)task;\n    uint32_t place = mrn_task_call(%u, request);\n"
+                "    %s\n    uint32_t place = mrn_task_call(%u, request);\n"
                 "    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
                 "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
-                called.request, called.response, place);
+                called.request, called.response, note_wait(text), place);
     fputc('\n', out);
 }
 

@@ -63,13 +63,14 @@ class C(Case):
         shown = self.app("test", "depot", "good_*", directory=self.home)
         self.assertRegex(shown, r"\n([1-9]) of \1 tests passed")
         self.assertEqual(set(re.findall(r"note: at the end of (\w+), call", shown)),
-                         {"good_but_left_paused", "good_scans_pause_after_too_many_moves"})
+                         {"good_but_left_paused", "good_lost_watches_pause", "good_scans_pause_after_too_many_moves"})
         shown = self.app("test", ".", "bad_*", status=1)
         self.assertRegex(shown, r"depot_test.c:\d+: depot_ship: call \d+ of depot.v1.Depot/Ship is paused: .*divides by zero, in \w")
         for part in ('mrn_deploy: there is no version "versions/missing"', "the version versions/broken does not build",
                      "nothing was changed: the plan cannot be carried out", "depot_item: cannot store the row: ", "0 of "):
             self.assertIn(part, shown)
         self.assertIn("2 of 2 tests passed", self.app("test", ".", "good_scans*", "--native"))
+        self.assertIn("1 of 1 test", self.app("test", ".", "good_lost*", "--native"))
         self.assertIn("run this test without --native", self.app("test", ".", "good_seed*", "--native", status=1))
 
 

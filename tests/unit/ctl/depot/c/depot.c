@@ -24,9 +24,30 @@ enum mrn_code depot_swap(struct mrn_task *task, const struct depot_item *request
     return depot_ship_answer(task, depot_ship_ask(task, request), response);
 }
 
+static void wait_in_between(struct mrn_task *task, uint32_t kind) {
+    struct depot_item item = {.sku = "other"};
+    switch (kind) {
+    case 1: mrn_sleep(task, 0); break;
+    case 2: (void)depot_item_wait(task, &item, MRN_SECOND); break;
+    case 3: (void)depot_find_call(task, &item, &item); break;
+    case 4: (void)depot_find_answer(task, depot_find_ask(task, &item), &item); break;
+#ifndef MRN_SEMANTICS_1
+    case 5: (void)mrn_timeout(task, depot_find_ask(task, &item), MRN_SECOND); break;
+#endif
+    default: break;
+    }
+}
+
+/* With a shelf, it watches the item across that kind of wait. With a stock too, it then watches again. */
 enum mrn_code depot_recover(struct mrn_task *task, const struct depot_item *request,
                             struct depot_item *response) {
-    (void)task;
+    if (request->shelf > 0) {
+        (void)depot_item_watch(task, request);
+        wait_in_between(task, request->shelf);
+        if (request->stock > 0)
+            (void)depot_item_watch(task, request);
+        (void)mrn_wait_any(task, MRN_SECOND);
+    }
     *response = *request;
     return MRN_CODE_OK;
 }

@@ -110,6 +110,19 @@ MRN_TEST(good_scans_pause_after_too_many_moves) {
     }
 }
 
+MRN_TEST(good_lost_watches_pause) {
+    for (uint32_t kind = 1; kind <= 6; kind++) {
+        struct depot_item item = {.sku = "tea", .shelf = kind};
+        const uint64_t once = mrn_begin(depot_recover, &item);
+        item.stock = 1;
+        const uint64_t twice = mrn_begin(depot_recover, &item);
+        mrn_time_skip(5 * MRN_SECOND);
+        const char *reason = mrn_paused(once);
+        mrn_check(kind == 6 ? !reason : reason && strstr(reason, "another wait has ended a watch"));
+        mrn_check_code(mrn_await(depot_recover, twice, &item), MRN_CODE_OK);
+    }
+}
+
 MRN_TEST(bad_await) {
     struct depot_item left;
     mrn_start_with("versions/old");
