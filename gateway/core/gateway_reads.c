@@ -335,7 +335,8 @@ static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_re
     if (read->own.phase != GATEWAY_READ_ASKED)
         return; /* two nodes were asked */
     bool whole = bytes == result->total_bytes;
-    read->own.sent_us = now_us; /* the rest is on its way */
+    if (node == read->own.node)
+        read->own.sent_us = now_us; /* the rest is on its way */
     if (!result->offset_bytes)
         learn_size(r, read, result->total_bytes);
     if (whole || assemble(r, read, node, result, piece, bytes))

@@ -238,6 +238,19 @@ static void test_long_answers(void **state) {
     free(w);
 }
 
+static void test_a_late_piece_does_not_delay_a_retry(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read read;
+    begin(w, &read, 0);
+    pass_time(w, 35000);
+    assert_int_equal(w->sent_count, 2);
+    say(w, w->sent[0].node, w->sent[0].nonce, 10, WIRE_READ_DONE, 2000, 1000, 1000);
+    pass_time(w, 10000);
+    assert_int_equal(w->sent_count, 3);
+    free(w);
+}
+
 static void test_many_at_once(void **state) {
     (void)state;
     struct world *w = world_new();
@@ -460,6 +473,7 @@ int main(void) {
         cmocka_unit_test(test_silence),
         cmocka_unit_test(test_long_answers),
         cmocka_unit_test(test_a_node_that_begins_is_asked_at_once),
+        cmocka_unit_test(test_a_late_piece_does_not_delay_a_retry),
         cmocka_unit_test(test_many_at_once),
         cmocka_unit_test(test_bursts_of_long_responses),
         cmocka_unit_test(test_a_slow_node_is_asked_once),
