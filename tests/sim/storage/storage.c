@@ -205,6 +205,7 @@ static void note_started(struct sim *sim, struct sim_node *node) {
         if (file->failures_left)
             file->unreadable = file->failures_left = 0;
     s->has_latent_damage = s->relies_on_bad_snapshot = false;
+    s->start_position = journal_stable(storage_journal(s->storage));
     s->repair_count = storage_counters(s->storage).damage_count;
     sim->tally[SIM_TALLY_repair_bound] += node->seen.facts.damage.bound_seq != 0;
     sim->tally[SIM_TALLY_repair_torn] += node->seen.facts.damage.torn_term != 0;
@@ -285,7 +286,8 @@ static void review(struct sim *sim, struct sim_node *node) {
         s->repair_count++;
         SIM_COUNT(sim, repair_scrubbed);
     }
-    if (node->damaged)
+    /* Until its skip record is stable, the next start would judge the same damage again. */
+    if (node->damaged && journal_stable(storage_journal(s->storage)) > s->start_position)
         sim_damage_review(node);
 }
 

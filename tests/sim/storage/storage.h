@@ -61,9 +61,10 @@ struct sim_storage {
         kept_seq; /* a committed epoch that a process has acknowledged, and the next must hold */
     uint64_t segment_begin; /* an inventory has seen earlier ones released, so they are no copies */
     uint64_t segment_end;   /* above all in which an inventory has seen an intact block */
-    bool repairs;           /* the disk is at a level at which a node repairs itself */
-    bool has_latent_damage; /* no start has read it yet */
-    bool was_damaged;       /* and has not been found whole since */
+    uint64_t start_position;     /* of the first record that this process writes */
+    bool repairs;                /* the disk is at a level at which a node repairs itself */
+    bool has_latent_damage;      /* no start has read it yet */
+    bool was_damaged;            /* and has not been found whole since */
     bool relies_on_bad_snapshot; /* damaged while the process ran */
     struct sim_disk backup;
     uint64_t backup_incarnation; /* 0: there is no backup */
