@@ -322,7 +322,9 @@ class Year:
             print(f"  {name}:", *(peaks[name] for peaks in self.peaks.values()), flush=True)
         if 12 in self.peaks:
             slack = {"n: KiB of disk": SEGMENT_BYTES >> 10}  # a journal grows by whole segments
-            grown = [name for name, peak in self.peaks[12].items() if peak > 1.1 * self.peaks[6][name] + slack.get(name, 0)]
+            # The reader restarts each month, with 170 to 260 MiB, so one month is a poor baseline.
+            early, late = (self.peaks[month - 2] | self.peaks[month - 1] | self.peaks[month] for month in (6, 12))
+            grown = [name for name, peak in late.items() if peak > 1.1 * early[name] + slack.get(name, 0)]
             assert not grown, grown
 
 
