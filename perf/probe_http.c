@@ -139,11 +139,11 @@ static struct run {
     const char *body, *expect;
     uint64_t keys, seed, random;
     bool idempotent;
-    uint32_t waiting;   /* requests in flight */
-    bool draining;      /* the time is over: responses are checked, but not timed */
-    double interval_ns; /* of an open loop; otherwise 0 */
-    uint64_t open_ns;   /* when its first request was due */
-    struct call *idle;
+    uint32_t waiting;              /* requests in flight */
+    bool draining;                 /* the time is over: responses are checked, but not timed */
+    double interval_ns;            /* of an open loop; otherwise 0 */
+    uint64_t open_ns;              /* when its first request was due */
+    struct call *idle, *last_idle; /* a queue, because the server closes unused connections */
     uint32_t *samples_us;
 } run;
 
@@ -199,8 +199,9 @@ static void ask(struct call *call) {
 
 static void reuse(struct call *call) {
     if (run.interval_ns > 0) {
-        call->next_idle = run.idle;
-        run.idle = call;
+        call->next_idle = NULL;
+        *(run.idle ? &run.last_idle->next_idle : &run.idle) = call;
+        run.last_idle = call;
     } else if (!run.draining) {
         ask(call);
     }

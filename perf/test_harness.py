@@ -475,6 +475,22 @@ class HttpProbe(unittest.TestCase):
             bench.probe(PROBE, "http", port=server.server_port, flight=2, keys=50, sum="-", idempotent=1, seed=seed)
         self.assertEqual(len(set(map(uuid.UUID, keys))), 100)
 
+    def test_an_open_loop_uses_every_connection(self):
+        clients = set()
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_POST(self):
+                self.rfile.read(2)
+                clients.add(self.client_address)
+                self.wfile.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        bench.probe(PROBE, "http", port=server.server_port, flight=4, rate=4, seconds=1, warm_up=0)
+        self.assertEqual(len(clients), 4)
+
 
 class Lines(unittest.TestCase):
     def test_slopes(self):
