@@ -67,6 +67,7 @@ callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'task
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 key_files_sources = files('state/key_file.c', 'state/key_files.c', 'state/sealed_keys.c')
+key_locator_sources = files('state/key_locator.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
   dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

@@ -5,7 +5,9 @@
 
 #include "runtime/state/state.h"
 
-#define BUCKET_BITS 22
+#ifndef BUCKET_BITS /* the simulator needs fewer buckets to fill them */
+#    define BUCKET_BITS 22
+#endif
 #define BUCKETS (UINT32_C(1) << BUCKET_BITS)
 #define BUCKETS_BYTES ((uint64_t)BUCKETS * sizeof(struct key_bucket *))
 #define FILE_MASK ((uint32_t)KEY_LOCATOR_FILES - 1)

@@ -311,6 +311,8 @@ static bool catch_up(void) {
         check(outcome == world.outcomes[world.node_epoch], "the node has found other keys");
         check(memcmp(&hash, &world.hashes[world.node_epoch], sizeof hash) == 0,
               "the states differ");
+        if (world.node_epoch % (1 + world.seed % 7) == 0)
+            (void)runtime_key_store_reclaim(world.node->runtime);
     }
     return true;
 }
