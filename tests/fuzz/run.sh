@@ -14,4 +14,5 @@ found=$(mktemp -d)
 trap 'rm -rf "$found"' EXIT
 trap 'exit 130' INT TERM
 [ ! -f "$here/fuzz_$name.dict" ] || set -- -dict="$here/fuzz_$name.dict" "$@"
-"$build/$fuzzer" -artifact_prefix="$build/$fuzzer-" -print_final_stats=1 "$@" "$found" "$here/corpus/$name"
+# By default, libFuzzer reports a crash with status 77, which means "skipped" to our runners.
+"$build/$fuzzer" -error_exitcode=1 -artifact_prefix="$build/$fuzzer-" -print_final_stats=1 "$@" "$found" "$here/corpus/$name"
