@@ -299,7 +299,6 @@ static enum wire_drop receive_hello(struct net_sessions *s, size_t length_bytes,
                                     struct net_received *received) {
     struct wire_frame frame;
     enum wire_drop reason = WIRE_DROP_NONE;
-    bool any = false;
     int step;
     while ((step = wire_frame_next(&received->cursor, &frame, &reason)) != 0) {
         if (step < 0) {
@@ -326,11 +325,8 @@ static enum wire_drop receive_hello(struct net_sessions *s, size_t length_bytes,
             return refuse(s, WIRE_DROP_SEAL, source, &(struct wire_hello){0});
         else
             reason = drop(s, WIRE_DROP_HELLO_ONLY);
-        any |= reason == WIRE_DROP_NONE;
     }
-    if (any)
-        return WIRE_DROP_NONE;
-    return reason != WIRE_DROP_NONE ? reason : drop(s, WIRE_DROP_HELLO_ONLY);
+    return received->peer || reason != WIRE_DROP_NONE ? reason : drop(s, WIRE_DROP_HELLO_ONLY);
 }
 
 static enum wire_drop receive_control(struct net_sessions *s, size_t length_bytes,
@@ -340,9 +336,11 @@ static enum wire_drop receive_control(struct net_sessions *s, size_t length_byte
     received->hello = true;
     enum wire_drop reason = receive_hello(s, length_bytes, source, via, now_us, received);
     received->cursor.at = received->cursor.end;
-    if (reason == WIRE_DROP_NONE)
-        *ret_received = *received;
-    return reason;
+    /* The caller must learn of an accepted HELLO, even if a later frame was refused. */
+    if (reason != WIRE_DROP_NONE && !received->peer)
+        return reason;
+    *ret_received = *received;
+    return WIRE_DROP_NONE;
 }
 
 static inline void accept_data(struct net_sessions *s, struct net_peer *peer, const void *packet,
