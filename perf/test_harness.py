@@ -458,8 +458,8 @@ class HttpProbe(unittest.TestCase):
         result = bench.probe(PROBE, "http", port=port, ca=certificate, flight=4, keys=50, sum='"balance":"')
         self.assertEqual((result["answered"], result["sum"], calls()), (50, 5000, b"50"))
 
-    def test_every_request_has_its_own_idempotency_key(self):
-        keys = []
+    def recording_server(self):
+        keys, clients = [], set()
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -467,28 +467,22 @@ class HttpProbe(unittest.TestCase):
             def do_POST(self):
                 self.rfile.read(int(self.headers["content-length"]))
                 keys.append(self.headers["idempotency-key"])
-                self.wfile.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
-        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
-        threading.Thread(target=server.serve_forever).start()
-        self.addCleanup(server.shutdown)
-        for seed in (1, 2):
-            bench.probe(PROBE, "http", port=server.server_port, flight=2, keys=50, sum="-", idempotent=1, seed=seed)
-        self.assertEqual(len(set(map(uuid.UUID, keys))), 100)
-
-    def test_an_open_loop_uses_every_connection(self):
-        clients = set()
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                self.rfile.read(2)
                 clients.add(self.client_address)
                 self.wfile.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
         server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
-        bench.probe(PROBE, "http", port=server.server_port, flight=4, rate=4, seconds=1, warm_up=0)
+        return server.server_port, keys, clients
+
+    def test_every_request_has_its_own_idempotency_key(self):
+        port, keys, _ = self.recording_server()
+        for seed in (1, 2):
+            bench.probe(PROBE, "http", port=port, flight=2, keys=50, sum="-", idempotent=1, seed=seed)
+        self.assertEqual(len(set(map(uuid.UUID, keys))), 100)
+
+    def test_an_open_loop_uses_every_connection(self):
+        port, _, clients = self.recording_server()
+        bench.probe(PROBE, "http", port=port, flight=4, rate=4, seconds=1, warm_up=0)
         self.assertEqual(len(clients), 4)
 
 
