@@ -10,6 +10,7 @@
 
 #include "common/io.h"
 #include "common/mutant.h"
+#include "read_cache.h"
 #include "runtime/internal.h"
 #include "runtime/snapshot/key_names.h"
 #include "runtime/snapshot/restore_file.h"
@@ -84,6 +85,7 @@ static int fetch(void *context, const struct key_file_name *name, bool needs_rec
     size_t length_bytes;
     (void)context, (void)needs_records;
     key_file_path(world.peer, name, path);
+    read_cache_invalidate(path);
     uint8_t *image = peer_is_up ? io_load_file(path, &length_bytes) : NULL;
     if (image != NULL && peer_lies) /* the first record's request hash */
         image[key_file_directory_bytes(name) + sizeof(struct key_file_header) + 16] ^= 1;
@@ -117,6 +119,7 @@ static void damage_a_file(void) {
               "no damage");
     if (fd >= 0)
         close(fd);
+    read_cache_invalidate(path);
 }
 
 /* ---- epochs ---- */
@@ -239,6 +242,7 @@ static void save_node(void) {
     check(file && !runtime_snapshot_write(world.node->runtime, append, file, &info) &&
               !fclose(file),
           "no snapshot");
+    read_cache_invalidate(world.snapshot);
     world.saved_epoch = world.node_epoch;
     world.saved_time_us = world.node->time_us;
     key_files_collect(world.node_files, info.seq);
@@ -409,6 +413,7 @@ int main(int argc, char **argv) {
         else if (strcmp(argv[i], "--mutant") != 0 || !choose_mutant(argv[i + 1]))
             return 2;
 
+    read_cache_enable();
     uint64_t random = 1;
     for (size_t i = 0; i < sizeof results; i++)
         results[i] = (uint8_t)below(&random, 256);
