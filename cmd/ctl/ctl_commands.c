@@ -428,7 +428,8 @@ const struct ctl_command ctl_commands[] = {
      TASK_CHANGE()},
     {.name = "task retry",
      .summary = "Retry a compensation or an external call now",
-     .description = "Makes the next attempt immediately, without waiting for the backoff.",
+     .description = "Makes the next attempt immediately, without waiting for the backoff. "
+                    "It also sends held calls, which can repeat their work.",
      .note = SELECTION,
      .examples = {"task retry 4711", "task retry --stage undoing"},
      TASK_CHANGE({"--key", "Send only the held external call with this idempotency key."})},
@@ -598,7 +599,8 @@ const struct ctl_command ctl_commands[] = {
      .description = "Enables the features of a new release, once all nodes run it. This cannot be "
                     "undone: releases that do not support the new level no longer start.",
      .examples = {"upgrade --check", "upgrade"},
-     .flags = {{"--check", "Report whether the upgrade is possible, and change nothing."}},
+     .flags = {{"--check", "Report whether the upgrade is possible, and change nothing."},
+               {.name = "--yes"}},
      ON_MEMBERS(READY),
      .run = ctl_upgrade},
     {.name = "term-base",

@@ -477,7 +477,10 @@ static int change_many(const struct ctl_options *options, const char *change, co
     snprintf(question, sizeof question, "%s all durable calls%s%.300s%s%s?", change,
              method ? " of " : "", method ? method : "",
              options->stage || options->older ? " that match" : "",
-             options->reconciled ? ", and send the external calls that the restore held" : "");
+             options->reconciled ? ", and send the external calls that the restore held"
+             : !strcmp(change, "retry")
+                 ? ", and send their held calls, which can repeat work that a service has done"
+                 : "");
     if (!ctl_agreed(options, question) || (options->reconciled && !reconcile(options, query)))
         return 1;
 

@@ -2,10 +2,12 @@
  * level. A node shuts older programs out in the arbiter, then the leader orders the step. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
+#include "ctl/ctl_deploy.h"
 #include "proto/call_ids.h"
 #include "proto/levels.h"
 
@@ -50,6 +52,13 @@ static void print_older_gateways(const struct levels *levels) {
         printf("upgrade the gateways at %s: they keep the bugs of their release, and at level 10 "
                "they can refuse a valid retry\n",
                levels->older_gateways);
+}
+
+/* Scripts for earlier releases pass no --yes, and must keep working. */
+static bool accepts_older_gateways(const struct ctl_options *options, const struct levels *levels) {
+    return !levels->older_gateways[0] || levels->level + 1 != level_of(FEATURE_DECISIONS) ||
+           !isatty(STDIN_FILENO) ||
+           ctl_agreed(options, "Raise the level although older gateways are connected?");
 }
 
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
@@ -169,7 +178,7 @@ int ctl_upgrade(const struct ctl_options *options) {
         print_displaced_gateways(options, &levels);
         if (options->check)
             return 0;
-        if (!step(options, &levels))
+        if (!accepts_older_gateways(options, &levels) || !step(options, &levels))
             return 1;
     }
     if (!levels.level)

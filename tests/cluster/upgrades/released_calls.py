@@ -7,7 +7,7 @@ import re
 import shutil
 
 from lib import cluster as c
-from lib import http, local, mock, payout, released, scenario
+from lib import http, local, maroonctl, mock, payout, released, scenario
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -94,6 +94,10 @@ def upgrade(depot):
     assert depot.status()["level"] == 9
     wait_until(lambda: not depot.status()["notUpgradable"], PATIENCE_S, "the cluster can be upgraded")
     wait_until(lambda: depot.status()["olderGateways"], PATIENCE_S, "the node hears the released gateway")
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, b"n\n")
+    assert "older gateways are connected? [y/N]" in maroonctl.output("upgrade", admin=depot.admin, status=1, stdin=terminal)
+    assert depot.status()["level"] == 9
     assert "upgrade the gateways at 127.0.0.1:" in depot.ctl("upgrade").stdout
     wait_until(lambda: depot.status()["level"] == c.LEVEL, PATIENCE_S, "the newest level")
     depot.workers[0].kill()
