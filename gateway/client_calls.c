@@ -217,6 +217,14 @@ static void set_key(const struct mrn_gateway *g, struct call *call,
     const struct wire_hash hash = wire_hash_blake2b(request->key, request->key_bytes);
     call->has_key = true;
     memcpy(call->key, hash.bytes, sizeof call->key);
+    call->key_options.flags = (options->retries_bugs ? WIRE_BODY_RETRIES_BUGS : 0) |
+                              (options->guest_key ? WIRE_BODY_GUEST_KEY : 0);
+    call->key_options.first_attempt_us = options->first_attempt_us;
+    if (options->guest_key)
+        memcpy(call->key_options.guest_key,
+               wire_hash_blake2b(options->guest_key, strlen(options->guest_key)).bytes,
+               WIRE_GUEST_KEY_BYTES);
+
     hash_request(call, call->bytes, length_bytes, call->hash);
     memcpy(call->other_hash, call->hash, sizeof call->hash);
     if (options->fingerprint && (options->fingerprint_bytes != length_bytes ||
@@ -249,8 +257,6 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->timeout_us = request->timeout_us ? request->timeout_us : g->config.request_timeout_us;
     call->answer_when_sent = request->answer_when_sent;
     call->answer_when_accepted = options->answer_when_accepted;
-    call->retries_bugs = options->retries_bugs;
-    call->first_attempt_us = options->first_attempt_us;
     call->length_bytes = (uint32_t)request->length_bytes;
     if (request->length_bytes)
         memcpy(call->bytes, request->bytes, request->length_bytes);

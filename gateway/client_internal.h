@@ -35,7 +35,7 @@
 
 struct call {
     struct call *next, *previous;
-    bool query, answer_when_sent, answer_when_accepted, answered, has_key, retries_bugs;
+    bool query, answer_when_sent, answer_when_accepted, answered, has_key;
     bool reads, never_ordered; /* mrn_gateway_read */
     bool system;               /* gateway_submit_system */
     bool traced;               /* a struct wire_trace_context follows `bytes` */
@@ -43,7 +43,7 @@ struct call {
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
     uint64_t cluster;          /* of a system call: the only one that may get it; 0: any */
-    uint64_t first_attempt_us; /* with retries_bugs */
+    struct gateway_key_options key_options;
     uint64_t since_us, timeout_us, repeat_us;
     uint64_t queued_us; /* since then it waits to be sent */
     struct fair_item item;

@@ -96,8 +96,8 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
     int error = call->caller ? gateway_callers_error(g) : 0;
     if (error)
         return error;
-    /* Without the preference, the nodes would execute a retry whose key they have lost. */
-    if (call->retries_bugs && mrn_gateway_callers(g) == MRN_GATEWAY_CALLERS_UNKNOWN)
+    /* Without these options, the nodes could execute a retry again. */
+    if (call->key_options.flags && mrn_gateway_callers(g) == MRN_GATEWAY_CALLERS_UNKNOWN)
         return MRN_ERR_UNAVAILABLE;
     if (g->pacer.draining)
         return MRN_ERR_FULL;
@@ -108,9 +108,9 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
         trace->state.text_bytes = 0;
         trace = trace->state.unsampled ? NULL : trace;
     }
-    const bool retries_bugs = call->retries_bugs && call->has_key && gateway_has_decisions(g);
+    const bool has_options = call->key_options.flags && gateway_has_decisions(g);
     return gateway_core_submit_traced(
-        g->core, g->now_us, call->caller, trace, retries_bugs ? &call->first_attempt_us : NULL,
+        g->core, g->now_us, call->caller, trace, has_options ? &call->key_options : NULL,
         call->service, call->method, call->bytes, call->length_bytes,
         call->has_key ? call->key : NULL, call->hash, call, &call->id);
 }

@@ -27,6 +27,7 @@ struct gateway_submit_options {
     bool answer_when_accepted;
     bool retries_bugs;         /* from level 10 on, a bug is not stored under the key */
     uint64_t first_attempt_us; /* with retries_bugs: see wire_body_caller_at */
+    const char *guest_key;     /* the client's key, if a cookie selects its owner; otherwise NULL */
     uint64_t cluster;          /* see gateway_submit_system */
 };
 

@@ -173,6 +173,10 @@ struct wire_hello {
 /* A bug is not stored under the idempotency key; only in a transaction's first part. Refused below
  * FEATURE_DECISIONS. */
 #define WIRE_BODY_RETRIES_BUGS 64
+/* The idempotency key belongs to the owner of a cookie (wire_body_caller_at); only in a transaction's
+ * first part. Refused below FEATURE_DECISIONS. */
+#define WIRE_BODY_GUEST_KEY 128
+#define WIRE_GUEST_KEY_BYTES 16
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -712,9 +716,9 @@ static inline enum wire_drop wire_body_check(const void *body, size_t length_byt
     if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
         return WIRE_DROP_FRAME_LENGTH;
     memcpy(&header, body, sizeof header);
-    if (header.flags &
-            ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED | WIRE_BODY_CALLER |
-              WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE | WIRE_BODY_RETRIES_BUGS) ||
+    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED |
+                         WIRE_BODY_CALLER | WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE |
+                         WIRE_BODY_RETRIES_BUGS | WIRE_BODY_GUEST_KEY) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&

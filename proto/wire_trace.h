@@ -50,12 +50,14 @@ static inline uint32_t wire_trace_state_measure(const void *bytes, size_t room_b
  * be beyond the end.
  *
  * With WIRE_BODY_RETRIES_BUGS, a uint64_t follows the extension: the Unix time in microseconds of the first
- * attempt that may have been executed, or 0 (runtime/state/key_horizon.h). */
+ * attempt that may have been executed, or 0 (runtime/state/key_horizon.h). With WIRE_BODY_GUEST_KEY, the
+ * next bytes are the key that the request would have without its cookie (runtime/exec/key_markers.h). */
 static inline uint32_t wire_body_caller_at(const void *body, uint32_t length_bytes,
                                            uint16_t flags) {
     uint32_t at = (uint32_t)(sizeof(struct wire_body_header) +
                              (flags & WIRE_BODY_EXTENDED ? sizeof(struct wire_body_extension) : 0) +
                              (flags & WIRE_BODY_RETRIES_BUGS ? sizeof(uint64_t) : 0) +
+                             (flags & WIRE_BODY_GUEST_KEY ? WIRE_GUEST_KEY_BYTES : 0) +
                              (flags & WIRE_BODY_TRACE ? sizeof(struct wire_trace) : 0));
     if ((flags & WIRE_BODY_TRACE_STATE) && at < length_bytes)
         at += wire_trace_state_measure((const uint8_t *)body + at, length_bytes - at);

@@ -84,7 +84,7 @@ void gateway_core_allow(struct gateway_core *c, uint32_t transaction_max_bytes,
 /* ---- submitting ---- */
 
 static void part_fill(struct part *p, struct wire_body_header header, const uint8_t *key,
-                      const uint8_t *hash, const uint64_t *first_attempt_us,
+                      const uint8_t *hash, const struct gateway_key_options *key_options,
                       const struct mrn_gateway_caller *caller,
                       const struct wire_trace_context *trace, const uint8_t *payload,
                       uint32_t bytes) {
@@ -97,9 +97,13 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         memcpy(p->bytes + at + 16, hash, 16);
         at += sizeof(struct wire_body_extension);
     }
-    if (key && first_attempt_us) {
-        memcpy(p->bytes + at, first_attempt_us, sizeof *first_attempt_us);
-        at += sizeof *first_attempt_us;
+    if (key_options && (header.flags & WIRE_BODY_RETRIES_BUGS)) {
+        memcpy(p->bytes + at, &key_options->first_attempt_us, sizeof(uint64_t));
+        at += sizeof(uint64_t);
+    }
+    if (key_options && (header.flags & WIRE_BODY_GUEST_KEY)) {
+        memcpy(p->bytes + at, key_options->guest_key, WIRE_GUEST_KEY_BYTES);
+        at += WIRE_GUEST_KEY_BYTES;
     }
     if (trace && (header.flags & WIRE_BODY_TRACE)) {
         memcpy(p->bytes + at, trace, wire_trace_context_bytes(trace));
@@ -122,7 +126,7 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
 }
 
 #define PART_ROOM_BYTES (WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header))
-_Static_assert(sizeof(struct wire_body_extension) + sizeof(uint64_t) +
+_Static_assert(sizeof(struct wire_body_extension) + sizeof(uint64_t) + WIRE_GUEST_KEY_BYTES +
                        sizeof(struct wire_trace_context) + sizeof(uint16_t) +
                        MRN_CALLER_MAX_BYTES <=
                    PART_ROOM_BYTES,
@@ -145,15 +149,18 @@ static bool trace_fits(const struct gateway_core *c, const struct wire_trace_con
 
 static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_header header,
                   const struct mrn_gateway_caller *caller, const struct wire_trace_context *trace,
-                  const uint64_t *first_attempt_us, const void *payload, uint32_t length_bytes,
-                  const uint8_t *key, const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+                  const struct gateway_key_options *key_options, const void *payload,
+                  uint32_t length_bytes, const uint8_t *key, const uint8_t *request_hash,
+                  void *user, uint64_t *ret_id) {
     if (length_bytes > c->config.transaction_max_bytes)
         return MRN_ERR_TOO_LARGE;
     if (c->left)
         return MRN_ERR_UNAVAILABLE;
     uint32_t first = PART_ROOM_BYTES - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
-    if (first_attempt_us)
-        first -= (uint32_t)sizeof *first_attempt_us;
+    if (header.flags & WIRE_BODY_RETRIES_BUGS)
+        first -= (uint32_t)sizeof(uint64_t);
+    if (header.flags & WIRE_BODY_GUEST_KEY)
+        first -= WIRE_GUEST_KEY_BYTES;
     if (header.flags & WIRE_BODY_CALLER)
         first -= caller_prefix_bytes(caller);
     if (trace && trace_fits(c, trace, length_bytes, first)) {
@@ -179,8 +186,7 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         uint32_t bytes = i ? PART_ROOM_BYTES : first;
         bytes = bytes < length_bytes ? bytes : length_bytes;
         header.parts_following = (uint16_t)(parts - 1 - i);
-        part_fill(p, header, i ? NULL : key, request_hash, first_attempt_us, caller, trace, at,
-                  bytes);
+        part_fill(p, header, i ? NULL : key, request_hash, key_options, caller, trace, at, bytes);
         cache_fetch(part_at(c, c->end + PARTS_AHEAD)->bytes, p->length_bytes);
         part_new(p, now_us, i ? NULL : user, i == 0);
         header.flags = 0; /* nodes refuse these flags on any part but the first */
@@ -205,15 +211,16 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
 int gateway_core_submit_traced(struct gateway_core *c, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
                                const struct wire_trace_context *trace,
-                               const uint64_t *first_attempt_us, uint32_t service, uint32_t method,
-                               const void *payload, uint32_t length_bytes, const uint8_t *key,
-                               const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+                               const struct gateway_key_options *key_options, uint32_t service,
+                               uint32_t method, const void *payload, uint32_t length_bytes,
+                               const uint8_t *key, const uint8_t *request_hash, void *user,
+                               uint64_t *ret_id) {
     const struct wire_body_header header = {
         .service = service,
         .method = method,
-        .flags = (first_attempt_us ? WIRE_BODY_RETRIES_BUGS : 0) |
+        .flags = (key_options ? key_options->flags : 0) |
                  (caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0)};
-    return submit(c, now_us, header, caller, trace, first_attempt_us, payload, length_bytes, key,
+    return submit(c, now_us, header, caller, trace, key_options, payload, length_bytes, key,
                   request_hash, user, ret_id);
 }
 

@@ -126,16 +126,24 @@ int gateway_core_submit(struct gateway_core *core, uint64_t now_us, uint32_t ser
                         const uint8_t *key, const uint8_t *request_hash, void *user,
                         uint64_t *ret_id);
 
-/* The same with a caller and a trace context. Each may be NULL; otherwise a node must have said
+/* What follows a key from FEATURE_DECISIONS on; see wire_body_caller_at. */
+struct gateway_key_options {
+    uint16_t flags; /* WIRE_BODY_RETRIES_BUGS and WIRE_BODY_GUEST_KEY select the fields below */
+    uint64_t first_attempt_us;
+    uint8_t guest_key[WIRE_GUEST_KEY_BYTES];
+};
+
+/* As gateway_core_submit, with a caller and a trace context. Each may be NULL; otherwise a node must have said
  * WIRE_VECTOR_CALLERS or WIRE_VECTOR_TRACES, and WIRE_VECTOR_TRACE_STATE for a context with a state.
- * The context is left out if it could keep the transaction from being executed. `first_attempt_us`
- * is NULL or, with a key, the time that goes with WIRE_BODY_RETRIES_BUGS. */
+ * The context is left out if it could keep the transaction from being executed. `key_options`
+ * is NULL unless there is a key. */
 int gateway_core_submit_traced(struct gateway_core *core, uint64_t now_us,
                                const struct mrn_gateway_caller *caller,
                                const struct wire_trace_context *trace,
-                               const uint64_t *first_attempt_us, uint32_t service, uint32_t method,
-                               const void *payload, uint32_t length_bytes, const uint8_t *key,
-                               const uint8_t *request_hash, void *user, uint64_t *ret_id);
+                               const struct gateway_key_options *key_options, uint32_t service,
+                               uint32_t method, const void *payload, uint32_t length_bytes,
+                               const uint8_t *key, const uint8_t *request_hash, void *user,
+                               uint64_t *ret_id);
 
 /* The same for what the gateway does by itself (WIRE_BODY_SYSTEM): never for what a client sends. */
 int gateway_core_submit_system(struct gateway_core *core, uint64_t now_us, uint32_t service,

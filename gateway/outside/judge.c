@@ -307,7 +307,8 @@ static bool is_misdirected(const struct judge_reply *r) {
  * `status` can make that final, nor the `refused` of older gateways. */
 static bool is_unknowable(const struct judge_reply *r, const char *message) {
     return r->outcome &&
-           (!strcmp(message, REFUSAL_KEY_REUSED) || !strcmp(message, REFUSAL_KEY_FORGOTTEN));
+           (!strcmp(message, REFUSAL_KEY_REUSED) || !strcmp(message, REFUSAL_KEY_FORGOTTEN) ||
+            !strcmp(message, REFUSAL_KEY_OTHER_CALLER));
 }
 
 /* The service has stored this error under the key, so every attempt has had the same result. */
@@ -367,7 +368,9 @@ static void judge_worker(const struct judge_reply *r, struct judge_verdict *v) {
     const struct error error = read_connect_error(r, v);
     v->outdated = header_is(r->outcome, "outdated");
     /* The action's `app` has thrown this, as it would in every later attempt. */
-    v->unknowable = header_is(r->outcome, "unknown") && strstr(v->message, REFUSAL_KEY_FORGOTTEN);
+    v->unknowable =
+        header_is(r->outcome, "unknown") &&
+        (strstr(v->message, REFUSAL_KEY_FORGOTTEN) || strstr(v->message, REFUSAL_KEY_OTHER_CALLER));
     if (r->withheld || v->outdated || header_is(r->outcome, "not-started"))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (header_is(r->outcome, "failed"))

@@ -244,14 +244,17 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
     }
     if (call->key && !fingerprint)
         return MRN_ERR_NO_MEMORY;
-    const struct gateway_submit_options options = {.trace = r->span ? &r->span->context : NULL,
-                                                   .derived_bytes = r->rest.derived_bytes,
-                                                   .fingerprint = fingerprint,
-                                                   .fingerprint_bytes = fingerprint_bytes,
-                                                   .answer_when_accepted = r->respond_async,
-                                                   .retries_bugs = r->retries_bugs,
-                                                   .first_attempt_us =
-                                                       preferred_number(r, "first-attempt")};
+    const bool has_cookie = call->key && r->head.values[HEAD_COOKIE] && *auth_key_owner(r) &&
+                            !r->head.values[HEAD_AUTHORIZATION];
+    const struct gateway_submit_options options = {
+        .trace = r->span ? &r->span->context : NULL,
+        .derived_bytes = r->rest.derived_bytes,
+        .fingerprint = fingerprint,
+        .fingerprint_bytes = fingerprint_bytes,
+        .answer_when_accepted = r->respond_async,
+        .retries_bugs = r->retries_bugs,
+        .guest_key = has_cookie ? r->head.values[HEAD_KEY] : NULL,
+        .first_attempt_us = preferred_number(r, "first-attempt")};
 
     /* Nodes scope only the key of a call that has a caller. Below level 10, they would give the owner's
      * result to an anonymous call. */

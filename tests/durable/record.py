@@ -36,8 +36,9 @@ Setting = enum.IntEnum("Setting", {"STATE_BYTES": 1, "KEYS": 3, "KEY_BYTES": 4, 
                                    "PARTITION": 11, "PARTITIONS": 12})
 INITIAL = 0x8000  # WIRE_SETTING_INITIAL
 ACTIVATE, PRUNE, REMOVE, CONFIRM_JUMP, REWIND, CONFIGURE, SECRET, ARCHIVE = 3, 4, 6, 7, 8, 9, 10, 11  # enum wire_order_kind
-SYSTEM, CALLER, TRACE, TRACE_STATE, RETRIES_BUGS = 2, 8, 16, 32, 64  # WIRE_BODY_*
+SYSTEM, CALLER, TRACE, TRACE_STATE, RETRIES_BUGS, GUEST_KEY = 2, 8, 16, 32, 64, 128  # WIRE_BODY_*
 INVALID_ARGUMENT, DEADLINE_EXCEEDED, ALREADY_EXISTS, EXHAUSTED, ABORTED, UNIMPLEMENTED, INTERNAL = 3, 4, 6, 8, 10, 12, 13
+UNAUTHENTICATED = 16
 SKIP = 6  # enum Change
 FAULT, CRASHED = 4, 5  # enum Outcome
 MOVES, DIFFERS, DROPPED = 9, 10, 11  # enum Repair
@@ -153,12 +154,15 @@ class Site:
         for _ in range(seconds):
             self.epoch(SECOND)
 
-    def send(self, method, kind, row=0, count=0, account=b"", key=0, caller=b"", first_attempt_us=None, trace_state=None):
+    def send(self, method, kind, row=0, count=0, account=b"", key=0, caller=b"", first_attempt_us=None, trace_state=None,
+             has_cookie=False):
         flags, prefix = 0, b""
         if key:
             self.runtime.command("key", key)
         if first_attempt_us is not None:
             flags, prefix = RETRIES_BUGS, struct.pack("<Q", first_attempt_us)
+        if has_cookie:
+            flags, prefix = flags | GUEST_KEY, prefix + key.to_bytes(16, "little")
         if trace_state is not None:
             flags, prefix = flags | TRACE | TRACE_STATE, prefix + TRACE_IDS + trace_state
         if caller:
@@ -471,6 +475,24 @@ def key_horizon(runtime):
     for first_attempt_us, code in ((None, INTERNAL), (0, OK)):  # only the second lets a retry run after a bug
         key = next(keys)
         assert [site.call("Do", kind, key=key, first_attempt_us=first_attempt_us) for kind in (Kind.TRAP, Kind.NOTHING)] == [INTERNAL, code]
+
+
+def key_markers(runtime):
+    """A retry that has lost its cookie, or has another API key, is refused for as long as its method keeps keys."""
+    site = Site(runtime)
+
+    def codes():
+        return [site.call("Brief", Kind.NOTHING, key=1), site.call("Do", Kind.NOTHING, key=2, caller=b"new", first_attempt_us=0)]
+
+    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"ada", has_cookie=True) == OK
+    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"bob", has_cookie=True) == OK
+    assert site.call("Do", Kind.NOTHING, key=2, caller=b"old", first_attempt_us=0) == OK
+    runtime.command("crash")
+    assert codes() == [UNAUTHENTICATED, FAILED_PRECONDITION]
+    site.wait(3)
+    assert codes() == [OK, FAILED_PRECONDITION]
+    site.wait(3)
+    assert codes() == [OK, OK]
 
 
 def archived(site):
@@ -936,7 +958,8 @@ def main(build, level, folder):
             (plays, "plays", "plays_", 25), (cleanups, "cleanups", "semantics_2/plays_", 25), (repaired, "repairs", "transfers_", 25),
             (queued, "queues", "queued/queued_", 25), (features, "features", "features/features_", 10),
             (changed, "changes", "changes/changes_", 25), (storage, "storage", "features/features_", 10),
-            (rules, "rules", "features/features_", 10), (fuel, "fuel", "features/features_", 0)):
+            (rules, "rules", "features/features_", 10), (key_markers, "markers", "features/features_", 1),
+            (fuel, "fuel", "features/features_", 0)):
         archive = pathlib.Path(folder, f"{name}.tar.xz")
         runtime = Recorder(built / "driver", cache.name, [built / f"{modules}{version}.wasm" for version in (1, 2)], int(level), interval)
         scenario(runtime)

@@ -9,6 +9,7 @@
 #include "runtime/exec/callers.h"
 #include "runtime/exec/idempotency.h"
 #include "runtime/exec/import.h"
+#include "runtime/exec/key_markers.h"
 #include "runtime/exec/observe.h"
 #include "runtime/exec/partition.h"
 #include "runtime/exec/report.h"
@@ -31,7 +32,8 @@ enum { BODIES_AHEAD = 2 }; /* a body is fetched into the cache so many before it
 struct request {
     struct wire_body_header header;
     struct wire_body_extension extension;
-    uint64_t first_attempt_us; /* only with WIRE_BODY_RETRIES_BUGS */
+    uint64_t first_attempt_us;               /* only with WIRE_BODY_RETRIES_BUGS */
+    uint8_t guest_key[WIRE_GUEST_KEY_BYTES]; /* only with WIRE_BODY_GUEST_KEY */
     bool keyed;
     const uint8_t *bytes;
     uint32_t length_bytes;
@@ -111,6 +113,15 @@ static const char *request_head(struct runtime *runtime, const struct runtime_bo
                    sizeof request->first_attempt_us);
             at += (uint32_t)sizeof request->first_attempt_us;
             known_flags |= WIRE_BODY_RETRIES_BUGS;
+        }
+        if ((request->header.flags & WIRE_BODY_GUEST_KEY) &&
+            runtime_has(runtime, FEATURE_DECISIONS)) {
+            if (body->length_bytes < at + sizeof request->guest_key)
+                return "a body is shorter than its extension";
+            memcpy(request->guest_key, (const uint8_t *)body->bytes + at,
+                   sizeof request->guest_key);
+            at += (uint32_t)sizeof request->guest_key;
+            known_flags |= WIRE_BODY_GUEST_KEY;
         }
     }
     if ((request->header.flags & WIRE_BODY_TRACE) && runtime_has(runtime, FEATURE_TRACES)) {
@@ -295,6 +306,10 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     struct runtime *runtime = execution->runtime;
     const struct method_entry *method =
         runtime_method_find(runtime, request->header.service, request->header.method);
+    struct key_marker marker;
+    if (request->keyed)
+        marker = runtime_key_marker(runtime, method, request->header.flags, &request->extension,
+                                    request->guest_key);
     if (request->keyed && runtime->context.caller_bytes > 0)
         runtime_callers_scope_key(runtime, method, &request->extension);
     if (method != NULL && runtime_has_rules(method) &&
@@ -314,7 +329,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     }
     enum mrn_code code;
     if (request->keyed &&
-        runtime_idempotency_answer(runtime, &request->extension,
+        runtime_idempotency_answer(runtime, &request->extension, &marker,
                                    may_be_forgotten(runtime, method, request), &code)) {
         runtime_observe_request(runtime, method, id, request->bytes, request->length_bytes, false);
         return code;
@@ -337,6 +352,8 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     runtime_transaction_end(runtime, code);
     if (stores)
         runtime_idempotency_store(runtime, &request->extension, code);
+    if (stores || (request->keyed && (uint32_t)code == WIRE_CODE_BEGUN))
+        runtime_key_marker_store(runtime, method, &marker);
     return code;
 }
 

@@ -108,7 +108,8 @@ static enum mrn_code repeat_from_ring(struct runtime *runtime, const struct key_
 }
 
 bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_extension *key,
-                                bool may_be_forgotten, enum mrn_code *ret_code) {
+                                const struct key_marker *marker, bool may_be_forgotten,
+                                enum mrn_code *ret_code) {
     const struct key_record *record = runtime_keys_find(runtime, key->idempotency_key);
     struct stored_key stored;
     struct maroon_joined joined;
@@ -129,7 +130,9 @@ bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_
         *ret_code =
             runtime_fail(&runtime->context, MRN_CODE_FAILED_PRECONDITION, REFUSAL_KEY_FORGOTTEN);
     } else {
-        *ret_code = check_room_for_key(runtime);
+        *ret_code = runtime_key_marker_check(runtime, marker);
+        if (*ret_code == MRN_CODE_OK)
+            *ret_code = check_room_for_key(runtime);
         return *ret_code != MRN_CODE_OK;
     }
     return true;

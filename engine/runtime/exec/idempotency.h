@@ -4,12 +4,14 @@
 #ifndef MAROON_RUNTIME_IDEMPOTENCY_H
 #define MAROON_RUNTIME_IDEMPOTENCY_H
 
+#include "runtime/exec/key_markers.h"
 #include "runtime/internal.h"
 
 /* Before the method runs. Returns true, and sets the result, if it must not run: the transaction is a
  * retry, it reuses a key, or its key has no room. With `may_be_forgotten`, an unknown key is refused too. */
 bool runtime_idempotency_answer(struct runtime *runtime, const struct wire_body_extension *key,
-                                bool may_be_forgotten, enum mrn_code *ret_code);
+                                const struct key_marker *marker, bool may_be_forgotten,
+                                enum mrn_code *ret_code);
 
 /* After the method, within its transaction. Returns whether the result is to be stored. If it has no
  * room, *code becomes a refusal. */

@@ -294,8 +294,9 @@ class WebPages(SharedCluster):
         self.assertEqual(first, {"id": "", "count": count + 2})
         self.assertEqual([write("b", token).json() for token in (expired, self.session)], [first] * 2)
 
-        others = (self.token(sub="bob"), self.token(sub="eve", exp=1), self.token("wrong", exp=1))
-        self.assertEqual([write("a", token).expect(200).json()["count"] for token in others], [count + 3, count + 4, count + 5])
+        others = (self.token(sub="bob"), self.token(sub="eve", exp=1))
+        self.assertEqual([write("a", token).expect(200).json()["count"] for token in others], [count + 3, count + 4])
+        write("b", self.token("wrong", exp=1)).expect(401)  # as without a cookie
 
         durable = f"{SERVICE}/Await"
         write("c", self.session, durable, Prefer="respond-async").expect(202)
@@ -303,6 +304,27 @@ class WebPages(SharedCluster):
         write("d", self.session).expect(200)
         self.assertEqual(write("c", self.session, durable).expect(200).json()["id"], "club:ann")
         write("c", expired, durable).expect(401)
+
+    def test_a_retry_without_its_cookie_does_not_execute(self):
+        count, durable = self.count(), f"{SERVICE}/Await"
+
+        def write(key, token=None, path="/club", **headers):
+            cookie = f"{SESSION}={token}" if token else "theme=dark"
+            return self.send("POST", path, {**JSON, "Idempotency-Key": key, "Cookie": cookie, **headers}, b"{}")
+        write("waits", self.session, durable, Prefer="respond-async").expect(202)
+        write("waits", path=durable, Prefer="respond-async").expect(401)
+        for key, token in (("valid", self.session), ("expired", self.token(exp=1))):
+            first = write(key, token).expect(200).json()
+            self.assertEqual(write(key).expect(401).headers["maroon-outcome"], "none")
+            self.assertEqual(write(key, self.session).json(), first)
+        self.assertEqual(self.count(), count + 2)
+
+        write("waits").expect(200)  # another request
+        write("bearer", Authorization=f"Bearer {self.session}").expect(200)
+        write("bearer").expect(200)
+        guest = write("guest").expect(200).json()
+        write("guest", self.session).expect(200)
+        self.assertEqual((write("guest").json(), self.count()), (guest, count + 7))
 
     def test_authorization_comes_first(self):
         self.assertEqual(self.send("GET", "/club", {"Authorization": f"Bearer {self.token(sub='bob')}"}).json()["id"], "club:bob")

@@ -1,5 +1,6 @@
 """examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled.
 With --limits: retries that end before keys expire or after a restore, a full key store, and a gateway of ec82abc2."""
+import hashlib
 import itertools
 import re
 import shutil
@@ -7,7 +8,7 @@ import sys
 import time
 from concurrent import futures
 
-from lib import apps, http, local, maroonctl, released, scenario
+from lib import apps, http, local, maroonctl, mock, released, scenario
 from lib.banks import BANK, OPENED, Banks, account
 from lib.process import Process, wait_until
 
@@ -127,6 +128,37 @@ def refusals_and_bugs(banks):
     assert banks[1].balance("p1.bob") == before["p1.bob"] + 17 and banks.audit()
 
 
+def renamed_key(banks):
+    """A credit is executed, but its response is lost, and its retry arrives with another API key."""
+    first, second, names = banks[0], banks[1], ["old"]
+    auth_file = second.workdir / "auth.conf"
+    auth_file.write_text("".join(f"[key {name}]\nsha256 = {hashlib.sha256(name.encode() * 16).hexdigest()}\n" for name in ("old", "new")))
+    gateway, before = second.add_gateway("secured", "--auth-file", auth_file), second.balance("p1.bob")
+
+    def forward(request):
+        headers = {name: request.headers[name] for name in ("Content-Type", "Idempotency-Key", "Prefer")}
+        answer = http.request(gateway, request.path.removeprefix("/1"), "POST", request.body,
+                              {**headers, "Authorization": f"Bearer {names[-1] * 16}"}, 120)
+        if names == ["old"] and answer.status == 200:
+            names.append("new")
+            return request.reply(502, {})
+        outcome = {name: value for name, value in answer.headers.items() if name.lower().startswith("maroon-")}
+        return request.reply(answer.status, answer.json(), outcome)
+
+    banks.configure(mock.Server(forward).url + "/{partition}")
+    first.gateway.kill()
+    first.gateway.start()
+    first.wait_ready()
+    task = first.send("ann", "p1.bob", 19, Prefer="respond-async").expect(202).json()["id"]
+    for name in ("new", "old"):  # not even an operator's retry repeats it
+        wait_until(lambda: "API key renamed" in first.ctl("task", "held").stdout or first.is_idle(), 120, "the call is held")
+        assert not first.is_idle()
+        names.append(name)
+        first.ctl("task", "retry", task)
+    wait_until(first.is_idle, 120, "the retry finds the first result")
+    assert second.balance("p1.bob") == before + 19 and banks.audit()
+
+
 def transfer(cluster):
     banks = Banks(cluster)
     banks.configure(banks.url, "timeout-ms = 600000\n")  # no timeout makes room for the other calls
@@ -135,6 +167,7 @@ def transfer(cluster):
     hang(banks)
     cancel(banks)
     refusals_and_bugs(banks)
+    renamed_key(banks)
 
 
 # ---- --limits ----
