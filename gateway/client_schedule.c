@@ -109,10 +109,14 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
         trace = trace->state.unsampled ? NULL : trace;
     }
     const bool has_options = call->key_options.flags && gateway_has_decisions(g);
-    return gateway_core_submit_traced(
-        g->core, g->now_us, call->caller, trace, has_options ? &call->key_options : NULL,
-        call->service, call->method, call->bytes, call->length_bytes,
-        call->has_key ? call->key : NULL, call->hash, call, &call->id);
+    /* Below level 10, nodes would give the result of a cookie's owner to an anonymous call. */
+    const uint8_t *key = !has_options && (call->key_options.flags & WIRE_BODY_GUEST_KEY)
+                             ? call->key_options.guest_key
+                             : call->key;
+    return gateway_core_submit_traced(g->core, g->now_us, call->caller, trace,
+                                      has_options ? &call->key_options : NULL, call->service,
+                                      call->method, call->bytes, call->length_bytes,
+                                      call->has_key ? key : NULL, call->hash, call, &call->id);
 }
 
 /* Calls of the system are measured, but don't count as work: they could keep all others waiting. */

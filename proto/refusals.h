@@ -13,9 +13,8 @@
 #define REFUSAL_KEY_NEEDS_CALLER                                                             \
     "this request was already sent while signed in; sign in again, and retry with the same " \
     "idempotency key"
-#define REFUSAL_KEY_OTHER_CALLER                                                              \
-    "another caller has already sent this request with this idempotency key; was an API key " \
-    "renamed?"
+#define REFUSAL_KEY_OTHER_CALLER \
+    "another caller has used this idempotency key for this method; was an API key renamed?"
 #define REFUSAL_RESULT_LOST                                                                   \
     "a request with this idempotency key has been executed, but its result was lost to disk " \
     "damage"

@@ -9,6 +9,8 @@
 #include "runtime/internal.h"
 #include "runtime/tasks/record.h"
 
+struct key_marker;
+
 /* ---- the built-in application `maroon`, whose rows are the durable calls ---- */
 
 /* Returns a new copy of its schema; NULL: out of memory. Its table_count is that of level 8, and may be
@@ -84,7 +86,7 @@ bool tasks_step_relays(const struct task_step *step);
 /* Precedes the call of a durable method for a transaction. */
 void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_entry *method,
                       const void *request, uint32_t request_bytes,
-                      const struct wire_body_extension *key);
+                      const struct wire_body_extension *key, const struct key_marker *marker);
 /* Follows tasks_step_begin. If the method has a queue, adds the call to it instead of running it, and
  * returns true with a result like that of tasks_suspend. */
 bool tasks_enqueue(struct mrn_context *context, enum mrn_code *ret_code);

@@ -256,11 +256,10 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
         .guest_key = has_cookie ? r->head.values[HEAD_KEY] : NULL,
         .first_attempt_us = preferred_number(r, "first-attempt")};
 
-    /* Nodes scope only the key of a call that has a caller. Below level 10, they would give the owner's
-     * result to an anonymous call. */
+    /* Nodes scope only the key of a call that has a caller. */
     struct mrn_gateway_request sent = *call;
     struct caller_key scoped;
-    if (call->key && !r->caller && *auth_key_owner(r) && r->has_decisions) {
+    if (has_cookie && !r->caller) {
         scoped =
             caller_key_make(wire_hash_blake2b(call->key, call->key_bytes).bytes, auth_key_owner(r));
         sent.key = &scoped;

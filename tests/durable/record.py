@@ -38,7 +38,7 @@ INITIAL = 0x8000  # WIRE_SETTING_INITIAL
 ACTIVATE, PRUNE, REMOVE, CONFIRM_JUMP, REWIND, CONFIGURE, SECRET, ARCHIVE = 3, 4, 6, 7, 8, 9, 10, 11  # enum wire_order_kind
 SYSTEM, CALLER, TRACE, TRACE_STATE, RETRIES_BUGS, GUEST_KEY = 2, 8, 16, 32, 64, 128  # WIRE_BODY_*
 INVALID_ARGUMENT, DEADLINE_EXCEEDED, ALREADY_EXISTS, EXHAUSTED, ABORTED, UNIMPLEMENTED, INTERNAL = 3, 4, 6, 8, 10, 12, 13
-UNAUTHENTICATED = 16
+UNAUTHENTICATED, BEGUN = 16, 17
 SKIP = 6  # enum Change
 FAULT, CRASHED = 4, 5  # enum Outcome
 MOVES, DIFFERS, DROPPED = 9, 10, 11  # enum Repair
@@ -484,15 +484,21 @@ def key_markers(runtime):
     def codes():
         return [site.call("Brief", Kind.NOTHING, key=1), site.call("Do", Kind.NOTHING, key=2, caller=b"new", first_attempt_us=0)]
 
-    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"ada", has_cookie=True) == OK
-    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"bob", has_cookie=True) == OK
+    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"ada", has_cookie=True, first_attempt_us=0) == OK
     assert site.call("Do", Kind.NOTHING, key=2, caller=b"old", first_attempt_us=0) == OK
     runtime.command("crash")
     assert codes() == [UNAUTHENTICATED, FAILED_PRECONDITION]
+    assert site.call("Brief", Kind.NOTHING, key=1, caller=b"bob", has_cookie=True) == OK
     site.wait(3)
     assert codes() == [OK, FAILED_PRECONDITION]
     site.wait(3)
     assert codes() == [OK, OK]
+
+    site.send("Run", Kind.SLEEP, count=10, key=3, caller=b"ada", has_cookie=True)
+    site.send("Run", Kind.SLEEP, count=10, key=4, caller=b"old", first_attempt_us=0)
+    for expected in ([UNAUTHENTICATED, FAILED_PRECONDITION],) * 2 + ([BEGUN] * 2,):  # the calls run, have ended, and are forgotten
+        site.wait(7)
+        assert [site.call("Run", Kind.NOTHING, key=3), site.call("Run", Kind.NOTHING, key=4, caller=b"new", first_attempt_us=0)] == expected
 
 
 def archived(site):

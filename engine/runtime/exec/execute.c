@@ -306,7 +306,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     struct runtime *runtime = execution->runtime;
     const struct method_entry *method =
         runtime_method_find(runtime, request->header.service, request->header.method);
-    struct key_marker marker;
+    struct key_marker marker = {0};
     if (request->keyed)
         marker = runtime_key_marker(runtime, method, request->header.flags, &request->extension,
                                     request->guest_key);
@@ -342,7 +342,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     transaction_begin(execution, method, id);
     if (tasks && method->schema->durable)
         tasks_step_begin(runtime, id, method, request->bytes, request->length_bytes,
-                         request->keyed ? &request->extension : NULL);
+                         request->keyed ? &request->extension : NULL, &marker);
     if (!tasks || method->schema->queue == NULL || !tasks_enqueue(&runtime->context, &code))
         code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
     if (code == MRN_CODE_OK && tasks && method->schema->durable)
@@ -350,10 +350,10 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     bool stores = request->keyed && !is_retried_bug(&runtime->context, request, code) &&
                   runtime_idempotency_admit(runtime, &code);
     runtime_transaction_end(runtime, code);
-    if (stores)
+    if (stores) {
         runtime_idempotency_store(runtime, &request->extension, code);
-    if (stores || (request->keyed && (uint32_t)code == WIRE_CODE_BEGUN))
-        runtime_key_marker_store(runtime, method, &marker);
+        runtime_key_marker_store(runtime, method->schema, &marker);
+    }
     return code;
 }
 

@@ -2,7 +2,8 @@
  *
  * Each caller has its own idempotency keys, but two kinds of client can change callers without knowing it: a
  * browser drops its cookie, and an operator renames the API key of a partition or worker. Their calls also store a
- * marker: a record without a result, which the client's key and the request select, whoever the caller is.
+ * marker: a record without a result, which the client's key and the method select, whoever the caller is. It lasts
+ * as long as the call's key. The request is no part of it, because its fields may come from cookies too.
  *
  * Threads, determinism: as the runtime. Below level 10, no request has a marker. */
 #ifndef MAROON_RUNTIME_KEY_MARKERS_H
@@ -25,8 +26,8 @@ struct key_marker runtime_key_marker(const struct runtime *runtime,
 /* For a request whose own key is unknown. Returns OK, or refuses it in the context. */
 enum mrn_code runtime_key_marker_check(struct runtime *runtime, const struct key_marker *marker);
 
-/* After a transaction whose key was admitted. The marker may exceed the store's limits. */
-void runtime_key_marker_store(struct runtime *runtime, const struct method_entry *method,
+/* When the context's call stores its result. The marker may exceed the store's limits. `method` may be NULL. */
+void runtime_key_marker_store(struct runtime *runtime, const struct schema_method *method,
                               const struct key_marker *marker);
 
 #endif

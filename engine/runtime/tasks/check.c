@@ -8,6 +8,7 @@
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/markers.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -34,6 +35,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->history_bytes += pieces_room(history_bytes(task));
     sums->dropped_histories += history_is_dropped(task);
     sums->keys += tasks_has_key(task);
+    sums->keys += tasks_marker_of(runtime, task->id).is_stored ? TASKS_MARKER_ROWS : 0;
     sums->parked += turn_is_parked(task->turn);
     sums->finished_bytes += tasks_finished_bytes(runtime, task);
     sums->held += call_is_paused(task);

@@ -6,6 +6,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/markers.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/traces.h"
 
@@ -48,10 +49,15 @@ void tasks_finished_message(const struct runtime *runtime, const struct maroon_t
 
 /* ---- keys ---- */
 
+static void delete_key(const struct maroon_task *task) {
+    (void)maroon_joined_delete(task->key_low, task->key_high);
+    tasks_marker_delete(module_current->runtime, task->id);
+}
+
 static void drop_key(void *user) {
     struct maroon_task *task = user;
     struct runtime *runtime = module_current->runtime;
-    (void)maroon_joined_delete(task->key_low, task->key_high);
+    delete_key(task);
     task->key_low = task->key_high = 0;
     call_set(task, CALL_KEY_IS_STORED, true);
     call_set_turn(runtime, task,
@@ -79,6 +85,8 @@ void tasks_store_key(struct runtime *runtime, struct maroon_task *task, const vo
     memcpy(stored.request_hash, request_hash, sizeof stored.request_hash);
     runtime_key_store_add(runtime, &stored, result,
                           method != NULL ? method->idempotency_span_s : 0);
+    const struct key_marker marker = tasks_marker_of(runtime, task->id);
+    runtime_key_marker_store(runtime, method, &marker);
     tasks_transact(runtime, drop_key, task);
 }
 
@@ -108,7 +116,7 @@ static void forget(void *user) {
     if (tasks_caller_bytes(&task) > 0)
         pieces_cut(task.id, PIECE_CALLER, tasks_caller_stored_bytes(&task), 0);
     if (tasks_has_key(&task))
-        (void)maroon_joined_delete(task.key_low, task.key_high);
+        delete_key(&task);
     tasks_origin_delete(&task);
     tasks_trace_delete(&task);
     tasks_child_unlink(module_current->runtime, task.id);

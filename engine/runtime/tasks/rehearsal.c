@@ -120,7 +120,7 @@ static void restart(struct attempt *attempt, struct mrn_context *context) {
     struct task_step *step = context->runtime->deployment->step;
     context->id = task->id;
     if (attempt->target.schema->durable) {
-        tasks_step_begin(context->runtime, task->id, &attempt->target, NULL, 0, NULL);
+        tasks_step_begin(context->runtime, task->id, &attempt->target, NULL, 0, NULL, NULL);
         step->task.places = task->places; /* its open calls have the lower ones */
         step->stored = true;
         step->plain = false;

@@ -15,6 +15,7 @@
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
+#include "runtime/tasks/markers.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -52,7 +53,7 @@ static void note_start(const struct runtime *runtime, struct task_step *step,
 
 void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_entry *method,
                       const void *request, uint32_t request_bytes,
-                      const struct wire_body_extension *key) {
+                      const struct wire_body_extension *key, const struct key_marker *marker) {
     struct task_step *step = runtime->deployment->step;
     assert(method->schema->durable);
     step->task = call_new(runtime, id, method->ids, method->application->code, request_bytes);
@@ -63,6 +64,7 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
     step->request = request;
     step->loaded = NULL;
     step->key = key;
+    step->marker = marker;
     step->history.is_recording = false;
     step->error_count = 0;
     step->watch_count = 0;
@@ -89,6 +91,7 @@ static void join_key(struct task_step *step) {
     step->task.key_low = joined.key_low;
     step->task.key_high = joined.key_high;
     maroon_joined_insert(&joined);
+    tasks_marker_add(module_current->runtime, step->task.id, step->marker);
 }
 
 void tasks_step_accept(struct runtime *runtime, struct task_step *step) {

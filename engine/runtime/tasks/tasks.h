@@ -88,6 +88,7 @@ struct task_step {
     const void *request;                   /* set only for a transaction */
     uint32_t woken;                        /* the result of the wait that this step resumes */
     const struct wire_body_extension *key; /* the transaction's idempotency key, or NULL */
+    const struct key_marker *marker;       /* only with a key */
     uint64_t limit_us;                     /* time limit of the wait that suspends the call */
     uint32_t flags;
     uint32_t ready;        /* that wait's result if it is already complete; else MRN_WAIT_OVER */

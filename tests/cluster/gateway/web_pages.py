@@ -164,6 +164,7 @@ class WebPages(SharedCluster):
             cls.solo.write(name, proto, source)
             cls.solo.deploy(name)
         cls.open = cls.solo.add_gateway("open", *flags, f"*,{LISTED}")
+        cls.open_gateway = cls.cluster.others[-1]
         cls.session = cls.token()
         for address, path in itertools.product((cls.solo.address, cls.open), ("/club", "/old")):
             wait_until(lambda: http.request(address, path).status == 200, 120, "the applications are served")
@@ -319,12 +320,21 @@ class WebPages(SharedCluster):
             self.assertEqual(write(key, self.session).json(), first)
         self.assertEqual(self.count(), count + 2)
 
-        write("waits").expect(200)  # another request
+        write("waits").expect(200)  # another method
         write("bearer", Authorization=f"Bearer {self.session}").expect(200)
         write("bearer").expect(200)
         guest = write("guest").expect(200).json()
         write("guest", self.session).expect(200)
         self.assertEqual((write("guest").json(), self.count()), (guest, count + 7))
+
+    def test_a_starting_gateway_recognizes_retries(self):
+        def write(cookie):
+            return self.send("POST", "/club", {**JSON, "Idempotency-Key": "start", "Cookie": cookie}, b"{}", self.open).status
+        self.assertEqual(write(f"{SESSION}={self.session}"), 200)
+        for cookie in (f"{SESSION}={self.token(exp=1)}", "theme=dark"):
+            self.open_gateway.kill()
+            self.open_gateway.start()
+            self.assertEqual(wait_until(lambda: {write(cookie)} & {200, 401}, 120, "the gateway serves the route"), {401})
 
     def test_authorization_comes_first(self):
         self.assertEqual(self.send("GET", "/club", {"Authorization": f"Bearer {self.token(sub='bob')}"}).json()["id"], "club:bob")
