@@ -33,8 +33,8 @@ static const struct {
 } kinds[] = {
     [AUTH_ISSUER] =
         {"issuer",
-         "url, audience, audience-claim, require, tenants, roles, roles-claim, roles-format, "
-         "claims, scheme, cookie, jwks-file, jwks-url, ca-file, proxy, rate"},
+         "url, audience, audience-claim, require, tenants, tenant-claim, roles, roles-claim, "
+         "roles-format, claims, scheme, cookie, jwks-file, jwks-url, ca-file, proxy, rate"},
     [AUTH_KEY] = {"key", "sha256, roles, claims, rate"},
     [AUTH_WEBHOOK] = {"webhook", "scheme, secret, signature, time-header, signed, rate"},
 };
@@ -144,6 +144,10 @@ static bool take_roles_claim(struct reading *r, const char *value) {
 
 static bool take_audience_claim(struct reading *r, const char *value) {
     return take_claim_name(r, "audience-claim", value, &r->section->audience_claim);
+}
+
+static bool take_tenant_claim(struct reading *r, const char *value) {
+    return take_claim_name(r, "tenant-claim", value, &r->section->tenant_claim);
 }
 
 static bool take_roles_format(struct reading *r, const char *value) {
@@ -333,6 +337,7 @@ static const struct key {
     {"audience-claim", take_audience_claim, ISSUER, false},
     {"require", take_require, ISSUER, false},
     {"tenants", take_tenants, ISSUER, false},
+    {"tenant-claim", take_tenant_claim, ISSUER, false},
     {"scheme", take_issuer_scheme, ISSUER, false},
     {"cookie", take_cookie, ISSUER, false},
     {"jwks-url", take_jwks_url, ISSUER, false},
@@ -466,6 +471,9 @@ static bool check_issuer(struct reading *r, const struct auth_section *issuer) {
         return refuse(
             r, "the issuer %s needs both `tenants` and " AUTH_TENANT " in its url, or neither",
             issuer->name);
+    if (issuer->tenants.count && issuer->tenant_claim)
+        return refuse(r, "the issuer %s has both `tenants` and a tenant-claim; remove one",
+                      issuer->name);
     if (issuer->jwks && issuer->jwks_url)
         return refuse(r, "the issuer %s has both a jwks-file and a jwks-url; remove one",
                       issuer->name);
@@ -561,6 +569,7 @@ void auth_file_release(struct auth_file *file) {
         free(section->scheme);
         free(section->cookie);
         free(section->audience_claim);
+        free(section->tenant_claim);
         free(section->jwks_url);
         free(section->claim_values);
         free(section->url);

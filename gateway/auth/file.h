@@ -43,7 +43,7 @@ struct auth_section {
     /* Of an issuer */
     uint32_t index; /* in `issuers` */
     char *url, *roles_claim, *ca_file;
-    char *scheme, *cookie, *audience_claim, *jwks_url, *proxy; /* each may be NULL */
+    char *scheme, *cookie, *audience_claim, *tenant_claim, *jwks_url, *proxy; /* each may be NULL */
     enum auth_roles_format roles_format;
     struct auth_list audiences, tenants;
     struct auth_list required; /* CLAIM=VALUE or CLAIM!=VALUE */

@@ -264,6 +264,24 @@ static bool check_caller(const struct jwt *jwt, struct verdict *verdict) {
     return true;
 }
 
+/* A user outside any organization has the empty tenant. */
+static bool read_tenant(struct jwt *jwt, struct verdict *verdict) {
+    const char *name = jwt->issuer->tenant_claim;
+    if (!name)
+        return true;
+
+    const struct token *claim = find_claim(jwt->claims, name);
+    if (!claim || claim->kind == TOKEN_NULL)
+        jwt->tenant = "";
+    else
+        jwt->tenant = claim->kind == TOKEN_NUMBER ? claim->text : string_of(claim);
+    return (jwt->tenant && !strchr(jwt->tenant, ':')) ||
+           verdict_refuse(
+               verdict, VERDICT_MALFORMED,
+               "the token's tenant, \"%.120s\", must be a number, or a string without a colon",
+               name);
+}
+
 static bool check_times(struct jwt *jwt, uint64_t now_s, struct verdict *verdict) {
     const struct token *expires = member(jwt->claims, "exp"), *starts = member(jwt->claims, "nbf");
     if (!is_kind(expires, TOKEN_NUMBER) || (starts && !is_kind(starts, TOKEN_NUMBER)))
@@ -293,7 +311,8 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
     assert(jwt->issuer);
     if (!check_audience(jwt, ret_verdict) || !check_required(jwt, ret_verdict))
         return false;
-    return check_caller(jwt, ret_verdict) && check_times(jwt, now_s, ret_verdict);
+    return check_caller(jwt, ret_verdict) && read_tenant(jwt, ret_verdict) &&
+           check_times(jwt, now_s, ret_verdict);
 }
 
 void jwt_close(struct jwt *jwt) {
@@ -407,7 +426,7 @@ bool jwt_verify(const struct jwt *jwt, const struct jwks *keys,
             ret_verdict, VERDICT_ALGORITHM,
             "the token needs a `kid`, unless the issuer %s has exactly one key for %s", issuer,
             jwt->algorithm);
-    if (jwt->tenant && key->issuer &&
+    if (jwt->issuer->tenants.count && key->issuer &&
         !url_fits(text_of(jwt->claims, "iss"), key->issuer, "{tenantid}", jwt->tenant))
         return verdict_refuse(ret_verdict, VERDICT_ISSUER,
                               "the token's key is not for the tenant \"%s\"", jwt->tenant);

@@ -25,7 +25,7 @@ struct jwt {
     bool has_surrogates; /* the claims have an escape that may be half a surrogate pair */
     const char *algorithm, *key_id; /* key_id may be NULL */
     const struct auth_section *issuer;
-    const char *tenant; /* NULL unless the issuer has tenants */
+    const char *tenant; /* NULL unless the issuer has tenants or a tenant-claim */
     uint64_t expires_s; /* the first second in which it is refused */
 };
 

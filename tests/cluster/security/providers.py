@@ -38,7 +38,7 @@ PROTO = """
 option (maroon.abi) = 2;
 message Ask {}
 message Seen { string id = 1 [(maroon.max_bytes) = 63]; bool staff = 2; string org = 3 [(maroon.max_bytes) = 63]; }
-service Club { rpc Who(Ask) returns (Seen) { option idempotency_level = NO_SIDE_EFFECTS; } }
+service Club { rpc Who(Ask) returns (Seen) { option idempotency_level = NO_SIDE_EFFECTS; } rpc Join(Ask) returns (Seen); }
 """
 SOURCE = """
 enum mrn_code club_who(const struct club_ask *request, struct club_seen *seen) {
@@ -46,6 +46,11 @@ enum mrn_code club_who(const struct club_ask *request, struct club_seen *seen) {
     mrn_copy(seen->id, mrn_caller());
     mrn_copy(seen->org, *mrn_caller_claim("tid") ? mrn_caller_claim("tid") : mrn_caller_claim("o.id"));
     seen->staff = mrn_caller_has("staff");
+    return MRN_CODE_OK;
+}
+enum mrn_code club_join(const struct club_ask *request, struct club_seen *seen) {
+    club_who(request, seen);
+    mrn_copy(seen->org, mrn_caller_claim("o.rol"));
     return MRN_CODE_OK;
 }
 """
@@ -114,11 +119,23 @@ class Providers(SharedCluster):
     def test_clerk(self):
         claims = {"iss": "https://clerk.shop.example", "sub": "user_123", "azp": "https://shop.example", "sid": "sess_123", "v": 2,
                   "fva": [7, -1], "o": {"id": "org_123", "slg": "acme", "rol": "staff"}}
-        self.check(claims, {"id": "clerk:user_123", "org": "org_123"}, ({"azp": "https://blog.shop.example"}, "`azp`"),
+        self.check(claims, {"id": "clerk:org_123:user_123", "org": "org_123"}, ({"azp": "https://blog.shop.example"}, "`azp`"),
                    ({"azp": None, "aud": "https://shop.example"}, "`azp`"), ({"iss": "https://clerk.other.example"}, "`iss`"),
                    ({"sts": "pending"}, "sts!=pending"))
         cookies = f"__client_uat=1; __session={self.token({**claims, 'sts': 'active'})}; __session_x1=other"
-        self.assertEqual(self.call({"Cookie": cookies}).expect(200).json()["id"], "clerk:user_123")
+        self.assertEqual(self.call({"Cookie": cookies}).expect(200).json()["id"], "clerk:org_123:user_123")
+
+    def test_each_tenant_of_a_user_has_its_own_keys(self):
+        user = {"iss": "https://clerk.shop.example", "sub": "ann", "azp": "https://shop.example"}
+
+        def join(org):
+            headers = {"Authorization": f"Bearer {self.token({**user, 'o': org})}", "Idempotency-Key": "join"}
+            return http.call(self.solo.address, "club.v1.Club", "Join", {}, headers=headers).expect(200).json()
+        for tenant in "a", 7:
+            first = join({"id": tenant, "rol": "staff"})
+            self.assertEqual((first["id"], first["org"]), (f"clerk:{tenant}:ann", "staff"))
+            self.assertEqual(join({"id": str(tenant), "rol": "admin"}), first)
+        self.check(user, {"id": "clerk::ann"}, *(({"o": {"id": wrong}}, "without a colon") for wrong in ("a:b", ["a"], True)))
 
     def test_entra(self):
         claims = {"iss": ENTRA.format(TENANT), "tid": TENANT, "sub": "H" * 43, "aud": "00001111-aaaa-2222-bbbb-3333cccc4444", "ver": "2.0",

@@ -77,6 +77,8 @@ static void test_file_errors(void **state) {
         {ISSUER "require = plan!=\"free\"", "without brackets or quotes"},
         {ISSUER "require = plan!=free use=access", "looks like several entries"},
         {ISSUER "jwks-url = http://keys.example", "must be an https:// URL"},
+        {"[issuer a]\nurl = https://a/{tid}\naudience = b\ntenants = *\ntenant-claim = org",
+         "both `tenants` and a tenant-claim"},
         {ISSUER "tenants = a:b", "is not a tenant's id"},
         {ISSUER "tenants = a", "needs both `tenants` and {tid}"},
         {"[issuer a]\nurl = https://a/{tid}\naudience = b", "needs both `tenants` and {tid}"},
