@@ -159,6 +159,14 @@ static inline void mrn_note_wait(struct mrn_task *task) {
 #endif
 }
 
+/* Ends a row's wait with (maroon.strict). */
+static inline void mrn_row_reload(uint32_t table, void *row, bool existed) {
+    if (!mrn_row_get(table, row, row) && existed)
+        mrn_call_stop(MRN_CODE_ABORTED,
+                      "the row expired or was deleted during a wait; to handle that, call its "
+                      "_watch function and mrn_wait_any, and then _get");
+}
+
 /* mrn_wait_any would never report a lost watch. A method that has watched again may have replaced it. */
 static inline void mrn_take_watches(struct mrn_task *task) {
     (void)task;

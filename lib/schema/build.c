@@ -271,6 +271,8 @@ static void build_name(struct build *build, const Schema__File *file) {
     schema->version =
         file->options != NULL && file->options->version != 0 ? file->options->version : 1;
     schema->semantics = build_semantics(file);
+    schema->is_strict =
+        schema->semantics >= 2 && build_option_number(file->options, OPTION_STRICT) != 0;
 }
 
 static void build_all(struct build *build, const Schema__FileSet *set) {

@@ -115,6 +115,7 @@ void build_option_fields(const void *options, uint32_t number, struct pb_value *
 enum { OPTION_ZONE = 50709, OPTION_ZONE_PERIODS = 50791 };
 uint32_t build_semantics(const Schema__File *file); /* 1 or 2 */
 enum { OPTION_SEMANTICS = 50703, OPTION_IDEMPOTENCY_SPAN = 50706, OPTION_WORK = 50707 };
+enum { OPTION_STRICT = 50705 };  /* of a file */
 enum { OPTION_ACTIONS = 50702 }; /* of a service, which the generator also makes external */
 struct build_message *build_find_message(struct build *build, const char *type_name);
 struct build_message *build_lookup_message(struct build *build,

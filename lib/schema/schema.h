@@ -251,6 +251,7 @@ struct schema {
     uint32_t version;
     uint32_t abi;       /* 1 or 2 */
     uint32_t semantics; /* (maroon.semantics); 1 if the file does not set it */
+    bool is_strict;     /* it has (maroon.strict) and semantics 2 */
     bool has_rules;     /* if so, every method that is not internal has an access rule */
     /* The messages in use. Each follows those that it embeds, but not necessarily those that its
      * spans refer to. */

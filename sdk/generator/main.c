@@ -252,6 +252,24 @@ static void check_option_ranges(struct plugin_report *report) {
         }
 }
 
+void plugin_suggest_strict(struct plugin_report *report, const char *subject, const char *risk) {
+    const Schema__File *file = report->files[report->file_count - 1];
+    if (build_semantics(file) >= 2 &&
+        build_option(file->options, OPTION_STRICT, PROTOBUF_C_WIRE_TYPE_VARINT) == NULL)
+        plugin_diagnose(report, PLUGIN_WARNING, subject,
+                        "%s: %s; add `option (maroon.strict) = true;` to prevent that, or set it "
+                        "to false",
+                        subject, risk);
+}
+
+/* In C and Rust, a wait reads its row again. */
+static void check_expiring_rows(struct plugin_report *report, const struct schema *schema) {
+    for (uint32_t i = 0; plugin_waits(schema) && i < schema->table_count; i++)
+        if (schema->tables[i].expires != NULL)
+            plugin_suggest_strict(report, schema->tables[i].message->name,
+                                  "a wait for a row that expires continues with an empty row");
+}
+
 static void check_size(struct plugin_report *report, uint32_t abi, size_t set_bytes) {
     if (set_bytes > LARGE_SCHEMA_MAX_BYTES)
         plugin_diagnose(report, PLUGIN_ERROR, "",
@@ -300,6 +318,8 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         plugin_check_queues(&report, schema);
         plugin_check_partitions(&report, schema);
         plugin_check_config(&report, schema);
+        if (language->write != plugin_write_typescript)
+            check_expiring_rows(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */

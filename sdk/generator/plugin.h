@@ -31,6 +31,8 @@ enum plugin_severity { PLUGIN_ERROR, PLUGIN_WARNING };
 void plugin_diagnose(struct plugin_report *report, enum plugin_severity severity,
                      const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Warns of a risk that (maroon.strict) removes, unless the file sets that option to either value. */
+void plugin_suggest_strict(struct plugin_report *report, const char *subject, const char *risk);
 /* The callback for schema_check; `user` is the report. */
 void plugin_schema_error(void *user, const struct schema_error *error, const char *advice);
 /* Returns the diagnostics in source order, each after a newline, and empties the list. The caller frees

@@ -33,6 +33,9 @@ static void check_queue(struct plugin_report *report, const struct schema *schem
     else if (method->request != NULL &&
              !schema_queue_read(declared->options, method, &queue, error))
         plugin_diagnose(report, PLUGIN_ERROR, subject, "%s: (maroon.queue): %s", subject, error);
+    else if (method->request != NULL && queue.concurrency == 1)
+        plugin_suggest_strict(report, subject,
+                              "later calls overtake one that a bug pauses in its first step");
 }
 
 void plugin_check_queues(struct plugin_report *report, const struct schema *schema) {

@@ -47,8 +47,10 @@ static void write_schema_section(struct rust *rust, const struct plugin_output *
 
 static void write_root(struct rust *rust, const struct plugin_output *output) {
     rust_print(rust, "%s", PREAMBLE);
-    rust_print(rust, "impl maroon::App {\n    const MAROON_SEMANTICS: u32 = %u;\n}\n\n",
-               rust->schema->semantics);
+    rust_print(rust,
+               "impl maroon::App {\n    const MAROON_SEMANTICS: u32 = %u;\n"
+               "    const MAROON_STRICT: bool = %s;\n}\n\n",
+               rust->schema->semantics, rust->schema->is_strict ? "true" : "false");
     if (rust->schema->semantics >= 2)
         rust_print(rust,
                    "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"rules_10\"]\n"

@@ -212,6 +212,14 @@ static void write_outside_body(struct ts *ts, const struct receiver *receiver) {
             ts_print(ts, "\"%s\", ", receiver->request->fields[i].name);
 }
 
+/* A method that also has another route, such as PUT, expects whole messages too. */
+static bool takes_only_patches(const struct receiver *receiver) {
+    bool only = receiver->role == ROLE_ROUTE;
+    for (uint32_t i = 0; only && i < receiver->routes->count; i++)
+        only = patch_is_route(&receiver->routes->list[i]);
+    return only;
+}
+
 void ts_write_patch(struct ts *ts, const struct schema_method *method) {
     static const char *const ROLES[] = {
         [ROLE_ROUTE] = "route", [ROLE_CALLEE] = "callee", [ROLE_EXTERNAL] = "external"};
@@ -229,5 +237,10 @@ void ts_write_patch(struct ts *ts, const struct schema_method *method) {
              root != NULL ? root->name : "", root != NULL ? "." : "");
     if (has_routes)
         write_outside_body(ts, &receiver);
-    ts_print(ts, "] }");
+    const bool needs_mask = takes_only_patches(&receiver);
+    ts_print(ts, "]%s }", needs_mask && ts->schema->is_strict ? ", isStrict: true" : "");
+    if (needs_mask)
+        plugin_suggest_strict(ts->report, ts_format(ts, "%s.%s", method->service, method->name),
+                              "over Connect or gRPC, a patch without a mask can erase the fields "
+                              "that it omits");
 }

@@ -105,15 +105,17 @@ static void write_table(struct plugin_text *text, uint32_t place) {
     char name[PLUGIN_NAME_BYTES], by[PLUGIN_NAME_BYTES];
     plugin_type_name(text->schema, table->message->name, name);
     snprintf(by, sizeof by, "table %.400s", table->message->name);
+    const bool is_strict = text->schema->is_strict;
     if (begin(text, "bool ", name, "_wait", by))
         fprintf(out,
                 "struct mrn_task *task, struct %s *row, uint64_t limit_us) {\n"
                 "    %s\n"
                 "    uint32_t place = mrn_task_watch(%u, row);\n"
                 "    place = mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place));\n"
-                "    mrn_row_get(%u, row, row);\n"
+                "    %s(%u, row, %s);\n"
                 "    return place != MRN_WAIT_OVER;\n}\n",
-                name, note_wait(text), place, place);
+                name, note_wait(text), place, is_strict ? "mrn_row_reload" : "mrn_row_get", place,
+                is_strict ? "row->mrn_change != 0" : "row");
     if (begin(text, "uint32_t ", name, "_watch", by))
         fprintf(out,
                 "struct mrn_task *task, const struct %s *row) {\n"

@@ -417,6 +417,12 @@ fn reload<R: Row>(row: &mut R) {
 pub fn changed<R: Row>(task: &mut Task, row: &mut R, timeout: Duration) -> bool {
     let place = start_watch(row);
     let changed = task.wait(timeout, sys::wait_for(place)).is_some();
+    let existed = row.change().is_stored();
     reload(row);
+    if App::MAROON_STRICT && existed && !row.change().is_stored() {
+        const GONE: &str = "the row expired or was deleted during a wait; to handle that, call \
+                            `watch` and `wait_any`, and then `get`";
+        super::call::stop(Code::Aborted, format_args!("{GONE}"));
+    }
     changed
 }

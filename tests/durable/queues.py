@@ -18,6 +18,7 @@ CARRY_US = SECOND // 10
 OK, EXHAUSTED, CODES = 0, 8, 17
 CANCEL, PAUSE, RESUME, MOVE, RECONCILE, REPAIR = 1, 3, 4, 5, 8, 9  # enum Change
 ANSWERED = 1  # enum Outcome
+STRICT = 50705  # the number of the option
 STATE_BYTES = 1  # the number of the setting
 UNDOING, PAUSED, ENDED = 2, 3, 4  # enum Stage
 METHODS = ("Outer", "Plain", "Inner", "Paced")
@@ -53,8 +54,8 @@ class Call:
 
 
 class World:
-    def __init__(self, runtime, seed):
-        self.runtime, self.random = runtime, random.Random(seed)
+    def __init__(self, runtime, seed, is_strict=False):
+        self.runtime, self.random, self.is_strict = runtime, random.Random(seed), is_strict
         self.now_us, self.version, self.events, self.all_paused = SECOND, 1, 0, False
         self.calls, self.jobs = {}, {}  # the living calls by id; (route, tenant) by job
         self.starts = collections.defaultdict(list)  # by key: the times of the starts since the last deployment
@@ -128,7 +129,11 @@ class World:
         while True:
             data = self.runtime.read(TASKS, "List", {1: page[3], 3: PAUSED})
             for line in items(data):
-                self.calls[line[1]].paused = True
+                call = self.calls[line[1]]
+                call.paused = True
+                if self.is_strict and call.key[0] == OUTER and not call.started and b"TRAP_UNREACHABLE" in line[4]:
+                    call.started = True  # a bug in its first step keeps the only slot
+                    self.seen["kept slot"] += 1
             if not (page := decode(data))[3]:
                 break
 
@@ -328,6 +333,30 @@ def check_rules_across_upgrade(runtime):
     assert sorted(event[2] for event in items(runtime.read(JOBS, "Trace", {})) if event[4] in calls) == [0, 2, 6, 7]
 
 
+def strict_copies(modules, folder):
+    """Returns copies of the modules in which (maroon.strict) is true."""
+    option = encode({STRICT: 1})
+    copies = [pathlib.Path(folder, f"strict_{module.name}") for module in modules]
+    for module, copy in zip(modules, copies):
+        copy.write_bytes(module.read_bytes().replace(option[:-1] + b"\0", option))
+    return copies
+
+
+def check_strict(runtime, level, applies):
+    """A bug in a job's first step stops its key's line, and only one of two calls can use a row that both have read."""
+    def ended(start_us):
+        return [call for now_us in range(start_us, start_us + 20) for call, code, _ in runtime.command("epoch", now_us) if code == OK]
+    runtime.command("create", level)
+    winner, loser = (runtime.submit(JOBS, "Plain", {4: sleep_ms, 13: 1}) for sleep_ms in (1, 2))
+    assert ended(SECOND) + ended(2 * SECOND) == ([winner] if applies else [winner, loser])
+    assert [line[1] for line in items(runtime.read(TASKS, "List", {3: PAUSED}))] == ([loser] if applies else [])
+
+    runtime.command("create", level)
+    runtime.submit(JOBS, "Spawn", {3: [OUTER], 7: 1})
+    behind, other = runtime.submit(JOBS, "Outer", {}), runtime.submit(JOBS, "Outer", {2: 2})
+    assert {behind, other} & set(ended(SECOND)) == ({other} if applies else {behind, other})
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path)
@@ -339,9 +368,10 @@ def main():
     folder, seen = options.build / "tests/durable", collections.Counter()
     with tempfile.TemporaryDirectory() as cache:
         driver = folder / ("driver-mutant" if options.mutant else "driver")
-        runtime = Runtime(driver, cache, folder / "queued/queued_1.wasm", folder / "queued/queued_2.wasm")
+        modules = [folder / f"queued/queued_{version}.wasm" for version in (1, 2)]
+        runtime, strict = Runtime(driver, cache, *modules), Runtime(driver, cache, *strict_copies(modules, cache))
         for seed in range(options.first, options.first + options.seeds):
-            world = World(runtime, seed)
+            world = World(strict, seed, is_strict=True) if seed % 3 == 0 else World(runtime, seed)
             try:
                 world.run()
             except AssertionError as error:
@@ -353,6 +383,10 @@ def main():
         check_default_backlog(runtime)
         check_module_rules(runtime, is_rebuilt=True)
         check_rules_across_upgrade(runtime)
+        check_strict(runtime, 10, applies=False)
+        check_strict(strict, 9, applies=False)
+        check_strict(strict, 10, applies=True)
+        strict.close()
         runtime.close()
 
         older = pathlib.Path(cache, "older.wasm")

@@ -114,6 +114,10 @@ def queued(runtime):
     queues.check_rate_after_outage(runtime, 30)
 
 
+def strict(runtime):
+    queues.check_strict(runtime, 0, applies=True)
+
+
 def changed(runtime):
     changes.Changes.runtime = runtime
     for name in unittest.defaultTestLoader.getTestCaseNames(changes.Changes):
@@ -965,9 +969,12 @@ def main(build, level, folder):
             (queued, "queues", "queued/queued_", 25), (features, "features", "features/features_", 10),
             (changed, "changes", "changes/changes_", 25), (storage, "storage", "features/features_", 10),
             (rules, "rules", "features/features_", 10), (key_markers, "markers", "features/features_", 1),
-            (fuel, "fuel", "features/features_", 0)):
+            (strict, "strict", "queued/queued_", 10), (fuel, "fuel", "features/features_", 0)):
         archive = pathlib.Path(folder, f"{name}.tar.xz")
-        runtime = Recorder(built / "driver", cache.name, [built / f"{modules}{version}.wasm" for version in (1, 2)], int(level), interval)
+        files = [built / f"{modules}{version}.wasm" for version in (1, 2)]
+        if scenario is strict:
+            files = queues.strict_copies(files, cache.name)
+        runtime = Recorder(built / "driver", cache.name, files, int(level), interval)
         scenario(runtime)
         runtime.close()
         runtime.save(archive)

@@ -348,12 +348,7 @@ void report_history_dropped(const struct runtime *runtime, const char *cause) {
     warn_of_step(runtime, APP_LOG_HISTORY, text);
 }
 
-void report_stale_delete(const struct runtime *runtime, const char *table) {
-    char text[PREFIX_BYTES];
-    snprintf(text, sizeof text,
-             "deletes a row of %.80s that was changed or deleted after this call read it, so two "
-             "calls may have used it; claim the row before the wait, or read it again afterwards",
-             table);
+void report_step_warning(const struct runtime *runtime, const char *text) {
     warn_of_step(runtime, APP_LOG_DURABLE, text);
 }
 

@@ -98,8 +98,8 @@ void report_compensation_dropped(struct runtime *runtime, const struct maroon_ta
 /* The running step has dropped the history of its call. */
 void report_history_dropped(const struct runtime *runtime, const char *cause);
 
-/* The running step deletes a row of this table that has changed since an earlier step read it. */
-void report_stale_delete(const struct runtime *runtime, const char *table);
+/* Logs a warning about the running step. `text` continues the method's name. */
+void report_step_warning(const struct runtime *runtime, const char *text);
 
 /* A run of the scheduled method that `schedule` stands for was not started. */
 void report_run_skipped(struct runtime *runtime, const struct maroon_task *schedule,

@@ -1,11 +1,12 @@
 #include "runtime/tasks/copies.h"
 
+#include <stdio.h>
+
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "schema/slots.h"
 
-/* Deletes are checked until a step has recorded this much, which bounds the cost of a bulk delete. */
-#define CHECKED_STEP_BYTES 2048
+#define CHECKED_DELETES 100 /* per step, which bounds the cost of a bulk delete */
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
     return task->code != 0 && history_bytes(task) > 0 &&
@@ -66,11 +67,22 @@ uint64_t copies_change_of(const struct row_table *table, const void *row) {
     return is_current ? stored_change(table, row) : change;
 }
 
+static void handle_stale_delete(const struct runtime *runtime, const struct row_table *table) {
+    char text[256];
+    snprintf(text, sizeof text,
+             "deletes a row of %.80s that was changed or deleted after this call read it, so two "
+             "calls may have used it; claim the row before the wait, or read it again afterwards",
+             table->code->message->name);
+    if (module_current->application->schema->is_strict)
+        module_stop(MRN_CODE_ABORTED, text);
+    report_step_warning(runtime, text);
+}
+
 void copies_check_delete(const struct row_table *table, const void *key) {
     const struct runtime *runtime = module_current->runtime;
-    const struct task_step *step = module_current->step;
+    struct task_step *step = module_current->step;
     if (history_bytes(&step->task) == 0 || step->history.overflows ||
-        step->history.length_bytes > CHECKED_STEP_BYTES)
+        step->history.delete_count++ >= CHECKED_DELETES)
         return;
 
     const uint64_t mark = module_scratch_mark();
@@ -81,7 +93,7 @@ void copies_check_delete(const struct row_table *table, const void *key) {
         if (find_entry(history, table, key, 0, &last) && last.kind < HISTORY_SAVE &&
             last.change != 0 && last.change != stored_change(table, key) &&
             !differs_invisibly(history, table, key, last.change))
-            report_stale_delete(runtime, table->code->message->name);
+            handle_stale_delete(runtime, table);
     }
     module_scratch_release(mark);
 }

@@ -16,7 +16,7 @@
 uint64_t copies_change_of(const struct row_table *table, const void *row);
 
 /* Precedes a delete. Warns if the call has last read the row before a wait, and the row has changed or vanished.
- * That is no error, because a method may check the result of the delete, or may not care. */
+ * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care. */
 void copies_check_delete(const struct row_table *table, const void *key);
 
 /* ---- anywhere ---- */

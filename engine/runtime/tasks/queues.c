@@ -576,11 +576,20 @@ static void give_up_slot(void *user) {
     count_call(module_current->runtime, &call, 1, -1);
 }
 
+/* Like the queue's limits, this depends on the active version. */
+static bool keeps_order(const struct runtime *runtime, const struct maroon_queue_call *call) {
+    const struct method_entry *active =
+        runtime_method_find(runtime, (uint32_t)(call->method >> 32), (uint32_t)call->method);
+    const struct schema_queue *queue = active != NULL ? active->schema->queue : NULL;
+    return queue != NULL && queue->concurrency == 1 && active->application->schema->is_strict &&
+           runtime_has(runtime, FEATURE_DECISIONS) && !MUTANT(queue_strict_overtaken);
+}
+
 void tasks_queue_stepped(struct runtime *runtime, uint64_t id) {
     struct maroon_queue_call call;
     if (runtime->deployment->step->task.steps == 0 && find_call(runtime, id, &call) &&
         call.state == QUEUE_RUNNING && tasks_get(runtime, id).stage == MAROON_STAGE_PAUSED &&
-        !MUTANT(queue_bug_keeps_slot))
+        !keeps_order(runtime, &call) && !MUTANT(queue_bug_keeps_slot))
         (void)tasks_try(runtime, give_up_slot, &id);
 }
 

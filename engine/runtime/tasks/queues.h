@@ -128,7 +128,8 @@ uint64_t tasks_queues_due_us(const struct runtime *runtime);
 bool tasks_queues_count_time(const struct runtime *runtime);
 /* Serves the first key that is due. Returns the call that has got a slot and is to run now, or 0. */
 uint64_t tasks_queues_serve(struct runtime *runtime);
-/* Follows a call's turn. If that has paused it before its first commit, it gives up its slot. */
+/* Follows a call's turn. If that has paused it before its first commit, it gives up its slot,
+ * unless that is the only slot and the application has (maroon.strict). */
 void tasks_queue_stepped(struct runtime *runtime, uint64_t id);
 /* Applies changed limits to an epoch's share of the keys. Requires tasks_head.refit_key. */
 void tasks_queues_refit(struct runtime *runtime);

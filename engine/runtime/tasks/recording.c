@@ -276,6 +276,7 @@ const struct wasm_host *module_host(void) {
     struct history_buffer *buffer = &call->step->history;
     buffer->is_recording = true;
     buffer->overflows = false;
+    buffer->delete_count = 0;
     buffer->length_bytes = 0;
     buffer->room_bytes = HISTORY_MAX_BYTES - history_bytes(&call->step->task);
     append((struct history_entry){

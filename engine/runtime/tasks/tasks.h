@@ -70,7 +70,7 @@ struct deferred_call {
 /* The entries that the running step will append to its call's history (history.h). */
 struct history_buffer {
     bool is_recording, overflows;
-    uint32_t length_bytes, room_bytes, noted_bytes;
+    uint32_t length_bytes, room_bytes, noted_bytes, delete_count;
     uint8_t bytes[HISTORY_MAX_BYTES];
     uint8_t noted[HISTORY_MAX_BYTES]; /* the row, request or response of the running import */
 };

@@ -82,9 +82,9 @@ export interface Method {
   allow?: string[];
   /**
    * For a method that can get a patch: by a PATCH route, as the callee of a method that passes one on, or as an
-   * external PATCH route. Paths have the names of the .proto file.
+   * external PATCH route. Paths have the names of the .proto file. `isStrict`: a request must say which defaults it means.
    */
-  patch?: { role: "route" | "callee" | "external"; hasMask: boolean; bodyPrefix: string; outsideBody: string[] };
+  patch?: { role: "route" | "callee" | "external"; hasMask: boolean; bodyPrefix: string; outsideBody: string[]; isStrict?: true };
 }
 
 export interface Layout {

@@ -9,7 +9,7 @@ type Properties = Record<PropertyKey, unknown>;
 
 const GIVEN = "maroonGiven";
 const MASK = "updateMask";
-/** A property that throws, on a message whose mask is invalid. Among the given fields, it has the number 0. */
+/** A property that throws, on a message whose mask is invalid or missing. Among the given fields, it has the number 0. */
 const INVALID = "invalid mask";
 /** No message is nested deeper, so a longer path names nothing. */
 const PATH_DEPTH_MAX = 32;
@@ -101,9 +101,9 @@ function resolvePath(layout: Layout, root: Message, path: string): string[] | un
 }
 
 /** Makes copying the message fail, since the copy would lose a write. A method that interprets the mask itself makes none. */
-function refuseCopies(type: Message, message: Properties, path: string): void {
+function refuseCopies(message: Properties, reason: string): void {
   const get = () => {
-    throw new Failure(Code.InvalidArgument, `update_mask: ${path} is not a field of ${type.name}; name a map, list or Struct as a whole`);
+    throw new Failure(Code.InvalidArgument, reason);
   };
   Object.defineProperty(message, INVALID, { get, enumerable: true, configurable: true });
 }
@@ -121,7 +121,8 @@ function applyMask(layout: Layout, method: Method, request: Properties, mask: st
   for (const path of mask) {
     const names = path === "*" ? [path] : resolvePath(layout, rootType, path);
     if (names === undefined) {
-      refuseCopies(rootType, message as Properties, JSON.stringify(path.slice(0, 100)));
+      const reason = `${JSON.stringify(path.slice(0, 100))} is not a field of ${rootType.name}; name a map, list or Struct as a whole`;
+      refuseCopies(message as Properties, `update_mask: ${reason}`);
       continue;
     }
     named.add(names.join("."));
@@ -160,7 +161,8 @@ export function receivePatch(layout: Layout, method: Method, request: unknown, c
   const paths = takeGiven(request);
   const requestType = layout.messages[method.request]!;
   const mask = patch.hasMask ? ((request as Properties)[MASK] as string[] | undefined) : undefined;
-  if (!paths && (mask === undefined || patch.role !== "route")) return request;
+  const isUnmasked = !paths && mask === undefined;
+  if (isUnmasked ? !patch.isStrict : !paths && patch.role !== "route") return request;
 
   const given = new Set(paths?.split(","));
   const select = selectFor(mask?.join(), cleared);
@@ -170,18 +172,27 @@ export function receivePatch(layout: Layout, method: Method, request: unknown, c
     return request;
   }
 
-  const visit = (type: Message, message: Properties, prefix: string) => {
+  const visit = (type: Message, message: Properties, prefix: string, names: string) => {
+    const pathOf = (field: Field) => names + (field.protoName ?? field.name);
     // Without a list of given fields, the mask is empty, and stands for the fields that have a value.
-    const isUnlisted = (field: Field) => !paths || (!prefix && (field === masking || patch.outsideBody.includes(field.protoName ?? field.name)));
+    const isUnlisted = (field: Field) => !paths || (!prefix && (field === masking || patch.outsideBody.includes(pathOf(field))));
     const fields = type.fields.filter((field) => given.has(`${prefix}${field.number}`) || (hasValue(message, field) && isUnlisted(field)));
     for (const field of fields) {
       const nested = nestedType(layout, field);
-      if (nested !== undefined && hasValue(message, field)) visit(nested, message[field.name] as Properties, `${prefix}${field.number}.`);
+      if (nested === undefined || !hasValue(message, field)) continue;
+      visit(nested, message[field.name] as Properties, `${prefix}${field.number}.`, `${pathOf(field)}.`);
     }
     select(type, message, fields);
-    if (given.has(`${prefix}0`)) refuseCopies(type, message, "a path");
+    if (given.has(`${prefix}0`)) refuseCopies(message, `update_mask: it is missing, or a path is not a field of ${type.name}`);
+    if (!isUnmasked) return;
+
+    // Protobuf does not tell whether the client omitted such a field, or set it to its default.
+    const defaults = type.fields.filter((field) => field.hasOffset === undefined && field.name !== GIVEN && !fields.includes(field));
+    const unclear = defaults.map(pathOf).find((path) => path.startsWith(patch.bodyPrefix) && !patch.outsideBody.includes(path));
+    const advice = patch.hasMask ? "send update_mask" : "use the PATCH route, or declare update_mask in the request";
+    if (unclear !== undefined) refuseCopies(message, `the request does not say whether to keep or clear ${unclear}; ${advice}`);
   };
-  visit(requestType, request as Properties, "");
+  visit(requestType, request as Properties, "", "");
   return request;
 }
 

@@ -6,6 +6,7 @@ import urllib.parse
 from lib import http, mock
 
 PROTO = """import "google/protobuf/field_mask.proto";
+option (maroon.strict) = true;
 message Item {
   option (maroon.table) = {key: "id"};
   message Place { string zip_code = 1; repeated string lines = 2; optional string phone = 3; }
@@ -216,12 +217,28 @@ def check_forwarding(send, partner):
         assert "is not a field of Item" in send(f"/forward/7?to={to}&updateMask=titel", "PATCH", {}, 400)["message"]
 
 
+def check_without_mask(send):
+    """Over Connect, an omitted field and a zero look the same."""
+    row = send("/risk.v1.Store/Nest", "POST", {"item": ROW})
+    patch = {"id": 7, "title": "New"}
+    assert "keep or clear tags; use the PATCH route" in send("/risk.v1.Store/Update", "POST", patch, 400)["message"]
+    assert "keep or clear item.tags; send update_mask" in send("/risk.v1.Store/Merge", "POST", {"item": patch}, 400)["message"]
+    for to in "route", "maskedRoute", "callee", "nested", "durable", "external":
+        send("/risk.v1.Store/Forward", "POST", {"item": patch, "to": to}, 400)
+    assert send("/update/7", "PATCH", {}) == row
+
+    assert send("/risk.v1.Store/Retitle", "POST", patch) == {**row, **patch}
+    whole = {**ROW, "flags": {"a": True}}
+    assert send("/risk.v1.Store/Check", "POST", {"item": whole}) == whole
+
+
 def check(solo, partner):
     def send(path, verb, body, status=200, **headers):
         headers["content-type"] = "application/json"
         return http.request(solo.address, path, verb, json.dumps(body).encode(), headers, 300).expect(status).json()
 
     check_forwarding(send, partner)
+    check_without_mask(send)
 
     for method, body, wanted in STEPS:
         response = send(f"/{method}/0", "PATCH", body)

@@ -64,7 +64,11 @@ static enum mrn_code work(struct mrn_task *task, const struct queued_job *job) {
         return provider_send(task, &(struct queued_nothing){0}, &(struct queued_nothing){0});
     if (job->fails)
         jobs_undo_on_failure(task, &(struct queued_event){.time_us = mrn_time_us() + MRN_SECOND});
+    if (job->deletes)
+        (void)queued_event_get(0, &(struct queued_event){0});
     mrn_sleep(task, job->sleep_ms * MILLISECOND);
+    if (job->deletes)
+        (void)queued_event_delete(0);
     if (job->continues) {
         struct queued_job rest = *job;
         rest.continues = false;

@@ -502,6 +502,44 @@ MRN_TEST(twice) {
     assert shown.count("deletes a row of probe.v1.Row that was changed or deleted") == 1, shown
 
 
+def vanished_rows(work):
+    """In a new project, a wait pauses its call if the row has vanished, but not if it has yet to be created."""
+    folder = work / "holds" / "probe"
+    folder.parent.mkdir()
+    subprocess.run([CTL, "app", "new", folder.name], cwd=folder.parent, check=True)
+    options = "".join(line for line in (folder / "probe.proto").read_text().splitlines(True) if line.startswith("option"))
+    schema = PROTO[:PROTO.index("service")] + options + """service Probe {
+  rpc Hold(Number) returns (Number) { option (maroon.durable) = true; option (maroon.queue) = {key: "number" concurrency: 1}; }
+  rpc Drop(Number) returns (Number);
+}"""
+    (folder / "probe.c").write_text("""#include "probe.h"
+enum mrn_code probe_hold(struct mrn_task *task, const struct probe_number *id, struct probe_number *response) {
+    struct probe_row row;
+    probe_row_get(id->number, &row);
+    response->number = probe_row_wait(task, &row, 60 * MRN_SECOND);
+    return MRN_CODE_OK;
+}
+enum mrn_code probe_drop(const struct probe_number *id, struct probe_number *response) {
+    response->number = probe_row_delete(id->number);
+    return MRN_CODE_OK;
+}""")
+    (folder / "probe_test.c").write_text("""#include "probe.h"
+#include <maroon/test.h>
+MRN_TEST(vanishes) {
+    struct probe_number one = {1}, two = {2}, response;
+    mrn_check_code(mrn_await(probe_hold, mrn_begin(probe_hold, &two), &response), MRN_CODE_OK);
+    mrn_seed(probe_row, &(struct probe_row){.id = 1});
+    uint64_t call = mrn_begin(probe_hold, &one);
+    mrn_check_code(mrn_call(probe_drop, &one, &response), MRN_CODE_OK);
+    mrn_check(mrn_paused(call) != NULL);
+}""")
+    option = "option (maroon.strict) = true;"
+    for replacement, status, warns in (option, 0, False), (option.replace("true", "false"), 1, False), ("", 1, True):
+        (folder / "probe.proto").write_text(schema.replace(option, replacement))
+        shown = str(app_test(folder, status))
+        assert ("later calls overtake" in shown) == warns and (status == 0 or "mrn_paused" in shown), shown
+
+
 def names(work):
     """What `app new` takes as a name, and why not."""
     for name in ("Tally", "my_app", "1st", "", "a" * 33, "../up"):
@@ -534,6 +572,7 @@ def main():
         examples(work)
         attached(work)
         deletes(work)
+        vanished_rows(work)
 
 
 main()

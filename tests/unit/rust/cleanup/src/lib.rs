@@ -87,6 +87,11 @@ impl Jobs for App {
                 }
                 assert!(task.wait_any(SECOND).is_some());
             }
+            "loseRow" => {
+                let mut note = Note::get_or_default(request.count);
+                Note::delete(note.id);
+                note.changed(task, SECOND);
+            }
             "draw" => return Ok(job(&format!("{:?}", maroon::secure_random::<16>()))),
             "sleep" => task.sleep(SECOND),
             _ => return Err(Status::aborted("as planned")),

@@ -96,6 +96,19 @@ fn a_lost_watch_pauses_the_call_unless_it_watches_again() {
 }
 
 #[test]
+fn a_wait_pauses_the_call_only_if_its_row_has_vanished() -> Result<()> {
+    let mut app = sandbox();
+    app.call(jobs::RUN, &job("loseRow"))?;
+
+    app.seed(&Note::default());
+    let call = app.begin(jobs::RUN, &job("loseRow"));
+    app.skip(5 * SECOND);
+    assert!(format!("{:?}", app.paused(&call)).contains("deleted during a wait"));
+    app.log();
+    Ok(())
+}
+
+#[test]
 fn secure_random_values_differ() -> Result<()> {
     let mut app = sandbox();
     assert_ne!(app.call(jobs::RUN, &job("draw"))?, app.call(jobs::RUN, &job("draw"))?);
