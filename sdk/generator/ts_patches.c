@@ -212,12 +212,38 @@ static void write_outside_body(struct ts *ts, const struct receiver *receiver) {
             ts_print(ts, "\"%s\", ", receiver->request->fields[i].name);
 }
 
-/* A method that also has another route, such as PUT, expects whole messages too. */
-static bool takes_only_patches(const struct receiver *receiver) {
-    bool only = receiver->role == ROLE_ROUTE;
-    for (uint32_t i = 0; only && i < receiver->routes->count; i++)
-        only = patch_is_route(&receiver->routes->list[i]);
-    return only;
+/* Whether a patch may have a field that does not tell its default from absence. Any nested message counts. */
+static bool may_be_ambiguous(struct ts *ts, const struct receiver *receiver,
+                             const ProtobufCFieldDescriptor *root) {
+    const bool is_nested = root != NULL && root->type == PROTOBUF_C_TYPE_MESSAGE;
+    const ProtobufCMessageDescriptor *type = is_nested ? root->descriptor : receiver->request;
+    for (const ProtobufCFieldDescriptor *field = type->fields;
+         field < type->fields + type->n_fields; field++) {
+        const char *path =
+            is_nested ? ts_format(ts, "%s.%s", root->name, field->name) : field->name;
+        const bool has_presence = field->label == PROTOBUF_C_LABEL_OPTIONAL ||
+                                  (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF);
+        if ((!has_presence || field->type == PROTOBUF_C_TYPE_MESSAGE) &&
+            field != patch_mask_field(receiver->request) && !descriptors_header(field) &&
+            !patch_is_ever_variable(receiver->routes, path))
+            return true;
+    }
+    return false;
+}
+
+/* A method cannot tell a whole message by another route, such as PUT, from a patch over Connect. */
+static void check_ambiguous(struct ts *ts, const struct receiver *receiver, const char *subject) {
+    bool is_mixed = false;
+    for (uint32_t i = 0; i < receiver->routes->count; i++)
+        is_mixed |= !patch_is_route(&receiver->routes->list[i]);
+    if (is_mixed && ts->schema->is_strict)
+        plugin_diagnose(ts->report, PLUGIN_ERROR, subject,
+                        "%s: with (maroon.strict), a method with a `patch` route can have no other "
+                        "kind of route; move that route to its own rpc",
+                        subject);
+    plugin_suggest_strict(
+        ts->report, subject,
+        "over Connect or gRPC, a patch without a mask can erase the fields that it omits");
 }
 
 void ts_write_patch(struct ts *ts, const struct schema_method *method) {
@@ -237,10 +263,9 @@ void ts_write_patch(struct ts *ts, const struct schema_method *method) {
              root != NULL ? root->name : "", root != NULL ? "." : "");
     if (has_routes)
         write_outside_body(ts, &receiver);
-    const bool needs_mask = takes_only_patches(&receiver);
+    const bool needs_mask =
+        receiver.role == ROLE_ROUTE && has_routes && may_be_ambiguous(ts, &receiver, root);
     ts_print(ts, "]%s }", needs_mask && ts->schema->is_strict ? ", isStrict: true" : "");
     if (needs_mask)
-        plugin_suggest_strict(ts->report, ts_format(ts, "%s.%s", method->service, method->name),
-                              "over Connect or gRPC, a patch without a mask can erase the fields "
-                              "that it omits");
+        check_ambiguous(ts, &receiver, ts_format(ts, "%s.%s", method->service, method->name));
 }

@@ -343,7 +343,8 @@ void report_history_dropped(const struct runtime *runtime, const char *cause) {
     char text[PREFIX_BYTES];
     snprintf(
         text, sizeof text,
-        "dropped its history, because %s; `task repair` cannot move it until its next checkpoint",
+        "dropped its history, because %s; `task repair` cannot move it until its next checkpoint, "
+        "and its deletes are not checked for stale rows",
         cause);
     warn_of_step(runtime, APP_LOG_HISTORY, text);
 }

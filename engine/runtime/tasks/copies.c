@@ -6,7 +6,7 @@
 #include "runtime/exec/report.h"
 #include "schema/slots.h"
 
-#define CHECKED_DELETES 100 /* per step, which bounds the cost of a bulk delete */
+#define WARNED_DELETES 100 /* per step, which bounds the cost of a bulk delete */
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
     return task->code != 0 && history_bytes(task) > 0 &&
@@ -19,6 +19,10 @@ static uint64_t stored_change(const struct row_table *table, const void *row) {
     return module_change_of(table->schema, stored);
 }
 
+static bool is_skipped(const struct history_entry *entry) {
+    return entry->kind == HISTORY_NEXT && entry->argument != 0;
+}
+
 /* Finds the last entry about the row. Unless `change` is 0, the entry must have that change number. */
 static bool find_entry(struct bytes history, const struct row_table *table, const void *row,
                        uint64_t change, struct history_entry *ret_entry) {
@@ -29,7 +33,8 @@ static bool find_entry(struct bytes history, const struct row_table *table, cons
         return false;
 
     while (history_next(&history, &entry))
-        if ((change == 0 || entry.change == change) && history_is_about_row(&entry, table, key)) {
+        if ((change == 0 || entry.change == change) && !is_skipped(&entry) &&
+            history_is_about_row(&entry, table, key)) {
             *ret_entry = entry;
             is_found = true;
         }
@@ -67,11 +72,16 @@ uint64_t copies_change_of(const struct row_table *table, const void *row) {
     return is_current ? stored_change(table, row) : change;
 }
 
+/* A call that has created a row may clean it up unseen. */
+static bool is_read_copy(const struct history_entry *entry) {
+    return entry->kind < HISTORY_SAVE || (entry->kind == HISTORY_SAVE && entry->argument != 0);
+}
+
 static void handle_stale_delete(const struct runtime *runtime, const struct row_table *table) {
     char text[256];
     snprintf(text, sizeof text,
-             "deletes a row of %.80s that was changed or deleted after this call read it, so two "
-             "calls may have used it; claim the row before the wait, or read it again afterwards",
+             "deletes a row of %.80s that was changed or deleted after this call read it; read the "
+             "row again after the wait",
              table->code->message->name);
     if (module_current->application->schema->is_strict)
         module_stop(MRN_CODE_ABORTED, text);
@@ -81,8 +91,9 @@ static void handle_stale_delete(const struct runtime *runtime, const struct row_
 void copies_check_delete(const struct row_table *table, const void *key) {
     const struct runtime *runtime = module_current->runtime;
     struct task_step *step = module_current->step;
+    const bool is_bulk = step->history.delete_count++ >= WARNED_DELETES;
     if (history_bytes(&step->task) == 0 || step->history.overflows ||
-        step->history.delete_count++ >= CHECKED_DELETES)
+        (is_bulk && !module_current->application->schema->is_strict))
         return;
 
     const uint64_t mark = module_scratch_mark();
@@ -90,8 +101,8 @@ void copies_check_delete(const struct row_table *table, const void *key) {
     struct history_entry last;
     if (!find_entry(running, table, key, 0, &last)) {
         const struct bytes history = history_read(runtime, &step->task);
-        if (find_entry(history, table, key, 0, &last) && last.kind < HISTORY_SAVE &&
-            last.change != 0 && last.change != stored_change(table, key) &&
+        if (find_entry(history, table, key, 0, &last) && is_read_copy(&last) &&
+            last.change != stored_change(table, key) &&
             !differs_invisibly(history, table, key, last.change))
             handle_stale_delete(runtime, table);
     }

@@ -30,7 +30,8 @@ enum history_kind {
     HISTORY_GET,    /* result: the row exists; change; output: the row, or its key */
     HISTORY_COUNT,  /* result */
     HISTORY_SCAN,   /* input: module_scan_describe */
-    HISTORY_NEXT,   /* the same; result: 2 * rows + MRN_SCAN_SKIP stays; change, output: last row */
+    HISTORY_NEXT,   /* the same; result: 2 * rows + MRN_SCAN_SKIP stays; change, output: last row;
+                     * argument: the rows were skipped */
     HISTORY_RANDOM, /* result */
     HISTORY_SECURE, /* output */
 

@@ -127,9 +127,9 @@ static uint32_t record_scan_next(void *scan, void *ret_row) {
 
     const struct bytes position = bytes_of(text, module_scan_describe(scan, ret_row, text));
     const uint32_t count = mrn_scan_next(scan, ret_row);
-    const struct history_entry entry = {HISTORY_NEXT, .subject = table->lasting, .input = position,
-                                        .result = UINT64_C(2) * count +
-                                                  ((head->flags & MRN_SCAN_SKIP) != 0)};
+    const struct history_entry entry = {
+        HISTORY_NEXT, .subject = table->lasting, .input = position, .argument = skips,
+        .result = UINT64_C(2) * count + ((head->flags & MRN_SCAN_SKIP) != 0)};
     if (count == 0) {
         append(entry);
     } else if (!skips) {

@@ -1,5 +1,6 @@
 // Values as text, for console and for error messages. The output is short, because a log line has 1 KiB.
 import { native } from "./native";
+import { INVALID } from "./patches";
 
 const DEPTH_MAX = 4;
 const ITEMS_MAX = 200;
@@ -62,7 +63,7 @@ class Inspector {
     if (typeof toJSON === "function" && this.parents.length <= DEPTH_MAX) return name + this.show(toJSON.call(value));
     const showProperty = (key: string) =>
       `${/^[A-Za-z_$][\w$]*$/.test(key) ? key : JSON.stringify(key)}: ${this.show((value as Record<string, unknown>)[key])}`;
-    return this.list(`${name}{`, Object.keys(value), showProperty, "}");
+    return this.list(`${name}{`, Object.keys(value).filter((key) => key !== INVALID), showProperty, "}");
   }
 
   private list<Item>(open: string, items: Iterable<Item>, show: (item: Item) => string, close: string): string {

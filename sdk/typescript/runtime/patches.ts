@@ -10,7 +10,7 @@ type Properties = Record<PropertyKey, unknown>;
 const GIVEN = "maroonGiven";
 const MASK = "updateMask";
 /** A property that throws, on a message whose mask is invalid or missing. Among the given fields, it has the number 0. */
-const INVALID = "invalid mask";
+export const INVALID = "invalid mask";
 /** No message is nested deeper, so a longer path names nothing. */
 const PATH_DEPTH_MAX = 32;
 

@@ -117,7 +117,10 @@ export async function retitle(patch: Rename) {
   await sleep(1);
   return items.save({ ...items.getOrDefault(patch.id), ...patch });
 }
-export const mask = ({ updateMask }: Masked) => ({ tags: updateMask });
+export function mask({ updateMask, item }: Masked) {
+  console.log(item); // even an ambiguous patch can be logged
+  return { tags: updateMask };
+}
 export const wrap = mask;
 export const merge = ({ item }: Masked) => update(item!);
 export const check = ({ item }: { item?: Item }) => update(item!);

@@ -502,6 +502,52 @@ MRN_TEST(twice) {
     assert shown.count("deletes a row of probe.v1.Row that was changed or deleted") == 1, shown
 
 
+def strict_deletes(work):
+    """A write during the wait pauses the delete, unless the call reads the row again, or has created it."""
+    folder = work / "wallets" / "probe"
+    folder.parent.mkdir()
+    subprocess.run([CTL, "app", "new", folder.name], cwd=folder.parent, check=True)
+    header = (folder / "probe.proto").read_text().partition("message")[0]
+    (folder / "probe.proto").write_text(header + """
+enum Way { READ = 0; SAVE = 1; MISS = 2; COUNT = 3; BULK = 4; REREAD = 5; CREATE = 6; }
+message Row { option (maroon.table) = {key: "id" ordered: true}; uint32 id = 1; Way way = 2; }
+service Probe { rpc Close(Row) returns (Row) { option (maroon.durable) = true; } rpc Touch(Row) returns (Row); }""")
+    (folder / "probe.c").write_text("""#include "probe.h"
+enum mrn_code probe_close(struct mrn_task *task, const struct probe_row *request, struct probe_row *row) {
+    probe_row_get(request->id, row);
+    if (request->way == PROBE_SAVE || request->way == PROBE_CREATE)
+        probe_row_save(row);
+    mrn_sleep(task, MRN_SECOND);
+    struct probe_row_scan scan = probe_row_all();
+    if (request->way == PROBE_COUNT)
+        probe_row_scan_skip(&scan, 100);
+    for (uint32_t id = 100; request->way == PROBE_BULK && id < 400; id++)
+        probe_row_delete(id);
+    if (request->way == PROBE_REREAD)
+        probe_row_get(request->id, row);
+    probe_row_delete(request->id);
+    return MRN_CODE_OK;
+}
+enum mrn_code probe_touch(const struct probe_row *request, struct probe_row *row) {
+    probe_row_get(request->id, row);
+    probe_row_save(row);
+    return MRN_CODE_OK;
+}""")
+    (folder / "probe_test.c").write_text("""#include "probe.h"
+#include <maroon/test.h>
+MRN_TEST(ways) {
+    for (struct probe_row request = {0}, row; request.way <= PROBE_CREATE; request.id++, request.way++) {
+        if (request.way != PROBE_MISS && request.way != PROBE_CREATE)
+            mrn_check_code(mrn_call(probe_touch, &request, &row), MRN_CODE_OK);
+        uint64_t call = mrn_begin(probe_close, &request);
+        mrn_check_code(mrn_call(probe_touch, &request, &row), MRN_CODE_OK);
+        mrn_time_skip(2 * MRN_SECOND);
+        mrn_check_equal(mrn_paused(call) != NULL, request.way < PROBE_REREAD);
+    }
+}""")
+    app_test(folder, 0)
+
+
 def vanished_rows(work):
     """In a new project, a wait pauses its call if the row has vanished, but not if it has yet to be created."""
     folder = work / "holds" / "probe"
@@ -572,6 +618,7 @@ def main():
         examples(work)
         attached(work)
         deletes(work)
+        strict_deletes(work)
         vanished_rows(work)
 
 

@@ -286,6 +286,19 @@ class Errors(Case):
                           r"app.proto:8:\d+: error: app.v1.Actions.Missing has no function; export `missing` from src/actions.ts")
         self.assertFalse((project / "dist").exists())
 
+    def test_patch_beside_another_route(self):
+        services = """import "google/api/annotations.proto"; option (maroon.semantics) = 2; option (maroon.strict) = true;
+            message M { uint32 id = 1; string note = 2; }
+            service App { rpc Edit(M) returns (M) {
+              option (google.api.http) = {patch: "/m/{id}" body: "*" additional_bindings {put: "/m/{id}" body: "*"}};
+            } }"""
+        project = self.project(services, "export const edit = () => ({});")
+        self.assertIn("move that route to its own rpc", self.check(project, CTL, "app", "build", status=1))
+        (project / "app.proto").write_text(SCHEMA + services.replace("option (maroon.strict) = true;", ""))
+        self.assertIn("a patch without a mask can erase", self.check(project, CTL, "app", "build"))
+        (project / "app.proto").write_text(SCHEMA + services.replace("string", "optional string"))
+        self.assertNotIn("maroon.strict", self.check(project, CTL, "app", "build"))
+
     def test_unknown_fields(self):
         project = self.project("""option (maroon.semantics) = 2;
             message Line { string sku = 1; uint32 count = 2; }
