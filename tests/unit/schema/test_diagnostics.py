@@ -355,7 +355,7 @@ def queues():
         return f"rpc {name}({request}) returns (M) {{ option (maroon.durable) = true; option (maroon.queue) = {{{fields}}}; }}"
 
     message = "message M { string a = 1; repeated int32 b = 2; double c = 3; oneof o { bool d = 4; } }"
-    check_annotated(f"""option (maroon.semantics) = 2; {message} service S {{
+    check_annotated(f"""option (maroon.semantics) = 2; option (maroon.strict) = true; {message} service S {{
   {queue("Good", 'key: "a" concurrency: 1 rate: "1000000/h" backlog: 10000')}
   {queue("A", 'key: "z" concurrency: 1')}  // is not a field of shop.v1.M
   {queue("B", 'key: "b" concurrency: 1')}  // must be a single string
