@@ -350,6 +350,10 @@ void replica_range_expired(struct replica *r, uint64_t range, uint64_t owner, bo
         return;
     if (g->hello_owner == owner && g->hello_ns && r->now_ns < g->hello_ns + r->config.seal_after_ns)
         return; /* we hear it: its lease is late, not its process gone */
+    /* Leases also expire while the nodes are down, and a seal drops the results that a gateway awaits. */
+    const bool has_left = g->hello_owner == owner && !g->hello_ns;
+    if (!has_left && r->now_ns < r->takeover.established_ns + r->config.seal_after_ns)
+        return;
     if (replica_control_waiting(r, WIRE_CONTROL_SEAL, range, for_good ? WIRE_SEAL_FOR_GOOD : 0))
         g->seal_waiting = true;
 }

@@ -272,6 +272,23 @@ static void lead_with_slow_seals(struct bench *b) {
     bench_lead(b);
 }
 
+/* After an outage, every lease has expired, and the new leader has heard no gateway yet. */
+static void test_a_new_leader_waits_before_it_seals(void **state) {
+    (void)state;
+    static struct bench b;
+    uint32_t end;
+    lead_with_slow_seals(&b);
+    for (int i = 0; i < 3; i++) { /* the first expiry opens the range */
+        expire(&b, 12, 602);
+        pass(&b, 700 * MS);
+        assert_open_for(&b, 12, 602);
+    }
+    expire(&b, 12, 602);
+    pass(&b, 3 * MS);
+    assert_int_not_equal(replica_range_end(b.replica, 12, &end), REPLICA_RANGE_OPEN);
+    free(b.replica);
+}
+
 /* Three hold it after two restores. Of the two that the arbiter does not know one always speaks
  * before the third, whose range it is: he waits for his own renewal, not for theirs. */
 static void test_claimants_do_not_keep_the_owner_out(void **state) {
@@ -534,6 +551,7 @@ int main(void) {
         cmocka_unit_test(test_nobody_is_told_of_anothers_transaction),
         cmocka_unit_test(test_refuses_when_no_more_can_be_remembered),
         cmocka_unit_test(test_places_of_the_silent_come_free),
+        cmocka_unit_test(test_a_new_leader_waits_before_it_seals),
         cmocka_unit_test(test_snapshot_restores_them),
         cmocka_unit_test(test_bodies_of_retired_ranges_are_gone),
     };
