@@ -81,6 +81,7 @@ class Helped:
         return int(boot["stretches"]), int(boot["fromPeers"])
 
     def check(self, disk):
+        wait_until(lambda: self.now() != self.before, 60, "the transfer is counted")  # its epochs may execute first
         stretches, snapshots = (now - before for now, before in zip(self.now(), self.before))
         assert (stretches >= 1 and snapshots == 0) if disk else stretches + snapshots >= 1, (stretches, snapshots)
         return "covered by a snapshot" if snapshots else "out of a peer's journal" if disk else "out of what a peer kept for another"
