@@ -234,6 +234,9 @@ static void check_option_ranges(struct plugin_report *report) {
     const Schema__File *file = report->files[report->file_count - 1];
     if (build_option_number(file->options, OPTION_SEMANTICS) > 2)
         plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.semantics) must be 1 or 2");
+    if (build_option_number(file->options, OPTION_STRICT) != 0 && build_semantics(file) < 2)
+        plugin_diagnose(report, PLUGIN_WARNING, "",
+                        "(maroon.strict) has no effect without `option (maroon.semantics) = 2;`");
     for (size_t s = 0; s < file->n_service; s++)
         for (size_t m = 0; m < file->service[s]->n_method; m++) {
             const Schema__Method *method = file->service[s]->method[m];

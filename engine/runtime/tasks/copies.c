@@ -72,9 +72,10 @@ uint64_t copies_change_of(const struct row_table *table, const void *row) {
     return is_current ? stored_change(table, row) : change;
 }
 
-/* A call that has created a row may clean it up unseen. */
-static bool is_read_copy(const struct history_entry *entry) {
-    return entry->kind < HISTORY_SAVE || (entry->kind == HISTORY_SAVE && entry->argument != 0);
+/* A row that the call has created may vanish, because the cleanup then erases nothing. */
+static bool is_stale(const struct history_entry *copy, uint64_t stored) {
+    const bool is_created = copy->kind == HISTORY_SAVE && copy->argument == 0;
+    return copy->change != stored && !(is_created && stored == 0);
 }
 
 static void handle_stale_delete(const struct runtime *runtime, const struct row_table *table) {
@@ -101,8 +102,8 @@ void copies_check_delete(const struct row_table *table, const void *key) {
     struct history_entry last;
     if (!find_entry(running, table, key, 0, &last)) {
         const struct bytes history = history_read(runtime, &step->task);
-        if (find_entry(history, table, key, 0, &last) && is_read_copy(&last) &&
-            last.change != stored_change(table, key) &&
+        if (find_entry(history, table, key, 0, &last) &&
+            is_stale(&last, stored_change(table, key)) &&
             !differs_invisibly(history, table, key, last.change))
             handle_stale_delete(runtime, table);
     }

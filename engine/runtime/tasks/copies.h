@@ -15,7 +15,7 @@
 /* Returns the change number of `row`, or the stored one if all writes since this copy are invisible. */
 uint64_t copies_change_of(const struct row_table *table, const void *row);
 
-/* Precedes a delete. Warns if the call has last read the row before a wait, and the row has changed or vanished.
+/* Precedes a delete. Warns if the call has last seen the row before a wait, and the row has changed or vanished.
  * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care. */
 void copies_check_delete(const struct row_table *table, const void *key);
 

@@ -391,7 +391,7 @@ def not_there(work):
     source = work / "bare/bare.c"
     first = source.read_text()
     schema = source.with_suffix(".proto")
-    schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
+    schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;\noption (maroon.strict) = true;", ""))
 
     def build(text):
         source.write_text(text)
@@ -503,20 +503,22 @@ MRN_TEST(twice) {
 
 
 def strict_deletes(work):
-    """A write during the wait pauses the delete, unless the call reads the row again, or has created it."""
+    """A write during the wait pauses the delete, unless the call reads the row again, or its own row is gone."""
     folder = work / "wallets" / "probe"
     folder.parent.mkdir()
     subprocess.run([CTL, "app", "new", folder.name], cwd=folder.parent, check=True)
     header = (folder / "probe.proto").read_text().partition("message")[0]
     (folder / "probe.proto").write_text(header + """
-enum Way { READ = 0; SAVE = 1; MISS = 2; COUNT = 3; BULK = 4; REREAD = 5; CREATE = 6; }
+enum Way { READ = 0; SAVE = 1; MISS = 2; COUNT = 3; BULK = 4; CREATE = 5; DELETE = 6; REREAD = 7; GONE = 8; KEPT = 9; }
 message Row { option (maroon.table) = {key: "id" ordered: true}; uint32 id = 1; Way way = 2; }
 service Probe { rpc Close(Row) returns (Row) { option (maroon.durable) = true; } rpc Touch(Row) returns (Row); }""")
     (folder / "probe.c").write_text("""#include "probe.h"
 enum mrn_code probe_close(struct mrn_task *task, const struct probe_row *request, struct probe_row *row) {
     probe_row_get(request->id, row);
-    if (request->way == PROBE_SAVE || request->way == PROBE_CREATE)
+    if (request->way == PROBE_SAVE || request->way == PROBE_CREATE || request->way >= PROBE_GONE)
         probe_row_save(row);
+    if (request->way == PROBE_DELETE)
+        probe_row_delete(request->id);
     mrn_sleep(task, MRN_SECOND);
     struct probe_row_scan scan = probe_row_all();
     if (request->way == PROBE_COUNT)
@@ -530,13 +532,16 @@ enum mrn_code probe_close(struct mrn_task *task, const struct probe_row *request
 }
 enum mrn_code probe_touch(const struct probe_row *request, struct probe_row *row) {
     probe_row_get(request->id, row);
-    probe_row_save(row);
+    if (request->way == PROBE_GONE)
+        probe_row_delete(request->id);
+    else if (request->way != PROBE_KEPT)
+        probe_row_save(row);
     return MRN_CODE_OK;
 }""")
     (folder / "probe_test.c").write_text("""#include "probe.h"
 #include <maroon/test.h>
 MRN_TEST(ways) {
-    for (struct probe_row request = {0}, row; request.way <= PROBE_CREATE; request.id++, request.way++) {
+    for (struct probe_row request = {0}, row; request.way <= PROBE_KEPT; request.id++, request.way++) {
         if (request.way != PROBE_MISS && request.way != PROBE_CREATE)
             mrn_check_code(mrn_call(probe_touch, &request, &row), MRN_CODE_OK);
         uint64_t call = mrn_begin(probe_close, &request);
@@ -584,6 +589,8 @@ MRN_TEST(vanishes) {
         (folder / "probe.proto").write_text(schema.replace(option, replacement))
         shown = str(app_test(folder, status))
         assert ("later calls overtake" in shown) == warns and (status == 0 or "mrn_paused" in shown), shown
+    (folder / "probe.proto").write_text(schema.replace("option (maroon.semantics) = 2;", ""))
+    assert "(maroon.strict) has no effect" in str(app_test(folder, 1))
 
 
 def names(work):

@@ -188,7 +188,7 @@ test('runtime_bench_deployed', bench_deployed, args: ['20000'], suite: 'unit')
 
 # examples/bank both ways: a ratio.
 bank_proto = custom_target('bank_abi_1', input: '../../../examples/bank/bank.proto', output: 'bank.proto', capture: true,
-  command: ['sed', '/maroon.semantics/d', '@INPUT@'])
+  command: ['sed', '/maroon.semantics/d; /maroon.strict/d', '@INPUT@'])
 bank_maroon = custom_target('bank_maroon', input: bank_proto, output: ['bank.h', 'bank_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
 bank_object = shared_module('bank', '../../../examples/bank/bank.c', bank_maroon, name_prefix: '', override_options: ['b_lundef=false'],
