@@ -31,6 +31,17 @@ let previous;
  * @type {Set<string>}
  */
 const missingFiles = new Set();
+/**
+ * The version of each file that the last check has read.
+ * @type {Map<string, string>}
+ */
+const checkedVersions = new Map();
+
+/** @param {string} name */
+function fileVersion(name) {
+  const status = statSync(name, { throwIfNoEntry: false });
+  return `${status?.size} ${status?.ctimeMs}`;
+}
 
 /**
  * @param {Report} report
@@ -82,8 +93,8 @@ function cachingHost(options) {
       return exists;
     },
     getSourceFile(name, ...rest) {
-      const status = statSync(name, { throwIfNoEntry: false });
-      const version = `${status?.size} ${status?.ctimeMs} ${JSON.stringify(options)}`;
+      checkedVersions.set(name, fileVersion(name));
+      const version = `${checkedVersions.get(name)} ${JSON.stringify(options)}`;
       const file = parsedFiles.get(name)?.version === version ? parsedFiles.get(name) : host.getSourceFile(name, ...rest);
       if (file !== undefined) parsedFiles.set(name, Object.assign(file, { version }));
       return file;
@@ -113,9 +124,18 @@ function check() {
   return report;
 }
 
+/** Repeats the check if a file was saved meanwhile, because its errors may already be fixed. */
+function checkCurrentFiles() {
+  for (;;) {
+    checkedVersions.clear();
+    const report = check();
+    if ([...checkedVersions].every(([name, version]) => fileVersion(name) === version)) return report;
+  }
+}
+
 if (isFollowing) {
   process.stdin.on("data", () => {
-    const { lines, failed, files } = check();
+    const { lines, failed, files } = checkCurrentFiles();
     writeList("build/checked-inputs.txt", [...files, ...missingFiles]);
     if (failed) lines.push("the code has type errors, which `maroonctl app build` will refuse");
     if (lines.length > 0) console.error(formatErrors(lines, readManifest()).join("\n"));

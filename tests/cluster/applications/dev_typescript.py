@@ -11,6 +11,12 @@ PORT = 5000
 ADDRESS = f"127.0.0.1:{PORT}"
 WAITS = "service Waiter { rpc Reach(Tally) returns (Tally) { option (maroon.durable) = true; } }\n"
 REACH = "export const reach = async (goal: Tally) => (await tallies.until(goal.name, (row) => row.value >= goal.value, 1e9))!;\n"
+FIXES_AFTER_READ = """const fs = require("fs"), read = fs.readFileSync;
+fs.readFileSync = (name, ...rest) => {
+  const content = read(name, ...rest);
+  if (`${name}`.endsWith("src/index.ts") && content.includes("mistake")) fs.writeFileSync(name, `${content}`.replace("mistake", ""));
+  return content;
+};"""
 
 
 def add(value):
@@ -61,6 +67,16 @@ def follows_edits(dev, project):
     save(source, original)
 
 
+def saved_during_check(project):
+    """The checker does not report an error that was fixed while it ran."""
+    source, hook = project / "src/index.ts", project.parent / "hook.cjs"
+    save(source, source.read_text() + "mistake\n")
+    hook.write_text(FIXES_AFTER_READ)
+    done = subprocess.run(["node", "--require", hook, c.ROOT / "sdk/typescript/builder/check.mjs", "--follow"], cwd=project, input="\n",
+                          capture_output=True, text=True, check=True)
+    assert "mistake" not in source.read_text() and not done.stderr, done
+
+
 def dev_typescript(cluster):
     (cluster.workdir / "node_modules").symlink_to(PACKAGES)
     maroonctl.run("app", "new", "my-app", "--lang", "ts", cwd=cluster.workdir)
@@ -78,6 +94,7 @@ def dev_typescript(cluster):
                             env={**os.environ, "PORT": "4000", "GATEWAY_PORT": "6000"})
     assert second.returncode == 1 and "another `maroonctl app dev` is using" in second.stderr, second
     dev.end()
+    saved_during_check(project)
 
     dev = Dev(cluster, "again")
     assert add(7) == 10
