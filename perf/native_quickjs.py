@@ -27,7 +27,7 @@ def qjs() -> pathlib.Path:
     """Returns QuickJS's interpreter. The first call builds it with its own Makefile, into the cache."""
     place: pathlib.Path = cache() / "quickjs"
     place.mkdir(parents=True, exist_ok=True)
-    source = pathlib.Path(subprocess.check_output(["sh", bench.ROOT / "sdk/typescript/fetch-quickjs.sh", place], text=True).strip())
+    source = pathlib.Path(subprocess.check_output(["sh", bench.ROOT / "sdk/typescript/fetch-sources.sh", place], text=True).strip())
     program = place / f"qjs-{(source / 'VERSION').read_text().strip()}"
     if not program.exists():
         print("  compiling native QuickJS, which takes about a minute", flush=True)
