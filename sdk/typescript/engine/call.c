@@ -240,6 +240,22 @@ void call_stop(uint32_t code) {
     mrn_call_stop(code, text);
 }
 
+void call_warn(void) {
+    JSValue arguments[] = {JS_GetException(ctx), engine.method->function};
+    JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
+    JSValue message = JS_IsException(outcome) ? outcome : JS_GetPropertyUint32(ctx, outcome, 1);
+    const char *text = JS_ToCString(ctx, message);
+    if (text != NULL)
+        mrn_call_log(MRN_LOG_WARNING, text, strlen(text));
+    else
+        JS_FreeValue(ctx, JS_GetException(ctx));
+
+    JS_FreeCString(ctx, text);
+    JS_FreeValue(ctx, message);
+    JS_FreeValue(ctx, outcome);
+    JS_FreeValue(ctx, arguments[0]);
+}
+
 /* Runs the event loop until the method's promise settles. Returns the code of a failure, or 0. */
 static uint32_t settle(JSValue *result) {
     bool is_promise = qjs_class_of(*result) == QJS_PROMISE;
@@ -269,6 +285,7 @@ static uint32_t settle(JSValue *result) {
             return fail(false);
         }
         engine.has_waited = true;
+        engine.has_logged_stale_row = false;
         committed_writes = engine.write_count;
         engine.latest_change = UINT64_MAX;
         if (!waits_next())

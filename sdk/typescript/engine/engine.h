@@ -38,6 +38,7 @@ extern struct engine {
     uint32_t write_count;
     JSValue new_failure, describe; /* see runtime/native.ts */
     bool has_waited;
+    bool has_logged_stale_row; /* in this step, which bounds the cost of a batch */
     uint32_t unreceived_count; /* see outcomes.c */
     JSValueConst result;       /* the promise of the method */
     uint64_t latest_change;    /* of the row that this step read or wrote last */
@@ -68,6 +69,8 @@ static inline bool call_allows(enum need need, const char *owner, const char *na
 
 /* Ends the call with the text and the stack of the pending exception. JavaScript cannot catch that. */
 _Noreturn void call_stop(uint32_t code);
+/* Takes the pending exception, and logs its text and stack as a warning. */
+void call_warn(void);
 
 /* Marks a new Failure, so that writes between now and its throw can be reported. */
 void call_note_failure(JSValueConst failure);

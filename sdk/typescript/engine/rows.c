@@ -94,7 +94,8 @@ __attribute__((noinline)) static bool check_is_new(int position, const char *row
 }
 
 /* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line.
- * The message omits the key, which may be a secret. */
+ * The message omits the key, which may be a secret. With semantics 2, a change may be invisible to this version,
+ * which only the node can tell, so the line is logged instead. */
 __attribute__((noinline)) static void check_is_current(int position, const char *row) {
     const struct table *table = &layout.tables[position];
     uint64_t change = *(const uint64_t *)(row + table->change_offset);
@@ -104,12 +105,19 @@ __attribute__((noinline)) static void check_is_current(int position, const char 
     bool found = mrn_row_get((uint32_t)position, row, stored) != 0;
     if (change == (found ? *(const uint64_t *)(stored + table->change_offset) : 0))
         return;
+    const bool node_decides = layout.semantics >= 2 && found && change != 0;
+    if (node_decides && engine.has_logged_stale_row)
+        return;
+
     JS_ThrowTypeError(ctx, "%s.save: the row was %s after it was read; read it again after a wait",
                       table->name,
                       !found        ? "deleted"
                       : change == 0 ? "created"
                                     : "changed");
-    call_stop(MRN_CODE_ABORTED);
+    if (!node_decides)
+        call_stop(MRN_CODE_ABORTED);
+    call_warn();
+    engine.has_logged_stale_row = true;
 }
 
 static bool is_default(const struct field *field, const char *from) {

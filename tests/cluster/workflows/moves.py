@@ -135,7 +135,7 @@ def check_results(site, bank, calls):
     assert len({request for request in bank.requests[IDS["calls"]]}) == 3, "the open request has kept its key"
     assert len(bank.requests[IDS["large"]]) == 1
 
-    wait_until(lambda: "was changed after it was read" in site.show(calls["stale"])["message"], 120, "the stale copy pauses")
+    wait_until(lambda: "was changed after this copy was read" in site.show(calls["stale"])["message"], 120, "the stale copy pauses")
     assert "it is paused in the active version" in site.ctl("task", "repair", calls["stale"], check=False).stdout
     site.ctl("task", "cancel", calls["stale"], "--yes")
     site.end(calls["stale"])

@@ -81,6 +81,12 @@ class TypeScript(Case):
         shutil.copy(self.project / "depot.wasm", self.project / "versions/released.wasm")
         self.assertRegex(self.app("test"), r"pass [1-9]")
 
+    def test_copies_of_rows(self):
+        self.create("wallets", "ts")
+        shutil.copytree(HERE / "wallets", self.project, dirs_exist_ok=True)
+        self.write("versions/old/wallets.proto", (self.project / "wallets.proto").read_text().replace("uint32 tier = 3;", ""))
+        self.assertRegex(self.app("test"), r"pass [1-9]")
+
     def test_released_sources_still_compensate(self):
         self.create("claims", "ts")
         released = HERE.parents[1] / "released/ec82abc2"

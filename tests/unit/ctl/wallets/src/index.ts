@@ -1,0 +1,22 @@
+import { type Closing, sleep, type Wallet, wallets } from "../gen";
+
+export function find({ id }: Wallet): Wallet {
+  return wallets.getOrDefault(id);
+}
+
+export async function reward(request: Wallet): Promise<Wallet> {
+  const copies = wallets.byKey({}).toArray();
+  await sleep(60_000);
+  for (const copy of copies) wallets.save({ ...copy, cents: copy.cents + 1 });
+  await sleep(60_000);
+  return request;
+}
+
+export async function close({ earlierReads, savesCopy }: Closing): Promise<Wallet> {
+  for (let i = 0; i < earlierReads; i++) wallets.get(0);
+  const copy = wallets.getOrDefault(0);
+  await sleep(60_000);
+  if (savesCopy) wallets.save(copy);
+  wallets.delete(0);
+  return copy;
+}
