@@ -93,31 +93,40 @@ __attribute__((noinline)) static bool check_is_new(int position, const char *row
     return false;
 }
 
+static void warn_of_changed_row(const struct table *table) {
+    if (engine.has_logged_stale_row)
+        return;
+    engine.has_logged_stale_row = true;
+    JS_ThrowTypeError(ctx,
+                      "%s.save: the row was changed after it was read, which pauses the call "
+                      "unless only fields of a newer version differ",
+                      table->name);
+    call_warn();
+}
+
 /* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line.
- * The message omits the key, which may be a secret. With semantics 2, a change may be invisible to this version,
- * which only the node can tell, so the line is logged instead. */
-__attribute__((noinline)) static void check_is_current(int position, const char *row) {
+ * The message omits the key, which may be a secret. With semantics 2, only the node can tell whether a change is
+ * invisible to this version, so this function logs the line and returns false. */
+__attribute__((noinline)) static bool check_is_current(int position, const char *row) {
     const struct table *table = &layout.tables[position];
     uint64_t change = *(const uint64_t *)(row + table->change_offset);
     if (change == engine.latest_change)
-        return;
+        return true;
     char *stored = STACK_STRUCT(table->row);
     bool found = mrn_row_get((uint32_t)position, row, stored) != 0;
     if (change == (found ? *(const uint64_t *)(stored + table->change_offset) : 0))
-        return;
-    const bool node_decides = layout.semantics >= 2 && found && change != 0;
-    if (node_decides && engine.has_logged_stale_row)
-        return;
+        return true;
 
+    if (layout.semantics >= 2 && found && change != 0) {
+        warn_of_changed_row(table);
+        return false;
+    }
     JS_ThrowTypeError(ctx, "%s.save: the row was %s after it was read; read it again after a wait",
                       table->name,
                       !found        ? "deleted"
                       : change == 0 ? "created"
                                     : "changed");
-    if (!node_decides)
-        call_stop(MRN_CODE_ABORTED);
-    call_warn();
-    engine.has_logged_stale_row = true;
+    call_stop(MRN_CODE_ABORTED);
 }
 
 static bool is_default(const struct field *field, const char *from) {
@@ -186,9 +195,12 @@ __attribute__((noinline)) static bool check_incomplete(int position, JSValueCons
 static inline bool may_save(int position, JSValueConst object, char *row, bool complete) {
     if (!encode_change(&layout.tables[position], object, row))
         return check_is_new(position, row);
-    if (engine.has_waited)
-        check_is_current(position, row);
-    return complete || check_incomplete(position, object, row);
+    const bool is_current = !engine.has_waited || check_is_current(position, row);
+    if (complete || check_incomplete(position, object, row))
+        return true;
+    if (!is_current) /* a `catch` must not hide the conflict */
+        call_stop(MRN_CODE_ABORTED);
+    return false;
 }
 
 static inline JSValue store(int position, JSValueConst object, char *row, bool insert) {

@@ -12,11 +12,16 @@ export async function reward(request: Wallet): Promise<Wallet> {
   return request;
 }
 
-export async function close({ earlierReads, savesCopy }: Closing): Promise<Wallet> {
+export async function close({ earlierReads, savesCopy, catchesBadSave }: Closing): Promise<Wallet> {
   for (let i = 0; i < earlierReads; i++) wallets.get(0);
   const copy = wallets.getOrDefault(0);
   await sleep(60_000);
   if (savesCopy) wallets.save(copy);
+  try {
+    if (catchesBadSave) wallets.save({ ...copy, cents: undefined });
+  } catch (error) {
+    console.log(error);
+  }
   wallets.delete(0);
   return copy;
 }

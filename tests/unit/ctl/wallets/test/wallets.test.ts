@@ -37,7 +37,7 @@ test("a repaired call does not erase the backfill", async (t) => {
   assert.deepEqual(await bank.find({ id: 0 }), { id: 0, cents: 100, tier: 3 });
 });
 
-for (const closing of [{}, { earlierReads: 10_000, savesCopy: true }])
+for (const closing of [{}, { earlierReads: 10_000, savesCopy: true }, { catchesBadSave: true }])
   test(`a delete keeps a deposit that the call has not seen: ${JSON.stringify(closing)}`, async (t) => {
     const { bank, sandbox } = await start(t);
     await sandbox.seed({ wallets: [{ id: 0, cents: 100 }] });
