@@ -148,7 +148,15 @@ class Site:
 
     def begin(self, service, method, message):
         """Starts a durable call exactly once, and returns its id."""
-        return self.call(service, method, message, status=202, prefer="respond-async").json()["id"]
+        options = {"key": str(uuid.uuid4()), "prefer": "respond-async"}
+        answer = self.call(service, method, message, status=None, **options)
+        if answer.status != 202:
+            # If a fault loses the acceptance, the call's final error arrives first. Its key proves that it was accepted.
+            assert answer.headers.get("maroon-outcome") == "refused", (method, answer)
+            joined = self.call(service, method, message, status=202, **options)
+            assert joined.json()["id"] == answer.headers["maroon-tx-id"], (answer, joined)
+            answer = joined
+        return answer.json()["id"]
 
     def ctl(self, *words, check=True):
         """Runs maroonctl against the current members."""
