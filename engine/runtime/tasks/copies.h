@@ -16,7 +16,8 @@
 uint64_t copies_change_of(const struct row_table *table, const void *row);
 
 /* Precedes a delete. Warns if the call has last seen the row before a wait, and the row has changed or vanished.
- * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care. */
+ * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care.
+ * Reads of a parent or before a checkpoint do not count: they would pause correct expiries and cleanups. */
 void copies_check_delete(const struct row_table *table, const void *key);
 
 /* ---- anywhere ---- */

@@ -1,4 +1,4 @@
-import { type Closing, sleep, type Wallet, wallets } from "../gen";
+import { bank, type Closing, type Removal, sleep, type Wallet, wallets } from "../gen";
 
 export function find({ id }: Wallet): Wallet {
   return wallets.getOrDefault(id);
@@ -24,4 +24,14 @@ export async function close({ earlierReads, savesCopy, catchesBadSave }: Closing
   }
   wallets.delete(0);
   return copy;
+}
+
+export async function expire(removal: Removal): Promise<Wallet> {
+  if (wallets.get(0)) await sleep(60_000);
+  return removal.usesCheckpoint ? bank.remove.continueWith(removal) : await bank.remove(removal);
+}
+
+export async function remove({ mustBeEmpty }: Removal): Promise<Wallet> {
+  if (!mustBeEmpty || wallets.get(0)?.cents === 0) wallets.delete(0);
+  return wallets.getOrDefault(0);
 }

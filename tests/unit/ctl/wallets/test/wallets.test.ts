@@ -47,3 +47,13 @@ for (const closing of [{}, { earlierReads: 10_000, savesCopy: true }, { catchesB
     assert.equal(JSON.stringify(await sandbox.log()).includes("deletes are not checked"), "earlierReads" in closing);
     assert.deepEqual([(await bank.close(closing)).cents, (await bank.find({ id: 0 })).cents], [500, 0]);
   });
+
+for (const usesCheckpoint of [false, true])
+  for (const mustBeEmpty of [false, true])
+    test(`a delete in another method depends only on its own condition: ${JSON.stringify({ usesCheckpoint, mustBeEmpty })}`, async (t) => {
+      const { bank, sandbox } = await start(t);
+      await sandbox.seed({ wallets: [{ id: 0 }] });
+      const call = await bank.expire.begin({ usesCheckpoint, mustBeEmpty });
+      await sandbox.seed({ wallets: [{ id: 0, cents: 500 }] });
+      assert.equal((await call.result()).cents, mustBeEmpty ? 500 : 0);
+    });
