@@ -44,6 +44,8 @@ static void on_expired(void *context, uint64_t range, uint64_t owner, bool for_g
     node->expired_owner = owner;
     node->expired_for_good = for_good;
     node->expired_count++;
+    if (range < sizeof node->has_expired / sizeof *node->has_expired)
+        node->has_expired[range] = true;
 }
 static void on_fence(void *context, uint32_t level) {
     ((struct arbiter_node *)context)->fence = level;

@@ -22,6 +22,7 @@ struct arbiter_node {
     uint32_t checked_count;
     bool checked_owned;
     uint64_t expired_range, expired_owner;
+    bool has_expired[3]; /* by range; repeated notices overwrite expired_range */
     uint32_t expired_count;
     bool expired_for_good;
     uint32_t published_count;

@@ -601,9 +601,9 @@ static void test_pinned_range_taken_sealing_and_on_at_its_end(void **state) {
     assert_true(arbiter_run_grants(loop, a, 4, 5000));
     assert_int_equal(a->grants[3].outcome, WIRE_RANGE_TAKEN);
     /* ... and without renewal it ends; both nodes are told. */
-    nodes[0].expired_range = nodes[1].expired_range = 0; /* 13's range has ended long ago */
-    assert_true(arbiter_await(loop, nodes[0].expired_range == 1 && nodes[1].expired_range == 1,
-                              PATIENCE_MS));
+    nodes[0].has_expired[1] = nodes[1].has_expired[1] = false;
+    assert_true(
+        arbiter_await(loop, nodes[0].has_expired[1] && nodes[1].has_expired[1], PATIENCE_MS));
     arbiter_range_request(a->arbiter, 12, 1, 1, 0);
     assert_true(arbiter_run_grants(loop, a, 5, 5000));
     assert_int_equal(a->grants[4].outcome, WIRE_RANGE_SEALING);
