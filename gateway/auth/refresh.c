@@ -310,6 +310,30 @@ static void check_rules(void) {
     own.checked = catalog;
 }
 
+static bool is_profile_claim(const char *claim) {
+    static const char *const NAMES[] = {
+        "sub",        "email",       "email_verified", "name",
+        "given_name", "family_name", "nickname",       "preferred_username",
+        "picture",    "locale",      "phone_number"};
+    for (size_t i = 0; i < sizeof NAMES / sizeof NAMES[0]; i++)
+        if (strcmp(claim, NAMES[i]) == 0)
+            return true;
+    return false;
+}
+
+/* Only the application knows what a claim means, so any but the standard ones may name a tenant. */
+static void warn_of_shared_keys(const struct auth_section *issuer) {
+    if (issuer->tenant_claim || issuer->tenants.count)
+        return;
+
+    for (uint32_t i = 0; i < issuer->claims.count; i++)
+        if (!is_profile_claim(issuer->claims.items[i]))
+            mrn_log_warning("tenant_claim_unset",
+                            "issuer=%s claim=%s do=\"if this claim names a tenant, set "
+                            "tenant-claim; without it, a user's tenants share idempotency keys\"",
+                            issuer->name, mrn_log_quote(issuer->claims.items[i]));
+}
+
 /* An issuer whose url is unchanged keeps its keys, and they are fetched again at once. Takes over `file`. */
 static bool use_file(struct auth_file *file, bool is_new) {
     struct source *sources[AUTH_ISSUERS_MAX] = {0};
@@ -339,6 +363,8 @@ static bool use_file(struct auth_file *file, bool is_new) {
     if (is_new)
         mrn_log_info("auth_file_loaded", "issuers=%u keys=%u webhooks=%u", file->issuer_count,
                      file->key_count, file->webhook_count);
+    for (uint32_t i = 0; is_new && i < file->issuer_count; i++)
+        warn_of_shared_keys(file->issuers[i]);
     resume_waiters(NULL, REFRESH_CHANGED);
     return true;
 }

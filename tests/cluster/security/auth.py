@@ -279,6 +279,7 @@ class Auth(SharedCluster):
         t = self.t
         ann, staff = t.token(), t.token(realm_access={"roles": ["staff"]})
         refused(t.call("Manage"), 401)
+        assert t.logged("tenant_claim_unset issuer=acme claim=org.id")
         assert not t.logged("token_roles_ignored"), "only a denial logs it"
         refused(t.call("Manage", ann), 403, 'club.v1.Club/Manage allows only "staff", but the caller acme:ann has no roles')
         wait_until(lambda: t.logged("token_roles_ignored caller=acme:ann issuer=acme") and t.logged("is missing; if"), 60, "it is logged")
