@@ -40,7 +40,10 @@ struct wasm_host {
 
 extern const struct wasm_host WASM_DIRECT_HOST;
 
-/* Provided by the runtime. A machine calls it once, before each step of a durable method. */
+/* The runtime sets this while it runs a stored call or a compensation, whose method need not be durable. */
+extern _Thread_local bool wasm_is_stored_call __attribute__((tls_model("initial-exec")));
+
+/* Provided by the runtime. A machine calls it once, before each step of a durable method or such a call. */
 const struct wasm_host *module_host(void);
 
 #endif

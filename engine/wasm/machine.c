@@ -196,8 +196,10 @@ static uint32_t aligned(uint32_t bytes) {
     return (bytes + 15) & ~15U;
 }
 
+_Thread_local bool wasm_is_stored_call __attribute__((tls_model("initial-exec")));
+
 __attribute__((noinline)) static void choose_host(struct wasm_machine *machine, bool is_durable) {
-    machine->host = is_durable ? module_host() : &WASM_DIRECT_HOST;
+    machine->host = is_durable || wasm_is_stored_call ? module_host() : &WASM_DIRECT_HOST;
     machine->direct_table_count = machine->host == &WASM_DIRECT_HOST ? machine->table_count : 0;
 }
 
@@ -206,7 +208,7 @@ static inline __attribute__((always_inline)) uint32_t run(struct wasm_machine *m
                                                           uint32_t method, void *response) {
     const struct machine_method *called = &machine->methods[method];
     machine->method = method;
-    if (called->durable || machine->host != &WASM_DIRECT_HOST)
+    if (called->durable || wasm_is_stored_call || machine->host != &WASM_DIRECT_HOST)
         choose_host(machine, called->durable);
     uint32_t code = stack_run(&machine->stack, machine->call, machine->run, method,
                               machine->heap_at, called->response_at);

@@ -96,6 +96,8 @@ enum mrn_code transfer_reverse(const struct transfer_credit *request,
 enum mrn_code transfer_refund(const struct transfer_debit *request,
                               struct transfer_empty *response) {
     struct transfer_account account;
-    transfer_debit_delete(request->payer, request->id);
-    return add_money(request->payer, request->amount, &account);
+    struct transfer_debit debit;
+    transfer_debit_get(request->payer, request->id, &debit);
+    transfer_debit_delete(debit.payer, debit.id);
+    return add_money(debit.payer, debit.amount, &account);
 }

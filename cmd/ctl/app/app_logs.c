@@ -311,8 +311,7 @@ static void find_failure(void *user, const struct app_log_line *line) {
 static bool reports_loss(const struct app_log_line *line) {
     return line->kind == APP_LOG_EXTERNAL || line->kind == APP_LOG_HISTORY ||
            strstr(line->text, "error was never received") != NULL ||
-           (line->kind == APP_LOG_DURABLE &&
-            strstr(line->text, "after this call read it") != NULL) ||
+           (line->kind == APP_LOG_DURABLE && strstr(line->text, "deletes a row of") != NULL) ||
            (line->kind == APP_LOG_COMPENSATION && strstr(line->text, "does not run") != NULL);
 }
 

@@ -14,6 +14,7 @@
 #include "runtime/upcalls.h"
 
 #define THROTTLE_US UINT64_C(10000000) /* between two lines of one method in the node's own log */
+#define UNCHECKED_DELETE_US UINT64_C(60000000)
 #define PREFIX_BYTES 400
 #define UNCALLED_METHODS_MAX (CALL_STATS_METHODS_MAX / 4)
 
@@ -347,6 +348,22 @@ void report_history_dropped(const struct runtime *runtime, const char *cause) {
         "and its deletes are not checked for stale rows",
         cause);
     warn_of_step(runtime, APP_LOG_HISTORY, text);
+}
+
+void report_unchecked_delete(const struct mrn_context *context, const char *table) {
+    struct method_stats *stats = current_stats(context);
+    char text[PREFIX_BYTES];
+    if (stats != NULL) {
+        if (context->logical_time_us - stats->unchecked_delete_us < UNCHECKED_DELETE_US)
+            return;
+        stats->unchecked_delete_us = context->logical_time_us;
+    }
+
+    snprintf(text, sizeof text,
+             "deletes a row of %.80s that this step has not read, which may erase a concurrent "
+             "change; read the row and test the condition just before the delete",
+             table);
+    report_step_warning(context->runtime, text);
 }
 
 void report_step_warning(const struct runtime *runtime, const char *text) {

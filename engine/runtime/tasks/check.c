@@ -12,6 +12,7 @@
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/seen_rows.h"
 #include "runtime/tasks/traces.h"
 
 struct sums {
@@ -32,7 +33,8 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->deadlines +=
         tasks_id_is_assigned(runtime, task->id) && tasks_deadline_of(runtime, task->id) != 0;
     sums->traces += pieces_room(tasks_trace_bytes(runtime, task)) / pieces_room(1);
-    sums->history_bytes += pieces_room(history_bytes(task));
+    sums->history_bytes +=
+        pieces_room(history_bytes(task)) + pieces_room(seen_rows_bytes(runtime, task));
     sums->dropped_histories += history_is_dropped(task);
     sums->keys += tasks_has_key(task);
     sums->keys += tasks_marker_of(runtime, task->id).is_stored ? TASKS_MARKER_ROWS : 0;
@@ -200,7 +202,8 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.traces != count_pieces(runtime, PIECE_TRACE) ||
         sums.ask_traces != count_pieces(runtime, PIECE_ASK_TRACE))
         return "tasks: a trace context has no owner";
-    if (sums.history_bytes != count_pieces(runtime, PIECE_HISTORY) * pieces_room(1))
+    if (sums.history_bytes !=
+        (count_pieces(runtime, PIECE_HISTORY) + count_pieces(runtime, PIECE_SEEN)) * pieces_room(1))
         return "tasks: a history has no call";
     if (tasks_archives_pieces(runtime) !=
         count_pieces(runtime, PIECE_ARCHIVE) + count_pieces(runtime, PIECE_ARCHIVE_BLOCK))

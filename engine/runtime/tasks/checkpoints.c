@@ -10,6 +10,7 @@
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/queues.h"
+#include "runtime/tasks/seen_rows.h"
 
 struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
                                       const struct maroon_task *task) {
@@ -247,6 +248,8 @@ void tasks_checkpoint(struct runtime *runtime, struct maroon_task *task, uint32_
                                  : 0;
     assert(task->saved_bytes == 0 && task->watches == 0);
     history_delete(runtime, task);
+    if (kind != CHECKPOINT_REPEATED)
+        seen_rows_delete(runtime, task);
     if (kind == CHECKPOINT_CONTINUED)
         store_deadlines(runtime, runtime->deployment->step);
     if (!tasks_has_checkpoint(task)) {

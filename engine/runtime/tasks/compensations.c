@@ -13,6 +13,7 @@
 #include "runtime/tasks/attachments.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/destinations.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
@@ -358,7 +359,7 @@ static enum mrn_code call(struct execution *execution, const struct compensating
     if (request == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
     pieces_read(runtime, u->undo.text, PIECE_ASK, 0, request, u->undo.request_bytes);
-    return runtime_handle(context, request, u->undo.request_bytes);
+    return recording_handle(context, request, u->undo.request_bytes);
 }
 
 static void run(struct execution *execution, struct compensating *u) {

@@ -4,9 +4,13 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/checkpoints.h"
+#include "runtime/tasks/ids.h"
+#include "runtime/tasks/seen_rows.h"
 #include "schema/slots.h"
 
 #define WARNED_DELETES 100 /* per step, which bounds the cost of a bulk delete */
+#define ADVICE "; read the row and test the condition in this method"
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
     return task->code != 0 && history_bytes(task) > 0 &&
@@ -19,10 +23,6 @@ static uint64_t stored_change(const struct row_table *table, const void *row) {
     return module_change_of(table->schema, stored);
 }
 
-static bool is_skipped(const struct history_entry *entry) {
-    return entry->kind == HISTORY_NEXT && entry->argument != 0;
-}
-
 /* Finds the last entry about the row. Unless `change` is 0, the entry must have that change number. */
 static bool find_entry(struct bytes history, const struct row_table *table, const void *row,
                        uint64_t change, struct history_entry *ret_entry) {
@@ -33,7 +33,7 @@ static bool find_entry(struct bytes history, const struct row_table *table, cons
         return false;
 
     while (history_next(&history, &entry))
-        if ((change == 0 || entry.change == change) && !is_skipped(&entry) &&
+        if ((change == 0 || entry.change == change) && !history_is_skipped(&entry) &&
             history_is_about_row(&entry, table, key)) {
             *ret_entry = entry;
             is_found = true;
@@ -61,13 +61,15 @@ static bool differs_invisibly(struct bytes history, const struct row_table *tabl
 
 uint64_t copies_change_of(const struct row_table *table, const void *row) {
     const struct runtime *runtime = module_current->runtime;
-    const struct maroon_task *task = &module_current->step->task;
+    const struct task_step *step = module_current->step;
     const uint64_t change = module_change_of(table->code, row);
-    if (!is_in_older_version(runtime, task) || stored_change(table, row) == change)
+    if (step == NULL || !is_in_older_version(runtime, &step->task) ||
+        stored_change(table, row) == change)
         return change;
 
     const uint64_t mark = module_scratch_mark();
-    const bool is_current = differs_invisibly(history_read(runtime, task), table, row, change);
+    const bool is_current =
+        differs_invisibly(history_read(runtime, &step->task), table, row, change);
     module_scratch_release(mark);
     return is_current ? stored_change(table, row) : change;
 }
@@ -78,36 +80,85 @@ static bool is_stale(const struct history_entry *copy, uint64_t stored) {
     return copy->change != stored && !(is_created && stored == 0);
 }
 
-static void handle_stale_delete(const struct runtime *runtime, const struct row_table *table) {
+static void handle_stale_delete(const struct row_table *table, const char *cause) {
     char text[256];
-    snprintf(text, sizeof text,
-             "deletes a row of %.80s that was changed or deleted after this call read it; read the "
-             "row again after the wait",
-             table->code->message->name);
+    snprintf(text, sizeof text, "deletes a row of %.80s that was %s", table->code->message->name,
+             cause);
     if (module_current->application->schema->is_strict)
         module_stop(MRN_CODE_ABORTED, text);
-    report_step_warning(runtime, text);
+    report_step_warning(module_current->runtime, text);
 }
 
-void copies_check_delete(const struct row_table *table, const void *key) {
+/* These two return false if they know no read of the row. */
+static bool check_own_read(struct bytes history, const struct row_table *table, const void *key) {
+    struct history_entry last;
+    if (!find_entry(history, table, key, 0, &last))
+        return false;
+
+    if (is_stale(&last, stored_change(table, key)) &&
+        !differs_invisibly(history, table, key, last.change))
+        handle_stale_delete(table, "changed or deleted after this call read it; read the row again "
+                                   "after the wait");
+    return true;
+}
+
+static bool check_earlier_read(struct task_step *step, const struct row_table *table,
+                               const void *key) {
     const struct runtime *runtime = module_current->runtime;
-    struct task_step *step = module_current->step;
-    const bool is_bulk = step->history.delete_count++ >= WARNED_DELETES;
-    if (history_bytes(&step->task) == 0 || step->history.overflows ||
-        (is_bulk && !module_current->application->schema->is_strict))
+    struct maroon_task reader;
+    uint64_t change, call;
+    if (!seen_rows_find_earlier(step, table, key, &change, &call))
+        return false;
+    if (change == stored_change(table, key))
+        return true;
+
+    if (call == step->task.id)
+        handle_stale_delete(table, "changed after this call read it, before a checkpoint" ADVICE);
+    else if (tasks_read(runtime, call, &reader) &&
+             !differs_invisibly(history_read(runtime, &reader), table, key, change))
+        handle_stale_delete(table, "changed after a parent call read it" ADVICE);
+    return true;
+}
+
+/* Whether the method may act on the reads of another method. */
+static bool depends_on_other_reads(const struct maroon_task *task, struct bytes history) {
+    const struct runtime *runtime = module_current->runtime;
+    struct history_entry entry;
+    while (history_next(&history, &entry))
+        if (entry.kind == HISTORY_CHILD)
+            return true;
+    return tasks_checkpoint_of(runtime, task).advanced ||
+           (tasks_id_is_assigned(runtime, task->id) && !report_is_scheduled_run(runtime, task));
+}
+
+/* Returns false if the delete may erase a change, and no read tells whether it does. */
+static bool check_unseen_row(struct task_step *step, const struct row_table *table,
+                             const void *key) {
+    const bool is_strict = module_current->application->schema->is_strict;
+    const bool is_compensation = module_current->context->step == NULL;
+    const bool exists = stored_change(table, key) != 0;
+    const bool is_bulk = step->seen.noted_count > SEEN_ROWS_MAX ||
+                         (!is_strict && step->seen.checked_count++ >= WARNED_DELETES);
+    if (is_compensation || is_bulk)
+        return !exists;
+
+    const struct bytes history = history_read(module_current->runtime, &step->task);
+    return check_own_read(history, table, key) || !exists || check_earlier_read(step, table, key) ||
+           !depends_on_other_reads(&step->task, history);
+}
+
+void copies_check_delete(struct task_step *step, const struct row_table *table, const void *key) {
+    const bool is_clients_transaction = module_current->step != NULL && !step->stored;
+    if (is_clients_transaction || seen_rows_in_step(&step->seen, table, key))
         return;
 
     const uint64_t mark = module_scratch_mark();
-    const struct bytes running = bytes_of(step->history.bytes, step->history.length_bytes);
-    struct history_entry last;
-    if (!find_entry(running, table, key, 0, &last)) {
-        const struct bytes history = history_read(runtime, &step->task);
-        if (find_entry(history, table, key, 0, &last) &&
-            is_stale(&last, stored_change(table, key)) &&
-            !differs_invisibly(history, table, key, last.change))
-            handle_stale_delete(runtime, table);
+    if (!check_unseen_row(step, table, key) && !step->seen.has_warned) {
+        step->seen.has_warned = true;
+        report_unchecked_delete(module_current->context, table->code->message->name);
     }
     module_scratch_release(mark);
+    seen_rows_note(&step->seen, table, key);
 }
 
 /* ---- watches ---- */

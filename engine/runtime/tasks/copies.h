@@ -10,15 +10,16 @@
 
 #include "runtime/tasks/history.h"
 
-/* ---- within a method that records its history ---- */
+/* ---- within a method that uses the recording host ---- */
 
 /* Returns the change number of `row`, or the stored one if all writes since this copy are invisible. */
 uint64_t copies_change_of(const struct row_table *table, const void *row);
 
 /* Precedes a delete. Warns if the call has last seen the row before a wait, and the row has changed or vanished.
  * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care.
- * Reads of a parent or before a checkpoint do not count: they would pause correct expiries and cleanups. */
-void copies_check_delete(const struct row_table *table, const void *key);
+ * The reads of its ancestors and before its checkpoints count too (seen_rows.h). If another method may have read the
+ * row, and that read is unknown, it only warns: stopping would pause every unconditional expiry and cleanup. */
+void copies_check_delete(struct task_step *step, const struct row_table *table, const void *key);
 
 /* ---- anywhere ---- */
 

@@ -13,6 +13,7 @@
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/seen_rows.h"
 
 struct ending {
     struct runtime *runtime;
@@ -27,6 +28,7 @@ static void store_result(const struct ending *e) {
     struct maroon_task *task = e->task;
     uint32_t had_bytes = task->request_bytes + task->saved_bytes;
     history_delete(e->runtime, task);
+    seen_rows_delete(e->runtime, task);
     if (e->code == TASKS_MOVED) {
         pieces_cut(task->id, PIECE_TASK, had_bytes, task->request_bytes);
         task->saved_bytes = 0;

@@ -97,18 +97,14 @@ void history_delete(struct runtime *runtime, struct maroon_task *task) {
     tally_set(task, TALLY_HISTORY_BYTES, 0);
 }
 
-/* Returns why the step's entries cannot be stored, or NULL. */
-static const char *find_obstacle(const struct runtime *runtime, const struct history_buffer *buffer,
-                                 uint32_t more_bytes) {
-    if (buffer->overflows)
-        return "it would exceed 64 KiB";
+const char *history_find_obstacle(const struct runtime *runtime, uint32_t length_bytes,
+                                  uint32_t more_bytes) {
     if (runtime_histories_head(runtime)->bytes + more_bytes >
         runtime->rules.state_bytes / HISTORY_STATE_SHARE)
         return "the histories of all calls have reached a sixteenth of state-bytes";
     if (runtime->state.budget_left_bytes < SPARE_BYTES + more_bytes)
         return "the state is full";
-    return pieces_have_undo_room(runtime, buffer->length_bytes) ? NULL
-                                                                : "its step has changed too much";
+    return pieces_have_undo_room(runtime, length_bytes) ? NULL : "its step has changed too much";
 }
 
 void history_commit(struct runtime *runtime, struct task_step *step) {
@@ -120,7 +116,9 @@ void history_commit(struct runtime *runtime, struct task_step *step) {
     const uint32_t before_bytes = history_bytes(task);
     const uint32_t after_bytes = before_bytes + buffer->length_bytes;
     const uint32_t more_bytes = pieces_room(after_bytes) - pieces_room(before_bytes);
-    const char *obstacle = find_obstacle(runtime, buffer, more_bytes);
+    const char *obstacle = buffer->overflows
+                               ? "it would exceed 64 KiB"
+                               : history_find_obstacle(runtime, buffer->length_bytes, more_bytes);
     if (obstacle != NULL) {
         history_delete(runtime, task);
         tally_set(task, TALLY_HISTORY_BYTES, RECORD_HISTORY_DROPPED);

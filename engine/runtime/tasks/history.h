@@ -65,6 +65,14 @@ struct history_entry {
     struct bytes input, output;
 };
 
+static inline bool history_has_row(const struct history_entry *entry) {
+    return entry->kind == HISTORY_GET || entry->kind == HISTORY_SAVE ||
+           entry->kind == HISTORY_DELETE || (entry->kind == HISTORY_NEXT && entry->result >= 2);
+}
+static inline bool history_is_skipped(const struct history_entry *entry) {
+    return entry->kind == HISTORY_NEXT && entry->argument != 0;
+}
+
 /* ---- the stored history ---- */
 
 static inline bool history_is_dropped(const struct maroon_task *task) {
@@ -74,6 +82,10 @@ static inline bool history_is_dropped(const struct maroon_task *task) {
 static inline uint32_t history_bytes(const struct maroon_task *task) {
     return history_is_dropped(task) ? 0 : tally_get(task, TALLY_HISTORY_BYTES);
 }
+
+/* Returns why this length cannot be written, which takes `more_bytes` of room; or NULL. */
+const char *history_find_obstacle(const struct runtime *runtime, uint32_t length_bytes,
+                                  uint32_t more_bytes);
 
 /* Within module_system. The caller of these two stores the call. */
 void history_commit(struct runtime *runtime, struct task_step *step);
@@ -90,6 +102,10 @@ struct history_list {
 };
 /* Within module_system: reads the history into scratch memory. One that is damaged has no entries. */
 struct history_list history_load(const struct runtime *runtime, const struct maroon_task *task);
+
+/* As runtime_handle, for a stored call or a compensation. Its deletes are checked even if it is not durable. */
+enum mrn_code recording_handle(struct mrn_context *context, const void *request,
+                               uint32_t request_bytes);
 
 /* ---- recording, within the method ---- */
 
@@ -114,6 +130,7 @@ bool history_key(const struct row_table *table, const void *row, uint8_t room[HI
                  struct bytes *ret_bytes);
 /* Decodes such a key into a zeroed row of either layout. */
 bool history_decode_key(const struct schema_table *layout, struct bytes key, void *ret_row);
+bool history_is_key_field(const struct schema_table *table, uint32_t number);
 /* Whether the entry is a read or write of the row with this key. */
 bool history_is_about_row(const struct history_entry *entry, const struct row_table *table,
                           struct bytes key);

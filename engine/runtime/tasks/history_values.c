@@ -68,7 +68,7 @@ bool history_decode_key(const struct schema_table *layout, struct bytes key, voi
 
 /* ---- comparing ---- */
 
-static bool is_key_field(const struct schema_table *table, uint32_t number) {
+bool history_is_key_field(const struct schema_table *table, uint32_t number) {
     for (uint32_t i = 0; i < table->key_count; i++)
         if (table->key[i]->number == number)
             return true;
@@ -77,16 +77,13 @@ static bool is_key_field(const struct schema_table *table, uint32_t number) {
 
 bool history_is_about_row(const struct history_entry *entry, const struct row_table *table,
                           struct bytes key) {
-    const bool has_row = entry->kind == HISTORY_GET || entry->kind == HISTORY_SAVE ||
-                         entry->kind == HISTORY_DELETE ||
-                         (entry->kind == HISTORY_NEXT && entry->result >= 2);
-    if (!has_row || entry->subject != table->lasting)
+    if (!history_has_row(entry) || entry->subject != table->lasting)
         return false;
 
     struct bytes row = entry->output;
     for (struct pb_reader field = {.rest = row}; pb_next(&field); row = field.rest) {
         const size_t length_bytes = (size_t)(field.rest.at - row.at);
-        if (!is_key_field(table->schema, field.number))
+        if (!history_is_key_field(table->schema, field.number))
             continue;
         if (length_bytes > pb_length(key) || memcmp(row.at, key.at, length_bytes) != 0)
             return false;

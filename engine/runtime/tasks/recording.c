@@ -4,10 +4,16 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/copies.h"
 #include "runtime/tasks/playback.h"
+#include "runtime/tasks/seen_rows.h"
 #include "runtime/tasks/wait_flags.h"
 
+/* Also for a method that is not durable. */
+static struct task_step *step_here(void) {
+    return module_current->runtime->deployment->step;
+}
+
 static struct history_buffer *buffer_here(void) {
-    return &module_current->step->history;
+    return &step_here()->history;
 }
 
 static void append(struct history_entry entry) {
@@ -66,6 +72,8 @@ static struct bytes key_of(const struct row_table *table, const void *row) {
 /* `row` has just been read or written. */
 static void append_row(struct history_entry entry, const struct row_table *table, const void *row) {
     struct history_buffer *buffer = buffer_here();
+    if (!history_is_skipped(&entry))
+        seen_rows_note(&step_here()->seen, table, row);
     entry.subject = table->lasting;
     entry.change = module_change_of(table->code, row);
     buffer->overflows =
@@ -94,7 +102,7 @@ static void record_row_insert(uint32_t table, void *row) {
 
 static uint32_t record_row_delete(uint32_t table, const void *key) {
     const struct row_table *t = module_table(table);
-    copies_check_delete(t, key);
+    copies_check_delete(step_here(), t, key);
     const uint32_t existed = mrn_row_delete(table, key);
     append((struct history_entry){HISTORY_DELETE, .subject = t->lasting, .result = existed,
                                   .output = key_of(t, key)});
@@ -122,10 +130,8 @@ static uint32_t record_scan_next(void *scan, void *ret_row) {
     const struct mrn_scan *head = scan;
     const struct row_table *table = module_table(head->table);
     const bool skips = (head->flags & MRN_SCAN_SKIP) != 0;
-    if (buffer_here()->overflows)
-        return mrn_scan_next(scan, ret_row);
-
-    const struct bytes position = bytes_of(text, module_scan_describe(scan, ret_row, text));
+    const struct bytes position =
+        bytes_of(text, buffer_here()->overflows ? 0 : module_scan_describe(scan, ret_row, text));
     const uint32_t count = mrn_scan_next(scan, ret_row);
     const struct history_entry entry = {
         HISTORY_NEXT, .subject = table->lasting, .input = position, .argument = skips,
@@ -258,9 +264,17 @@ static const struct wasm_host RECORDING_HOST = {.task_wait = record_task_wait,
                                                 .task_response = module_task_response,
                                                 WASM_HOST_IMPORTS(MEMBER)};
 
+enum mrn_code recording_handle(struct mrn_context *context, const void *request,
+                               uint32_t request_bytes) {
+    wasm_is_stored_call = true;
+    const enum mrn_code code = runtime_handle(context, request, request_bytes);
+    wasm_is_stored_call = false;
+    return code;
+}
+
 /* An application of the configuration has no other versions. */
-static bool has_history(const struct module_call *call) {
-    if (call->step->task.saved_bytes > 0)
+static bool is_recorded(const struct module_call *call) {
+    if (call->step != NULL && call->step->task.saved_bytes > 0)
         return history_bytes(&call->step->task) > 0;
     return call->application->code != 0 && runtime_has(call->runtime, FEATURE_HISTORIES) &&
            tasks_pauses_on_bugs(call->runtime, call->application->schema);
@@ -270,14 +284,17 @@ const struct wasm_host *module_host(void) {
     const struct module_call *call = module_current;
     if (call->context->playback != NULL)
         return &PLAYBACK_HOST;
-    if (call->step == NULL || !has_history(call))
+    if (!is_recorded(call))
         return &WASM_DIRECT_HOST;
 
-    struct history_buffer *buffer = &call->step->history;
-    buffer->is_recording = true;
-    buffer->overflows = false;
-    buffer->delete_count = 0;
+    struct history_buffer *buffer = buffer_here();
+    seen_rows_begin(&step_here()->seen);
+    buffer->is_recording = call->step != NULL;
+    buffer->overflows = call->step == NULL;
     buffer->length_bytes = 0;
+    if (call->step == NULL) /* it needs no history, but its deletes are checked */
+        return &RECORDING_HOST;
+
     buffer->room_bytes = HISTORY_MAX_BYTES - history_bytes(&call->step->task);
     append((struct history_entry){
         HISTORY_STEP, .subject = runtime_prune_count(call->runtime, call->application->code - 1),

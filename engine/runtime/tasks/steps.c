@@ -19,6 +19,7 @@
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/seen_rows.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/tasks/traces.h"
 #include "wasm/limits.h"
@@ -191,11 +192,16 @@ static void suspend(void *user) {
     const uint64_t turn = turn_of(runtime, step);
     task->woken = step->ready;
     task->waits_for = step->flags;
-    step->history.is_recording &= !step->continues; /* a checkpoint deletes the history */
+    const bool continues = step->continues; /* which tasks_deferred_store resets */
+    if (continues)
+        seen_rows_collect(step, s->application);
+    step->history.is_recording &= !continues; /* a checkpoint deletes the history */
     store_watches(runtime, step);
     tasks_deferred_store(runtime, step, false);
     tasks_take_back(runtime, task);
     history_commit(runtime, step);
+    if (continues)
+        seen_rows_store(runtime, step);
     call_suspend(runtime, task, step->place, turn,
                  result_room(s, task) + tasks_externals_room(task));
     tasks_check_room(runtime);
@@ -409,7 +415,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         step->made = ret_step;
         step->loaded = NULL;
         step->watch_count = 0;
-        code = runtime_handle(context, NULL, 0);
+        code = recording_handle(context, NULL, 0);
     } else if (tasks_has_checkpoint(&step->task)) {
         code = runtime_fail_reason(context, REASON_CHECKPOINT_GONE, NULL, "%" PRIu64, id);
     } else {

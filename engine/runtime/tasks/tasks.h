@@ -70,9 +70,21 @@ struct deferred_call {
 /* The entries that the running step will append to its call's history (history.h). */
 struct history_buffer {
     bool is_recording, overflows;
-    uint32_t length_bytes, room_bytes, noted_bytes, delete_count;
+    uint32_t length_bytes, room_bytes, noted_bytes;
     uint8_t bytes[HISTORY_MAX_BYTES];
     uint8_t noted[HISTORY_MAX_BYTES]; /* the row, request or response of the running import */
+};
+
+/* The rows that the running step or compensation knows of (seen_rows.h). */
+#define SEEN_ROWS_MAX 8192U
+struct seen_rows {
+    uint32_t noted_count, earlier_count;
+    uint32_t checked_count; /* deletes of rows that it has not seen itself */
+    bool has_earlier, has_warned;
+    uint64_t noted[SEEN_ROWS_MAX]; /* a ring of hashes */
+    struct seen_row {
+        uint64_t hash, change, call;
+    } earlier[SEEN_ROWS_MAX];
 };
 
 /* The running step, or a transaction that may become a durable call. */
@@ -114,6 +126,7 @@ struct task_step {
     struct task_watch watches[TASKS_WATCHES_MAX];
     struct maroon_task before; /* a traced call as its turn found it; only if spans are reported */
     struct history_buffer history;
+    struct seen_rows seen;
 };
 
 /* Whether the limits of level 8 apply to saved calls, requests and responses. */
@@ -195,8 +208,9 @@ enum piece_kind {
     PIECE_ATTACHMENT, /* attachments.h */
     PIECE_ARCHIVE,    /* archive.h */
     PIECE_ARCHIVE_BLOCK,
-    PIECE_HISTORY, /* history.h */
-    PIECE_DEADLINE /* checkpoints.h */
+    PIECE_HISTORY,  /* history.h */
+    PIECE_DEADLINE, /* checkpoints.h */
+    PIECE_SEEN      /* seen_rows.h */
 };
 
 /* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is

@@ -26,12 +26,26 @@ export async function close({ earlierReads, savesCopy, catchesBadSave }: Closing
   return copy;
 }
 
-export async function expire(removal: Removal): Promise<Wallet> {
-  if (wallets.get(0)) await sleep(60_000);
-  return removal.usesCheckpoint ? bank.remove.continueWith(removal) : await bank.remove(removal);
+export async function relay(removal: Removal): Promise<Wallet> {
+  for (const [i, step] of [...removal.path].entries()) {
+    const rest = { ...removal, path: removal.path.slice(i + 1) };
+    if (step === "r") wallets.get(0);
+    if (step === "s") wallets.save(wallets.getOrDefault(0));
+    if (step === "d") wallets.delete(0);
+    if (step === "o") for (let id = 1; id <= removal.laterReads; id++) wallets.get(id);
+    if (step === "w") await sleep(60_000);
+    if (step === "f") await bank.find({ id: 0 });
+    if (step === "k") return bank.relay.continueWith(rest);
+    if (step === "c") return await bank.relay(rest);
+    if (step === "t") return await bank.remove(rest);
+    if (step === "b") bank.remove.begin(rest);
+    if (step === "e") bank.remove.onEnd(rest);
+    if (step === ".") return wallets.getOrDefault(0);
+  }
+  return remove(removal);
 }
 
-export async function remove({ mustBeEmpty }: Removal): Promise<Wallet> {
+export function remove({ mustBeEmpty }: Removal): Wallet {
   if (!mustBeEmpty || wallets.get(0)?.cents === 0) wallets.delete(0);
   return wallets.getOrDefault(0);
 }

@@ -48,12 +48,65 @@ for (const closing of [{}, { earlierReads: 10_000, savesCopy: true }, { catchesB
     assert.deepEqual([(await bank.close(closing)).cents, (await bank.find({ id: 0 })).cents], [500, 0]);
   });
 
-for (const usesCheckpoint of [false, true])
-  for (const mustBeEmpty of [false, true])
-    test(`a delete in another method depends only on its own condition: ${JSON.stringify({ usesCheckpoint, mustBeEmpty })}`, async (t) => {
-      const { bank, sandbox } = await start(t);
-      await sandbox.seed({ wallets: [{ id: 0 }] });
-      const call = await bank.expire.begin({ usesCheckpoint, mustBeEmpty });
-      await sandbox.seed({ wallets: [{ id: 0, cents: 500 }] });
-      assert.equal((await call.result()).cents, mustBeEmpty ? 500 : 0);
-    });
+async function outcome(t: TestContext, removal: object, change: "deposit" | "backfill" | "none", crash = false) {
+  const { bank, sandbox } = await start(t, { crash, ...(change === "backfill" && { version: "versions/old" }) });
+  await sandbox.seed({ wallets: [{ id: 0 }] });
+  const call = await bank.relay.begin(removal);
+  if (change === "backfill") await sandbox.deploy();
+  if (change !== "none") await sandbox.seed({ wallets: [change === "deposit" ? { id: 0, cents: 500 } : { id: 0, tier: 3 }] });
+  const error = await call.result().then(() => "", String);
+  const { cents } = await bank.find({ id: 0 });
+  if (!error) return cents ? "kept" : JSON.stringify(await sandbox.log()).includes("has not read") ? "warned" : "deleted";
+
+  assert.match(error, /is paused: deletes a row/);
+  assert.equal(cents, 500);
+  return "paused";
+}
+
+// r: read, s: save, d: delete, o: other reads, w: wait, k: checkpoint, c: durable child, t: child transaction,
+// f: a child reads, b: background call, e: cleanup
+for (const path of ["rwc", "rwt", "rcw", "rwk", "rkw", "rskwkk", "rwkt", "rkswct", `rw${"c".repeat(8)}`])
+  test(`a delete in another method keeps a deposit: ${path}`, async (t) => {
+    assert.equal(await outcome(t, { path }, "deposit", true), "paused");
+    assert.equal(await outcome(t, { path }, "none"), "deleted");
+    assert.equal(await outcome(t, { path, mustBeEmpty: true }, "deposit"), "kept");
+  });
+
+for (const [path, laterReads, expected] of [
+  ["w", 0, "deleted"],
+  ["rwcst", 0, "deleted"],
+  ["rwkrk", 0, "deleted"],
+  ["rowkok", 999, "paused"],
+  ["rowk", 1000, "warned"],
+  ["rwkok", 12, "paused"],
+  ["rwkok", 13, "warned"],
+  ["rwo", 8000, "paused"],
+  ["rwo", 9000, "warned"],
+  ["rwcsot", 10_000, "warned"],
+  ["rwksok", 10_000, "warned"],
+  [`rw${"c".repeat(9)}`, 0, "warned"],
+  ["rwck", 0, "warned"],
+  ["rdkw", 0, "warned"],
+  ["fw", 0, "warned"],
+  ["rwbw.", 0, "warned"],
+  ["rew.", 0, "warned"],
+] as const)
+  test(`only the newest read counts, and an unknown one gives a warning: ${path}, ${laterReads}`, async (t) => {
+    assert.equal(await outcome(t, { path, laterReads }, "deposit"), expected);
+  });
+
+test("a backfill does not pause the delete of an older child", async (t) => {
+  assert.equal(await outcome(t, { path: "rwt" }, "backfill"), "deleted");
+});
+
+for (const path of ["rwk", "rwt"])
+  test(`a repair without a fix keeps the deposit too: ${path}`, async (t) => {
+    const { bank, sandbox } = await start(t, { version: "versions/old" });
+    const call = await bank.relay.begin({ path });
+    await sandbox.seed({ wallets: [{ id: 0, cents: 500 }] });
+    await assert.rejects(call.result(), /is paused/);
+    await sandbox.deploy();
+    await sandbox.repair();
+    await assert.rejects(call.result(), /is paused/);
+    assert.equal((await bank.find({ id: 0 })).cents, 500);
+  });

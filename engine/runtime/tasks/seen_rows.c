@@ -1,0 +1,212 @@
+/* The stored form is a count, and then that many of struct kept_row, the newest first. */
+#include "runtime/tasks/seen_rows.h"
+
+#include "runtime/exec/module.h"
+#include "runtime/exec/observe.h"
+#include "runtime/tasks/checkpoints.h"
+#include "runtime/tasks/children.h"
+
+#define KEPT_MIN 13               /* these fit into one piece */
+#define CHANGE_DELETED UINT64_MAX /* by the call, so its reads were of another row with this key */
+
+struct kept_row {
+    uint64_t hash, change;
+};
+
+struct kept_rows {
+    uint64_t count;
+    struct kept_row rows[SEEN_ROWS_KEPT_MAX];
+};
+
+static uint32_t kept_bytes(uint64_t count) {
+    assert(count <= SEEN_ROWS_KEPT_MAX);
+    return count == 0 ? 0 : (uint32_t)(sizeof count + count * sizeof(struct kept_row));
+}
+
+static uint64_t mix(uint64_t hash, uint64_t word) {
+    hash = (hash ^ word) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 32;
+}
+
+/* ---- the running step ---- */
+
+static uint64_t hash_stored_key(const struct row_table *table, const void *row) {
+    const uint32_t word_count = (table->schema->key_bytes + 7) / 8;
+    uint64_t key[KEY_WORDS], hash = mix(0, table->lasting);
+    module_stored_key(table, row, key);
+    key[word_count - 1] &= UINT64_MAX >> 8 * (8 * word_count - table->schema->key_bytes);
+    for (uint32_t i = 0; i < word_count; i++)
+        hash = mix(hash, key[i]);
+    return hash;
+}
+
+void seen_rows_begin(struct seen_rows *seen) {
+    seen->noted_count = seen->checked_count = 0;
+    seen->has_earlier = seen->has_warned = false;
+}
+
+void seen_rows_note(struct seen_rows *seen, const struct row_table *table, const void *row) {
+    seen->noted[seen->noted_count++ % SEEN_ROWS_MAX] = hash_stored_key(table, row);
+}
+
+bool seen_rows_in_step(const struct seen_rows *seen, const struct row_table *table,
+                       const void *row) {
+    const uint64_t hash = hash_stored_key(table, row);
+    for (uint32_t age = 1; age <= seen->noted_count && age <= SEEN_ROWS_MAX; age++)
+        if (seen->noted[(seen->noted_count - age) % SEEN_ROWS_MAX] == hash)
+            return true;
+    return false;
+}
+
+/* ---- earlier rows ---- */
+
+/* The result is the same in every version, and for a row and its key. */
+static uint64_t hash_recorded_key(const struct row_table *table, struct bytes row) {
+    uint64_t hash = mix(0, table->lasting);
+    for (struct pb_reader field = {.rest = row}; pb_next(&field); row = field.rest)
+        if (history_is_key_field(table->schema, field.number))
+            while (row.at < field.rest.at)
+                hash = mix(hash, *row.at++);
+    return hash;
+}
+
+/* Appends the rows of a history, the newest first. Returns false, and appends none, if they have no room. */
+static bool add_history(struct seen_rows *seen, const struct row_application *version,
+                        uint64_t call, struct bytes history) {
+    struct history_entry entry;
+    uint32_t at = SEEN_ROWS_MAX;
+    while (history_next(&history, &entry)) {
+        if (!history_has_row(&entry) || history_is_skipped(&entry))
+            continue;
+        const struct row_table *table = tasks_table_with_id(version, entry.subject);
+        if (table == NULL)
+            continue;
+        if (at == seen->earlier_count)
+            return false;
+        seen->earlier[--at] =
+            (struct seen_row){hash_recorded_key(table, entry.output),
+                              entry.kind == HISTORY_DELETE ? CHANGE_DELETED : entry.change, call};
+    }
+
+    while (at < SEEN_ROWS_MAX)
+        seen->earlier[seen->earlier_count++] = seen->earlier[at++];
+    return true;
+}
+
+static void add_kept(struct seen_rows *seen, const struct maroon_task *task) {
+    const struct runtime *runtime = module_current->runtime;
+    struct kept_rows *kept = module_scratch(sizeof *kept);
+    kept->count = 0;
+    pieces_read(runtime, task->id, PIECE_SEEN, 0, kept, seen_rows_bytes(runtime, task));
+    for (uint32_t i = 0; i < kept->count && seen->earlier_count < SEEN_ROWS_MAX; i++)
+        seen->earlier[seen->earlier_count++] =
+            (struct seen_row){kept->rows[i].hash, kept->rows[i].change, task->id};
+}
+
+/* A call that is at a checkpoint needs no history. */
+static bool has_whole_history(const struct maroon_task *task) {
+    return history_bytes(task) > 0 || (tasks_has_checkpoint(task) && task->saved_bytes == 0);
+}
+
+/* Stops at the first call that may have forgotten a row. */
+static void load_earlier(struct seen_rows *seen, struct maroon_task task) {
+    const struct runtime *runtime = module_current->runtime;
+    seen->has_earlier = true;
+    seen->earlier_count = 0;
+    for (uint32_t depth = 0; !tasks_checkpoint_of(runtime, &task).advanced; depth++) {
+        const uint64_t parent = tasks_awaiting_parent(runtime, task.id);
+        if (parent == 0 || depth == SEEN_ROWS_ANCESTORS_MAX ||
+            !tasks_read(runtime, parent, &task) || !has_whole_history(&task) ||
+            !add_history(seen, module_current->application, parent, history_read(runtime, &task)))
+            return;
+    }
+    add_kept(seen, &task);
+}
+
+static const struct seen_row *find(const struct seen_row *rows, uint32_t count, uint64_t hash) {
+    for (uint32_t i = 0; i < count; i++)
+        if (rows[i].hash == hash)
+            return &rows[i];
+    return NULL;
+}
+
+bool seen_rows_find_earlier(struct task_step *step, const struct row_table *table, const void *row,
+                            uint64_t *ret_change, uint64_t *ret_call) {
+    struct seen_rows *seen = &step->seen;
+    struct bytes key;
+    if (!seen->has_earlier)
+        load_earlier(seen, step->task);
+    if (seen->earlier_count == 0 ||
+        !history_key(table, row, module_scratch(HISTORY_MAX_BYTES), &key))
+        return false;
+
+    const struct seen_row *found =
+        find(seen->earlier, seen->earlier_count, hash_recorded_key(table, key));
+    if (found == NULL || found->change == CHANGE_DELETED)
+        return false;
+    *ret_change = found->change;
+    *ret_call = found->call;
+    return true;
+}
+
+/* ---- checkpoints ---- */
+
+void seen_rows_collect(struct task_step *step, const struct row_application *version) {
+    const struct history_buffer *buffer = &step->history;
+    const struct maroon_task *task = &step->task;
+    struct seen_rows *seen = &step->seen;
+    struct seen_row *rows = seen->earlier;
+    seen->earlier_count = 0;
+    if (!version->schema->is_strict || !buffer->is_recording || buffer->overflows)
+        return;
+
+    const bool is_whole =
+        add_history(seen, version, task->id, bytes_of(buffer->bytes, buffer->length_bytes)) &&
+        add_history(seen, version, task->id, history_read(module_current->runtime, task));
+    uint32_t new_count = 0;
+    for (uint32_t i = 0; i < seen->earlier_count && new_count < SEEN_ROWS_KEPT_MAX; i++)
+        if (find(rows, new_count, rows[i].hash) == NULL)
+            rows[new_count++] = rows[i];
+    seen->earlier_count = new_count;
+    if (!is_whole)
+        return;
+
+    add_kept(seen, task);
+    const uint32_t end = seen->earlier_count, old_count = end - new_count;
+    const uint32_t max_count = old_count > KEPT_MIN ? old_count : KEPT_MIN;
+    seen->earlier_count = new_count;
+    for (uint32_t i = new_count; i < end && seen->earlier_count < max_count; i++)
+        if (find(rows, new_count, rows[i].hash) == NULL)
+            rows[seen->earlier_count++] = rows[i];
+}
+
+void seen_rows_store(struct runtime *runtime, const struct task_step *step) {
+    const struct seen_rows *seen = &step->seen;
+    const uint32_t length_bytes = kept_bytes(seen->earlier_count);
+    if (length_bytes == 0 ||
+        history_find_obstacle(runtime, length_bytes, pieces_room(length_bytes)) != NULL)
+        return;
+
+    struct kept_rows *kept = module_scratch(sizeof *kept);
+    kept->count = seen->earlier_count;
+    for (uint32_t i = 0; i < kept->count; i++)
+        kept->rows[i] = (struct kept_row){seen->earlier[i].hash, seen->earlier[i].change};
+    pieces_write(step->task.id, PIECE_SEEN, 0, kept, length_bytes);
+    runtime_histories_head_write(runtime)->bytes += pieces_room(length_bytes);
+}
+
+uint32_t seen_rows_bytes(const struct runtime *runtime, const struct maroon_task *task) {
+    uint64_t count = 0;
+    if (tasks_has_checkpoint(task))
+        pieces_read(runtime, task->id, PIECE_SEEN, 0, &count, sizeof count);
+    return kept_bytes(count);
+}
+
+void seen_rows_delete(struct runtime *runtime, const struct maroon_task *task) {
+    const uint32_t length_bytes = seen_rows_bytes(runtime, task);
+    if (length_bytes == 0)
+        return;
+
+    pieces_cut(task->id, PIECE_SEEN, length_bytes, 0);
+    runtime_histories_head_write(runtime)->bytes -= pieces_room(length_bytes);
+}
