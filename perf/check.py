@@ -6,7 +6,8 @@ Time stands still but when told and random numbers are fixed, so two runs of one
 this can be a test, where wall-clock time on a shared machine can't. Fails when a workload, or one function of it that
 matters, needs over 10 % more than its budget, and names the functions that grew most. --update writes a new budget: do it
 in the commit that explains why. Another compiler makes other code: then only the totals count, with twice the room.
---only restricts the check, or the update, to the named workloads."""
+--only restricts the check, or the update, to the named workloads, and --show lists the most expensive functions.
+A renamed function counts only toward the total."""
 import json
 import os
 import pathlib

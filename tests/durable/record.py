@@ -116,6 +116,10 @@ def queued(runtime):
 
 def strict(runtime):
     queues.check_strict(runtime, 0, applies=True)
+    runtime.command("create", 0)
+    call = runtime.submit(queues.JOBS, "Plain", {4: 1000, 8: 1, 13: 1})  # it keeps its rows at a checkpoint
+    results = [result[:2] for now_us in range(SECOND, 5 * SECOND, SECOND // 20) for result in runtime.command("epoch", now_us)]
+    assert (call, OK) in results
 
 
 def changed(runtime):

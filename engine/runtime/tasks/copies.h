@@ -4,6 +4,8 @@
  * older version lacks, such as a backfill, is *invisible* to that version: it ends no wait, and the copy can
  * still be saved. For a call without a history, every write is visible.
  *
+ * A delete takes a key. If it required a copy, code that has kept only a value would read the row again, and pass.
+ *
  * Each comparison takes O(history). Threads, determinism: as the runtime. */
 #ifndef MAROON_RUNTIME_TASKS_COPIES_H
 #define MAROON_RUNTIME_TASKS_COPIES_H
