@@ -43,7 +43,9 @@ struct method_stats {
         _Atomic uint32_t code;
     } schedule;
     struct call_stats_throttle throttles[APP_LOG_KIND_COUNT];
-    uint64_t unchecked_delete_us;          /* logical time of the last such warning */
+    struct { /* the tables whose unchecked deletes were logged since this logical time */
+        uint64_t since_us, tables;
+    } unchecked;
     char name[APP_LOG_NAME_MAX_BYTES + 1]; /* "shop.v1.Shop/Buy" */
 };
 

@@ -1,5 +1,6 @@
 """The strict checks in Rust, with a real node that restarts while the calls wait."""
 import json
+import re
 
 import live  # noqa: F401 (it makes `lib` importable)
 
@@ -12,13 +13,14 @@ from lib.solo import Solo
 PROTO = """message Row { option (maroon.table) = {key: "id"}; uint32 id = 1; uint32 cents = 2; }
 service Holds {
   rpc Close(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Relay(Row) returns (Row) { option (maroon.durable) = true; }
   rpc Follow(Row) returns (Row) { option (maroon.durable) = true; }
   rpc Post(Row) returns (Row) { option (maroon.durable) = true; option (maroon.queue) = {key: "id" concurrency: 1}; }
   rpc Add(Row) returns (Row);
   rpc Remove(Row) returns (Row);
 }
 """
-GATE, READ, CREATED, GONE, UNTOUCHED, FOLLOWED, QUEUED = range(7)
+GATE, READ, CREATED, GONE, UNTOUCHED, FOLLOWED, QUEUED, RELAYED = range(8)
 SOURCE = """mod generated;
 use generated::maroon::{App, Result, Task, FOREVER};
 use generated::*;
@@ -29,6 +31,16 @@ impl Holds for App {
         let _ = Row::get_or_default(0).changed(task, FOREVER);
         Row::delete(row.id);
         Ok(row)
+    }
+    fn relay(task: &mut Task, request: Row) -> Result<Row> {
+        if request.cents > 0 && Row::get(request.id).is_some() {
+            return holds::relay::continue_with(task, &Row { cents: 0, ..request });
+        }
+        let mut gate = Row::get_or_default(0);
+        if gate.cents == 0 {
+            let _ = gate.changed(task, FOREVER);
+        }
+        holds::remove(task, &request)
     }
     fn follow(task: &mut Task, request: Row) -> Result<Row> {
         let mut row = request.insert();
@@ -76,6 +88,9 @@ def strict(cluster):
     closes = {row: begin("Close", row, 1) for row in (READ, CREATED, GONE, UNTOUCHED)}
     follower, broken, _ = begin("Follow", FOLLOWED), begin("Post", QUEUED), begin("Post", QUEUED, 5)
     assert [call("Add", row, 10) for row in (READ, CREATED)] == [11, 11]
+    call("Add", RELAYED, 1)
+    begin("Relay", RELAYED, 1)
+    call("Add", RELAYED, 10)
     solo.restart()
     call("Remove", GONE)
     call("Remove", FOLLOWED)
@@ -83,7 +98,8 @@ def strict(cluster):
     for task in closes[READ], closes[CREATED], follower, broken:
         wait_paused(task)
     wait_until(lambda: solo.ctl("task", "list").stdout.count("Close") == 2, 120, "the other two cleanups end")
-    assert [call("Add", row) for row in (READ, CREATED, UNTOUCHED, QUEUED)] == [11, 11, 0, 0]
+    wait_until(lambda: re.search("Remove.*paused|paused.*Remove", solo.ctl("task", "list").stdout), 120, "the child's delete pauses")
+    assert [call("Add", row) for row in (READ, CREATED, UNTOUCHED, QUEUED, RELAYED)] == [11, 11, 0, 0, 11]
     solo.ctl("task", "cancel", broken)
     wait_until(lambda: call("Add", QUEUED) == 5, 120, "the next job runs")
 

@@ -350,19 +350,23 @@ void report_history_dropped(const struct runtime *runtime, const char *cause) {
     warn_of_step(runtime, APP_LOG_HISTORY, text);
 }
 
-void report_unchecked_delete(const struct mrn_context *context, const char *table) {
+void report_unchecked_delete(const struct mrn_context *context, const struct row_table *table) {
     struct method_stats *stats = current_stats(context);
     char text[PREFIX_BYTES];
     if (stats != NULL) {
-        if (context->logical_time_us - stats->unchecked_delete_us < UNCHECKED_DELETE_US)
+        if (context->logical_time_us - stats->unchecked.since_us >= UNCHECKED_DELETE_US) {
+            stats->unchecked.since_us = context->logical_time_us;
+            stats->unchecked.tables = 0;
+        }
+        if (stats->unchecked.tables & runtime_table_bit(table))
             return;
-        stats->unchecked_delete_us = context->logical_time_us;
+        stats->unchecked.tables |= runtime_table_bit(table);
     }
 
     snprintf(text, sizeof text,
              "deletes a row of %.80s that this step has not read, which may erase a concurrent "
              "change; read the row and test the condition just before the delete",
-             table);
+             table->code->message->name);
     report_step_warning(context->runtime, text);
 }
 

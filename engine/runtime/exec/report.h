@@ -98,8 +98,9 @@ void report_compensation_dropped(struct runtime *runtime, const struct maroon_ta
 /* The running step has dropped the history of its call. */
 void report_history_dropped(const struct runtime *runtime, const char *cause);
 
-/* The running method deletes a row without a known read (copies.h). Logs one line a minute for each method. */
-void report_unchecked_delete(const struct mrn_context *context, const char *table);
+/* The running method deletes a row without a known read (copies.h). Logs one line a minute for each method and
+ * table. */
+void report_unchecked_delete(const struct mrn_context *context, const struct row_table *table);
 
 /* Logs a warning about the running step. `text` continues the method's name. */
 void report_step_warning(const struct runtime *runtime, const char *text);

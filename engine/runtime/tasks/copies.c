@@ -10,7 +10,7 @@
 #include "schema/slots.h"
 
 #define WARNED_DELETES 100 /* per step, which bounds the cost of a bulk delete */
-#define ADVICE "; read the row and test the condition in this method"
+#define ADVICE ", perhaps by a child call; read the row and test the condition here"
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
     return task->code != 0 && history_bytes(task) > 0 &&
@@ -113,7 +113,7 @@ static bool check_earlier_read(struct task_step *step, const struct row_table *t
         return true;
 
     if (call == step->task.id)
-        handle_stale_delete(table, "changed after this call read it, before a checkpoint" ADVICE);
+        handle_stale_delete(table, "changed after this call read it before a checkpoint" ADVICE);
     else if (tasks_read(runtime, call, &reader) &&
              !differs_invisibly(history_read(runtime, &reader), table, key, change))
         handle_stale_delete(table, "changed after a parent call read it" ADVICE);
@@ -153,9 +153,10 @@ void copies_check_delete(struct task_step *step, const struct row_table *table, 
         return;
 
     const uint64_t mark = module_scratch_mark();
-    if (!check_unseen_row(step, table, key) && !step->seen.has_warned) {
-        step->seen.has_warned = true;
-        report_unchecked_delete(module_current->context, table->code->message->name);
+    if (!check_unseen_row(step, table, key) &&
+        !(step->seen.warned_tables & runtime_table_bit(table))) {
+        step->seen.warned_tables |= runtime_table_bit(table);
+        report_unchecked_delete(module_current->context, table);
     }
     module_scratch_release(mark);
     seen_rows_note(&step->seen, table, key);

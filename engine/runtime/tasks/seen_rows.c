@@ -42,7 +42,8 @@ static uint64_t hash_stored_key(const struct row_table *table, const void *row) 
 
 void seen_rows_begin(struct seen_rows *seen) {
     seen->noted_count = seen->checked_count = 0;
-    seen->has_earlier = seen->has_warned = false;
+    seen->has_earlier = false;
+    seen->warned_tables = 0;
 }
 
 void seen_rows_note(struct seen_rows *seen, const struct row_table *table, const void *row) {
@@ -103,9 +104,16 @@ static void add_kept(struct seen_rows *seen, const struct maroon_task *task) {
             (struct seen_row){kept->rows[i].hash, kept->rows[i].change, task->id};
 }
 
-/* A call that is at a checkpoint needs no history. */
-static bool has_whole_history(const struct maroon_task *task) {
-    return history_bytes(task) > 0 || (tasks_has_checkpoint(task) && task->saved_bytes == 0);
+/* Cuts a history after the step that started the child at `place`, because later reads have not shaped its request.
+ * Returns false if the history lacks that step. */
+static bool cut_after_start(struct bytes *history, uint32_t place) {
+    struct history_entry entry;
+    struct bytes rest = *history;
+    bool is_started = false;
+    while (history_next(&rest, &entry) && !(is_started && entry.kind == HISTORY_STEP))
+        is_started |= entry.kind == HISTORY_CHILD && entry.result == place;
+    history->end = rest.at;
+    return is_started;
 }
 
 /* Stops at the first call that may have forgotten a row. */
@@ -114,10 +122,14 @@ static void load_earlier(struct seen_rows *seen, struct maroon_task task) {
     seen->has_earlier = true;
     seen->earlier_count = 0;
     for (uint32_t depth = 0; !tasks_checkpoint_of(runtime, &task).advanced; depth++) {
-        const uint64_t parent = tasks_awaiting_parent(runtime, task.id);
-        if (parent == 0 || depth == SEEN_ROWS_ANCESTORS_MAX ||
-            !tasks_read(runtime, parent, &task) || !has_whole_history(&task) ||
-            !add_history(seen, module_current->application, parent, history_read(runtime, &task)))
+        struct maroon_child link;
+        if (depth == SEEN_ROWS_ANCESTORS_MAX || !tasks_child_link(runtime, task.id, &link) ||
+            link.state >= CHILD_RELEASED || !tasks_read(runtime, link.parent, &task))
+            return;
+
+        struct bytes history = history_read(runtime, &task);
+        if (!cut_after_start(&history, link.place) ||
+            !add_history(seen, module_current->application, task.id, history))
             return;
     }
     add_kept(seen, &task);

@@ -80,7 +80,8 @@ struct history_buffer {
 struct seen_rows {
     uint32_t noted_count, earlier_count;
     uint32_t checked_count; /* deletes of rows that it has not seen itself */
-    bool has_earlier, has_warned;
+    bool has_earlier;
+    uint64_t warned_tables;        /* runtime_table_bit of each */
     uint64_t noted[SEEN_ROWS_MAX]; /* a ring of hashes */
     struct seen_row {
         uint64_t hash, change, call;

@@ -37,6 +37,7 @@ export async function relay(removal: Removal): Promise<Wallet> {
     if (step === "f") await bank.find({ id: 0 });
     if (step === "k") return bank.relay.continueWith(rest);
     if (step === "c") return await bank.relay(rest);
+    if (step === "p") return (await Promise.all([bank.relay(rest), sleep(30_000).then(() => wallets.get(0))]))[0];
     if (step === "t") return await bank.remove(rest);
     if (step === "b") bank.remove.begin(rest);
     if (step === "e") bank.remove.onEnd(rest);

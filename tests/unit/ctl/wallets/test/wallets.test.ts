@@ -64,8 +64,8 @@ async function outcome(t: TestContext, removal: object, change: "deposit" | "bac
 }
 
 // r: read, s: save, d: delete, o: other reads, w: wait, k: checkpoint, c: durable child, t: child transaction,
-// f: a child reads, b: background call, e: cleanup
-for (const path of ["rwc", "rwt", "rcw", "rwk", "rkw", "rskwkk", "rwkt", "rkswct", `rw${"c".repeat(8)}`])
+// p: the parent reads beside its child, f: a child reads, b: background call, e: cleanup
+for (const path of ["rwc", "rwt", "rcw", "rpw", "rwk", "rkw", "rskwkk", "rwkt", "rkswct", `rw${"c".repeat(8)}`])
   test(`a delete in another method keeps a deposit: ${path}`, async (t) => {
     assert.equal(await outcome(t, { path }, "deposit", true), "paused");
     assert.equal(await outcome(t, { path }, "none"), "deleted");
