@@ -43,6 +43,7 @@ class Call:
     paused: bool = False
     ending: bool = False
     quiet_us: int = 0  # since when it has not been paused
+    ancestors: tuple = ()  # their ids, in the order of the route
 
     @property
     def key(self):
@@ -113,7 +114,7 @@ class World:
         queues = [method for method in route if method != PLAIN]
         assert queues == sorted(set(queues)), f"a child call along {route} was accepted, although it could deadlock"
         child = max(decode(value)[1] for field, value in fields(self.runtime.read(TASKS, "Show", {1: parent})) if field == 11)
-        self.calls[child] = Call(route, tenant, self.now_us)
+        self.calls[child] = Call(route, tenant, self.now_us, ancestors=(*self.calls[parent].ancestors, parent))
         return child
 
     def is_held(self, call):
@@ -148,15 +149,21 @@ class World:
     def of_key(self, key):
         return [call for call in self.calls.values() if call.key == key]
 
+    def used_slots(self, key):
+        """A call that has ended keeps its slot until its descendants have ended too."""
+        holders = {holder for holder, call in self.calls.items() if call.started and call.key == key}
+        return len(holders | {holder for call in self.calls.values() for holder, method in zip(call.ancestors, call.route)
+                              if (method, call.tenant) == key})
+
     def free_slots(self, key):
-        return max(0, LIMITS[self.version][key[0]].concurrency - sum(call.started for call in self.of_key(key)))
+        return max(0, LIMITS[self.version][key[0]].concurrency - self.used_slots(key))
 
     def check_start(self, call):
         assert self.now_us >= call.accepted_us + call.delay_us, f"{call} started before its delay ended"
         if not (limits := LIMITS[self.version].get(call.key[0])):
             return
         self.seen["start"] += 1
-        running = sum(other.started for other in self.of_key(call.key))
+        running = self.used_slots(call.key)
         assert not limits.concurrency or running <= limits.concurrency, f"{running} calls of {call.key} run at once"
         for count, then_us in enumerate(reversed(self.starts[call.key]), 1):
             assert self.now_us - then_us >= count * limits.interval_us - CARRY_US, f"{call.key} exceeds its rate"
@@ -210,9 +217,15 @@ class World:
     def any_call(self, wanted=lambda call: True):
         return self.random.choice([call for call, state in self.calls.items() if wanted(state)] or [0])
 
+    def end_descendants(self, call):
+        """After a restore, canceled calls stay listed until they are reconciled."""
+        for state in self.calls.values():
+            state.ending |= call in state.ancestors
+
     def cancel(self, call=0):
         if (call := call or self.any_call()) in self.calls:
             self.calls[call].ending = True
+            self.end_descendants(call)
             self.change(CANCEL, call)
 
     def pause(self):
@@ -226,6 +239,7 @@ class World:
     def move(self):
         if call := self.any_call(lambda call: len(call.route) == 1 and not call.delay_us and not call.has_bug):
             self.calls[call].quiet_us = self.now_us + 1
+            self.end_descendants(call)
             self.change(MOVE, call)
 
     def repair(self, call=0):
