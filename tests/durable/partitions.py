@@ -114,7 +114,7 @@ class World:
             self.runtime.command("deploy", self.version)
         elif kind == "restore":
             self.runtime.command("dump")
-            self.runtime.command("restore", next(self.serial))
+            self.runtime.restore(next(self.serial))
             self.methods = self.methods[:4]  # a restore pauses the queues
         elif kind == "set":
             self.set(self.random.choice([PARTITION, PARTITIONS, PARTITION | INITIAL * bool(self.partition)]), self.random.randint(1, 15))

@@ -276,7 +276,7 @@ class World:
     def restore(self):
         if not self.dumped:
             return
-        self.runtime.command("restore", next(self.serial))
+        self.runtime.restore(next(self.serial))
         (self.calls, self.events, self.version, self.all_paused), self.dumped = self.dumped, None
         self.all_paused |= bool(self.calls)
         self.starts.clear()

@@ -66,6 +66,10 @@ class Runtime:
         self.due_us = int(line[0])
         return results
 
+    def restore(self, serial):
+        """The driver hashes the numbers of clusters and of epochs alike, so they must differ, as real hashes do."""
+        self.command("restore", 1_000_000 + serial)
+
     def submit(self, service, method, message, call=0):
         """Adds a transaction to the next epoch, and returns its id. With an id of the caller's own, it returns the next one."""
         return self.command("submit", call, service, method, encode(message).hex())[-1][0]

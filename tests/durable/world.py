@@ -344,7 +344,7 @@ class World:
         for request, _ in list(self.provider.waiting.values()):
             self.provider.process(request)
         self.timers.clear()
-        self.runtime.command("restore", next(self.serial))
+        self.runtime.restore(next(self.serial))
         self.history, self.roots, self.events, self.version, self.epoch_us, self.holders = self.dumped
         self.all_paused = True
         for gateway in self.gateways.values():
