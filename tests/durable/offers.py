@@ -88,6 +88,7 @@ class Gateway:
 
         def claimed(code, data):
             assert code == 0 and decode(data)[4] == OFFER_US, data
+            self.world.claimed_us = self.world.epoch_us
             asks = [ask[1] for ask in items(data)]
             assert len(asks) >= self.given - first, "a Claim does not list all missed leases"
             self.claiming, self.given, self.ends = False, first + len(asks), {first + room}
@@ -125,7 +126,9 @@ class Gateway:
         assert (service, number) == (PROVIDER_ID, self.given % NUMBERS), "leases do not have consecutive numbers"
         assert self.world.epoch_us - self.heard_us <= OFFER_US, "a silent gateway gets a lease"
         assert self.given < max(self.ends), "a gateway gets more leases than it has offered to take"
-        assert ask not in self.world.holders, "an offer takes over another lease"
+        # A Claim ends the expired lease of a paused call, which may resume in the same epoch.
+        is_reclaimed = self.world.claimed_us == self.world.epoch_us and decode(data[24:])[15]  # Ask.in_doubt
+        assert ask not in self.world.holders or is_reclaimed, "an offer takes over another lease"
         assert data[24:] == self.world.runtime.read(TASKS, "Asked", {1: ask}) and decode(data[24:])[6] == self.number
         self.world.holders[ask] = self.number
         arrives = self.alive and self.given == self.received and self.world.random.random() < 0.8

@@ -187,6 +187,8 @@ def check_endless_call(runtime):
     assert max(rows[100:]) <= max(rows[:50]), f"its rows grow: {rows}"
     assert world.prune() and len(world.lines()) == 1, "it has ended, or keeps version 1"
     assert len(world.provider.uses) > 90 and all(len(uses) == 1 for uses in world.provider.uses.values()), "its keys repeat"
+    numbers = {key.rpartition(b"-")[2] for key in world.provider.uses}  # the prefixes differ only because the requests do
+    assert len(numbers) == len(world.provider.uses), "equal requests would share a key"
 
 
 def main():

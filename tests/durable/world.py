@@ -56,6 +56,7 @@ class World:
     def __init__(self, runtime, seed, level, upgrades=False):
         self.runtime, self.random, self.first_level = runtime, random.Random(seed), level
         self.now_us = self.epoch_us = SECOND
+        self.claimed_us = 0  # the last epoch with a Claim
         self.timers, self.serial = [], itertools.count(10)
         self.callbacks = {}  # by the id of a transaction in the next epoch
         self.provider = Provider(self)
@@ -195,6 +196,7 @@ class World:
 
         def claimed(code, data):
             assert code == OK, data
+            self.claimed_us = self.epoch_us
             for request in filter(None, (self.fetch(ask[1], gateway) for ask in items(data))):
                 self.holders[request.ask] = gateway
                 self.attempt(request)
