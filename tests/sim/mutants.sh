@@ -69,7 +69,9 @@ test_of() {
 
 # name, seeds, test: goes on where the last round of it ended. Sets ran (seeds), failed (check and seed) and message.
 run() {
-    before=$(cat "$counts/$1" 2>/dev/null || echo 0)
+    count_file=$counts/$1
+    [ "$1" != none ] || count_file=$counts/none-${3%/*}
+    before=$(cat "$count_file" 2>/dev/null || echo 0)
     case $3 in
     replica)
         first=
@@ -88,7 +90,7 @@ run() {
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     destinations | model | partitions | queues | repairs | rules/run)
         ran=$((before + $2))
-        echo "$ran" >"$counts/$1"
+        echo "$ran" >"$count_file"
         failed=
         output=$(python3 "tests/durable/$3.py" "$build" --mutant "$1" --first $((before + 1)) --seeds "$2" 2>&1) || failed=$3.py
         message=$(echo "$output" | head -n 1 | cut -c 1-110)
@@ -96,7 +98,7 @@ run() {
         ;;
     revocation) # A scenario with real processes. Each run counts as one seed.
         ran=$((before + 1))
-        echo "$ran" >"$counts/$1"
+        echo "$ran" >"$count_file"
         failed=
         output=$(BUILD=$(realpath "$build") python3 tests/cluster revocation "$1" 2>&1) || failed=revocation.py
         message=$(echo "$output" | tail -n 1 | cut -c 1-110)
@@ -105,27 +107,26 @@ run() {
     esac
     count=$(echo "$output" | sed -n 's/^\([0-9]*\) seeds, .* failed;.*/\1/p')
     ran=$((before + ${count:-0}))
-    echo "$ran" >"$counts/$1"
+    echo "$ran" >"$count_file"
     failed=$(echo "$output" | sed -n 's/^FAILED seed \([0-9]*\) at [0-9.]* ms: \(.*\)/\2 (seed \1)/p' | head -n 1)
     message=$(echo "$output" | sed -n '/^FAILED seed/{n;s/^ *//;p;q;}' | cut -c 1-110)
 }
 
 status=0
 left=${*:-$all}
-for test in $(for name in $left; do test_of "$name"; done | sort -u); do
-    rm -f "$counts/none"
-    run none "${rounds%% *}" "$test"
-    if [ -n "$failed" ] || [ "$ran" = 0 ]; then
-        echo "$test without a bug: FAILS by ${failed:-$output}: $message"
-        status=1
-    else
-        echo "$test without a bug: $ran seeds pass"
-    fi
-done
 planted=0
 for name in $left; do planted=$((planted + 1)); done
 caught=0
 for seeds in $rounds; do
+    for test in $(for name in $left; do test_of "$name"; done | sort -u); do
+        run none "$seeds" "$test"
+        if [ -n "$failed" ] || [ "$ran" = "$before" ]; then
+            echo "$test without a bug: FAILS by ${failed:-$output}: $message"
+            status=1
+        else
+            echo "$test without a bug: $ran seeds pass"
+        fi
+    done
     alive=
     for name in $left; do
         run "$name" "$seeds" "$(test_of "$name")"
