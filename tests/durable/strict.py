@@ -1,6 +1,7 @@
 """The strict checks in Rust, with a real node that restarts while the calls wait."""
 import json
 import re
+import time
 
 import live  # noqa: F401 (it makes `lib` importable)
 
@@ -14,13 +15,14 @@ PROTO = """message Row { option (maroon.table) = {key: "id"}; uint32 id = 1; uin
 service Holds {
   rpc Close(Row) returns (Row) { option (maroon.durable) = true; }
   rpc Relay(Row) returns (Row) { option (maroon.durable) = true; }
+  rpc Purge(Row) returns (Row) { option (maroon.durable) = true; }
   rpc Follow(Row) returns (Row) { option (maroon.durable) = true; }
   rpc Post(Row) returns (Row) { option (maroon.durable) = true; option (maroon.queue) = {key: "id" concurrency: 1}; }
   rpc Add(Row) returns (Row);
   rpc Remove(Row) returns (Row);
 }
 """
-GATE, READ, CREATED, GONE, UNTOUCHED, FOLLOWED, QUEUED, RELAYED = range(8)
+GATE, READ, CREATED, GONE, UNTOUCHED, FOLLOWED, QUEUED, RELAYED, PURGED = range(9)
 SOURCE = """mod generated;
 use generated::maroon::{App, Result, Task, FOREVER};
 use generated::*;
@@ -33,14 +35,26 @@ impl Holds for App {
         Ok(row)
     }
     fn relay(task: &mut Task, request: Row) -> Result<Row> {
-        if request.cents > 0 && Row::get(request.id).is_some() {
-            return holds::relay::continue_with(task, &Row { cents: 0, ..request });
+        // At both limits: the oldest of 1,000 rows before a checkpoint, in the eighth ancestor of `remove`.
+        if request.cents == 0 && Row::get(request.id).is_some() {
+            assert!((101..1100).all(|id| Row::get(id).is_none()));
+            return holds::relay::continue_with(task, &Row { cents: 1, ..request });
+        }
+        if request.cents < 8 {
+            return holds::relay(task, &Row { cents: request.cents + 1, ..request });
         }
         let mut gate = Row::get_or_default(0);
         if gate.cents == 0 {
             let _ = gate.changed(task, FOREVER);
         }
         holds::remove(task, &request)
+    }
+    fn purge(task: &mut Task, request: Row) -> Result<Row> {
+        for _ in 0..20 {
+            holds::add(task, &request)?;
+            holds::remove(task, &request)?;
+        }
+        Ok(request)
     }
     fn follow(task: &mut Task, request: Row) -> Result<Row> {
         let mut row = request.insert();
@@ -89,7 +103,7 @@ def strict(cluster):
     follower, broken, _ = begin("Follow", FOLLOWED), begin("Post", QUEUED), begin("Post", QUEUED, 5)
     assert [call("Add", row, 10) for row in (READ, CREATED)] == [11, 11]
     call("Add", RELAYED, 1)
-    begin("Relay", RELAYED, 1)
+    begin("Relay", RELAYED)
     call("Add", RELAYED, 10)
     solo.restart()
     call("Remove", GONE)
@@ -102,6 +116,11 @@ def strict(cluster):
     assert [call("Add", row) for row in (READ, CREATED, UNTOUCHED, QUEUED, RELAYED)] == [11, 11, 0, 0, 11]
     solo.ctl("task", "cancel", broken)
     wait_until(lambda: call("Add", QUEUED) == 5, 120, "the next job runs")
+
+    start_s = time.monotonic()
+    call("Purge", PURGED, 1)
+    warning_count = solo.ctl("app", "logs", "holds").stdout.count("has not read")
+    assert 1 <= warning_count <= 1 + (time.monotonic() - start_s) // 60, f"{warning_count} warnings: expected one a minute"
 
 
 if __name__ == "__main__":

@@ -85,6 +85,7 @@ class TypeScript(Case):
         self.create("wallets", "ts")
         shutil.copytree(HERE / "wallets", self.project, dirs_exist_ok=True)
         self.write("versions/old/wallets.proto", (self.project / "wallets.proto").read_text().replace("uint32 tier = 3;", ""))
+        self.write("versions/lax/wallets.proto", (self.project / "wallets.proto").read_text().replace("option (maroon.strict) = true;", ""))
         self.assertRegex(self.app("test"), r"pass [1-9]")
 
     def test_released_sources_still_compensate(self):

@@ -95,6 +95,22 @@ for (const [path, laterReads, expected] of [
     assert.equal(await outcome(t, { path, laterReads }, "deposit"), expected);
   });
 
+for (const [path, warning] of [
+  ["rw", /changed or deleted after this call read it/],
+  ["rwc", /changed after a parent call read it/],
+  ["rwt", /changed after a parent call read it/],
+  ["rwk", /has not read/],
+  ["rwbw.", /has not read/],
+] as const)
+  test(`without strict checks, a stale delete gives a warning: ${path}`, async (t) => {
+    const { bank, sandbox } = await start(t, { version: "versions/lax" });
+    await sandbox.seed({ wallets: [{ id: 0 }] });
+    const call = await bank.relay.begin({ path });
+    await sandbox.seed({ wallets: [{ id: 0, cents: 500 }] });
+    await call.result();
+    assert.match(JSON.stringify(await sandbox.log()), warning);
+  });
+
 test("a backfill does not pause the delete of an older child", async (t) => {
   assert.equal(await outcome(t, { path: "rwt" }, "backfill"), "deleted");
 });
