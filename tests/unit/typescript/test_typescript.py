@@ -182,7 +182,7 @@ class Project(Case):
             import { Code, start } from "../gen/testing";
             describe("notes", () => {
               test.each([1, 2])("has no sandbox %s", () => {});
-              test("starts empty", async (t) => {
+              test("starts empty", { timeout: 0 }, async (t) => {
                 const { notes } = await start(t);
                 expect(await notes.add({ name: "a", value: 2n })).toEqual({ name: "a", value: 2n });
                 await expect(notes.add({ name: "a", value: 2n ** 64n - 1n })).rejects.toMatchObject({ code: Code.OutOfRange });
