@@ -82,10 +82,12 @@ class Reader:
         found = []
         for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
             try:
-                pid, name, state, parent = path.read_text().split()[:4]
+                head, _, tail = path.read_text(errors="replace").rpartition(") ")  # a name may contain spaces
             except OSError:
                 continue
-            if (name == "(maroon-query)") == queries and state != "Z" and int(parent) == self.process.pid:
+            pid, name = head.split(" (", 1)
+            state, parent = tail.split()[:2]
+            if (name == "maroon-query") == queries and state != "Z" and int(parent) == self.process.pid:
                 found.append(int(pid))
         return found
 
