@@ -24,6 +24,7 @@ static char proxied[64];
 static int cluster_number;
 
 static uint32_t lease_ttl_s, range_ttl_s; /* of the next cluster; 0: arbiter_node_setup's */
+static uint32_t etcd_timeout_ms;
 
 /* Each test has a cluster of its own in the same etcd. */
 static void open_cluster(struct arbiter_node *nodes, uint8_t count, const char *endpoint) {
@@ -31,6 +32,7 @@ static void open_cluster(struct arbiter_node *nodes, uint8_t count, const char *
     for (uint8_t i = 0; i < count; i++) {
         arbiter_node_setup(&nodes[i], endpoint, i, count);
         snprintf(nodes[i].config.cluster, sizeof nodes[i].config.cluster, "t%d", cluster_number);
+        nodes[i].config.etcd.timeout_ms = etcd_timeout_ms;
         if (lease_ttl_s)
             nodes[i].config.lease_ttl_s = lease_ttl_s;
         if (range_ttl_s)
@@ -520,6 +522,7 @@ static void test_100_requests_with_lost_answers_get_100_ranges(void **state) {
     /* A request finds its range again as long as the range's lease lives: that must outlast a pause
      * of this machine. */
     range_ttl_s = 600;
+    etcd_timeout_ms = PATIENCE_MS; /* etcd gets about 200 requests at once */
     open_cluster(nodes, 3, proxied);
     fixture_proxy_cut_percent(proxy, 25);
     uint64_t ranges[REQUESTS], until_ms = fixture_now_ms() + 5 * PATIENCE_MS;
@@ -827,7 +830,7 @@ static int start(void **state) {
 /* Whatever the test before has left. */
 static int calm(void **state) {
     (void)state;
-    lease_ttl_s = range_ttl_s = 0;
+    lease_ttl_s = range_ttl_s = etcd_timeout_ms = 0;
     fixture_etcd_pause(&server, false);
     fixture_proxy_cut_percent(proxy, 0);
     fixture_proxy_delay_ms(proxy, 0);

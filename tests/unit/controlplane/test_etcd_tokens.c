@@ -24,7 +24,9 @@ static uint64_t logins(const struct etcd *etcd) {
 
 static void etcdctl(const char *words) {
     char command[400];
-    snprintf(command, sizeof command, "ETCDCTL_API=3 etcdctl --endpoints %s %s >/dev/null 2>&1",
+    snprintf(command, sizeof command,
+             "ETCDCTL_API=3 etcdctl --dial-timeout=60s --command-timeout=60s --endpoints %s %s "
+             ">/dev/null",
              server.endpoint, words);
     if (system(command) != 0)
         fail_msg("etcdctl %s", words);
