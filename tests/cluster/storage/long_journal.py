@@ -59,7 +59,9 @@ def long_journal(cluster):
     assert journal("bytes") > DEFAULT_MIB << 20 and snapshot_epoch() == before, (journal("bytes"), snapshot_epoch(), before)
     first_cut = journal("cutSeq")  # not earlier: the first dump's own snapshot truncates the journal again
 
-    echo_until_snapshot()
+    # A node that has been busy for 30 s takes an earlier snapshot, which truncates nothing.
+    while journal("bytes") < 2 * STATE_MIB << 20 and journal("cutSeq") == first_cut:
+        echo_until_snapshot()
     assert journal("bytes") > RETAIN_MIB << 20 and journal("cutSeq") == first_cut, "the next dump needs the journal"
     solo.ctl("dump", "now")
     wait_until(lambda: journal("cutSeq") > first_cut, 120, "the dump releases the journal")
