@@ -75,6 +75,17 @@ void gateway_ranges_place(struct gateway_core *c) {
     }
 }
 
+char gateway_ranges_filler;
+
+/* A call id of 0 means "no call" or "all calls", so no caller may get it. A range has no gaps, so an
+ * empty transaction without a method takes that id. */
+static void fill_id_zero(struct gateway_core *c, uint64_t now_us) {
+    uint64_t id = 0;
+    int error =
+        gateway_core_submit(c, now_us, 0, 0, "", 0, NULL, NULL, &gateway_ranges_filler, &id);
+    assert(c->left || (error == 0 && id == 0));
+}
+
 void gateway_ranges_trim(struct gateway_core *c) {
     while (c->segment_count > 1) {
         struct segment *s = segment_at(c, 0);
@@ -136,7 +147,7 @@ static void ask_range(struct gateway_core *c, uint64_t now_us) {
  * first hold could be taken for the second's. So the pinned range is held under a token that its
  * grant names, and no other grant; it is asked for until the first grant only, and a grant of what
  * is held, or of the pinned range once more, is refused and asked for anew. */
-enum wire_drop gateway_ranges_granted(struct gateway_core *c,
+enum wire_drop gateway_ranges_granted(struct gateway_core *c, uint64_t now_us,
                                       const struct wire_range_grant *grant) {
     if (grant->nonce != c->range_nonce || grant->owner != c->config.owner)
         return WIRE_DROP_STALE;
@@ -153,9 +164,11 @@ enum wire_drop gateway_ranges_granted(struct gateway_core *c,
     bool again = segment_of(c, grant->range) || grant->range == c->next_range ||
                  (c->had_range && grant->range == c->config.pinned_range);
     bool names_owner = !c->had_range && grant->range == c->config.pinned_range;
+    /* Range numbers can wrap around to 0, but only a first grant has no transactions waiting. */
+    bool has_id_zero = grant->range == 0 && grant->start == 0;
     c->had_range = true;
     if (again || grant->start >= WIRE_RANGE_OFFSETS ||
-        (grant->held_by != c->config.owner && !names_owner))
+        ((grant->held_by != c->config.owner || has_id_zero) && !names_owner))
         return WIRE_DROP_FRAME_VALUE;
     c->config.owner = grant->held_by;
     c->next_range = grant->range;
@@ -165,6 +178,8 @@ enum wire_drop gateway_ranges_granted(struct gateway_core *c,
     struct segment *s = segment_now(c);
     if (segment_is_usable(s) || !next_segment(c))
         tell_ranges(c);
+    if (has_id_zero)
+        fill_id_zero(c, now_us);
     gateway_ranges_place(c);
     return WIRE_DROP_NONE;
 }
@@ -300,7 +315,7 @@ static void part_end(struct gateway_core *c, const struct part *p) {
     if (!p->first)
         return;
     c->answered++;
-    c->shell.done(c->shell.context, &done);
+    report_done(c, &done);
 }
 
 /* Moves the numbers [from, to) behind all others and takes their ids away; those of younger
@@ -414,7 +429,7 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
                                              moved ? sizeof MOVED - 1 : sizeof TAKEN - 1};
         c->answered++;
         c->doubt++;
-        c->shell.done(c->shell.context, &done);
+        report_done(c, &done);
     }
     c->sent = c->sent < to ? to : c->sent;
     parts_retire(c);

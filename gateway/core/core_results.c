@@ -117,7 +117,7 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
     if (!p->committed)
         event_tell(c, GATEWAY_CORE_COMMITTED, p);
     gateway_ranges_trim(c);
-    c->shell.done(c->shell.context, &done);
+    report_done(c, &done);
 }
 
 /* The part that an answer under this mark is about, if it is about this gateway's transaction. */

@@ -468,7 +468,7 @@ enum wire_drop gateway_core_frame(struct gateway_core *c, uint64_t now_us, uint8
     if (frame->kind == WIRE_RESULT)
         return gateway_results_frame(c, now_us, frame);
     if (frame->kind == WIRE_RANGE_GRANT)
-        return gateway_ranges_granted(c, (const void *)frame->payload);
+        return gateway_ranges_granted(c, now_us, (const void *)frame->payload);
     if (frame->kind == WIRE_TX_STATE)
         return gateway_results_state(c, now_us, node, frame);
     if (frame->kind == WIRE_SEALED)

@@ -184,10 +184,18 @@ static inline uint32_t own_mark(const struct gateway_core *c) {
     return retired_mark(c->config.owner);
 }
 
+/* The shell is not told of the core's own transaction, whose `user` is this address. */
+extern char gateway_ranges_filler;
+
+static inline void report_done(const struct gateway_core *c, const struct gateway_core_done *done) {
+    if (done->user != &gateway_ranges_filler)
+        c->shell.done(c->shell.context, done);
+}
+
 static inline void event_tell(const struct gateway_core *c, enum gateway_core_event_kind kind,
                               const struct part *p) {
     struct gateway_core_event event = {kind, p->id, p->user};
-    if (c->shell.event)
+    if (c->shell.event && p->user != &gateway_ranges_filler)
         c->shell.event(c->shell.context, &event);
 }
 
@@ -228,7 +236,8 @@ void gateway_ranges_give_up(struct gateway_core *c, struct segment *s, uint64_t 
 /* Asks for a range when one is needed, renews those held. */
 void gateway_ranges_tick(struct gateway_core *c, uint64_t now_us);
 
-enum wire_drop gateway_ranges_granted(struct gateway_core *c, const struct wire_range_grant *grant);
+enum wire_drop gateway_ranges_granted(struct gateway_core *c, uint64_t now_us,
+                                      const struct wire_range_grant *grant);
 enum wire_drop gateway_ranges_sealed(struct gateway_core *c, const struct wire_sealed *seal);
 enum wire_drop gateway_ranges_denied(struct gateway_core *c, uint64_t now_us, uint8_t node,
                                      const struct wire_not_owner *answer);

@@ -264,6 +264,7 @@ foreach name, scenario : {
   'names': ['network/names.py', 240, []],
   'paths': ['network/paths.py', 240, []],
   'range_restart': ['gateway/range_restart.py', 120, []],
+  'range_zero': ['gateway/range_zero.py', 240, []],
   'secured': ['security/secured.py', 400, []],
   'receive_queues': ['network/receive_queues.py', 240, []],
   'stores': ['storage/stores.py', 240, []],

@@ -251,7 +251,8 @@ static uint32_t body_of(struct sim_calls *calls, const struct sim_body *body, ui
     struct wire_body_header header = {0}, first;
     struct sim_payload work;
     size_t count = 0;
-    if (body->length_bytes < sizeof first + sizeof work)
+    /* The scripted gateways use id 0, which gateway/core gives to no caller. */
+    if (body->id == 0 || body->length_bytes < sizeof first + sizeof work)
         return 0;
     memcpy(&first, body->bytes, sizeof first);
     memcpy(&work, body->bytes + sizeof first, sizeof work);

@@ -116,6 +116,7 @@ int world_make(void **state) {
     struct world *w = calloc(1, sizeof *w);
     w->sent = calloc(SENT_MAX, sizeof *w->sent);
     w->now_us = 1000000;
+    w->other_id = UINT64_MAX;
     world_restart(w, WIRE_RANGE_NONE, 64);
     *state = w;
     return 0;

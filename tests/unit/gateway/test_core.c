@@ -396,6 +396,27 @@ static void on_narrow_paths_long_ones_end_at_once(void **state) {
     assert_false(gateway_core_refuse(w->core, 3000, false, &done));
 }
 
+static void no_caller_gets_id_zero(void **state) {
+    struct world *w = *state;
+    assert_int_equal(world_grant(w, 0, 0), WIRE_DROP_FRAME_VALUE); /* not pinned */
+
+    for (uint32_t start = 0; start <= 1; start++) {
+        world_restart(w, 0, 64);
+        assert_int_equal(world_grant(w, 0, start), WIRE_DROP_NONE);
+        assert_int_equal(world_submit(w, 10, 7), 0);
+        world_tick(w, 1);
+        for (uint64_t id = start; id <= 1; id++)
+            assert_int_equal(world_result(w, id, 0), WIRE_DROP_NONE);
+        assert_int_equal(world_facts(w).outstanding_parts, 0);
+        assert_int_equal(w->done_count, start + 1);
+        assert_int_equal(w->done[start].id, 1);
+        assert_int_equal(w->done[start].user, 7);
+    }
+    assert_int_not_equal(w->event_count, 0);
+    for (uint32_t i = 0; i < w->event_count; i++)
+        assert_int_equal(w->events[i].id, 1);
+}
+
 static void a_pinned_range_is_given_back(void **state) {
     struct world *w = *state;
     world_restart(w, R, 64);
@@ -755,6 +776,7 @@ int main(void) {
         TEST(what_reaches_nobody_delays_nobody),
         TEST(on_narrow_paths_long_ones_end_at_once),
         TEST(a_pinned_range_is_given_back),
+        TEST(no_caller_gets_id_zero),
         TEST(a_result_that_is_too_long_ends_its_transaction),
         TEST(a_range_is_asked_of_every_node_in_turn),
         TEST(ids_are_consecutive_and_go_to_every_node),
