@@ -12,6 +12,7 @@
 
 #define FORGOTTEN_MAX 1000 /* results plus their KiB deleted per epoch: more than can be added */
 #define REMEMBERED_LEAST_US (60 * UINT64_C(1000000))
+#define NO_CALL UINT64_MAX
 
 uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task) {
     const uint64_t now_us = tasks_service_us(runtime);
@@ -123,26 +124,35 @@ static void forget(void *user) {
     call_delete(module_current->runtime, task.id);
 }
 
+/* Older gateways give out id 0. Level 9 never deletes that call, nor those that ended after it. */
+static uint64_t if_deletable(const struct runtime *runtime, uint64_t id) {
+    return id == 0 && runtime_has(runtime, FEATURE_KEY_LOGS) &&
+                   !runtime_has(runtime, FEATURE_KEY_FILES)
+               ? NO_CALL
+               : id;
+}
+
 /* Searches the calls with a key (`keyed` is TURN_KEYED) or without one. The turn of a call that ended
- * below level 9 is due by `due_us`, and any other call is kept for `kept_us`. Returns an id, or 0. */
+ * below level 9 is due by `due_us`, and any other call is kept for `kept_us`. Returns an id, or
+ * NO_CALL. */
 static uint64_t find_in(const struct runtime *runtime, uint64_t keyed, uint64_t due_us,
                         uint64_t kept_us) {
     struct turn turn;
     if (!tasks_first_turn(runtime, TURN_FORGET, keyed, &turn))
-        return 0;
+        return NO_CALL;
     if (turn.at <= keyed + due_us)
         return turn.id;
     if (!runtime_has(runtime, FEATURE_KEY_LOGS))
-        return 0;
+        return NO_CALL;
     if (turn.at < keyed + TURN_ENDED) {
         const uint64_t from[2] = {turn_make(TURN_FORGET, keyed + TURN_ENDED), 0};
         const uint64_t *found = runtime_btree_above(
             &runtime->rows.btrees[tasks_table(runtime, TASKS_TABLE_TASK)->first_index], from, true);
         if (found == NULL)
-            return 0;
+            return NO_CALL;
         turn = (struct turn){turn_at(found[0]), found[1]};
     }
-    return turn.at - keyed - TURN_ENDED + kept_us <= tasks_service_us(runtime) ? turn.id : 0;
+    return turn.at - keyed - TURN_ENDED + kept_us <= tasks_service_us(runtime) ? turn.id : NO_CALL;
 }
 
 static bool is_half_full(const struct runtime *runtime) {
@@ -153,18 +163,21 @@ static uint64_t find_due(const struct runtime *runtime, bool half_full) {
     const uint64_t now_us = tasks_service_us(runtime), span_us = runtime->span_us;
     const uint64_t kept_us =
         half_full && span_us > REMEMBERED_LEAST_US ? REMEMBERED_LEAST_US : span_us;
-    uint64_t id = find_in(runtime, 0, now_us + span_us - kept_us, kept_us);
-    return id != 0 ? id : find_in(runtime, TURN_KEYED, now_us, half_full ? 0 : span_us);
+    uint64_t id = if_deletable(runtime, find_in(runtime, 0, now_us + span_us - kept_us, kept_us));
+    if (id != NO_CALL)
+        return id;
+    return if_deletable(runtime, find_in(runtime, TURN_KEYED, now_us, half_full ? 0 : span_us));
 }
 
 bool tasks_forget_is_due(const struct runtime *runtime) {
-    return find_due(runtime, is_half_full(runtime)) != 0;
+    return find_due(runtime, is_half_full(runtime)) != NO_CALL;
 }
 
 void tasks_forget_some(struct runtime *runtime) {
     const bool was_half_full = is_half_full(runtime);
     uint64_t id;
-    for (uint32_t work = 0; work < FORGOTTEN_MAX && (id = find_due(runtime, was_half_full)) != 0;) {
+    for (uint32_t work = 0;
+         work < FORGOTTEN_MAX && (id = find_due(runtime, was_half_full)) != NO_CALL;) {
         const uint32_t saved_bytes = tasks_get(runtime, id).saved_bytes;
         /* An epoch must also keep up with the large results that its fuel can produce. */
         work +=

@@ -17,7 +17,7 @@ script = custom_target('script_maroon', input: 'script.proto', output: ['script.
 script_set = custom_target('script_set', input: 'script.proto', output: 'script.set', depend_files: '../../../include/maroon/options.proto',
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 steps_test_lib = static_library('steps_test', 'steps.c', 'steps_cluster.c', 'steps_machine.c', script[0], dependencies: runtime_test_dep)
-foreach name : ['lateness', 'room', 'tasks', 'tasks_operated', 'tasks_random']
+foreach name : ['lateness', 'room', 'tasks', 'tasks_ids', 'tasks_operated', 'tasks_random']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: [runtime_test_dep, tasks_proto_dep],
     link_with: [steps_test_lib, deployed_test_lib]), args: script_set, suite: name == 'tasks_random' ? slow_unit : 'unit', timeout: 120)
 endforeach

@@ -33,4 +33,10 @@ uint64_t cluster_number(const struct kept *result, uint32_t field);
 /* How often something was marked. */
 uint64_t cluster_marks(struct cluster *c);
 
+/* Gives the next call an idempotency key. */
+static inline void cluster_set_key(struct cluster *c, uint8_t key, uint8_t request) {
+    memset(c->feed->key, key, sizeof c->feed->key);
+    memset(c->feed->request_hash, request, sizeof c->feed->request_hash);
+}
+
 #endif

@@ -1,6 +1,6 @@
 /* Durable calls: what they wait for, when they go on, and how they end. */
 #include "runtime/exec/read.h"
-#include "runtime/tasks/ids.h"
+#include "runtime/tasks/tasks.h"
 #include "steps_cluster.h"
 
 static void test_one_that_does_not_wait_is_ordinary(void **state) {
@@ -255,11 +255,6 @@ static void test_no_change_is_missed_between_two_waits(void **state) {
     cluster_end(&c);
 }
 
-static void key_set(struct cluster *c, uint8_t key, uint8_t request) {
-    memset(c->feed->key, key, sizeof c->feed->key);
-    memset(c->feed->request_hash, request, sizeof c->feed->request_hash);
-}
-
 static uint64_t joined(struct cluster *c, const struct step *steps) {
     uint64_t id = steps_call(c->feed, "Run", steps), told;
     feed_run(c->feed);
@@ -275,23 +270,23 @@ static void test_a_key_joins_while_the_call_lives_and_after(void **state) {
     config.idempotency_span_us = 20 * SECOND;
     struct cluster c = cluster_begin_with(config);
     const struct step steps[] = {{STEP_MARK, 1, 0}, {STEP_SLEEP, 100 * SECOND, 0}, {0}};
-    key_set(&c, 1, 1);
+    cluster_set_key(&c, 1, 1);
     uint64_t id = cluster_begun(&c, steps);
     for (int i = 0; i < 4; i++) { /* longer than keys are remembered */
         cluster_later(&c, 24 * SECOND);
-        key_set(&c, 1, 1);
+        cluster_set_key(&c, 1, 1);
         assert_int_equal(joined(&c, steps), id);
     }
-    key_set(&c, 1, 2);
+    cluster_set_key(&c, 1, 2);
     uint64_t other = steps_call(c.feed, "Run", steps);
     cluster_later(&c, 4 * SECOND);
     assert_int_equal(feed_result(c.feed, other)->code, MRN_CODE_FAILED_PRECONDITION);
     cluster_ended(&c, id);
     cluster_later(&c, 19 * SECOND);
-    key_set(&c, 1, 1);
+    cluster_set_key(&c, 1, 1);
     assert_int_equal(joined(&c, steps), id);
     cluster_later(&c, 2 * SECOND);
-    key_set(&c, 1, 1);
+    cluster_set_key(&c, 1, 1);
     assert_int_not_equal(joined(&c, steps), id);
     assert_int_equal(cluster_marks(&c), 2);
     cluster_end(&c);
@@ -320,51 +315,6 @@ static void test_ids_of_calls_are_no_gateways(void **state) {
     uint64_t id = steps_call(c.feed, "Run", steps);
     feed_run(c.feed);
     assert_int_equal(feed_result(c.feed, id)->code, MRN_CODE_FAILED_PRECONDITION);
-    cluster_end(&c);
-}
-
-struct walked {
-    struct runtime *runtime;
-    uint64_t from, ids[8];
-    uint32_t count;
-};
-
-static void walk_calls(void *user) {
-    struct walked *walked = user;
-    struct tasks_walk walk = tasks_walk_from(walked->runtime, walked->from);
-    for (struct maroon_task task; walked->count < 8 && tasks_walk_next(&walk, &task);)
-        walked->ids[walked->count++] = task.id;
-}
-
-static void test_ids_fit_in_int64_from_level_10(void **state) {
-    (void)state;
-    struct cluster c = cluster_begin();
-    const struct step sleeps[] = {{STEP_SLEEP, SECOND, 0}, {0}};
-    const struct step begins[] = {{STEP_BEGIN, SECOND, 5}, {0}};
-    orders_raise_level(c.feed, 9);
-    const uint64_t client = cluster_begun(&c, sleeps);
-    feed_open(c.feed, wire_tx_range(CALL_IDS_FIRST), 7);
-    c.feed->next_id = CALL_IDS_FIRST;
-    steps_call(c.feed, "Once", begins);
-    const uint64_t pinned = cluster_begun(&c, sleeps); /* the id that the counter reaches next */
-
-    orders_raise_level(c.feed, 10);
-    steps_call(c.feed, "Once", begins);
-    const uint64_t refused = steps_call(c.feed, "Run", sleeps);
-    feed_run(c.feed);
-    assert_int_equal(feed_result(c.feed, refused)->code, MRN_CODE_FAILED_PRECONDITION);
-
-    const uint64_t ids[] = {client, CALL_IDS_LEGACY_FIRST, pinned, CALL_IDS_FIRST + 2};
-    for (uint32_t first = 0; first < 4; first++) {
-        struct walked walked = {.runtime = c.feed->runtime, .from = ids[first]};
-        assert_true(tasks_try(walked.runtime, walk_calls, &walked));
-        assert_int_equal(walked.count, 4 - first);
-        assert_memory_equal(walked.ids, &ids[first], walked.count * sizeof ids[0]);
-    }
-
-    cluster_later(&c, 2 * SECOND);
-    for (uint32_t i = 0; i < 4; i++)
-        assert_int_equal(cluster_ended(&c, ids[i])->code, MRN_CODE_OK);
     cluster_end(&c);
 }
 
@@ -602,7 +552,7 @@ static void test_time_off_forgets_no_key(void **state) {
     struct cluster c = cluster_begin_with(config);
     const struct step steps[] = {{STEP_MARK, 1, 0}, {0}};
     for (int i = 0; i < 2; i++) {
-        key_set(&c, 1, 1);
+        cluster_set_key(&c, 1, 1);
         uint64_t id = steps_call(c.feed, "Once", steps);
         cluster_later(&c, 3600 * SECOND);
         assert_int_equal(feed_result(c.feed, id)->code, MRN_CODE_OK);
@@ -807,7 +757,7 @@ static void test_ends_make_room(void **state) {
     config.state_bytes = 4 << 20;
     struct cluster c = cluster_begin_with(config);
     const struct step steps[] = {{STEP_SLEEP, SECOND, 0}, {0}};
-    key_set(&c, 1, 1);
+    cluster_set_key(&c, 1, 1);
     uint64_t keyed = cluster_begun(&c, steps);
     for (uint32_t i = 0; i < 400; i++) {
         for (uint32_t k = 0; k < 200; k++)
@@ -816,7 +766,7 @@ static void test_ends_make_room(void **state) {
         for (uint32_t k = 0; k < c.feed->result_count; k++)
             assert_true(c.feed->results[k].ended || c.feed->results[k].code == WIRE_CODE_BEGUN);
     }
-    key_set(&c, 1, 1);
+    cluster_set_key(&c, 1, 1);
     assert_int_equal(joined(&c, steps), keyed);
     cluster_end(&c);
 }
@@ -864,7 +814,6 @@ int main(int argc, char **argv) {
         cmocka_unit_test(test_time_off_forgets_no_key),
         cmocka_unit_test(test_the_clock_calls),
         cmocka_unit_test(test_a_rewind_repeats_no_run_from_level_10),
-        cmocka_unit_test(test_ids_fit_in_int64_from_level_10),
         cmocka_unit_test(test_the_clock_rests_in_a_new_cluster),
         cmocka_unit_test(test_internal_methods_are_for_the_system),
         cmocka_unit_test(test_a_read_begins_nothing),
