@@ -75,14 +75,14 @@ void gateway_ranges_place(struct gateway_core *c) {
     }
 }
 
-char gateway_ranges_filler;
+const char gateway_ranges_filler = 0;
 
 /* A call id of 0 means "no call" or "all calls", so no caller may get it. A range has no gaps, so an
  * empty transaction without a method takes that id. */
 static void fill_id_zero(struct gateway_core *c, uint64_t now_us) {
     uint64_t id = 0;
-    int error =
-        gateway_core_submit(c, now_us, 0, 0, "", 0, NULL, NULL, &gateway_ranges_filler, &id);
+    void *user = (void *)&gateway_ranges_filler;
+    int error = gateway_core_submit(c, now_us, 0, 0, "", 0, NULL, NULL, user, &id);
     assert(c->left || (error == 0 && id == 0));
 }
 

@@ -185,7 +185,7 @@ static inline uint32_t own_mark(const struct gateway_core *c) {
 }
 
 /* The shell is not told of the core's own transaction, whose `user` is this address. */
-extern char gateway_ranges_filler;
+extern const char gateway_ranges_filler;
 
 static inline void report_done(const struct gateway_core *c, const struct gateway_core_done *done) {
     if (done->user != &gateway_ranges_filler)
