@@ -128,11 +128,13 @@ uint8_t replica_health_unfit(const struct replica *r) {
 
 /* ---- handing over ---- */
 
-/* The nodes that a successor can expect promises from. Ours needs our disk. */
+/* The nodes that a successor can expect promises from. A promise needs a disk, so if ours is stalled,
+ * a peer must have acknowledged more than we have, and must not have stalled since. */
 static uint8_t promisers(const struct replica *r) {
     uint8_t nodes = replica_members_responsive(r);
     for (uint8_t i = 0; i < peers_count(r) && suffers(r, HANDOVER_DISK); i++)
-        if (i == r->config.index || r->peers[i].acked <= r->acked_seq)
+        if (i == r->config.index || r->peers[i].acked <= r->acked_seq ||
+            r->health.peers[i].ack.ns > rules[HANDOVER_DISK].limit_ns)
             nodes &= (uint8_t)~wire_node_bit(i);
     return nodes;
 }
