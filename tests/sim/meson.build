@@ -55,7 +55,7 @@ sim = executable('sim', sim_sources, stretch_sources, sim_commit, include_direct
   dependencies: [runtime_dep, tasks_proto_dep, replica_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
 # The same with planted bugs (lib/common/mutant.h), one of which --mutant chooses.
-sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, callers_sources, task_schema[0],
+executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, callers_sources, task_schema[0],
   include_directories: [root_inc, runtime_inc], build_by_default: false,
   c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
@@ -65,8 +65,10 @@ test('sim_storage', sim, suite: 'sim', timeout: 400, env: {'MALLOC_PERTURB_': '0
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
   args: ['--seeds', '600', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.
-test('sim_mutants', find_program('sh'), args: [files('mutants.sh'), 'gap_cuts', 'commit_unnoted'], suite: ['sim', 'long'], timeout: 800,
-  depends: sim_mutant, env: {'PROGRAM': sim_mutant.full_path(), 'SEEDS_EACH': '10', 'JOBS': '1'})
+# It builds the program itself, because meson would add a test's dependencies to every build.
+test('sim_mutants', find_program('sh'), suite: ['sim', 'long'], timeout: 800,
+  args: ['-c', 'flock "$BUILD" ninja -C "$BUILD" --quiet tests/sim/sim-mutant && exec sh "$0" gap_cuts commit_unnoted', files('mutants.sh')],
+  env: {'BUILD': meson.project_build_root(), 'SEEDS_EACH': '10', 'JOBS': '1'})
 
 # Encrypted channels. tests/model and tests/fuzz drive the same world.
 channel_world_sources = files('channels/check.c', 'channels/forge.c', 'channels/stub_tls.c', 'channels/world.c')
