@@ -3,8 +3,8 @@ CPU time, and fails a scenario if any of its processes wrote a sanitizer report.
 
 usage: runner.py BUILD [--sanitized BUILD_ASAN [--soak]] [SUITE-OR-TEST...]
 Without --sanitized, it runs the tests of `make test`, or those named. With it, it runs the long tests: those named, or else all that
-soak-only.txt does not list, and one of 20 groups of those that it does. The commit's hash chooses it, unless SOAK_GROUP is 0 to 19, or
-"none". With --soak, it runs all that the file lists."""
+soak-only.txt does not list, and one of 40 groups of the shorter ones that it does. The commit's hash chooses it, unless SOAK_GROUP is
+0 to 39, or "none". With --soak, it runs all that the file lists."""
 import argparse
 import contextlib
 import json
@@ -26,7 +26,8 @@ SKIP_STATUS = 77
 CACHE = pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
 DURATIONS = CACHE / "test-durations.json"
 SOAK_ONLY = pathlib.Path(__file__).with_name("soak-only.txt")
-SOAK_GROUPS = 20
+SOAK_GROUPS = 40
+GROUPED_MAX_COST_S = 120  # a longer test would fill a group by itself
 USUAL_COST_S = 20  # of a test for which soak-only.txt gives none
 
 
@@ -99,7 +100,8 @@ def soak_groups(costs_s):
     """Splits the tests into groups of about equal cost. Durations from the cache would give each machine other groups."""
     groups = [{} for _ in range(SOAK_GROUPS)]
     for name in sorted(costs_s, key=lambda name: (-costs_s[name], name)):
-        min(groups, key=lambda group: sum(group.values()))[name] = costs_s[name]
+        if costs_s[name] <= GROUPED_MAX_COST_S:
+            min(groups, key=lambda group: sum(group.values()))[name] = costs_s[name]
     return groups
 
 

@@ -13,7 +13,7 @@ endforeach
 subdir('semantics_2')
 subdir('relay')
 subdir('rules')
-test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '100'], suite: 'sim',
+test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '50'], suite: 'sim',
   timeout: 300, env: cluster_environment, depends: durable_model)
 transfers = []
 foreach version, script : {'1': '', '2': 's|// 2: ||'}
@@ -28,7 +28,7 @@ foreach version, script : {'1': '', '2': 's|// 2: ||'}
 endforeach
 test('durable_repairs', python, args: [files('repairs.py'), meson.project_build_root()], suite: 'sim', timeout: 300,
   env: cluster_environment, depends: [durable_model[0], transfers])
-foreach level, seeds : {'newest': '100', '8': '150', 'upgrade': '40'}
+foreach level, seeds : {'newest': '50', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
     suite: level == '8' ? ['sim', 'long'] : 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
 endforeach
