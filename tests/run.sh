@@ -25,7 +25,7 @@ configure "$build" -Dwerror="$werror"
 if [ "${1:-}" = --long ]; then
     shift
     set -- --sanitized "$asan" "$@"
-    configure "$asan" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=g -Ddebug=false -Dc_args=-g1 -Dwerror=false
+    configure "$asan" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Ddebug=false -Dc_args=-g1 -Dwerror=false
     [ -e "$asan/s3rver" ] || ln -sfn "$(realpath "$build/s3rver")" "$asan/s3rver"
 fi
 # Installs the S3 server first: compilers could starve npm until its time limit. Tests that need it are skipped if this fails.
