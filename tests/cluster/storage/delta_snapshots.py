@@ -228,7 +228,8 @@ def repair_from_peer(cluster):
     """The damaged node keeps its journal, so it forms a quorum with one other node, which a rebuilt node cannot."""
     cluster.start(etcd=1, node_keys={**c.CALM, "durability": "disk", **SHORT_JOURNAL})
     data, victim = cluster.workdir / "n2.data", cluster.nodes[2]
-    truncate_journal(data, lambda: fill(cluster.gateway_addresses[0], 300000), cluster.nodes)
+    for directory in (data, cluster.workdir / "n0.data"):  # if n0 kept its whole journal, the repair would need no snapshot
+        truncate_journal(directory, lambda: fill(cluster.gateway_addresses[0], 300000), cluster.nodes)
     for _ in range(3):  # after a crash, n0 may not know that the last of these is committed
         cluster.bank("Deposit", {"account": 1, "amount": 1}).expect(200)
     incarnation = cluster.status(2)["incarnation"]
