@@ -69,5 +69,5 @@ blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 key_files_sources = files('state/key_file.c', 'state/key_files.c', 'state/sealed_keys.c')
 key_locator_sources = files('state/key_locator.c')
 runtime_inc = include_directories('.')
-runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
+runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], sources: task_schema[0], include_directories: root_inc,
   dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

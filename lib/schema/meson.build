@@ -12,4 +12,5 @@ schema_lib = static_library('schema', 'build.c', 'build_methods.c', 'build_table
   'changes.c', 'changes_access.c', 'changes_actions.c', 'changes_clients.c', 'changes_elements.c',
   'changes_queues.c', 'changes_routes.c', 'changes_size.c', 'changes_stored.c', 'changes_tables.c', 'changes_waiting.c', 'plan_text.c',
   include_directories: root_inc, dependencies: protobuf_c_dep)
-schema_dep = declare_dependency(link_with: [schema_lib, schema_proto_lib], include_directories: root_inc, dependencies: protobuf_c_dep)
+schema_dep = declare_dependency(link_with: [schema_lib, schema_proto_lib], sources: schema_proto[1], include_directories: root_inc,
+  dependencies: protobuf_c_dep)

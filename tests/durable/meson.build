@@ -1,9 +1,9 @@
 plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
-durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
+durable_model = [executable('driver', 'driver.c', dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
 # With the planted bugs of offers, queues, cleanups, repair, traces and partitions. `make sim-mutants` builds it.
 executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, destinations_sources, cleanup_sources, repair_sources,
-  traces_sources, callers_sources, task_schema[0], c_args: '-DMAROON_MUTANTS',
+  traces_sources, callers_sources, c_args: '-DMAROON_MUTANTS',
   include_directories: runtime_inc, dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib, build_by_default: false)
 foreach version : ['1', '2']
   durable_model += custom_target('plays_' + version, input: ['plays/plays.c', plays[1]], output: 'plays_' + version + '.wasm',

@@ -36,7 +36,7 @@ foreach source : gateway_outside_sources
 endforeach
 rules_deps = [runtime_test_dep, sodium_dep, common_dep, http_client_dep, tasks_proto_dep, transcode_dep]
 rules_lib = static_library('rules', 'clock.c', 'gateways.c', 'history.c', 'main.c', 'node.c', 'operators.c', 'oracle.c', 'provider.c',
-  'scenario.c', 'world.c', rules_messages[1], task_schema[0], dependencies: rules_deps)
+  'scenario.c', 'world.c', rules_messages[1], dependencies: rules_deps)
 rules_program = {
   'objects': rules_lib.extract_all_objects(recursive: false),
   'link_with': [deployed_test_lib, static_library('rules_gateway', rules_messages, rules_set_c, c_args: '-w', dependencies: protobuf_c_dep,
@@ -45,7 +45,7 @@ rules_program = {
 }
 rules_model = executable('model', kwargs: rules_program)
 
-executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_sources, queues_sources, task_schema[0],
+executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_sources, queues_sources,
   '../../../gateway/outside/judge.c', '../../../gateway/outside/pace.c',
   c_args: '-DMAROON_MUTANTS', include_directories: runtime_inc, build_by_default: false, kwargs: rules_program)
 

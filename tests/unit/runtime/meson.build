@@ -24,9 +24,9 @@ endforeach
 # Deployments while calls wait, at levels 7 and 8.
 shelf_set = custom_target('shelf_set', input: 'shelf.proto', output: 'shelf.set', depend_files: '../../../include/maroon/options.proto',
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
-test('runtime_safe_deployments', executable('test_runtime_safe_deployments', 'test_safe_deployments.c', 'shelf.c', task_schema[0],
+test('runtime_safe_deployments', executable('test_runtime_safe_deployments', 'test_safe_deployments.c', 'shelf.c',
   dependencies: runtime_test_dep, link_with: deployed_test_lib), args: shelf_set, suite: 'unit', timeout: 120)
-test('runtime_many_versions', executable('test_runtime_many_versions', 'test_many_versions.c', 'shelf.c', task_schema[0],
+test('runtime_many_versions', executable('test_runtime_many_versions', 'test_many_versions.c', 'shelf.c',
   dependencies: runtime_test_dep, link_with: deployed_test_lib), args: shelf_set, suite: 'unit', timeout: 120)
 # Values without a bound. Each version is [name, the version of documents.proto that it changes, the change].
 documents_sets = []
@@ -50,7 +50,7 @@ density_set = custom_target('density_set', input: 'density.proto', output: 'dens
   command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test('runtime_density', executable('test_runtime_density', 'test_density.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: [density_set, '50000'], suite: 'unit', timeout: 300)
-test('runtime_prune_jobs', executable('test_runtime_prune_jobs', 'test_prune_jobs.c', 'documents.c', 'shelf.c', task_schema[0],
+test('runtime_prune_jobs', executable('test_runtime_prune_jobs', 'test_prune_jobs.c', 'documents.c', 'shelf.c',
   dependencies: runtime_test_dep, link_with: deployed_test_lib), args: [shelf_set, documents_sets], suite: 'unit', timeout: 300)
 test('runtime_random', executable('test_runtime_random', 'test_random.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 120)
@@ -128,7 +128,7 @@ bench_tasks = executable('bench_tasks', 'bench_tasks.c', 'rows_bench.c', rows_be
 test('runtime_bench_locator', executable('bench_locator', 'bench_locator.c', dependencies: runtime_dep), args: ['864', '1024', '1'], suite: 'unit', timeout: 120)
 test('runtime_bench_keys', executable('bench_keys', 'bench_keys.c', dependencies: runtime_test_dep, link_with: [steps_test_lib, deployed_test_lib]),
   args: [script_set, '2000', '2000'], suite: 'unit')
-bench_waits = executable('bench_waits', 'bench_waits.c', dependencies: runtime_test_dep, link_with: [agency_test_lib, deployed_test_lib])
+bench_waits = executable('bench_waits', 'bench_waits.c', trips[0], dependencies: runtime_test_dep, link_with: [agency_test_lib, deployed_test_lib])
 test('runtime_bench_waits', bench_waits, args: [trips_wasm, '2000'], suite: 'unit')
 test('runtime_bench_tasks', bench_tasks, args: [script_set, '2000'], suite: 'unit')
 test('runtime_scarce', executable('test_runtime_scarce', 'test_scarce.c', dependencies: [runtime_test_dep, scarce_dep], link_with: deployed_test_lib),
