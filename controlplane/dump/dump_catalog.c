@@ -192,8 +192,8 @@ int dump_catalog_of(struct dump_store *store, uint64_t *cluster_id, struct dump_
 static int read_batch(struct dump_store *store, const struct dump_key *key,
                       const struct dump_listed *list, uint32_t count, dump_catalog_each *each,
                       void *context, char *text) {
-    const char *names[READ_BATCH];
-    uint64_t max_bytes[READ_BATCH];
+    const char *names[READ_BATCH] = {0};
+    uint64_t max_bytes[READ_BATCH] = {0};
     struct dump_got got[READ_BATCH];
     for (uint32_t i = 0; i < count; i++) {
         names[i] = list[i].path;
