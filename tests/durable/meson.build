@@ -44,6 +44,7 @@ subdir('queued')
 subdir('tenants')
 subdir('features')
 subdir('changes')
+subdir('values')
 foreach level : ['9', '10']
   test('durable_released_level_' + level, python, suite: 'unit', timeout: 300, env: cluster_environment,
     args: [files('released.py'), durable_model[0], meson.project_source_root() / 'tests/released' / ('level-' + level)])

@@ -20,6 +20,8 @@ static void copy_value(void *user, struct schema_slot slot, uint8_t *ret_bytes) 
     const struct row_reader *reader = user;
     if (slot.bytes != NULL)
         memcpy(ret_bytes, slot.bytes, slot.length_bytes);
+    else if (reader->blobs == NULL)
+        memcpy(ret_bytes, (const void *)(uintptr_t)slot.reference, slot.length_bytes);
     else
         runtime_row_blob_read(reader->blobs, runtime_row_blob_of(slot), ret_bytes);
 }
@@ -31,7 +33,7 @@ const uint8_t *runtime_row_value_bytes(const struct row_reader *reader, struct s
     charge_read(reader, slot.length_bytes);
     uint8_t *bytes = reader->temporary->alloc(reader->temporary->user, slot.length_bytes, &address);
     if (bytes != NULL)
-        runtime_row_blob_read(reader->blobs, runtime_row_blob_of(slot), bytes);
+        copy_value((void *)(uintptr_t)reader, slot, bytes);
     return bytes;
 }
 

@@ -7,7 +7,7 @@
 #include "runtime/tables/row_blobs.h"
 
 struct row_reader {
-    const struct row_blobs *blobs;
+    const struct row_blobs *blobs;         /* NULL: the row has pending values instead (slots.h) */
     const struct schema_memory *memory;    /* receives the spans, and is charged for the work */
     const struct schema_memory *temporary; /* for the bytes of a blob while it is decoded */
 };

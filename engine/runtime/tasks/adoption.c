@@ -30,7 +30,7 @@ static void adopt_watches(const struct maroon_task *task, struct history_list hi
         const struct row_table *table = tasks_table_with_id(version, entry->subject);
         uint64_t row[ROW_WORDS], stored[KEY_WORDS];
         if (entry->kind != HISTORY_WATCH || table == NULL || table->code == NULL ||
-            !history_decode_key(table->code, entry->input, row))
+            !history_decode_key(table, entry->input, row))
             continue;
         module_stored_key(table, row, stored);
         tasks_watch_describe(table, (uint32_t)(table - version->tables), row, stored, &watch);

@@ -184,7 +184,7 @@ static void check_watch(void *user) {
 
         const struct row_table *table = tasks_table_with_id(own.application, entry.subject);
         check->is_invisible = table != NULL && table->code != NULL &&
-                              history_decode_key(table->code, entry.input, row) &&
+                              history_decode_key(table, entry.input, row) &&
                               differs_invisibly(history, table, row, entry.argument);
     }
 }

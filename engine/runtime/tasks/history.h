@@ -7,6 +7,8 @@
  * A history is a byte string in pieces of the kind PIECE_HISTORY, to which each committed step appends its entries.
  * It names tables by their stored ids and methods by the ids of their names, and has rows and messages as protobuf,
  * so it is valid for every version. A row is recorded as it is stored, with the fields that the call's version lacks.
+ * It is encoded with the stored schema, whose integers may have other encodings than the application declares. So it
+ * must be decoded with that schema too, and then converted like a live row. Level 10 uses the application's type.
  *
  * Recording costs no fuel, and never fails or parks a step. If a history would exceed HISTORY_MAX_BYTES, the share
  * of all histories or the free room, the call drops it until its next checkpoint.
@@ -128,17 +130,33 @@ bool history_stored_row(const struct row_table *table, const void *row,
                         uint8_t room[HISTORY_MAX_BYTES], struct bytes *ret_bytes);
 bool history_key(const struct row_table *table, const void *row, uint8_t room[HISTORY_MAX_BYTES],
                  struct bytes *ret_bytes);
-/* Decodes such a key into a zeroed row of either layout. */
-bool history_decode_key(const struct schema_table *layout, struct bytes key, void *ret_row);
+/* Decodes a recorded row into the layout of the table's version, with its spans in `memory`. Returns false if a value
+ * does not fit, and then sets *ret_misfit to its field or to NULL. The caller releases the scratch memory. */
+bool history_decode_row(const struct row_table *table, struct bytes row,
+                        const struct schema_memory *memory, uint64_t ret_row[ROW_WORDS],
+                        const struct schema_field **ret_misfit);
+/* These decode a recorded key into a zeroed row, in the layout of the table's version or in the stored one. */
+bool history_decode_key(const struct row_table *table, struct bytes key,
+                        uint64_t ret_row[ROW_WORDS]);
+bool history_decode_stored_key(const struct row_table *table, struct bytes key,
+                               uint64_t ret_row[ROW_WORDS]);
 bool history_is_key_field(const struct schema_table *table, uint32_t number);
 /* Whether the entry is a read or write of the row with this key. */
 bool history_is_about_row(const struct history_entry *entry, const struct row_table *table,
                           struct bytes key);
 
-/* Returns a field of `type` whose value in `bytes` is too large for it, or that `known` lacks; or NULL.
- * `known` is another version of the type, or the type itself. */
+/* These return a field of `type`, at any depth, that has a value in `bytes`; or NULL. `other` is another version of
+ * the type, or the type itself. The first finds a field that `other` lacks. */
+const struct schema_field *history_lacking_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes);
+/* The same, or a field that is too narrow for its value. */
 const struct schema_field *history_misfit(const struct schema_message *type,
-                                          const struct schema_message *known, struct bytes bytes);
+                                          const struct schema_message *other, struct bytes bytes);
+/* A field whose value, which `type` has encoded, would be another value if `other` decoded it. */
+const struct schema_field *history_misread_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes);
 /* Returns a field of `next`, at any depth, that `old` lacks or has with another type; or NULL. */
 const struct schema_field *history_added_field(const struct schema_message *old,
                                                const struct schema_message *next);

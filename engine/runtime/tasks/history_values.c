@@ -1,4 +1,4 @@
-/* Encodes the rows and requests of a history, and compares them with those of another version. */
+/* Encodes and decodes the rows and requests of a history, and compares them with those of another version. */
 #include <stdio.h>
 
 #include "runtime/exec/observe.h"
@@ -59,11 +59,82 @@ bool history_key(const struct row_table *table, const void *row, uint8_t room[HI
     return encode(table->schema->message, stored, room, ret_bytes);
 }
 
-bool history_decode_key(const struct schema_table *layout, struct bytes key, void *ret_row) {
+/* ---- decoding ---- */
+
+static bool decode(const struct schema_message *type, struct bytes bytes, void *ret_row) {
     char error[SCHEMA_ERROR_BYTES];
-    return schema_decode_spans(layout->message, key.at, pb_length(key),
-                               memset(ret_row, 0, layout->message->bytes), &module_scratch_memory,
-                               error);
+    return schema_decode_spans(type, bytes.at, pb_length(bytes), memset(ret_row, 0, type->bytes),
+                               &module_scratch_memory, error);
+}
+
+/* Reverses runtime_row_expand. The values fill `room` from its end. */
+struct collapsing {
+    const struct schema_message *type;
+    uint8_t *row, *room;
+    size_t room_bytes;
+    bool failed;
+};
+
+static void collapse_slot(void *user, const struct schema_field *field, uint32_t offset) {
+    struct collapsing *c = user;
+    char error[SCHEMA_ERROR_BYTES];
+    struct schema_span span;
+    memcpy(&span, c->row + offset, sizeof span);
+    if (span.count == 0) /* the slot is all zeros, and so is an empty one */
+        return;
+
+    const size_t length_bytes = schema_encode_value(c->type, field, span, &module_scratch_memory,
+                                                    c->room, c->room_bytes, error);
+    if (length_bytes == SIZE_MAX) {
+        c->failed = true;
+        return;
+    }
+
+    c->room_bytes -= length_bytes;
+    schema_slot_write(field, c->row + offset,
+                      (struct schema_slot){.length_bytes = (uint32_t)length_bytes,
+                                           .flags = SCHEMA_SLOT_PENDING,
+                                           .reference = (uintptr_t)(c->room + c->room_bytes)});
+}
+
+/* Rebuilds a stored row, with pending values in its slots. */
+static bool decode_stored(const struct schema_message *type, struct bytes row,
+                          uint64_t ret_stored[ROW_WORDS]) {
+    if (!decode(type, row, ret_stored))
+        return false;
+
+    struct collapsing collapsing = {type, (uint8_t *)ret_stored, module_scratch(pb_length(row) + 1),
+                                    pb_length(row), false};
+    schema_slots_each(type, NULL, collapse_slot, &collapsing);
+    return !collapsing.failed;
+}
+
+bool history_decode_row(const struct row_table *table, struct bytes row,
+                        const struct schema_memory *memory, uint64_t ret_row[ROW_WORDS],
+                        const struct schema_field **ret_misfit) {
+    const struct schema_message *type = table->schema->message;
+    uint64_t stored[ROW_WORDS];
+    *ret_misfit = history_misfit(type, type, row); /* a prune may have narrowed the stored field */
+    if (*ret_misfit != NULL || !decode_stored(type, row, table->to_code != NULL ? stored : ret_row))
+        return false;
+
+    const struct row_reader reader = {.memory = memory, .temporary = &module_scratch_memory};
+    if (table->to_code != NULL)
+        *ret_misfit = runtime_row_values_read(&reader, table->to_code, stored, ret_row);
+    return *ret_misfit == NULL;
+}
+
+bool history_decode_key(const struct row_table *table, struct bytes key,
+                        uint64_t ret_row[ROW_WORDS]) {
+    const struct schema_field *misfit;
+    return runtime_has(module_current->runtime, FEATURE_EXACT_HISTORIES)
+               ? history_decode_row(table, key, &module_scratch_memory, ret_row, &misfit)
+               : decode(table->code->message, key, ret_row);
+}
+
+bool history_decode_stored_key(const struct row_table *table, struct bytes key,
+                               uint64_t ret_row[ROW_WORDS]) {
+    return decode(table->schema->message, key, ret_row);
 }
 
 /* ---- comparing ---- */
@@ -118,30 +189,73 @@ static bool holds_numbers(const struct schema_field *field, const struct pb_read
     return true;
 }
 
+/* `other` is the field of the same number in the other type, or NULL. `reader` is at a value of `field`. */
+typedef bool field_test(const struct schema_field *field, const struct schema_field *other,
+                        const struct pb_reader *reader);
+
+static bool is_lacking(const struct schema_field *field, const struct schema_field *other,
+                       const struct pb_reader *reader) {
+    (void)field, (void)reader;
+    return other == NULL;
+}
+
+static bool is_misfit(const struct schema_field *field, const struct schema_field *other,
+                      const struct pb_reader *reader) {
+    return other == NULL || !holds_numbers(value_of(field), reader);
+}
+
+static bool is_misread(const struct schema_field *field, const struct schema_field *other,
+                       const struct pb_reader *reader) {
+    enum schema_kind kind;
+    if (other == NULL)
+        return false;
+
+    const struct schema_field *from = value_of(field), *to = value_of(other);
+    if (from->coding != to->coding)
+        return true;
+    if (from->coding == SCHEMA_DELIMITED) /* a string and bytes are alike */
+        return (from->message == NULL) != (to->message == NULL);
+    if (from->coding == SCHEMA_FIXED)
+        return from->kind != to->kind;
+    return !join_kinds(from->kind, to->kind, &kind) || !holds_numbers(to, reader);
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX */
-static const struct schema_field *find_misfit(const struct schema_message *type,
-                                              const struct schema_message *known,
-                                              struct bytes bytes, uint32_t depth) {
+static const struct schema_field *find_field(field_test *test, const struct schema_message *type,
+                                             const struct schema_message *other_type,
+                                             struct bytes bytes, uint32_t depth) {
     for (struct pb_reader reader = {.rest = bytes}; pb_next(&reader);) {
         const struct schema_field *field = join_find(type, reader.number), *found = NULL;
         if (field == NULL)
             continue;
 
-        const struct schema_field *other = known != NULL ? join_find(known, reader.number) : NULL;
-        if (other == NULL || depth == DEPTH_MAX || !holds_numbers(value_of(field), &reader))
+        const struct schema_field *other = join_find(other_type, reader.number);
+        if (depth == DEPTH_MAX || test(field, other, &reader))
             return field;
-        if (value_of(field)->message != NULL)
-            found = find_misfit(value_of(field)->message, value_of(other)->message,
-                                pb_bytes(reader.value), depth + 1);
+        if (other != NULL && value_of(field)->message != NULL)
+            found = find_field(test, value_of(field)->message, value_of(other)->message,
+                               pb_bytes(reader.value), depth + 1);
         if (found != NULL)
             return found;
     }
     return NULL;
 }
 
+const struct schema_field *history_lacking_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes) {
+    return find_field(is_lacking, type, other, bytes, 0);
+}
+
 const struct schema_field *history_misfit(const struct schema_message *type,
-                                          const struct schema_message *known, struct bytes bytes) {
-    return find_misfit(type, known, bytes, 0);
+                                          const struct schema_message *other, struct bytes bytes) {
+    return find_field(is_misfit, type, other, bytes, 0);
+}
+
+const struct schema_field *history_misread_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes) {
+    return find_field(is_misread, type, other, bytes, 0);
 }
 
 struct type_pairs {

@@ -25,15 +25,55 @@ static const struct schema_message *known_type(const struct row_table *table) {
     return own != NULL && own->code != NULL ? own->code->message : NULL;
 }
 
+static bool is_exact(void) {
+    return runtime_has(module_current->runtime, FEATURE_EXACT_HISTORIES);
+}
+
+_Noreturn static void stop_at_misfit(const struct row_table *table,
+                                     const struct schema_field *field) {
+    if (field == NULL)
+        playback_differ("reads %s, whose recorded value does not fit", name_of(table));
+    playback_differ("reads %s, whose recorded value of %s does not fit", name_of(table),
+                    field->name);
+}
+
+static void decode_row(const struct row_table *table, struct bytes row,
+                       const struct schema_memory *memory, uint64_t ret_row[ROW_WORDS]) {
+    const struct schema_field *misfit;
+    playback_charge(pb_length(row));
+    if (!history_decode_row(table, row, memory, ret_row, &misfit))
+        stop_at_misfit(table, misfit);
+}
+
 static void give_row(const struct row_table *table, struct bytes row, uint64_t change,
                      void *ret_row) {
-    playback_decode(table->code->message, known_type(table), row, ret_row);
+    const struct schema_message *type = table->code->message;
+    if (!is_exact()) {
+        playback_decode(type, known_type(table), row, ret_row);
+        set_change(table, ret_row, change);
+        return;
+    }
+
+    const struct schema_field *reused = history_lacking_field(type, known_type(table), row);
+    if (reused != NULL)
+        stop_at_misfit(table, reused);
+
+    uint64_t decoded[ROW_WORDS]; /* a module could place its struct where the node allocates */
+    const uint64_t mark = module_scratch_mark();
+    decode_row(table, row, module_memory(), decoded);
+    module_scratch_release(mark);
+    memcpy(ret_row, decoded, type->bytes);
     set_change(table, ret_row, change);
 }
 
 /* Like give_row, but the spans are in scratch memory. */
 static void decode_privately(const struct row_table *table, struct bytes row,
                              uint64_t ret_row[ROW_WORDS]) {
+    if (is_exact()) {
+        decode_row(table, row, &module_scratch_memory, ret_row);
+        return;
+    }
+
     const struct schema_message *type = table->code->message;
     char error[SCHEMA_ERROR_BYTES];
     memset(ret_row, 0, type->bytes);
@@ -92,7 +132,8 @@ static void compare_rows(const struct row_table *table, const void *row, struct 
     uint32_t length_bytes;
     const uint8_t *bytes = module_encode(type, row, &length_bytes);
     const struct bytes own = bytes_of(bytes, length_bytes);
-    if (!playback_equal(own, recorded)) {
+    /* The two schemas can encode different numbers as the same bytes, which level 10 takes for a match. */
+    if (is_exact() || !playback_equal(own, recorded)) {
         uint64_t visible[ROW_WORDS];
         decode_privately(table, recorded, visible);
         bytes = module_encode_spans(type, visible, &module_scratch_memory, &length_bytes);

@@ -46,7 +46,7 @@ static const struct method_entry *own_target(const struct runtime *runtime,
 static bool is_unchanged(const struct row_application *version, const struct history_entry *watch) {
     const struct row_table *table = tasks_table_with_id(version, watch->subject);
     uint64_t key[ROW_WORDS], stored[ROW_WORDS];
-    if (table == NULL || !history_decode_key(table->schema, watch->input, key))
+    if (table == NULL || !history_decode_stored_key(table, watch->input, key))
         return false;
     (void)runtime_generations_read(&table->rows, key, stored);
     return module_change_of(table->schema, stored) == watch->argument;
@@ -114,18 +114,39 @@ struct attempt {
     struct playback_result played;
 };
 
-/* Returns a field of the call's request that has a value, and that the active version lacks; or NULL. */
-static const struct schema_field *find_lost_field(struct runtime *runtime,
-                                                  const struct maroon_task *task) {
+/* The fields of a call's request that have a value, and that the active version lacks or would misread; or NULL. */
+struct request_changes {
+    const struct schema_field *lost, *misread;
+};
+
+static struct request_changes compare_requests(struct runtime *runtime,
+                                               const struct maroon_task *task) {
     struct method_entry own;
     if (!runtime_has(runtime, FEATURE_HISTORIES) || is_current(runtime, task) ||
         !tasks_method(runtime, task, &own))
-        return NULL;
+        return (struct request_changes){0};
 
-    uint8_t *request = module_scratch(task->request_bytes + 1);
-    pieces_read(runtime, task->id, PIECE_TASK, 0, request, task->request_bytes);
-    return history_misfit(own.schema->request, own_target(runtime, task)->schema->request,
-                          bytes_of(request, task->request_bytes));
+    uint8_t *bytes = module_scratch(task->request_bytes + 1);
+    pieces_read(runtime, task->id, PIECE_TASK, 0, bytes, task->request_bytes);
+    const struct bytes request = bytes_of(bytes, task->request_bytes);
+    const struct schema_message *next = own_target(runtime, task)->schema->request;
+    return (struct request_changes){history_misfit(own.schema->request, next, request),
+                                    history_misread_field(own.schema->request, next, request)};
+}
+
+/* Returns false, with the difference, unless the active version reads the request that the call got. */
+static bool keeps_request(struct runtime *runtime, const struct maroon_task *task,
+                          char ret_difference[PLAYBACK_TEXT_BYTES]) {
+    const struct request_changes changes = compare_requests(runtime, task);
+    if (changes.lost != NULL)
+        snprintf(ret_difference, PLAYBACK_TEXT_BYTES,
+                 "its request has a value in %.60s, which the active version lacks",
+                 changes.lost->name);
+    else if (changes.misread != NULL && runtime_has(runtime, FEATURE_EXACT_HISTORIES))
+        snprintf(ret_difference, PLAYBACK_TEXT_BYTES,
+                 "its request has a value in %.60s, which has another type in the active version",
+                 changes.misread->name);
+    return ret_difference[0] == '\0';
 }
 
 /* Returns the final verdict, which is never REPAIR_RECORDED. */
@@ -138,13 +159,9 @@ static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_
     struct playback_result *played = &ret_attempt->played;
     struct method_entry own;
     *ret_attempt = (struct attempt){0};
-    const struct schema_field *lost =
-        may_move || verdict == MAROON_REPAIR_POSSIBLE ? find_lost_field(runtime, task) : NULL;
-    if (lost != NULL) {
-        snprintf(played->difference, sizeof played->difference,
-                 "its request has a value in %.60s, which the active version lacks", lost->name);
+    if ((may_move || verdict == MAROON_REPAIR_POSSIBLE) &&
+        !keeps_request(runtime, task, played->difference))
         return MAROON_REPAIR_DIFFERS;
-    }
 
     if (may_move && tasks_method(runtime, task, &own)) {
         ret_attempt->target = own_target(runtime, task);
