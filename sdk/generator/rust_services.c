@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "schema/external_routes.h"
 #include "sdk/generator/rust.h"
 
 /* A match becomes one nested WebAssembly block per arm, and nodes limit the nesting. */
@@ -125,11 +126,16 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
     const char *name = module_name(rust, method->name), *constant = constant_name(rust, method);
     const char *request = rust_message_type(rust, method->request);
     const char *response = rust_message_type(rust, method->response);
+    const bool is_get =
+        service->external &&
+        schema_external_route(rust->schema, service->first + position) == SCHEMA_ROUTE_GET;
+    const bool is_read = method->reads || is_get;
     rust_print(rust,
                "\n    /// Names `%s` in tests.\n    pub const %s: maroon::Method<%s, %s> =\n"
-               "        unsafe { maroon::Method::new(\"%s/%s\", %u, %s) };\n\n",
+               "        unsafe { maroon::Method::new(\"%s/%s\", %u, %s, %s) };\n\n",
                method->name, constant, request, response, method->service, method->name,
-               service->first + position, service->external ? "true" : "false");
+               service->first + position, service->external ? "true" : "false",
+               is_read ? "false" : "true");
     write_method_comment(rust, service, method);
     rust_print(
         rust,

@@ -12,14 +12,21 @@ pub struct Method<Q, R> {
     pub(super) name: &'static str,
     /// The position in the schema, plus `sys::OUTSIDE` for a method of an external service.
     pub(super) number: u32,
+    /// It has neither the option `NO_SIDE_EFFECTS` nor an external `get` route.
+    pub(super) writes: bool,
     types: PhantomData<fn(Q) -> R>,
 }
 
 impl<Q, R> Method<Q, R> {
     #[doc(hidden)]
-    pub const unsafe fn new(name: &'static str, position: u32, external: bool) -> Self {
+    pub const unsafe fn new(
+        name: &'static str,
+        position: u32,
+        external: bool,
+        writes: bool,
+    ) -> Self {
         let number = if external { position | sys::OUTSIDE } else { position };
-        Method { name, number, types: PhantomData }
+        Method { name, number, writes, types: PhantomData }
     }
 }
 
@@ -228,9 +235,11 @@ pub unsafe fn serve_durable<Q: Message, R: Message>(
     super::moves::enable();
     let value = Q::load(request);
     heap::clear_request(request);
-    match method(&mut Task::new(), value) {
-        // This pauses an accepted call. The client of any other gets the same private error.
-        Err(status) if status.is_converted => {
+    let mut task = Task::new();
+    match method(&mut task, value) {
+        // After a write, a failure would abandon work that nobody has decided to give up. A stop
+        // pauses an accepted call. The client of any other call gets the same private error.
+        Err(status) if status.is_converted && (App::MAROON_STRICT || task.has_sent_write) => {
             stop(status.code(), format_args!("{}", status.message()))
         }
         result => respond(result, response),

@@ -34,6 +34,9 @@ pub struct Task {
     watching: bool,
     /// Another wait than `wait_any` has ended a watch.
     has_lost_watch: bool,
+    /// The method has started an external call or a child that writes. The next commit sends it.
+    has_started_write: bool,
+    pub(super) has_sent_write: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,12 +73,20 @@ fn micros(span: Duration) -> u64 {
 
 impl Task {
     pub(super) fn new() -> Task {
-        Task { open: Vec::new(), watching: false, has_lost_watch: false }
+        Task {
+            open: Vec::new(),
+            watching: false,
+            has_lost_watch: false,
+            has_started_write: false,
+            has_sent_write: false,
+        }
     }
 
     fn wait(&mut self, limit: Duration, flags: u32) -> Option<u32> {
         super::heap::prepare_wait();
         self.has_lost_watch |= take(&mut self.watching);
+        let may_commit = !limit.is_zero() || flags & sys::WAIT_SLEEP != 0;
+        self.has_sent_write |= self.has_started_write && may_commit;
         Some(unsafe { sys::mrn_task_wait(micros(limit), flags) }).filter(|&p| p != sys::WAIT_OVER)
     }
 
@@ -303,7 +314,10 @@ fn parse_error(code: u32, text: &[u8]) -> Status {
 
 /// Starts an external call or a child call, and returns its place.
 #[inline(never)]
-fn start<Q: Message>(number: u32, request: &Q) -> u32 {
+fn start<Q: Message, R>(task: &mut Task, method: Method<Q, R>, request: &Q) -> u32 {
+    let number = method.number;
+    task.make_room();
+    task.has_started_write |= method.writes;
     unsafe {
         flat::lend(request, |at| match number & sys::OUTSIDE {
             0 => sys::mrn_task_call(number, at),
@@ -317,8 +331,7 @@ pub fn ask<Q: Message, R: Message>(
     method: Method<Q, R>,
     request: &Q,
 ) -> Pending<R> {
-    task.make_room();
-    let place = start(method.number, request);
+    let place = start(task, method, request);
     task.open.push((place, State::Running));
     Pending::new(place)
 }
@@ -335,6 +348,7 @@ pub fn inherited<Q, R: Message>(task: &mut Task, method: Method<Q, R>) -> Vec<Pe
             0 => continue,
             _ => calls.push(Pending::new(place)),
         }
+        task.has_sent_write |= method.writes;
         ABANDONED.with(|abandoned| abandoned.borrow_mut().retain(|call| call.0 != place));
         match task.open.binary_search_by_key(&place, |call| call.0) {
             Ok(position) => task.open[position].1 = State::Running,
@@ -349,8 +363,7 @@ pub fn call<Q: Message, R: Message>(
     method: Method<Q, R>,
     request: &Q,
 ) -> Result<R> {
-    task.make_room();
-    let place = start(method.number, request);
+    let place = start(task, method, request);
     task.wait(FOREVER, sys::wait_for(place));
     read_answer(place)
 }

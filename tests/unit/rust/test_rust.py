@@ -79,6 +79,8 @@ class Sdk(Case):
         shutil.copytree(ROOT / "tests/unit/rust/cleanup", self.home / "cleanup", dirs_exist_ok=True)
         shutil.copy(ROOT / "tests/unit/typescript/cleanup/cleanup.proto", self.home / "cleanup")
         self.check_and_test("cleanup")
+        self.edit("cleanup/cleanup.proto", "option (maroon.strict) = true;", "")
+        self.assertIn("1 passed", self.app("test", "cleanup", "a_converted_error_fails_*"))
         for option in ("option (maroon.semantics) = 2;", "option (maroon.queue) = {concurrency: 1};",
                        'option (maroon.queue) = {key: "count" concurrency: 1};'):
             self.edit("cleanup/cleanup.proto", option, "")

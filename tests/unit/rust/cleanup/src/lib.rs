@@ -33,6 +33,24 @@ fn receive_late(task: &mut Task, name: &str, is_joining: bool) -> Result<Job> {
     }
 }
 
+/// Fails with a converted error, after the call that the job's name ends with.
+fn parse_after(task: &mut Task, request: &Job) -> Result<Job> {
+    match request.name.trim_start_matches("parseAfter") {
+        "Read" => drop(bank::quote(task, request)?),
+        "ReadingChild" => drop(jobs::list_notes(task, request)?),
+        "UnsentWrite" => assert!(!bank::pay::ask(task, request).ready(task, Duration::ZERO)),
+        "Write" => drop(bank::pay(task, request)?),
+        "OpenWrite" => assert!(!jobs::run::ask(task, &job("sleep")).ready(task, SECOND / 2)),
+        "Checkpoint" => {
+            drop(bank::pay::ask(task, request));
+            return jobs::run::continue_with(task, &job("parseAfterInheritedWrite"));
+        }
+        "InheritedWrite" => assert_eq!(bank::pay::inherited(task).len(), 1),
+        _ => {}
+    }
+    Ok(Job { count: request.name.parse()?, ..Default::default() })
+}
+
 impl Jobs for App {
     fn run(task: &mut Task, request: Job) -> Result<Job> {
         match request.name.as_str() {
@@ -78,6 +96,7 @@ impl Jobs for App {
                 }
                 request.name.parse::<u32>()?;
             }
+            name if name.starts_with("parseAfter") => return parse_after(task, &request),
             "loseWatch" => {
                 let note = Note::get_or_default(0);
                 note.watch(task);

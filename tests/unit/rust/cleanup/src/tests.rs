@@ -83,6 +83,27 @@ fn a_converted_error_pauses_an_accepted_call() {
     app.log();
 }
 
+/// test_rust.py also runs this without the strict checks.
+#[test]
+fn a_converted_error_fails_a_call_that_has_sent_no_write() {
+    let is_strict = include_str!("../cleanup.proto").contains("(maroon.strict)");
+    let harmless = ["Nothing", "Read", "ReadingChild", "UnsentWrite"];
+    for before in harmless.iter().chain(&["Write", "OpenWrite", "Checkpoint"]) {
+        let mut app = sandbox();
+        app.mock(bank::QUOTE, Ok(Job::default()));
+        app.mock(bank::PAY, Ok(Job::default()));
+        let call = app.begin(jobs::RUN_IN_TURN, &job(&format!("parseAfter{before}")));
+        app.skip(5 * SECOND);
+        if is_strict || !harmless.contains(before) {
+            assert!(format!("{:?}", app.paused(&call)).contains("invalid digit"), "{before}");
+            app.log();
+        } else {
+            assert_eq!(app.paused(&call), None, "{before}");
+            assert_eq!(app.finish(call).unwrap_err().code(), Code::InvalidArgument);
+        }
+    }
+}
+
 #[test]
 fn a_lost_watch_pauses_the_call_unless_it_watches_again() {
     let mut app = sandbox();
