@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,6 +25,7 @@
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 #include "schema/plan.h"
+#include "wasm/level.h"
 #include "wasm/wasm.h"
 
 #define READY_PAUSE_US 20000
@@ -41,6 +43,11 @@ struct file {
     char code[65];
 };
 
+static void hash_file(struct file *file) {
+    const struct wire_hash hash = wire_hash_blake2b(file->bytes, file->count);
+    dump_name_text(&hash, file->code);
+}
+
 static bool read_file(const char *path, struct file *ret_file) {
     size_t room = WIRE_CODE_MAX_BYTES + 1;
     *ret_file = (struct file){.bytes = malloc(room)};
@@ -54,8 +61,7 @@ static bool read_file(const char *path, struct file *ret_file) {
                 got > 0 ? "; use fewer libraries, or keep large constant data in tables" : "");
     if (good) {
         ret_file->count = (size_t)got;
-        struct wire_hash hash = wire_hash_blake2b(ret_file->bytes, ret_file->count);
-        dump_name_text(&hash, ret_file->code);
+        hash_file(ret_file);
     } else {
         free(ret_file->bytes);
     }
@@ -551,11 +557,40 @@ static int upload_and_review(const struct ctl_options *options, const char *path
     return status;
 }
 
+/* Returns the level that the cluster has or is about to reach, or 0 if no node responds. */
+static uint32_t target_level(const struct ctl_options *options) {
+    struct ctl_listed listed;
+    uint64_t level = 0;
+    ctl_list(options, &listed);
+    for (int i = 0; i < listed.count; i++)
+        level = MAX(level, MAX(ctl_number(listed.nodes[i], "level"),
+                               ctl_number(listed.nodes[i], "targetLevel")));
+    ctl_list_free(&listed);
+    return (uint32_t)level;
+}
+
+/* All partitions get the same version, so the lowest level decides. */
+static void fit_to_level(const struct ctl_options *options, struct file *file) {
+    for (uint32_t i = 0; i < ctl_partitions_count(options); i++) {
+        const uint32_t level = target_level(ctl_partitions_select(options, i));
+        if (level == 0 || !wasm_fall_back(file->bytes, &file->count, level))
+            continue;
+
+        hash_file(file);
+        if (!wasm_needs_upgrade(file->bytes, file->count, level))
+            fprintf(stderr,
+                    "maroonctl: note: using the module's fallback for cluster level %" PRIu32
+                    "; deploy the module again after `maroonctl upgrade`\n",
+                    level);
+    }
+}
+
 static int deploy_file(const struct ctl_options *options, const char *path) {
     struct file file;
     struct rollout rollout = {0};
     if (!read_file(path, &file))
         return 1;
+    fit_to_level(options, &file);
     memcpy(rollout.code, file.code, sizeof rollout.code);
     int status = has_unsafe_rules(path, &file);
     for (uint32_t i = 0; !status && i < ctl_partitions_count(options); i++)

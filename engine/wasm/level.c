@@ -1,8 +1,10 @@
 /* Facts that a module's sections give without validation, such as the cluster level that it needs. */
 #include "wasm/level.h"
 
+#include <assert.h>
 #include <string.h>
 
+#include "common/buffer.h"
 #include "proto/levels.h"
 #include "schema/schema.h"
 #include "wasm/imports.h"
@@ -116,7 +118,65 @@ bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
            (!level_has(level, FEATURE_CHILD_CALLS) && wasm_calls_children(file, file_bytes));
 }
 
+/* Returns the length of the module without its fallback section, or 0 if it has none. */
+static size_t find_fallback(const void *file, size_t file_bytes, struct reader *ret_edits) {
+    struct reader reader = reader_open(file, file_bytes);
+    struct reader_section section;
+    const uint8_t *start = reader.at;
+    for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++) {
+        if (section.id == 0 && is_named(section.name, section.name_bytes, "maroon.fallback") &&
+            reader.at == reader.end) {
+            *ret_edits = section.body;
+            return (size_t)(start - (const uint8_t *)file);
+        }
+        start = reader.at;
+    }
+    return 0;
+}
+
+static bool apply_edits(const uint8_t *module, size_t module_bytes, struct reader *edits,
+                        struct buffer *to) {
+    size_t copied_bytes = 0;
+    while (edits->at < edits->end) {
+        const size_t offset = reader_u32(edits);
+        const uint32_t old_bytes = reader_u32(edits);
+        const uint8_t *old = reader_bytes(edits, old_bytes);
+        const uint32_t new_bytes = reader_u32(edits);
+        const uint8_t *new = reader_bytes(edits, new_bytes);
+        const bool is_in_range = offset >= copied_bytes && offset + old_bytes <= module_bytes;
+        if (edits->wrong != NULL || !is_in_range || memcmp(module + offset, old, old_bytes) != 0)
+            return false;
+
+        buffer_add(to, module + copied_bytes, offset - copied_bytes);
+        buffer_add(to, new, new_bytes);
+        copied_bytes = offset + old_bytes;
+    }
+    buffer_add(to, module + copied_bytes, module_bytes - copied_bytes);
+    return !to->failed && to->length_bytes > 0;
+}
+
+bool wasm_fall_back(void *file, size_t *file_bytes, uint32_t level) {
+    struct reader edits;
+    const size_t module_bytes = find_fallback(file, *file_bytes, &edits);
+    if (module_bytes == 0 || !wasm_needs_upgrade(file, *file_bytes, level))
+        return false;
+
+    struct buffer fallback = {0};
+    const bool is_applied = apply_edits(file, module_bytes, &edits, &fallback);
+    if (is_applied) {
+        assert(fallback.length_bytes < *file_bytes); /* all its bytes come from the file */
+        memcpy(file, fallback.bytes, fallback.length_bytes);
+        *file_bytes = fallback.length_bytes;
+    }
+    buffer_free(&fallback);
+    return is_applied;
+}
+
 const char *wasm_upgrade_advice(const void *file, size_t file_bytes) {
+    struct reader edits;
+    if (find_fallback(file, file_bytes, &edits) > 0)
+        return "the cluster's level is too low for this file: deploy it with `maroonctl app "
+               "deploy` of this release, which uploads the module's fallback";
     if (wasm_uses_abi_4(file, file_bytes))
         return "the application needs cluster level 10, because it uses ABI 4: once all nodes run "
                "this release, run `maroonctl upgrade`";

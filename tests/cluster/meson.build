@@ -273,6 +273,7 @@ foreach name, scenario : {
   'released_lockers': ['upgrades/released_lockers.py', 300, []],
   'released_claims': ['upgrades/released_claims.py', 900, []],
   'released_calls': ['upgrades/released_calls.py', 900, []],
+  'released_calls_rebuilt': ['upgrades/released_calls.py', 900, ['--rebuilt']],
   'released_parcels': ['upgrades/released_parcels.py', 900, []],
   'upgrade': ['upgrades/upgrade.py', 900, []],
   'upgrade_6cfbd354': ['upgrades/upgrade.py', 900, ['--release', '6cfbd354']],

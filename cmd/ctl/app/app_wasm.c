@@ -91,9 +91,7 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
     if (set == NULL || wasm_abi(file, file_bytes) != 2)
         return;
     if (wasm_uses_abi_4(file, file_bytes)) {
-        fputs("maroonctl: ABI 4 is used by on_failure_of, by mrn_ignore, and by all TypeScript "
-              "modules with `option (maroon.semantics) = 2;`\n",
-              stderr);
+        fputs("maroonctl: ABI 4 is used by onFailureOf, on_failure_of and mrn_ignore\n", stderr);
         return;
     }
     if (wasm_uses_abi_3(file, file_bytes)) {

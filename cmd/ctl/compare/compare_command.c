@@ -283,7 +283,7 @@ static json_t *point_json(uint64_t epoch, uint64_t time_us) {
 }
 
 /* Changes the baseline, which must have ended. */
-static json_t *waiting_calls_json(const struct replay *replay) {
+static json_t *waiting_calls_json(struct replay *replay) {
     if (replay->is_cut || replay->is_refused || replay->recorded.version == 0 ||
         !history_activate(replay->history, replay->baseline, &replay->version) ||
         !history_compile(replay->history, replay->baseline))

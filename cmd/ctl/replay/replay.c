@@ -110,7 +110,7 @@ static bool replay_recorded(struct history *history, uint64_t call, bool all,
 
 /* With `must_be_logged`, the log is searched before the state is downloaded. */
 static int replay(const struct ctl_options *options, struct history *history,
-                  const struct history_version *version, uint64_t call, bool must_be_logged) {
+                  struct history_version *version, uint64_t call, bool must_be_logged) {
     const struct history_span *span = history_span(history);
     struct replay_trace_status status = {0};
     struct lookup lookup = {.call = call};

@@ -17,7 +17,7 @@ bool replay_is_of_client(uint64_t call);
 bool replay_has_transaction(const struct runtime_epoch *epoch, uint64_t call);
 
 /* replay_changed.c: traces the call in the changed version. The history needs room for two runtimes. */
-bool replay_changed(struct history *history, const struct history_version *version, uint64_t call,
+bool replay_changed(struct history *history, struct history_version *version, uint64_t call,
                     bool all, struct replay_trace_status *ret_status);
 
 #endif

@@ -116,7 +116,7 @@ static bool find_origin(struct history *history, uint64_t call, uint64_t *ret_ep
 
 struct changed {
     struct history *history;
-    const struct history_version *version;
+    struct history_version *version;
     uint64_t call, first_epoch; /* 0: that of the call's transaction */
     bool shows_all;
     struct runtime *baseline, *candidate;
@@ -259,7 +259,7 @@ static int run_epoch(void *user, const struct history_epoch *recorded) {
     return can_continue ? 0 : -1;
 }
 
-bool replay_changed(struct history *history, const struct history_version *version, uint64_t call,
+bool replay_changed(struct history *history, struct history_version *version, uint64_t call,
                     bool all, struct replay_trace_status *ret_status) {
     struct changed run = {.history = history, .version = version, .call = call, .shows_all = all};
     if (!replay_is_of_client(call)) {

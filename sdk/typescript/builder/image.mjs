@@ -1,12 +1,12 @@
 // @ts-check
 // Runs a bundle's top level in the engine, and writes a module that starts from the resulting memory.
-// Only the data segments, the schema and the imports differ from the engine, so nodes can reuse its machine code.
+// Only the data segments, the schema, the imports and the exports differ from the engine, so nodes can reuse its machine code.
 import { isUtf8 } from "node:buffer";
+import { chooseAbis, fallbackSection, withAbis } from "./abis.mjs";
 import { BuildError } from "./project.mjs";
+import { customSection, leb128, SECTION, section, splitSections } from "./sections.mjs";
 import { MAPPING_LENGTH } from "./source-map.mjs";
 
-const SECTION = { custom: 0, import: 2, data: 11, dataCount: 12 };
-const HEADER_BYTES = 8;
 /** A new segment takes about 10 bytes, and work when a node loads the module. */
 const GAP_BYTES = 64;
 const SDK_NAME = "maroon-sdk"; // as in engine/engine.h
@@ -50,8 +50,9 @@ class Engine {
         }),
     ]);
     const maroon = Object.fromEntries(imports);
+    const sources = Object.fromEntries(WebAssembly.Module.imports(module).map((entry) => [entry.module, maroon]));
     /** @type {Record<string, any>} */
-    this.exports = new WebAssembly.Instance(module, { maroon, maroon_v3: maroon, maroon_v4: maroon }).exports;
+    this.exports = new WebAssembly.Instance(module, sources).exports;
     this.memory = Buffer.from(this.exports.memory.buffer);
   }
 
@@ -101,25 +102,6 @@ function describeException(text, map) {
 }
 
 /**
- * Encodes a number that is not negative, so that it is valid both as a signed and as an unsigned LEB128.
- * @param {number} value
- */
-function leb128(value) {
-  const bytes = [];
-  for (; value > 63; value >>>= 7) bytes.push((value & 127) | 128);
-  return Buffer.from([...bytes, value]);
-}
-
-/**
- * @param {number} id
- * @param {Uint8Array[]} parts
- */
-function section(id, parts) {
-  const content = Buffer.concat(parts);
-  return Buffer.concat([Buffer.from([id]), leb128(content.length), content]);
-}
-
-/**
  * Returns a data section for the bytes of a range that are not zero.
  * @param {Buffer} memory
  * @param {number} start
@@ -137,54 +119,6 @@ function dataSection(memory, start, end) {
     first = last;
   }
   return section(SECTION.data, [leb128(segments.length), ...segments]);
-}
-
-/**
- * Returns an import section in which each import of ABI 3 or 4 is replaced by an older one of the same type, so that
- * the module deploys at level 8. The SDK of such a module never calls them.
- * @param {Buffer} content of the engine's section, whose counts, lengths and types each take one byte
- */
-function withoutAbi3(content) {
-  const imports = [];
-  for (let at = 1; at < content.length;) {
-    const nameAt = at + 1 + content[at];
-    const end = nameAt + 1 + content[nameAt] + 2;
-    imports.push({
-      older: content.toString("utf8", at + 1, nameAt) === "maroon",
-      name: content.toString("utf8", nameAt + 1, end - 2),
-      type: content[end - 1],
-      bytes: content.subarray(at, end),
-    });
-    at = end;
-  }
-  const standIns = imports.filter(({ older, name }) => older && name !== "mrn_task_wait");
-  const entries = imports.map((entry) => {
-    const chosen = entry.older ? entry : standIns.find(({ type }) => type === entry.type);
-    if (chosen === undefined) throw new Error(`no import of ABI 2 has the type of ${entry.name}`);
-    return chosen.bytes;
-  });
-  return section(SECTION.import, [content.subarray(0, 1), ...entries]);
-}
-
-/**
- * Returns the header and all sections other than data and custom sections.
- * @param {Buffer} engine
- * @param {number} semantics
- */
-function codeOf(engine, semantics) {
-  const parts = [engine.subarray(0, HEADER_BYTES)];
-  for (let at = HEADER_BYTES; at < engine.length;) {
-    const start = at++;
-    let lengthBytes = 0;
-    for (let shift = 0, more = true; more; shift += 7) {
-      lengthBytes |= (engine[at] & 127) << shift;
-      more = engine[at++] > 127;
-    }
-    at += lengthBytes;
-    if (engine[start] === SECTION.import && semantics < 2) parts.push(withoutAbi3(engine.subarray(at - lengthBytes, at)));
-    else if (![SECTION.custom, SECTION.data, SECTION.dataCount].includes(engine[start])) parts.push(engine.subarray(start, at));
-  }
-  return parts;
 }
 
 /**
@@ -207,10 +141,18 @@ export function createModule(engine, { code, map }, { schema, semantics }) {
   if (arenaEnd() !== heapBase.value) throw new Error("the engine was linked with data above its arena");
   const arena = loader.run(map, "image_load", loader.put(bytecode), bytecode.length);
 
-  const name = Buffer.from("maroon.schema");
-  return Buffer.concat([
-    ...codeOf(engine, semantics),
-    dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
-    section(SECTION.custom, [leb128(name.length), name, Buffer.from(schema, "hex")]),
-  ]);
+  const { header, sections } = splitSections(engine);
+  const kept = sections.filter(({ id }) => ![SECTION.custom, SECTION.data, SECTION.dataCount].includes(id));
+  const partsFor = (/** @type {number[]} */ abis) => {
+    loader.memory[loader.exports.image_abis()] = abis.reduce((bits, abi) => bits | (1 << abi), 0);
+    return [
+      header,
+      ...kept.map(({ id, content }) => section(id, [withAbis(abis, id, content)])),
+      dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
+      customSection("maroon.schema", [Buffer.from(schema, "hex")]),
+    ];
+  };
+  const { wanted, needed } = chooseAbis(semantics, code, map);
+  const parts = partsFor(wanted);
+  return Buffer.concat(needed.length < wanted.length ? [...parts, fallbackSection(parts, partsFor(needed))] : parts);
 }

@@ -296,7 +296,8 @@ static uint32_t settle(JSValue *result) {
     return MRN_CODE_OK;
 }
 
-uint64_t EXPORT(abi)(void) {
+/* The name asks for the rules of level 10, also in a module without imports of ABI 4. */
+uint64_t EXPORT(rules_10)(void) {
     return mrn_abi();
 }
 

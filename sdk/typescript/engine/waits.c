@@ -346,6 +346,9 @@ static JSValue client_on_failure_of(NATIVE_PARAMETERS) {
     const struct method *method = method_of(magic);
     if (!call_allows(NEED_DURABLE, method->name, "onFailureOf"))
         return JS_EXCEPTION;
+    if (!engine_has_abi(4)) /* the build cannot see a computed name */
+        return JS_ThrowTypeError(ctx, "onFailureOf needs cluster level 10: run `maroonctl "
+                                      "upgrade`, and deploy the application again");
     const struct waiter *call = qjs_class_of(argv[0]) == QJS_PROMISE ? *find_waiter(argv[0]) : NULL;
     if (call == NULL || call->response == NULL)
         return JS_ThrowTypeError(ctx, "onFailureOf: expected the promise of a call that this step "
@@ -382,7 +385,7 @@ static JSValue client_continue_with(NATIVE_PARAMETERS) {
         !call_check_rejections(true))
         return JS_EXCEPTION;
     for (const struct waiter *w = waits.first; w != NULL; w = w->next)
-        if (w->response != NULL && w->due_us != NEVER)
+        if (w->response != NULL && w->due_us != NEVER && engine_has_abi(4))
             mrn_task_deadline(w->place, (uint32_t)w->due_us, (uint32_t)(w->due_us >> 32));
     return send(magic, ACTION_CONTINUE, argv[0], 0);
 }
@@ -483,7 +486,7 @@ __attribute__((noinline)) static bool deliver_response(struct waiter *waiter) {
         (void)mrn_task_wait(waiter->deadline_us, MRN_WAIT_DEADLINE | MRN_WAIT_FOR(waiter->place));
 
     const bool was_postponed = has_fault(waiter);
-    const bool peeks = layout.semantics >= 2 && (was_postponed || !is_awaited(waiter->target));
+    const bool peeks = engine_has_abi(4) && (was_postponed || !is_awaited(waiter->target));
     char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);
     void *mark = scratch_begin(waiter->response);
     uint32_t code =

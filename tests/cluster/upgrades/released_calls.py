@@ -1,13 +1,18 @@
 """The programs of 4dc02d02 leave durable calls in every state. The calls end at the newest level, with the released module and worker.
-The ledgers are the parcels' marks, the partner's payments, and the worker's log."""
+The ledgers are the parcels' marks, the partner's payments, and the worker's log.
+
+released_calls.py [--rebuilt]    deploys the same source, built by today's tools, to those programs"""
 import collections
 import json
 import os
+import pathlib
 import re
 import shutil
+import sys
+import tempfile
 
 from lib import cluster as c
-from lib import http, local, maroonctl, mock, payout, released, scenario
+from lib import http, local, maroonctl, mock, payout, released, scenario, typescript
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -33,14 +38,14 @@ class Partner(mock.Server):
 
 
 class Depot(Solo):
-    def __init__(self, cluster):
+    def __init__(self, cluster, module):
         self.partner, self.worker_address, self.workers, self.ids = Partner(), payout.free_address(), [], {}
         (cluster.workdir / "outside.conf").write_text(
             f"[parcels.v1.Actions]\nurl = http://{self.worker_address}\nheader = Authorization: Bearer {payout.SECRET}\n"
             f"[parcels.v1.Partner]\nurl = {self.partner.url}/{{partition}}\npause-max-ms = 500\n")
         super().__init__(cluster, local.free_port(), node=OLD_NODE, gateway_flags=("--outside-file", "outside.conf"))
         self.replace(self.gateway, OLD_GATEWAY)
-        self.deploy(SAMPLE / "parcels.wasm")
+        self.deploy(module)
 
     def replace(self, process, program):
         process.stop()
@@ -142,11 +147,42 @@ def finish_requests(depot):
     assert sorted(depot.partner.payments.values()) == ["paying", "regretted"], depot.partner.payments
 
 
-def run(cluster):
-    depot = Depot(cluster)
+def fix_and_roll_back(depot, project):
+    """Today's node takes a fix at level 9, which the released node then runs. Only a feature of level 10 prevents that."""
+    source = project / "src/index.ts"
+    original = source.read_text()
+    depot.replace(depot.node, c.NODE)
+    source.write_text(original.replace("return partner.receive({ code: text });", """const paid = partner.receive({ code: text });
+        depot.mark.onFailureOf(paid, { text });
+        return paid;"""))
+    assert "needs cluster level 10" in depot.ctl("app", "deploy", project, "--yes", check=False).stderr
+
+    source.write_text(original.replace("return seal;", 'return { text: `fixed ${seal.text}` };'))
+    assert "fallback for cluster level 9" in depot.ctl("app", "deploy", project, "--yes").stderr
+    depot.replace(depot.node, OLD_NODE)
+    seal = depot.request("Book", {"code": "fixed"})["seal"]
+    depot.request("Release", {"code": "fixed"})
+    assert depot.request("Hold", {"code": "fixed"}) == {"text": f"fixed {seal}"}
+    depot.replace(depot.node, c.NODE)
+    depot.ctl("upgrade")
+    wait_until(lambda: depot.status()["level"] == c.LEVEL, PATIENCE_S, "the newest level")
+    deployed = depot.ctl("app", "deploy", project, "--yes")
+    assert " over parcels " in deployed.stdout and "fallback" not in deployed.stderr, deployed
+
+
+def finish_all(cluster, module):
+    depot = Depot(cluster, module)
     for step in (leave_calls, upgrade, finish_waits, finish_requests):
         step(depot)
     assert not json.loads(depot.ctl("task", "list", "--json").stdout)
+
+
+def run_rebuilt(work):
+    typescript.prepare(c.BUILD, work)
+    project = shutil.copytree(SAMPLE / "parcels", work / "parcels")
+    maroonctl.run("app", "build", cwd=project)
+    scenario.application(lambda cluster: finish_all(cluster, project / "parcels.wasm"), root=False)
+    scenario.application(lambda cluster: fix_and_roll_back(Depot(cluster, project / "parcels.wasm"), project), root=False)
 
 
 if __name__ == "__main__":
@@ -154,4 +190,8 @@ if __name__ == "__main__":
     if not shutil.which("node"):
         scenario.skip("Node.js is not installed")
     os.environ["MAROON_COMPILERS"] = "tcc"  # optimizing the released engine would take most of the time
-    scenario.application(run, root=False)
+    if "--rebuilt" in sys.argv:
+        with tempfile.TemporaryDirectory() as directory:
+            run_rebuilt(pathlib.Path(directory))
+    else:
+        scenario.application(lambda cluster: finish_all(cluster, SAMPLE / "parcels.wasm"), root=False)

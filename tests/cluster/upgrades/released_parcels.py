@@ -76,10 +76,8 @@ class Depot:
         assert self.rows() == before
 
     def finish_waits(self):
-        assert (self.release(1), self.release(2), self.release(10)) == ("held", "held", "p1.13")
-        assert self.result("Hold", 1) == {"text": self.rows()["p1.1"]["seal"]}
-        assert self.result("Hold", 2, "fail") == {"code": "aborted", "message": "fail"}
-        assert (self.release(1), self.release(2)) == ("held cleaned", "held undone cleaned")
+        self.finish_holds(1, 2)
+        assert self.release(10) == "p1.13"
         started = []
         for n in (13, 11, 14, 12):
             started.append(f"p1.{n}")
@@ -115,20 +113,26 @@ class Depot:
         self.cluster.deploy(folder / "parcels.wasm")
         assert self.call("Book", parcel(n), f"Book-{n}")["fee"] == 30
 
-    def move_calls(self, rebuilt):
-        """Calls that the released module begins at the newest level move to its rebuilt source."""
-        calls = (("Hold", 51, ""), ("Hold", 52, "fail"), ("Load", 53, "p1.54"))
+    def begin(self, *calls, waiting):
         for method, n, text in calls:
             http.call(self.cluster.gateway_addresses[0], "parcels.v1.Depot", method, {"code": f"p1.{n}", "text": text},
                       headers={"idempotency-key": f"{method}-{n}", "prefer": "respond-async"}).expect(202)
-        wait_until(lambda: self.cluster.ctl("task", "list").count("Parcel code") == 3, 120, "two guards and the load wait")
+        wait_until(lambda: self.cluster.ctl("task", "list").count("Parcel code") == waiting, 120, "the calls wait for their rows")
+
+    def finish_holds(self, succeeding, failing):
+        assert (self.release(succeeding), self.release(failing)) == ("held", "held")
+        assert self.result("Hold", succeeding) == {"text": self.rows()[f"p1.{succeeding}"]["seal"]}
+        assert self.result("Hold", failing, "fail") == {"code": "aborted", "message": "fail"}
+        assert (self.release(succeeding), self.release(failing)) == ("held cleaned", "held undone cleaned")
+
+    def move_calls(self, rebuilt):
+        """Calls that the released module begins at the newest level move to its rebuilt source."""
+        self.begin(("Hold", 51, ""), ("Hold", 52, "fail"), ("Load", 53, "p1.54"), waiting=3)
         self.deploy(rebuilt, 153)
         assert "would move 5, restart 0 and skip 0" in (said := self.cluster.ctl("task", "repair", "--all", "--dry-run")), said
         self.cluster.ctl("task", "repair", "--all", "--yes")
-        assert (self.release(51), self.release(52), self.release(54)) == ("held", "held", "p1.53")
-        assert [self.result(*call) for call in calls] == [
-            {"text": self.rows()["p1.51"]["seal"]}, {"code": "aborted", "message": "fail"}, {"text": "p1.53"}]
-        assert (self.release(51), self.release(52)) == ("held cleaned", "held undone cleaned")
+        self.finish_holds(51, 52)
+        assert self.release(54) == "p1.53" and self.result("Load", 53, "p1.54") == {"text": "p1.53"}
 
 
 def puts(reader):
@@ -159,8 +163,10 @@ def from_directories(cluster, rebuilt):
     check_history(reader)
     depot.check_stored()
     depot.finish_calls()
-    assert "needs cluster level 10" in cluster.try_ctl("app", "deploy", rebuilt / "parcels.wasm", "--yes").stderr
+    depot.deploy(rebuilt, 154)
+    depot.begin(("Hold", 61, ""), ("Hold", 62, "fail"), waiting=2)
     depot.upgrade()
+    depot.finish_holds(61, 62)
     depot.deploy(rebuilt, 151)
     depot.deploy(SAMPLE, 152)
     assert depot.result("Label", 33, "stamp")["text"] in depot.worker.tail(), "the released worker serves at the newest level"
