@@ -26,7 +26,9 @@ static inline struct repair_text repair_text_of(uint32_t verdict) {
         {"moves", "the active version reproduces its history"},
         {"differs", "the active version does not reproduce its history"},
         {"dropped", "it has dropped its history, so only a recovery method can move it"},
-        {"unfixed", "it is paused in the active version; deploy a fix, or resume it"}};
+        {"unfixed", "it is paused in the active version; deploy a fix, or resume it"},
+        {"misread", "below cluster level 11, a repair would change a number that it has read; run "
+                    "maroonctl upgrade first"}};
     return TEXTS[verdict < sizeof TEXTS / sizeof *TEXTS ? verdict : 0];
 }
 

@@ -102,7 +102,7 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
 /* Whether `task repair` may work without --at, once a fix is deployed. */
 static bool needs_no_target(const char *verdict) {
     return !strcmp(verdict, "possible") || !strcmp(verdict, "recorded") ||
-           !strcmp(verdict, "unfixed");
+           !strcmp(verdict, "unfixed") || !strcmp(verdict, "misread");
 }
 
 /* The same rule as in runtime/tasks/select.c: the selector ends where a part of the name does. */

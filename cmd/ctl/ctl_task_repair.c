@@ -24,7 +24,8 @@ struct repair {
     bool by_id;
     json_t *first;  /* of the calls to repair */
     json_t *groups; /* ctl_dry_run.h */
-    uint64_t ids[CTL_WORDS_MAX];
+    json_t *ids;    /* of those calls, as strings */
+    bool has_misread;                  /* nodes refuse a filter that selects such a call */
     uint64_t count, restarts, skipped; /* the first includes the second */
     bool has_operator_pause;
     bool needs_target;                        /* a paused call differs */
@@ -61,8 +62,9 @@ static bool visit(void *user, const json_t *page, const json_t *call) {
     repair->has_operator_pause |= !why && !strcmp(ctl_said(call, "stage"), "paused") &&
                                   !*ctl_said(call, "message") &&
                                   !json_is_true(json_object_get(call, "blocked"));
-    if (!why && repair->by_id)
-        repair->ids[repair->count] = ctl_number(call, "id");
+    repair->has_misread |= why && !strcmp(verdict, "misread");
+    if (!why)
+        (void)json_array_append_new(repair->ids, ctl_must(json_string(ctl_text(call, "id"))));
     if (!why && repair->count++ == 0)
         repair->first = json_deep_copy(call);
 
@@ -188,10 +190,12 @@ static bool confirm(const struct repair *repair) {
 
 static bool send(const struct repair *repair, const char *filter, uint64_t *ret_count) {
     char query[CTL_TASK_PATH_BYTES + sizeof repair->target];
+    const bool by_id = repair->by_id || repair->has_misread;
     bool done = true;
-    for (uint64_t i = 0; done && i < (repair->by_id ? repair->count : 1); i++) {
-        if (repair->by_id)
-            snprintf(query, sizeof query, "&id=%" PRIu64 "%s", repair->ids[i], repair->target);
+    for (uint64_t i = 0; done && i < (by_id ? repair->count : 1); i++) {
+        if (by_id)
+            snprintf(query, sizeof query, "&id=%.24s%s",
+                     json_string_value(json_array_get(repair->ids, i)), repair->target);
         else
             snprintf(query, sizeof query, "%s%s", filter, repair->target);
         done = ctl_task_send(repair->options, "repair", query, ret_count);
@@ -214,7 +218,8 @@ int ctl_task_repair(const struct ctl_options *options) {
     struct repair repair = {.options = options,
                             .one_node = ctl_task_newest_node(options),
                             .by_id = word && strspn(word, "0123456789") == strlen(word),
-                            .groups = ctl_must(json_object())};
+                            .groups = ctl_must(json_object()),
+                            .ids = ctl_must(json_array())};
     uint64_t repaired = 0;
     bool done = (repair.by_id || ctl_task_filter(options, word, filter)) &&
                 visit_calls(&repair, word, filter);
@@ -225,6 +230,7 @@ int ctl_task_repair(const struct ctl_options *options) {
                send(&repair, filter, &repaired);
     json_decref(repair.first);
     json_decref(repair.groups);
+    json_decref(repair.ids);
     if (options->dry_run)
         return !done;
 

@@ -501,6 +501,9 @@ struct change {
     char logged[2 * METHOD_BYTES]; /* "": a later portion, which is not logged again */
     char method[METHOD_BYTES + 1];
     bool resumes_all;
+    bool may_misread;             /* it is a repair, at a level that misreads some histories */
+    Maroon__V1__ListRequest list; /* the calls that are still to be checked for that */
+    struct admin_reads *reads;
     size_t request_bytes;
     struct {
         struct wire_order_call call;
@@ -606,6 +609,13 @@ static const char *read_head(admin_argument argument, void *context,
     return NULL;
 }
 
+static bool misreads_histories(const struct admin_setup *setup) {
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    return level_has(facts.level, FEATURE_HISTORIES) &&
+           !level_has(facts.level, FEATURE_EXACT_HISTORIES);
+}
+
 static const char *read_change(admin_argument argument, void *context, struct change *change) {
     Maroon__V1__ChangeRequest request = MAROON__V1__CHANGE_REQUEST__INIT;
     Maroon__V1__Resolution resolution = MAROON__V1__RESOLUTION__INIT;
@@ -642,6 +652,13 @@ static const char *read_change(admin_argument argument, void *context, struct ch
                            request.change == MAROON__V1__CHANGE__CHANGE_RECONCILE) &&
                           !request.id && maroon__v1__list_request__get_packed_size(&list) == 0;
     snprintf(change->method, sizeof change->method, "%s", list.method);
+    /* The first batch of a repair checks the calls of all batches. */
+    change->may_misread = request.change == MAROON__V1__CHANGE__CHANGE_REPAIR && !request.step &&
+                          (request.id || !list.after) && misreads_histories(change->setup);
+    change->list = list;
+    change->list.method = change->method;
+    change->list.single = request.id != 0;
+    change->list.after = request.id ? request.id - 1 : 0;
     if (!argument(context, "after"))
         snprintf(change->logged, sizeof change->logged, "change=%s id=%.24s",
                  changes[request.change], request.id ? argument(context, "id") : "-");
@@ -664,10 +681,26 @@ static void give_order(struct change *change) {
     change->done(change->context, status, body);
 }
 
-/* Receives a page of the list for the same method. */
-static void selector_checked(void *context, unsigned status, char *body) {
+/* Returns the id of a call whose values a repair would change, or NULL. */
+static const char *find_misread(const json_t *page) {
+    const json_t *line;
+    size_t index;
+    json_array_foreach(json_object_get(page, "tasks"), index, line) {
+        const char *verdict = json_string_value(json_object_get(line, "repair"));
+        if (verdict &&
+            strcmp(verdict, repair_text_of(MAROON__V1__REPAIR__REPAIR_MISREAD).name) == 0)
+            return json_string_value(json_object_get(line, "id"));
+    }
+    return NULL;
+}
+
+static void check_selection(struct change *change);
+
+/* Receives a page of the list of the selected calls. */
+static void selection_checked(void *context, unsigned status, char *body) {
     struct change *change = context;
     json_t *page = status == MHD_HTTP_OK && body ? json_loads(body, 0, NULL) : NULL;
+    const char *after = json_string_value(json_object_get(page, "after"));
     char why[ADMIN_ALARM_BYTES];
     if (!page) {
         change->done(change->context, status == MHD_HTTP_OK ? MHD_HTTP_SERVICE_UNAVAILABLE : status,
@@ -683,6 +716,13 @@ static void selector_checked(void *context, unsigned status, char *body) {
                  "change the calls by id, as `maroonctl task` does",
                  change->method);
         refuse(change->done, change->context, MHD_HTTP_CONFLICT, why);
+    } else if (find_misread(page)) {
+        snprintf(why, sizeof why, "cannot repair call %.24s: %s, or repair the other calls by id",
+                 find_misread(page), repair_text_of(MAROON__V1__REPAIR__REPAIR_MISREAD).note);
+        refuse(change->done, change->context, MHD_HTTP_CONFLICT, why);
+    } else if (after && decimal_read(after, &change->list.after) && change->list.after != 0) {
+        check_selection(change);
+        change = NULL; /* it belongs to the next page */
     } else {
         give_order(change);
     }
@@ -691,13 +731,12 @@ static void selector_checked(void *context, unsigned status, char *body) {
     free(change);
 }
 
-static void check_selector(struct admin_reads *reads, struct change *change) {
-    Maroon__V1__ListRequest list = MAROON__V1__LIST_REQUEST__INIT;
+static void check_selection(struct change *change) {
     uint8_t bytes[QUESTION_REQUEST_BYTES];
-    list.method = change->method;
-    list.after = UINT64_MAX - 1; /* an empty page is enough */
-    ask(reads, "List", bytes, maroon__v1__list_request__pack(&list, bytes),
-        &(struct asked){selector_checked, change, change->setup, list_json, NULL});
+    if (!change->may_misread)
+        change->list.after = UINT64_MAX - 1; /* an empty page is enough to check the method */
+    ask(change->reads, "List", bytes, maroon__v1__list_request__pack(&change->list, bytes),
+        &(struct asked){selection_checked, change, change->setup, list_json, NULL});
 }
 
 static const char *level_refused(const struct admin_setup *setup, const char *what, bool has_key) {
@@ -724,14 +763,14 @@ void admin_tasks_change(const struct admin_setup *setup, struct admin_reads *rea
         done(context, MHD_HTTP_INTERNAL_SERVER_ERROR, NULL);
         return;
     }
-    *change = (struct change){.setup = setup, .done = done, .context = context};
+    *change = (struct change){.setup = setup, .done = done, .context = context, .reads = reads};
     const char *why = read_change(argument, context, change);
     if (!why)
         why = admin_orders_refused(setup, &status);
     if (!why)
         why = level_refused(setup, argument(context, "change"), argument(context, "key") != NULL);
-    if (!why && change->method[0]) {
-        check_selector(reads, change);
+    if (!why && (change->method[0] || change->may_misread)) {
+        check_selection(change);
         return;
     }
     if (why)

@@ -9,12 +9,13 @@ import tempfile
 import unittest
 
 from offers import TASKS
-from repairs import REPAIR, name_id
+from repairs import POSSIBLE, REPAIR, name_id
 from runtime import Runtime, decode, encode, items, varint
 from world import ANSWERED, OK, PLAYS, SECOND
 
 CONFIGURE = 9  # enum wire_order_kind
-WAITS_FOR = 4  # the field of TaskLine
+WAITS_FOR, VERDICT = 4, 11  # fields of TaskLine
+MISREAD = 13  # enum Repair
 KEY = 7
 
 
@@ -152,6 +153,21 @@ class Values(unittest.TestCase):
         calls = [self.send(PLAYS, "Echo", request) for request in ({1: 100}, {})]
         self.deploy()
         self.assertEqual([self.repair(call) for call in calls], [0, 1])
+
+    def verdict_at_level_10(self, stored, method, request):
+        self.create(10)
+        self.put({1: stored})
+        self.send(PLAYS, method, request)
+        self.deploy()
+        line, = items(self.runtime.read(TASKS, "List", {}))
+        return line[VERDICT]
+
+    def test_level_10_warns_of_misread_row(self):
+        """Values without a bound keep their encodings."""
+        self.assertEqual([self.verdict_at_level_10({field: SAMPLES[0]}, "Await", {}) for field in (3, 4, 5)], [MISREAD, MISREAD, POSSIBLE])
+
+    def test_level_10_warns_of_misread_request(self):
+        self.assertEqual([self.verdict_at_level_10({}, "Echo", request) for request in ({1: 100}, {})], [MISREAD, POSSIBLE])
 
 
 if __name__ == "__main__":

@@ -153,6 +153,10 @@ const struct schema_field *history_lacking_field(const struct schema_message *ty
 /* The same, or a field that is too narrow for its value. */
 const struct schema_field *history_misfit(const struct schema_message *type,
                                           const struct schema_message *other, struct bytes bytes);
+/* A field that has another encoding in `other`. */
+const struct schema_field *history_recoded_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes);
 /* A field whose value, which `type` has encoded, would be another value if `other` decoded it. */
 const struct schema_field *history_misread_field(const struct schema_message *type,
                                                  const struct schema_message *other,

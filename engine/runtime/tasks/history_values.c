@@ -204,6 +204,12 @@ static bool is_misfit(const struct schema_field *field, const struct schema_fiel
     return other == NULL || !holds_numbers(value_of(field), reader);
 }
 
+static bool is_recoded(const struct schema_field *field, const struct schema_field *other,
+                       const struct pb_reader *reader) {
+    (void)reader;
+    return other != NULL && value_of(field)->coding != value_of(other)->coding;
+}
+
 static bool is_misread(const struct schema_field *field, const struct schema_field *other,
                        const struct pb_reader *reader) {
     enum schema_kind kind;
@@ -250,6 +256,12 @@ const struct schema_field *history_lacking_field(const struct schema_message *ty
 const struct schema_field *history_misfit(const struct schema_message *type,
                                           const struct schema_message *other, struct bytes bytes) {
     return find_field(is_misfit, type, other, bytes, 0);
+}
+
+const struct schema_field *history_recoded_field(const struct schema_message *type,
+                                                 const struct schema_message *other,
+                                                 struct bytes bytes) {
+    return find_field(is_recoded, type, other, bytes, 0);
 }
 
 const struct schema_field *history_misread_field(const struct schema_message *type,

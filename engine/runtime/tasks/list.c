@@ -172,7 +172,8 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     }
     char text[200]; /* keys in it may be cut */
     waits_text(runtime, task, held.turn, shown, text);
-    line->repair = tasks_repair_verdict(runtime, task);
+    line->repair = runtime->context.local_read ? tasks_repair_advice(runtime_here(), task)
+                                               : tasks_repair_verdict(runtime, task);
     line->blocked = call_state_of(task) == CALL_BLOCKED && line->repair != MAROON_REPAIR_NONE;
     if (line->blocked) {
         line->retried =

@@ -149,6 +149,33 @@ static bool keeps_request(struct runtime *runtime, const struct maroon_task *tas
     return ret_difference[0] == '\0';
 }
 
+static bool has_misread_row(const struct runtime *runtime, const struct maroon_task *task) {
+    const struct row_application *version = own_target(runtime, task)->application;
+    struct history_entry entry;
+    for (struct bytes history = history_read(runtime, task); history_next(&history, &entry);) {
+        const struct row_table *table =
+            history_has_row(&entry) ? tasks_table_with_id(version, entry.subject) : NULL;
+        if (table != NULL && table->code != NULL &&
+            history_recoded_field(table->schema->message, table->code->message, entry.output) !=
+                NULL)
+            return true;
+    }
+    return false;
+}
+
+enum maroon_repair tasks_repair_advice(struct runtime *runtime, const struct maroon_task *task) {
+    const enum maroon_repair verdict = tasks_repair_verdict(runtime, task);
+    const bool may_repair = verdict == MAROON_REPAIR_RECORDED || verdict == MAROON_REPAIR_POSSIBLE;
+    if (!may_repair || runtime_has(runtime, FEATURE_EXACT_HISTORIES) || is_current(runtime, task))
+        return verdict;
+
+    const uint64_t mark = module_scratch_mark();
+    const bool is_misread =
+        compare_requests(runtime, task).misread != NULL || has_misread_row(runtime, task);
+    module_scratch_release(mark);
+    return is_misread ? MAROON_REPAIR_MISREAD : verdict;
+}
+
 /* Returns the final verdict, which is never REPAIR_RECORDED. */
 static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_task *task,
                                    struct attempt *ret_attempt) {
@@ -183,8 +210,9 @@ static enum maroon_repair try_move(struct runtime *runtime, const struct maroon_
 uint64_t tasks_repair_preview(struct runtime *runtime, const struct maroon_task *task,
                               struct maroon_task_line *line) {
     const uint64_t mark = module_scratch_mark();
-    struct attempt attempt;
-    line->repair = try_move(runtime, task, &attempt);
+    struct attempt attempt = {0};
+    if (line->repair != MAROON_REPAIR_MISREAD)
+        line->repair = try_move(runtime, task, &attempt);
     snprintf(line->waits_for, sizeof line->waits_for, "%s", attempt.played.difference);
     module_scratch_release(mark);
     return attempt.played.work;

@@ -22,7 +22,11 @@
 enum maroon_repair tasks_repair_verdict(const struct runtime *runtime,
                                         const struct maroon_task *task);
 
-/* Within a method of maroon.v1.Tasks: the dry run of one call. Sets line->repair, and replaces line->waits_for by
+/* As tasks_repair_verdict, for a read that is not hashed. Level 10 misreads some values (history.h), and its results
+ * are frozen. So this returns REPAIR_MISREAD for a call that has such a value, and the admin API refuses the repair. */
+enum maroon_repair tasks_repair_advice(struct runtime *runtime, const struct maroon_task *task);
+
+/* Within a method of maroon.v1.Tasks: the dry run of one call. Makes line->repair final, and replaces line->waits_for by
  * the first difference, if there is one. Returns its work. */
 uint64_t tasks_repair_preview(struct runtime *runtime, const struct maroon_task *task,
                               struct maroon_task_line *line);
