@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/timestamp.h"
+
 /* Lengths of the prefixes of "2026-03-04T09:30:00". */
 enum { YEAR_BYTES = 4, MONTH_BYTES = 7, DATE_BYTES = 10, MINUTE_BYTES = 16, SECOND_BYTES = 19 };
 
@@ -237,27 +239,23 @@ void sql_result_exact_duration(sqlite3_context *context, struct known_time time)
 
 bool sql_time_read(enum sql_type type, const char *text, size_t length_bytes,
                    struct known_time *ret_time) {
-    char full[2 * KNOWN_TIME_BYTES] = "0000-01-01T00:00:00";
+    static const struct timestamp_rules IN_UTC = {.zone.kind = TIMESTAMP_ZONE_OFFSET};
+    char full[KNOWN_TIME_BYTES + 1] = "0000-01-01";
+    struct timestamp time;
     if (length_bytes > KNOWN_TIME_BYTES || memchr(text, '\0', length_bytes) != NULL)
         return false;
     memcpy(full, text, length_bytes);
-    if (type == SQL_DURATION) {
+    /* A year or a month stands for its first day. */
+    const bool is_period = strspn(full, "0123456789") == YEAR_BYTES && full[YEAR_BYTES] == '-' &&
+                           (length_bytes == YEAR_BYTES || length_bytes == MONTH_BYTES);
+    if (type == SQL_DURATION || !is_period)
         full[length_bytes] = '\0';
+    if (type == SQL_DURATION)
         return known_duration_read(full, ret_time);
-    }
-    if (length_bytes > MINUTE_BYTES && strchr("Zz+-", text[MINUTE_BYTES]) != NULL) {
-        memcpy(full + MINUTE_BYTES, ":00", sizeof ":00");
-        memcpy(full + SECOND_BYTES, text + MINUTE_BYTES, length_bytes - MINUTE_BYTES);
-    } else if (length_bytes != YEAR_BYTES && length_bytes != MONTH_BYTES &&
-               length_bytes != DATE_BYTES && length_bytes != MINUTE_BYTES &&
-               length_bytes < SECOND_BYTES) {
+    if (timestamp_read(full, &IN_UTC, &time) != TIMESTAMP_OK)
         return false;
-    }
-    if (full[DATE_BYTES] == ' ')
-        full[DATE_BYTES] = 'T';
-    if (strpbrk(full + SECOND_BYTES, "Zz+-") == NULL)
-        full[strlen(full)] = 'Z';
-    return known_timestamp_read(full, ret_time);
+    *ret_time = (struct known_time){time.seconds, time.nanos};
+    return true;
 }
 
 static bool read_value(enum sql_type type, sqlite3_value *value, struct known_time *ret_time) {

@@ -42,8 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         .format = (enum import_format)(data[size - 1] % (IMPORT_FORMAT_POSTGRES_TEXT + 1)),
         .bytes = (enum import_bytes)(data[0] >> 3 & 3),
         .decimal = "\0.,"[data[0] >> 3 & 3],
-        .date_order = data[0] & 32 ? IMPORT_DATES_DMY : IMPORT_DATES_UNKNOWN,
-        .zone = data[0] & 64 ? IMPORT_ZONE_LOCAL : IMPORT_ZONE_UNKNOWN,
+        .times.form = data[0] & 32 ? TIMESTAMP_DMY : TIMESTAMP_ANY,
+        .times.zone = {data[0] & 64 ? TIMESTAMP_ZONE_NAMED : TIMESTAMP_ZONE_UNKNOWN, 0, "CET"},
         .ignore = data[0] & 128 ? "3,x" : NULL,
         .exponents = data[0] & 128};
     struct import_table table = import_fixture_table(0);

@@ -29,7 +29,7 @@ fuzzers = {
   'import': {'seconds': 3, 'options': ['-max_len=512', '-len_control=0'],
     'linked': [import_embedded, transcode_lib, runtime_lib, schema_lib, schema_proto_lib],
     'sources': [ctl_import_file_sources, fuzz_common,
-      files('../../lib/transcode/known.c', '../../lib/transcode/number.c', '../../lib/transcode/json_read.c')]},
+      files('../../lib/common/timestamp.c', '../../lib/transcode/known.c', '../../lib/transcode/number.c', '../../lib/transcode/json_read.c')]},
 }
 
 clang = find_program('clang', required: false)
@@ -45,7 +45,7 @@ if clang.found() and has_libfuzzer and get_option('b_sanitize') == 'none'
   foreach name, fuzzer : fuzzers
     custom_target(output: 'fuzz_' + name,
       input: [fuzz_compiler.process(f'fuzz_@name@.c', fuzzer['sources'], extra_args: fuzzer.get('flags', [])), fuzzer.get('linked', [])],
-      command: [clang, fuzz_sanitizers, '@INPUT@', '-lcjose', '-lcsv', '-ljansson', '-lprotobuf-c', '-lsodium', '-lz', '-lm', '-o', '@OUTPUT@'])
+      command: [clang, fuzz_sanitizers, '@INPUT@', '-lcjose', '-lcsv', '-ljansson', '-lprotobuf-c', '-lsodium', '-lsqlite3', '-lz', '-lm', '-o', '@OUTPUT@'])
     # run.sh builds the fuzzer, because meson would add a test's dependencies to every build.
     test('fuzz_' + name, find_program('sh'), suite: ['fuzz', 'long'], timeout: 400,
       args: [files('run.sh'), meson.project_build_root(), name, '-max_total_time=@0@'.format(fuzzer['seconds']), fuzzer['options']])

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/timestamp.h"
 #include "controlplane/dump/dump_keys.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_progress.h"
@@ -17,39 +18,39 @@
 #include "runtime/snapshot/restore_file.h"
 
 #define CLOCK_SKEW_S 60
+#define MICROSECOND_DIGITS 16               /* of a time from 2001 to 2286 */
 #define PROGRAM_BYTES (UINT64_C(128) << 20) /* compilers, buffers and a range of the log */
 
 /* ---- the start ---- */
 
-static bool read_time(const char *text, uint64_t *ret_s) {
-    static const char *const FORMATS[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F"};
-    const uint64_t now_s = (uint64_t)time(NULL);
+bool history_read_time(const char *text, uint64_t *ret_time_us) {
+    const int64_t now_s = time(NULL);
+    const size_t digits = strspn(text, "0123456789");
+    const bool is_number = text[digits] == '\0';
     uint64_t ago_s;
     /* Without its unit, "1" would let a version pass on one second of traffic. */
-    if (text[strspn(text, "0123456789")] != '\0' && ctl_task_read_span(text, &ago_s)) {
-        *ret_s = ago_s < now_s ? now_s - ago_s : 1;
+    if (!is_number && ctl_task_read_span(text, &ago_s)) {
+        *ret_time_us = (ago_s < (uint64_t)now_s ? (uint64_t)now_s - ago_s : 1) * 1000000;
         return true;
     }
-    for (size_t i = 0; i < sizeof FORMATS / sizeof *FORMATS; i++) {
-        struct tm parts = {0};
-        const char *rest = strptime(text, FORMATS[i], &parts);
-        if (rest && (!*rest || !strcmp(rest, "Z")) && timegm(&parts) > 0) {
-            *ret_s = (uint64_t)timegm(&parts);
-            return true;
-        }
-    }
-    return false;
-}
 
-bool history_read_time(const char *text, uint64_t *ret_time_us) {
-    uint64_t time_s = 0;
-    if (!read_time(text, &time_s))
-        return ctl_fail("\"%.100s\" is not a time; give a duration such as 90s, 10m, 2h or 3d, "
-                        "or a UTC time such as \"2026-01-31 14:05\"",
+    /* JSON has times in microseconds. In no other unit is such a number a time of a cluster. */
+    const bool is_microseconds = is_number && digits == MICROSECOND_DIGITS;
+    const struct timestamp_rules rules = {.form =
+                                              is_microseconds ? TIMESTAMP_UNIX_US : TIMESTAMP_ANY,
+                                          .zone.kind = TIMESTAMP_ZONE_OFFSET};
+    struct timestamp at;
+    const enum timestamp_result result = timestamp_read(text, &rules, &at);
+    if (result != TIMESTAMP_OK || at.seconds <= 0)
+        return ctl_fail("\"%.100s\" is not a time that can be used: it %s; give a duration such as "
+                        "90s, 10m, 2h or 3d, or a time such as \"2026-01-31 14:05\" (UTC) or "
+                        "2026-01-31T15:05:00.25+01:00",
+                        text,
+                        result == TIMESTAMP_OK ? "is not after 1970" : timestamp_problem(result));
+    if (at.seconds > now_s + CLOCK_SKEW_S)
+        return ctl_fail("\"%.100s\" is in the future; times are in UTC unless they have an offset",
                         text);
-    if (time_s > (uint64_t)time(NULL) + CLOCK_SKEW_S)
-        return ctl_fail("\"%.100s\" is in the future; times are in UTC", text);
-    *ret_time_us = time_s * 1000000;
+    *ret_time_us = (uint64_t)at.seconds * 1000000 + (uint64_t)at.nanos / 1000;
     return true;
 }
 

@@ -28,7 +28,8 @@ struct history_request {
     uint32_t runtime_count; /* that will be open at once; they must fit in memory */
 };
 
-/* Reads a past time, as below, or reports why it is none. */
+/* Reads a duration before now, or a past time (common/timestamp.h), by default in UTC. Reports any
+ * other text. */
 bool history_read_time(const char *text, uint64_t *ret_time_us);
 
 /* Sets the start from `since` ("90s", "1h", "2026-01-31 14:05", UTC; may be NULL) or from --epoch. */

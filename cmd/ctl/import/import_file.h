@@ -6,6 +6,7 @@
 #ifndef MAROON_CTL_IMPORT_FILE_H
 #define MAROON_CTL_IMPORT_FILE_H
 
+#include "common/timestamp.h"
 #include "schema/schema.h"
 
 #define IMPORT_MESSAGE_BYTES 1024
@@ -33,8 +34,6 @@ enum import_bytes {
     IMPORT_BYTES_ESCAPE
 };
 enum import_enums { IMPORT_ENUMS_UNKNOWN, IMPORT_ENUMS_NAMES, IMPORT_ENUMS_NUMBERS };
-enum import_date_order { IMPORT_DATES_UNKNOWN, IMPORT_DATES_DMY, IMPORT_DATES_MDY };
-enum import_zone { IMPORT_ZONE_UNKNOWN, IMPORT_ZONE_OFFSET, IMPORT_ZONE_LOCAL };
 enum import_empty { IMPORT_EMPTY_UNKNOWN, IMPORT_EMPTY_TEXT, IMPORT_EMPTY_UNSET };
 
 /* What the flags say about the file. Zeros: no flags. */
@@ -43,9 +42,7 @@ struct import_rules {
     const char *encoding; /* a name for iconv; NULL: Unicode */
     char delimiter;
     char decimal; /* '.' or ',' */
-    enum import_date_order date_order;
-    enum import_zone zone;
-    int32_t zone_offset_s;
+    struct timestamp_rules times;
     enum import_empty quoted_empty;
     enum import_bytes bytes;
     enum import_enums enums;
@@ -57,7 +54,7 @@ struct import_rules {
     bool needs_all_fields; /* rows are replaced, so a missing field would lose its values */
 };
 
-/* Returns false, with a message, for an invalid value. A named time zone becomes the process's own. */
+/* Returns false, with a message, for an invalid value. */
 bool import_rules_read(const struct ctl_options *options, struct import_rules *ret_rules,
                        char ret_error[IMPORT_MESSAGE_BYTES]);
 

@@ -176,8 +176,6 @@ bool import_time_read(struct import_cell *cell, const char *text, struct known_t
 bool import_duration_read(struct import_cell *cell, const char *text, struct known_time *ret_time);
 bool import_enum_read(struct import_cell *cell, const char *text,
                       const ProtobufCEnumDescriptor *type, int64_t *ret_number);
-/* Reads all of "Z", "UTC", "+01", "+0100", "+01:00" or "+00:53:28". */
-bool import_offset_read(const char *text, int32_t *ret_offset_s);
 
 #define IMPORT_MAY_BE_HEX "could be hexadecimal or Base64; pass --bytes hex or --bytes base64"
 /* Whether valid Base64 can be nothing else. */

@@ -2,14 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 #include "common/decimal.h"
-#include "common/io.h"
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
-
-#define ZONES "/usr/share/zoneinfo/"
 
 /* `choices` reads "a, b or c". Sets *ret_choice to the value's position from 1, or to 0 without one. */
 static bool choose(const char *flag, const char *value, const char *choices, int *ret_choice,
@@ -26,21 +22,6 @@ static bool choose(const char *flag, const char *value, const char *choices, int
     }
     snprintf(ret_error, IMPORT_MESSAGE_BYTES, "%s takes %s, not %.100s", flag, choices, value);
     return false;
-}
-
-/* The C library would take an unknown name for UTC, so this checks the zone's file. */
-static bool read_zone(const char *name, struct import_rules *rules) {
-    char path[256], magic[4];
-    rules->zone = IMPORT_ZONE_OFFSET;
-    if (import_offset_read(name, &rules->zone_offset_s))
-        return true;
-    rules->zone = IMPORT_ZONE_LOCAL;
-    if ((size_t)snprintf(path, sizeof path, ":" ZONES "%s", name) >= sizeof path ||
-        io_read_file(path + 1, magic, sizeof magic) != sizeof magic ||
-        memcmp(magic, "TZif", sizeof magic) != 0 || setenv("TZ", path, 1) != 0)
-        return false;
-    tzset();
-    return true;
 }
 
 static bool read_delimiter(const char *value, char *ret_delimiter) {
@@ -66,7 +47,7 @@ bool import_rules_read(const struct ctl_options *options, struct import_rules *r
         (struct import_rules){.format = (enum import_format)format,
                               .encoding = flags->encoding,
                               .decimal = "\0.,"[decimal],
-                              .date_order = (enum import_date_order)dates,
+                              .times.form = (enum timestamp_form)dates,
                               .quoted_empty = (enum import_empty)empty,
                               .bytes = (enum import_bytes)bytes,
                               .enums = (enum import_enums)enums,
@@ -97,9 +78,9 @@ bool import_rules_read(const struct ctl_options *options, struct import_rules *r
     else if (flags->delimiter && !read_delimiter(flags->delimiter, &ret_rules->delimiter))
         snprintf(ret_error, IMPORT_MESSAGE_BYTES,
                  "--delimiter takes one character or `tab`, not %.100s", flags->delimiter);
-    else if (flags->time_zone && !read_zone(flags->time_zone, ret_rules))
+    else if (flags->time_zone && !timestamp_zone_read(flags->time_zone, &ret_rules->times.zone))
         snprintf(ret_error, IMPORT_MESSAGE_BYTES,
-                 "--time-zone takes UTC, an offset such as +01:00, or a name from " ZONES
+                 "--time-zone takes UTC, an offset such as +01:00, or a name from " TIMESTAMP_ZONES
                  " (package tzdata) such as Europe/Oslo, not %.100s",
                  flags->time_zone);
     else
