@@ -21,14 +21,16 @@
 #define WIRE_APPLICATION_NAME_BYTES 64
 
 enum wire_order_kind {
-    WIRE_ORDER_OFFER = 1,     /* announces a module's hash and length */
-    WIRE_ORDER_PIECE = 2,     /* the module's next bytes, in sequence */
-    WIRE_ORDER_ACTIVATE = 3,  /* makes the module its application's active version */
-    WIRE_ORDER_PRUNE = 4,     /* drops old versions, and tables that the active one lacks */
-    WIRE_ORDER_CALL = 5,      /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
-    WIRE_ORDER_REMOVE = 6,    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
-    WIRE_ORDER_CONFIGURE = 9, /* FEATURE_ABI_3: changes an application's configuration */
-    WIRE_ORDER_ARCHIVE = 11,  /* FEATURE_ARCHIVES: confirms expired rows; it has no outcome */
+    WIRE_ORDER_OFFER = 1,          /* announces a module's hash and length */
+    WIRE_ORDER_PIECE = 2,          /* the module's next bytes, in sequence */
+    WIRE_ORDER_ACTIVATE = 3,       /* makes the module its application's active version */
+    WIRE_ORDER_PRUNE = 4,          /* drops old versions, and tables that the active one lacks */
+    WIRE_ORDER_CALL = 5,           /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
+    WIRE_ORDER_REMOVE = 6,         /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    WIRE_ORDER_CONFIGURE = 9,      /* FEATURE_ABI_3: changes an application's configuration */
+    WIRE_ORDER_ARCHIVE = 11,       /* FEATURE_ARCHIVES: confirms expired rows; it has no outcome */
+    WIRE_ORDER_OWNED_ARCHIVE = 12, /* FEATURE_ARCHIVE_OWNERS: the same, from a named destination */
+    WIRE_ORDER_RETRY = 13, /* FEATURE_COMMAND_HORIZON: encloses a command that may have run */
     /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
     WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
     WIRE_ORDER_REWIND = 8,       /* back */
@@ -93,6 +95,20 @@ struct wire_order_archive {
     uint64_t id, seq;
 };
 
+/* The destination becomes the archive's owner if it has none, or if `takes_over` is not 0. */
+struct wire_order_owned_archive {
+    struct wire_order_archive archive;
+    uint64_t owner; /* not 0 */
+    uint8_t takes_over;
+};
+
+/* Followed by a command that runs once per nonce. The state refuses that command if it may have
+ * forgotten the outcome of an earlier attempt. */
+struct wire_order_retry {
+    uint16_t kind;
+    uint64_t after_seq; /* every attempt was sent after this epoch */
+};
+
 #pragma pack(pop)
 
 static_assert(sizeof(struct wire_order_head) == 10, "on the wire");
@@ -104,13 +120,38 @@ static_assert(sizeof(struct wire_order_call) == 18, "on the wire");
 static_assert(sizeof(struct wire_order_configure) == 44, "on the wire");
 static_assert(sizeof(struct wire_order_secret) == 42, "on the wire");
 static_assert(sizeof(struct wire_order_archive) == 26, "on the wire");
+static_assert(sizeof(struct wire_order_owned_archive) == 35, "on the wire");
+static_assert(sizeof(struct wire_order_retry) == sizeof(struct wire_order_head), "on the wire");
+
+static inline uint16_t wire_order_kind(const void *order) {
+    struct wire_order_head head;
+    memcpy(&head, order, sizeof head);
+    return head.kind;
+}
+
+/* Whether a second command of this kind with the same nonce must have no effect. */
+static inline bool wire_order_runs_once(uint16_t kind) {
+    return kind == WIRE_ORDER_ACTIVATE || kind == WIRE_ORDER_PRUNE || kind == WIRE_ORDER_CALL ||
+           kind == WIRE_ORDER_REMOVE || kind == WIRE_ORDER_CONFIGURE;
+}
+
+/* Returns the length of the wire_order_retry that encloses a command, or 0 if there is none. */
+static inline uint32_t wire_order_retry_bytes(const void *order, size_t length_bytes) {
+    const uint32_t retry_bytes = sizeof(struct wire_order_retry);
+    const bool is_retry = length_bytes >= retry_bytes + sizeof(struct wire_order_head) &&
+                          wire_order_kind(order) == WIRE_ORDER_RETRY &&
+                          wire_order_runs_once(wire_order_kind((const char *)order + retry_bytes));
+    return is_retry ? retry_bytes : 0;
+}
 
 /* Whether the bytes are a command of a known kind and a valid length. */
 static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
+    const uint32_t retry_bytes = wire_order_retry_bytes(order, length_bytes);
     struct wire_order_head head;
     if (length_bytes < sizeof head)
         return false;
-    memcpy(&head, order, sizeof head);
+    length_bytes -= retry_bytes;
+    memcpy(&head, (const char *)order + retry_bytes, sizeof head);
     switch (head.kind) {
     case WIRE_ORDER_OFFER: return length_bytes == sizeof(struct wire_order_offer);
     case WIRE_ORDER_PIECE: return length_bytes > sizeof(struct wire_order_piece);
@@ -121,16 +162,11 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_CONFIGURE: return length_bytes >= sizeof(struct wire_order_configure);
     case WIRE_ORDER_SECRET: return length_bytes == sizeof(struct wire_order_secret);
     case WIRE_ORDER_ARCHIVE: return length_bytes == sizeof(struct wire_order_archive);
+    case WIRE_ORDER_OWNED_ARCHIVE: return length_bytes == sizeof(struct wire_order_owned_archive);
     case WIRE_ORDER_CONFIRM_JUMP:
     case WIRE_ORDER_REWIND: return length_bytes == sizeof head;
     }
     return false;
-}
-
-static inline uint16_t wire_order_kind(const void *order) {
-    struct wire_order_head head;
-    memcpy(&head, order, sizeof head);
-    return head.kind;
 }
 
 /* Returns the kind of the command in a checked epoch, or 0 if it has none. */
@@ -146,11 +182,13 @@ static inline bool wire_order_sets_time(uint16_t kind) {
 
 /* Returns the feature that a cluster needs before its log may have a command of this kind. */
 static inline enum level_feature wire_order_feature(uint16_t kind) {
-    return kind == WIRE_ORDER_SECRET      ? FEATURE_SECURE_RANDOM
-           : kind == WIRE_ORDER_ARCHIVE   ? FEATURE_ARCHIVES
-           : kind == WIRE_ORDER_CONFIGURE ? FEATURE_ABI_3
-           : wire_order_sets_time(kind)   ? FEATURE_GUARDED_TIME
-                                          : FEATURE_DEPLOYMENTS;
+    return kind == WIRE_ORDER_SECRET          ? FEATURE_SECURE_RANDOM
+           : kind == WIRE_ORDER_ARCHIVE       ? FEATURE_ARCHIVES
+           : kind == WIRE_ORDER_OWNED_ARCHIVE ? FEATURE_ARCHIVE_OWNERS
+           : kind == WIRE_ORDER_RETRY         ? FEATURE_COMMAND_HORIZON
+           : kind == WIRE_ORDER_CONFIGURE     ? FEATURE_ABI_3
+           : wire_order_sets_time(kind)       ? FEATURE_GUARDED_TIME
+                                              : FEATURE_DEPLOYMENTS;
 }
 
 #endif

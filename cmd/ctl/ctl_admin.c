@@ -57,7 +57,7 @@ static enum ctl_admin_state send_request(struct run *run) {
     const struct ctl_admin_command *command = run->command;
     struct ctl_admin_attempt *attempt = &run->attempt;
     const struct ctl_response response =
-        ctl_admin_post(attempt->address, command->path, command->body, command->body_bytes);
+        ctl_admin_post(attempt->address, attempt->path, command->body, command->body_bytes);
 
     attempt->is_accepted = response.reason == ADMIN_ACCEPTED;
     attempt->may_have_arrived |= attempt->is_accepted || response.reason == ADMIN_NO_RESPONSE;
@@ -105,9 +105,10 @@ static void report_timeout(const struct run *run, uint64_t wait_s) {
 }
 
 bool ctl_admin_run(const struct ctl_options *options, const struct ctl_admin_command *command) {
-    struct run run = {.command = command,
-                      .attempt = {.options = options, .address = command->node},
-                      .backoff_ms = BACKOFF_MIN_MS};
+    struct run run = {
+        .command = command,
+        .attempt = {.options = options, .address = command->node, .path = command->path},
+        .backoff_ms = BACKOFF_MIN_MS};
     const uint64_t wait_s = command->wait_s ? command->wait_s : CTL_ADMIN_WAIT_S;
     uint64_t progress = 0, progress_ms = clock_now_ms();
     useconds_t poll_us = POLL_MIN_US;

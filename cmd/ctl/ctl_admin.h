@@ -32,6 +32,7 @@ struct ctl_admin_attempt {
     const json_t *status;  /* its /v1/status */
     bool may_have_arrived; /* at any leader */
     bool is_accepted;      /* by this leader, in its current term */
+    const char *path;      /* of the next request; `check` may replace it */
     uint64_t progress;     /* `check` may change this number, which restarts the time limit */
 };
 

@@ -5,11 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/buffer.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
+#include "proto/levels.h"
 
 static void list_node(struct ctl_listed *listed, const char *address) {
     const int index = listed->count++;
@@ -133,6 +135,7 @@ static json_t *outcome_of(const struct ctl_listed *listed, uint64_t nonce) {
 struct order {
     uint64_t nonce;
     uint64_t sent_seq; /* the command can only run after this epoch */
+    struct buffer retry_path;
     json_t *outcome;
 };
 
@@ -144,6 +147,16 @@ static bool may_be_forgotten(const struct order *order, const json_t *node) {
     for (size_t i = 0; i < json_array_size(outcomes); i++)
         newer += ctl_number(json_array_get(outcomes, i), "epoch") > order->sent_seq;
     return newer >= CODES_OUTCOMES_MAX;
+}
+
+/* That list may be stale by the time a retry executes, so from level 11 the state repeats the check. */
+static bool mark_as_retry(struct order *order, struct ctl_admin_attempt *attempt) {
+    if (order->retry_path.length_bytes > 0 ||
+        !level_has(ctl_number(attempt->status, "level"), FEATURE_COMMAND_HORIZON))
+        return true;
+    buffer_printf(&order->retry_path, "%s&retry_after=%" PRIu64, attempt->path, order->sent_seq);
+    attempt->path = buffer_text(&order->retry_path);
+    return !order->retry_path.failed;
 }
 
 static enum ctl_admin_state check_order(void *context, struct ctl_admin_attempt *attempt) {
@@ -165,6 +178,9 @@ static enum ctl_admin_state check_order(void *context, struct ctl_admin_attempt 
               "check whether the command took effect before you repeat it\n",
               stderr);
         state = CTL_ADMIN_FAILED;
+    } else if (!mark_as_retry(order, attempt)) {
+        fputs("maroonctl: out of memory; the command may still take effect\n", stderr);
+        state = CTL_ADMIN_FAILED;
     }
     ctl_list_free(&listed);
     return state;
@@ -179,16 +195,20 @@ enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *p
     struct order order = {.nonce = nonce};
     const struct ctl_admin_command command = {
         .path = path, .check = check_order, .context = &order, .wait_s = CTL_STALL_S};
-    if (!ctl_admin_run(options, &command))
+    const bool has_outcome = ctl_admin_run(options, &command);
+    buffer_free(&order.retry_path);
+    if (!has_outcome)
         return CTL_REFUSED;
 
     json_t *outcome = order.outcome;
     const bool done = !strcmp(ctl_said(outcome, "code"), "ok");
     const bool later = !strcmp(ctl_said(outcome, "code"), "unavailable");
+    const bool unknown = !strcmp(ctl_said(outcome, "code"), "unknown");
     if (done) /* the operator's next request to that node should see the effect */
         (void)ctl_discovery_wait_executed(options->nodes[0], ctl_number(outcome, "epoch"));
     else if (!later)
-        fprintf(stderr, "maroonctl: refused: %s\n", ctl_said(outcome, "message"));
+        fprintf(stderr, "maroonctl: %s%s\n",
+                unknown ? "" : "refused: ", ctl_said(outcome, "message"));
     if (done && ret_message)
         *ret_message = strdup(ctl_said(outcome, "message"));
     json_decref(outcome);

@@ -33,21 +33,33 @@ static void create_missing(struct database *database, const char *schema) {
                 " tables text NOT NULL DEFAULT '', catalog jsonb);"
                 "INSERT INTO %I.maroon_sink DEFAULT VALUES;",
                 schema, schema);
+    if (!database_has_row(database,
+                          "SELECT FROM information_schema.columns WHERE table_schema = $1"
+                          " AND table_name = 'maroon_sink' AND column_name = 'destination'",
+                          parameters))
+        sql_add(&sql,
+                "ALTER TABLE %I.maroon_sink ADD destination uuid NOT NULL"
+                " DEFAULT md5(random()::text || clock_timestamp()::text)::uuid",
+                schema);
     database_run(database, buffer_text(&sql));
     buffer_free(&sql);
 }
 
+/* The owner includes the database's oid, so that a copy of the database is another destination. */
 void cursor_row_load(struct database *database, const char *schema, const char *tables,
                      struct cursor_row *ret_row) {
     *ret_row = (struct cursor_row){0};
     database_begin(database);
     create_missing(database, schema);
     struct buffer sql = {0};
-    sql_add(&sql,
-            "SELECT generation, cursor, (extract(epoch FROM epoch_time) * 1e6)::bigint, catalog,"
-            " tables, string_to_array(tables, ',') @> string_to_array($1, ',')"
-            " AND string_to_array(tables, ',') <@ string_to_array($1, ',') FROM %I.maroon_sink",
-            schema);
+    sql_add(
+        &sql,
+        "SELECT generation, cursor, (extract(epoch FROM epoch_time) * 1e6)::bigint, catalog,"
+        " tables, string_to_array(tables, ',') @> string_to_array($1, ',')"
+        " AND string_to_array(tables, ',') <@ string_to_array($1, ','),"
+        " destination || '-' || (SELECT oid FROM pg_database WHERE datname = current_database())"
+        " FROM %I.maroon_sink",
+        schema);
     PGresult *result = database_query(database, buffer_text(&sql), (const char *[]){tables, NULL});
     buffer_free(&sql);
     if (PQntuples(result) == 1) {
@@ -57,6 +69,7 @@ void cursor_row_load(struct database *database, const char *schema, const char *
         ret_row->catalog = json_loads(PQgetvalue(result, 0, 3), 0, NULL);
         snprintf(ret_row->tables, sizeof ret_row->tables, "%s", PQgetvalue(result, 0, 4));
         ret_row->same_tables = PQgetvalue(result, 0, 5)[0] == 't';
+        snprintf(ret_row->owner, sizeof ret_row->owner, "%s", PQgetvalue(result, 0, 6));
     } else {
         database_fail(database,
                       "the row of %s.maroon_sink was deleted; restore it, or use another --schema",

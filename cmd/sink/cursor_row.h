@@ -22,6 +22,7 @@ struct feed_position {
 
 struct cursor_row {
     uint64_t generation;
+    char owner[64]; /* names this destination to the cluster; safe in a URL */
     struct feed_position position;
     json_t *catalog;  /* or NULL; the caller's */
     bool same_tables; /* the tables were loaded with the given filter */

@@ -194,12 +194,13 @@ long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYT
 }
 
 long feed_confirm(const struct sink_options *options, const char *reader, const char *cursor,
-                  uint64_t table_id, char ret_error[FEED_ERROR_BYTES]) {
+                  uint64_t table_id, const char *owner, char ret_error[FEED_ERROR_BYTES]) {
     struct credentials credentials = {0};
     struct transfer transfer = {.error = ret_error};
     struct buffer path = {0};
     long status = 0;
-    buffer_printf(&path, "/v1/changes/confirm?cursor=%s&id=%" PRIu64, cursor, table_id);
+    buffer_printf(&path, "/v1/changes/confirm?cursor=%s&id=%" PRIu64 "&owner=%s%s", cursor,
+                  table_id, owner, options->take_over ? "&takeOver=1" : "");
     if (http_handle_open(&transfer.http, REFUSAL_MAX_BYTES) != CURLE_OK) {
         snprintf(ret_error, FEED_ERROR_BYTES, "libcurl is out of memory or file descriptors");
     } else if (load_credentials(options, &credentials, ret_error)) {

@@ -24,9 +24,10 @@ struct feed_request {
 long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYTES]);
 
 /* Tells the cluster that a table's archive is stored up to the cursor. Returns the HTTP status, or 0 without a
- * response: 200 once the cluster has those entries no more, 202 before that, and otherwise sets `ret_error`. */
+ * response: 200 once the cluster has those entries no more, 202 before that, and otherwise sets `ret_error`.
+ * It is 409 if another destination than `owner` keeps the archive. */
 long feed_confirm(const struct sink_options *options, const char *reader, const char *cursor,
-                  uint64_t table_id, char ret_error[FEED_ERROR_BYTES]);
+                  uint64_t table_id, const char *owner, char ret_error[FEED_ERROR_BYTES]);
 
 /* Returns whether the token and identity files can be used. */
 bool feed_check_credentials(const struct sink_options *options, char ret_error[FEED_ERROR_BYTES]);

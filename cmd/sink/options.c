@@ -68,6 +68,8 @@ static void print_help(void) {
             printf("      Default: %s\n", keys[i].fallback);
     }
     puts("  --resync\n      Load all rows again, in one transaction, and continue from there.\n"
+         "  --take-over\n      Make this database the one that keeps the expired rows, in place of "
+         "another.\n"
          "  --once\n      Exit after catching up, or at the first error, instead of retrying.\n"
          "  --check-config\n      Check the options and exit.\n"
          "  --help, --version\n\n"
@@ -260,6 +262,8 @@ void options_parse(int argc, char **argv, struct sink_options *ret_options) {
             exit(SINK_EXIT_OK);
         } else if (strcmp(argv[i], "--resync") == 0) {
             ret_options->resync = true;
+        } else if (strcmp(argv[i], "--take-over") == 0) {
+            ret_options->take_over = true;
         } else if (strcmp(argv[i], "--once") == 0) {
             ret_options->once = true;
         } else if (strcmp(argv[i], "--check-config") == 0) {

@@ -19,7 +19,7 @@ struct sink_options {
     size_t reader_count;
     const char *to, *schema, *tables, *keep_expired, *token_file, *identity_file, *metrics;
     uint64_t batch_ms, buffer_bytes;
-    bool resync, once;
+    bool resync, take_over, once;
 };
 
 /* Exits after --help, --version and --check-config, and with a message if an option is invalid. It overwrites

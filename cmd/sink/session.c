@@ -23,6 +23,7 @@
 #define STANDSTILL_MAX_MS 15000
 #define CONFIRM_INTERVAL_MS 1000
 #define CONFIRM_BACKOFF_MS 10000 /* an attempt that times out stops the feed meanwhile */
+#define CONFIRM_IDLE_MS 60000    /* claims the archives after an upgrade, even if no row expires */
 #define CONFIRM_ATTEMPTS_MAX 30  /* with --once */
 #define BATCH_USES_MAX 1000
 #define RECORD_DEPTH_MAX 4096 /* a reader nests up to 1,024 messages, and a list or map in each */
@@ -150,25 +151,28 @@ static bool save(struct session *session) {
     return is_healthy(session);
 }
 
-/* The cluster may lose a confirmation, so this repeats it until the entries are gone. Returns whether they are. */
+/* The cluster may lose a confirmation, so this repeats it until the entries are gone. Returns false while another
+ * attempt could help. */
 static bool confirm_archives(struct session *session) {
     const json_t *tables = json_object_get(session->row.catalog, "tables");
     const struct feed_position *saved = &session->row.position;
     char error[FEED_ERROR_BYTES];
-    bool are_gone = true, fails = false;
+    bool are_gone = true, fails = false, is_foreign = false;
     for (size_t i = 0; i < json_array_size(tables) && !fails; i++) {
         const json_t *table = json_array_get(tables, i);
         if (!member_flag(table, "storesArchive"))
             continue;
-        const long status = feed_confirm(session->options, session->request.reader, saved->cursor,
-                                         (uint64_t)member_number(table, "id"), error);
-        fails = status != 200 && status != 202;
-        if (fails && !session->confirm_fails)
+        const long status =
+            feed_confirm(session->options, session->request.reader, saved->cursor,
+                         (uint64_t)member_number(table, "id"), session->row.owner, error);
+        fails = status != 200 && status != 202 && status != 409;
+        is_foreign |= status == 409;
+        if ((fails || status == 409) && !session->confirm_fails)
             mrn_log_warning("confirm_failed", "table=%s why=%s",
                             mrn_log_quote(member_text(table, "name")), mrn_log_quote(error));
-        are_gone &= status == 200;
+        are_gone &= status == 200 || status == 409;
     }
-    session->confirm_fails = fails;
+    session->confirm_fails = fails || is_foreign;
     session->confirm_due_ms = clock_now_ms() + (fails ? CONFIRM_BACKOFF_MS : CONFIRM_INTERVAL_MS);
     if (are_gone)
         session->confirmed_epoch = saved->epoch;
@@ -177,9 +181,10 @@ static bool confirm_archives(struct session *session) {
 
 /* An open transaction may have a catalog that the stored cursor does not go with. */
 static bool is_confirmation_due(const struct session *session) {
+    const bool has_entries =
+        session->confirmed_epoch == 0 || session->confirmed_epoch < session->archived_epoch;
     return !session->wants_snapshot && !session->in_transaction && session->batch != NULL &&
-           (session->confirmed_epoch == 0 || session->confirmed_epoch < session->archived_epoch) &&
-           clock_now_ms() >= session->confirm_due_ms;
+           clock_now_ms() >= session->confirm_due_ms + (has_entries ? 0 : CONFIRM_IDLE_MS);
 }
 
 static bool on_pause(void *context, uint64_t *wait_ms) {

@@ -303,7 +303,9 @@ void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *r
         admin_app_config_complete(setup, reads, order.bytes, order.length_bytes, done, context);
     } else {
         if (valid)
-            config.status = admin_orders_give(setup, order.bytes, order.length_bytes, &config.body);
+            config.status =
+                admin_orders_give_once(setup, admin_orders_retry_after(argument, context),
+                                       order.bytes, order.length_bytes, &config.body);
         done(context, config.status, config.body);
     }
     buffer_free(&order);

@@ -231,8 +231,36 @@ unsigned admin_orders_give(const struct admin_setup *setup, const void *bytes, s
     return admin_say(MHD_HTTP_ACCEPTED, "ordered; see orders in /v1/applications", ret_body);
 }
 
+uint64_t admin_orders_retry_after(admin_argument argument, void *context) {
+    const char *text = argument(context, "retry_after");
+    uint64_t seq;
+    if (!text)
+        return 0;
+    return decimal_read(text, &seq) && seq > 0 ? seq : 1;
+}
+
+unsigned admin_orders_give_once(const struct admin_setup *setup, uint64_t retry_after_seq,
+                                const void *bytes, size_t length_bytes, char **ret_body) {
+    const struct wire_order_retry retry = {WIRE_ORDER_RETRY, retry_after_seq};
+    uint8_t order[WIRE_ORDER_MAX_BYTES];
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    if (retry_after_seq == 0 || !level_has(facts.level, FEATURE_COMMAND_HORIZON))
+        return admin_orders_give(setup, bytes, length_bytes, ret_body);
+    if (sizeof retry + length_bytes > sizeof order)
+        return admin_say(MHD_HTTP_CONFLICT,
+                         "the command is too long to be retried safely; check whether it took "
+                         "effect before you repeat it",
+                         ret_body);
+
+    memcpy(order, &retry, sizeof retry);
+    memcpy(order + sizeof retry, bytes, length_bytes);
+    return admin_orders_give(setup, order, sizeof retry + length_bytes, ret_body);
+}
+
 static unsigned prune_or_remove(const struct admin_setup *setup, uint16_t kind, uint64_t nonce,
-                                const char *name, char **ret_body) {
+                                admin_argument argument, void *context, char **ret_body) {
+    const char *name = argument(context, "name");
     struct wire_order_prune order = {.head = {kind, nonce}};
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
@@ -247,7 +275,8 @@ static unsigned prune_or_remove(const struct admin_setup *setup, uint16_t kind, 
         mrn_log_warning("removal_asked", "application=%s", mrn_log_quote(name));
     else
         mrn_log_warning("prune_asked", "application=%s", mrn_log_quote(name));
-    return admin_orders_give(setup, &order, sizeof order, ret_body);
+    return admin_orders_give_once(setup, admin_orders_retry_after(argument, context), &order,
+                                  sizeof order, ret_body);
 }
 
 unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
@@ -263,10 +292,9 @@ unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
     if (!nonce_text || !decimal_read(nonce_text, &nonce) || !nonce)
         return admin_say(MHD_HTTP_BAD_REQUEST, "nonce is missing, or no number above 0", ret_body);
     if (!strcmp(what, "prune"))
-        return prune_or_remove(setup, WIRE_ORDER_PRUNE, nonce, argument(context, "name"), ret_body);
+        return prune_or_remove(setup, WIRE_ORDER_PRUNE, nonce, argument, context, ret_body);
     if (!strcmp(what, "remove"))
-        return prune_or_remove(setup, WIRE_ORDER_REMOVE, nonce, argument(context, "name"),
-                               ret_body);
+        return prune_or_remove(setup, WIRE_ORDER_REMOVE, nonce, argument, context, ret_body);
     if (!code_text || !dump_name_of_text(code_text, &code) ||
         (replaces_text && !dump_name_of_text(replaces_text, &replaces)))
         return admin_say(MHD_HTTP_BAD_REQUEST, "code or replaces is not 64 hex digits", ret_body);
@@ -289,5 +317,6 @@ unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
     const struct wire_order_activate activate = {{WIRE_ORDER_ACTIVATE, nonce}, code, replaces};
     mrn_log_warning("activation_asked", "application=%s code=%.16s",
                     mrn_log_quote(entry.application), code_text);
-    return admin_orders_give(setup, &activate, sizeof activate, ret_body);
+    return admin_orders_give_once(setup, admin_orders_retry_after(argument, context), &activate,
+                                  sizeof activate, ret_body);
 }

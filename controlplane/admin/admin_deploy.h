@@ -45,6 +45,12 @@ const char *admin_orders_refused(const struct admin_setup *setup, unsigned *ret_
 /* Submits an admin command (proto/wire_orders.h). Returns the HTTP status. */
 unsigned admin_orders_give(const struct admin_setup *setup, const void *bytes, size_t length_bytes,
                            char **ret_body);
+/* Returns the argument retry_after: the epoch after which the client first sent this command. It is 0 for a first
+ * attempt. A malformed value counts as the oldest epoch. */
+uint64_t admin_orders_retry_after(admin_argument argument, void *context);
+/* Submits a command that runs once per nonce, as a retry unless `retry_after_seq` is 0. Returns the HTTP status. */
+unsigned admin_orders_give_once(const struct admin_setup *setup, uint64_t retry_after_seq,
+                                const void *bytes, size_t length_bytes, char **ret_body);
 /* Builds a body with this message. Returns `status`. */
 unsigned admin_say(unsigned status, const char *message, char **ret_body);
 

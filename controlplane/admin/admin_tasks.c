@@ -505,6 +505,7 @@ struct change {
     Maroon__V1__ListRequest list; /* the calls that are still to be checked for that */
     struct admin_reads *reads;
     size_t request_bytes;
+    uint64_t retry_after_seq;
     struct {
         struct wire_order_call call;
         uint8_t request[WIRE_ORDER_MAX_BYTES - sizeof(struct wire_order_call)];
@@ -513,9 +514,9 @@ struct change {
 
 static enum MHD_Result check_argument(void *context, enum MHD_ValueKind kind, const char *name,
                                       size_t name_bytes, const char *value, size_t value_bytes) {
-    static const char *const NAMES[] = {"",       "change",  "nonce",    "id",    "step",
-                                        "method", "stage",   "older_s",  "after", "ended",
-                                        "key",    "refused", "response", "at",    "request"};
+    static const char *const NAMES[] = {
+        "",      "change", "nonce", "id",      "step",     "method", "stage",   "older_s",
+        "after", "ended",  "key",   "refused", "response", "at",     "request", "retry_after"};
     struct admin_tasks_arguments *arguments = context;
     uint32_t place = place_of(name, NAMES, sizeof NAMES / sizeof *NAMES);
     (void)kind;
@@ -646,6 +647,7 @@ static const char *read_change(admin_argument argument, void *context, struct ch
     change->order.call = (struct wire_order_call){.head = {WIRE_ORDER_CALL, nonce},
                                                   .service = wire_name_id(SERVICE, strlen(SERVICE)),
                                                   .method = wire_name_id("Change", 6)};
+    change->retry_after_seq = admin_orders_retry_after(argument, context);
     change->request_bytes = maroon__v1__change_request__pack(&request, change->order.request);
     /* Reconciling all calls clears the sign by which the resume would recognize a restore. */
     change->resumes_all = (request.change == MAROON__V1__CHANGE__CHANGE_RESUME ||
@@ -676,8 +678,9 @@ static void give_order(struct change *change) {
                         mrn_log_quote(change->method[0] ? change->method : "-"));
     if (change->resumes_all)
         admin_clock_resume(change->setup, change->order.call.head.nonce);
-    unsigned status = admin_orders_give(change->setup, &change->order,
-                                        sizeof change->order.call + change->request_bytes, &body);
+    unsigned status =
+        admin_orders_give_once(change->setup, change->retry_after_seq, &change->order,
+                               sizeof change->order.call + change->request_bytes, &body);
     change->done(change->context, status, body);
 }
 

@@ -27,8 +27,6 @@ struct deployed {
     struct machines *machines;
     uint32_t machines_news;
     bool has_modules;
-    uint64_t nonces[CODES_OUTCOMES_MAX]; /* of the last orders */
-    uint32_t nonce_next;
     uint64_t look_at_ns, waits_since_ns;
     bool changed; /* since the control plane was told */
     bool prepares;
@@ -149,18 +147,20 @@ static void list_codes(struct stage *s) {
 }
 
 static void list_outcomes(struct stage *s, struct codes_page *page) {
-    struct deployed *d = s->execute.deployed;
-    struct runtime_order_outcome outcome;
+    const struct runtime_order_outcome *slots;
+    const uint32_t slot_count = runtime_order_outcomes(s->execute.runtime, &slots);
+    assert(slot_count <= CODES_OUTCOMES_MAX);
     page->outcome_count = 0;
-    for (uint32_t i = 0; i < CODES_OUTCOMES_MAX; i++) {
-        if (!d->nonces[i] || !runtime_order_outcome(s->execute.runtime, d->nonces[i], &outcome))
+    for (uint32_t i = 0; i < slot_count; i++) {
+        const struct runtime_order_outcome *outcome = &slots[i];
+        if (outcome->seq == 0)
             continue;
         struct codes_outcome *to = &page->outcomes[page->outcome_count++];
         *to = (struct codes_outcome){
-            .nonce = outcome.nonce, .seq = outcome.seq, .code = outcome.code};
+            .nonce = outcome->nonce, .seq = outcome->seq, .code = outcome->code};
         struct reason_message reason;
         snprintf(to->text, sizeof to->text, "%.*s", (int)sizeof to->text - 1,
-                 reason_text(outcome.code, outcome.text, &reason));
+                 reason_text(outcome->code, outcome->text, &reason));
     }
 }
 
@@ -186,18 +186,6 @@ static void look(struct stage *s) {
 
 void stage_deployed_changed(struct stage *s) {
     s->execute.deployed->changed = s->execute.deployed->prepares = true;
-}
-
-void stage_deployed_ordered(struct stage *s, const void *order) {
-    struct deployed *d = s->execute.deployed;
-    struct wire_order_head head;
-    uint32_t place = 0; /* all pieces of a file have the same nonce */
-    memcpy(&head, order, sizeof head);
-    while (place < CODES_OUTCOMES_MAX && d->nonces[place] != head.nonce)
-        place++;
-    if (place == CODES_OUTCOMES_MAX)
-        d->nonces[d->nonce_next++ % CODES_OUTCOMES_MAX] = head.nonce;
-    stage_deployed_changed(s);
 }
 
 uint32_t stage_deployed_poll(struct stage *s) {

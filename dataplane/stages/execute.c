@@ -451,7 +451,7 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
     atomic_fetch_add_explicit(&s->status->transactions_committed, x->transactions,
                               memory_order_relaxed);
     if (epoch.order)
-        stage_deployed_ordered(s, epoch.order);
+        stage_deployed_changed(s);
     x->of_cluster = wire_epoch_of_cluster(d->epoch) != NULL;
     if (x->of_cluster) /* before anybody hears that it is executed */
         stage_settings_tell(s);

@@ -611,7 +611,6 @@ void stage_deployed_close(struct stage *s);
 void stage_deployed_machine(struct stage *s, struct runtime_machine *ret_machine);
 /* The state has other code, perhaps: an order was executed, or a snapshot was taken. */
 void stage_deployed_changed(struct stage *s);
-void stage_deployed_ordered(struct stage *s, const void *order);
 uint32_t stage_deployed_poll(struct stage *s);
 /* Whether the next epoch waits for machine code. */
 void stage_deployed_waits(struct stage *s, bool waits);

@@ -122,5 +122,8 @@ struct runtime_order_outcome {
  * any other, it returns false. */
 bool runtime_order_outcome(const struct runtime *runtime, uint64_t nonce,
                            struct runtime_order_outcome *ret_outcome);
+/* Returns the number of slots for outcomes, which stay valid until the next epoch. A free slot has `seq` 0. */
+uint32_t runtime_order_outcomes(const struct runtime *runtime,
+                                const struct runtime_order_outcome **ret_slots);
 
 #endif

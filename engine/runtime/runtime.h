@@ -63,6 +63,7 @@
 #include <maroon/error.h>
 
 #include "proto/wire_members.h"
+#include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 #include "runtime/deployed.h"
 #include "runtime/state/crew.h"
@@ -169,6 +170,7 @@ struct runtime_epoch {
     uint32_t body_count;
     const void *order; /* of a control of kind ORDER: its bytes (proto/wire_orders.h); NULL: none */
     uint32_t order_bytes;
+    uint64_t retry_after_seq; /* of the wire_order_retry that enclosed `order`; 0: none did */
     const struct wire_members *members; /* of a control of kind MEMBERS; NULL: none */
 };
 
@@ -182,6 +184,12 @@ static inline struct runtime_epoch runtime_epoch_of(const void *epoch, struct wi
                                    .controls = wire_epoch_controls(epoch),
                                    .control_count = head->control_count};
     result.order = wire_epoch_order(epoch, &result.order_bytes);
+    if (wire_order_retry_bytes(result.order, result.order_bytes) != 0) {
+        const struct wire_order_retry *retry = (const struct wire_order_retry *)result.order;
+        result.retry_after_seq = retry->after_seq;
+        result.order = retry + 1;
+        result.order_bytes -= (uint32_t)sizeof *retry;
+    }
     result.members = wire_epoch_members(epoch);
     return result;
 }

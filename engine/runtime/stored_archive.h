@@ -13,6 +13,7 @@ struct stored_archive {
     uint64_t first_bytes, end_bytes; /* offsets in its stream */
     uint32_t lasting_id;             /* of its table */
     uint32_t is_active;              /* the active version has the option */
+    uint64_t owner; /* the only destination that may confirm; 0: any that names none */
 };
 
 /* Returns false unless the table's active version has an archive. */

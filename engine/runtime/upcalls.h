@@ -52,8 +52,9 @@ void tasks_offers_hear(struct runtime *runtime, uint64_t range, uint64_t owner);
 void tasks_offers_serve(struct runtime *runtime);
 /* Deletes an epoch's share of the expired rows. Requires deployment->expiring_count > 0. NO_MEMORY. */
 int tasks_expire(struct runtime *runtime, uint32_t transaction_count);
-/* Executes WIRE_ORDER_ARCHIVE. It ignores an unknown id, and an epoch that has not been executed. */
-void tasks_archive_confirm(struct runtime *runtime, const struct wire_order_archive *order);
+/* Executes a confirmation. It ignores an unknown id, an epoch that has not been executed, and any destination but the
+ * owner. */
+void tasks_archive_confirm(struct runtime *runtime, const struct wire_order_owned_archive *order);
 /* Executes an admin command of kind CALL: Tasks/Change. */
 void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                  struct runtime_order_outcome *outcome);

@@ -57,11 +57,21 @@ static bool ended_before(const struct runtime *runtime, const struct runtime_epo
                          struct runtime_order_outcome *ret_outcome) {
     struct wire_order_head head;
     uint16_t kind = kind_of(epoch);
-    if (kind != WIRE_ORDER_ACTIVATE && kind != WIRE_ORDER_PRUNE && kind != WIRE_ORDER_CALL &&
-        kind != WIRE_ORDER_REMOVE && kind != WIRE_ORDER_CONFIGURE)
+    if (!wire_order_runs_once(kind))
         return false;
     memcpy(&head, epoch->order, sizeof head);
     return runtime_order_outcome(runtime, head.nonce, ret_outcome) && ret_outcome->kind == kind;
+}
+
+/* Outcomes are dropped oldest first. While one from before the first attempt remains, or a slot is free, the outcome of
+ * that attempt cannot have been dropped. */
+static bool may_be_forgotten(const struct runtime *runtime, const struct runtime_epoch *epoch) {
+    if (epoch->retry_after_seq == 0)
+        return false;
+    for (uint32_t i = 0; i < CATALOGUE_OUTCOMES; i++)
+        if (runtime_catalogue(runtime)->outcomes[i].seq <= epoch->retry_after_seq)
+            return false;
+    return true;
 }
 
 int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epoch) {
@@ -75,7 +85,8 @@ int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epo
         return MRN_ERR_AGAIN;
     struct wire_order_activate order;
     struct runtime_order_outcome outcome;
-    if (kind_of(epoch) != WIRE_ORDER_ACTIVATE || ended_before(runtime, epoch, &outcome))
+    if (kind_of(epoch) != WIRE_ORDER_ACTIVATE || ended_before(runtime, epoch, &outcome) ||
+        may_be_forgotten(runtime, epoch))
         return runtime_prune_job_ready(runtime, epoch, ROWS_AT_ONCE);
     memset(&outcome, 0, sizeof outcome);
     uint32_t code;
@@ -95,8 +106,16 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         struct wire_order_offer offer;
         struct wire_order_activate activate;
         struct wire_order_prune prune;
-        struct wire_order_archive archive;
-    } order = {0};
+        struct wire_order_owned_archive archive; /* without an owner for WIRE_ORDER_ARCHIVE */
+    } order;
+    memset(&order, 0, sizeof order);
+    if (may_be_forgotten(runtime, epoch)) {
+        runtime_order_refuse(
+            outcome, MRN_CODE_UNKNOWN,
+            "the outcome is unknown, because too many other commands ran meanwhile; "
+            "check whether the command took effect before you repeat it");
+        return 0;
+    }
     if (wire_order_sets_time(kind))
         return 0; /* the epoch's time is its effect */
     if (kind == WIRE_ORDER_SECRET) {
@@ -114,7 +133,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
     }
     memcpy(&order, epoch->order, epoch->order_bytes);
-    if (kind == WIRE_ORDER_ARCHIVE) {
+    if (kind == WIRE_ORDER_ARCHIVE || kind == WIRE_ORDER_OWNED_ARCHIVE) {
         tasks_archive_confirm(runtime, &order.archive);
         outcome->seq = 0;
         return 0;
@@ -212,6 +231,13 @@ bool runtime_order_outcome(const struct runtime *runtime, uint64_t nonce,
         return true;
     }
     return false;
+}
+
+uint32_t runtime_order_outcomes(const struct runtime *runtime,
+                                const struct runtime_order_outcome **ret_slots) {
+    const struct catalogue *catalogue = runtime_catalogue(runtime);
+    *ret_slots = catalogue != NULL ? catalogue->outcomes : NULL;
+    return catalogue != NULL ? CATALOGUE_OUTCOMES : 0;
 }
 
 bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code) {

@@ -99,6 +99,8 @@ const char *runtime_order_name(const void *order) {
     if (!order)
         return NULL;
     memcpy(&head, order, sizeof head);
+    if (head.kind == WIRE_ORDER_RETRY)
+        memcpy(&head, (const struct wire_order_retry *)order + 1, sizeof head);
     switch ((enum wire_order_kind)head.kind) {
     case WIRE_ORDER_OFFER: return "offer";
     case WIRE_ORDER_PIECE: return "piece";
@@ -108,9 +110,11 @@ const char *runtime_order_name(const void *order) {
     case WIRE_ORDER_REMOVE: return "remove";
     case WIRE_ORDER_CONFIGURE: return "configure";
     case WIRE_ORDER_SECRET: return "secret";
-    case WIRE_ORDER_ARCHIVE: return "archive";
+    case WIRE_ORDER_ARCHIVE:
+    case WIRE_ORDER_OWNED_ARCHIVE: return "archive";
     case WIRE_ORDER_CONFIRM_JUMP: return "confirm";
     case WIRE_ORDER_REWIND: return "rewind";
+    case WIRE_ORDER_RETRY: break;
     }
     return "unknown";
 }

@@ -50,9 +50,13 @@ static struct change change_of(struct runtime *runtime, uint32_t index) {
     return (struct change){runtime, index, archive_at(runtime, index), NULL, 0};
 }
 
+/* A record without an owner has the length that it had at level 10. */
 static void store(void *user) {
     const struct change *change = user;
-    pieces_write(change->index, PIECE_ARCHIVE, 0, &change->archive, sizeof change->archive);
+    const uint32_t length_bytes = change->archive.owner != 0
+                                      ? sizeof change->archive
+                                      : offsetof(struct stored_archive, owner);
+    pieces_write(change->index, PIECE_ARCHIVE, 0, &change->archive, length_bytes);
 }
 
 bool stored_archive_of(const struct runtime *runtime, uint32_t lasting_id,
@@ -193,11 +197,16 @@ static void confirm(struct change *change, uint64_t seq) {
     runtime_archives_head_change(change->runtime)->has_garbage = 1;
 }
 
-void tasks_archive_confirm(struct runtime *runtime, const struct wire_order_archive *order) {
+void tasks_archive_confirm(struct runtime *runtime, const struct wire_order_owned_archive *order) {
     for (uint32_t i = 0; i < archive_count(runtime); i++) {
         struct change change = change_of(runtime, i);
-        if (change.archive.id == order->id && order->seq <= region(runtime)->exec_seq)
-            confirm(&change, order->seq);
+        if (change.archive.id != order->archive.id ||
+            order->archive.seq > region(runtime)->exec_seq)
+            continue;
+        if (change.archive.owner == 0 || order->takes_over)
+            change.archive.owner = order->owner;
+        if (change.archive.owner == order->owner)
+            confirm(&change, order->archive.seq);
     }
 }
 
@@ -279,6 +288,7 @@ static void start(struct runtime *runtime, uint32_t lasting_id) {
     change.archive.confirmed_seq = region(runtime)->exec_seq;
     change.archive.lasting_id = lasting_id;
     change.archive.is_active = 1;
+    change.archive.owner = 0;
     if (tasks_try(runtime, store, &change) && is_new)
         runtime_archives_head_change(runtime)->count++;
 }

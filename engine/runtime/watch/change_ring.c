@@ -65,7 +65,8 @@ static bool invalidates_everything(const struct runtime_epoch *epoch) {
     memcpy(&head, epoch->order, sizeof head);
     return head.kind != WIRE_ORDER_OFFER && head.kind != WIRE_ORDER_PIECE &&
            head.kind != WIRE_ORDER_CALL && head.kind != WIRE_ORDER_CONFIGURE &&
-           head.kind != WIRE_ORDER_SECRET && head.kind != WIRE_ORDER_ARCHIVE;
+           head.kind != WIRE_ORDER_SECRET && head.kind != WIRE_ORDER_ARCHIVE &&
+           head.kind != WIRE_ORDER_OWNED_ARCHIVE;
 }
 
 void change_ring_end_epoch(struct change_ring *ring, const struct runtime *runtime,

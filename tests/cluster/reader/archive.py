@@ -158,6 +158,32 @@ def gap(shop):
     shop.ctl("app", "prune", "shop", "--yes")
 
 
+def other_destinations(shop):
+    """Neither a trial nor a copy of the database frees rows, until it takes over."""
+    def run(*flags, database="analytics"):
+        shop.reader.wait_current()
+        target = shop.postgres.target.replace("dbname=analytics", f"dbname={database}")
+        return shop.postgres.once([shop.reader.address], *shop.flags, *KEEP, "--to", target, *flags)
+
+    shop.postgres.run("create database copy template analytics owner sink", "postgres")
+    shop.add(3)
+    shop.add(0)
+    waiting_bytes = wait_until(shop.waiting_bytes, 300, "entries wait")
+    assert "--take-over" in run("--schema", "trial") and "--take-over" in run(database="copy")
+    cursor, table = shop.postgres.run("select cursor, catalog->'tables'->0->>'id' from trial.maroon_sink").split("|")
+    assert shop.reader.request(f"/v1/changes/confirm?cursor={cursor}&id={table}", "POST").status == 409
+    assert shop.waiting_bytes() == waiting_bytes
+
+    shop.erase_reader()
+    shop.reader.start()
+    assert "confirm_failed" not in run("--resync", "--take-over", database="copy")
+    wait_until(lambda: shop.waiting_bytes() == 0, 300, "the new owner has freed the entries")
+    assert shop.postgres.run("select count(*) from shop_order_expired", "copy") == str(len(shop.expired))
+    shop.postgres.run("drop database analytics; alter database copy rename to analytics", "postgres")
+    assert "confirm_failed" not in run()
+    shop.check()
+
+
 def restore(shop):
     """The dump has entries, and rows that expire in both histories. The sink returns only after they have expired again."""
     shop.add(5)
@@ -236,7 +262,7 @@ def archive(cluster):
     wall_clock.shift_clocks(cluster)
     shop.node.environment = cluster._environment("node")
     shop.restart()
-    for step in (transition, imports, kills, gap, restore, full_state, discard):
+    for step in (transition, imports, kills, gap, other_destinations, restore, full_state, discard):
         print(step.__name__, flush=True)
         step(shop)
 
