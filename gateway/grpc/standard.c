@@ -9,6 +9,7 @@
 #include "gateway/auth/auth.h"
 #include "gateway/grpc/gzip.h"
 #include "gateway/grpc/reflection.h"
+#include "gateway/server/learn.h"
 
 #define HEALTH "grpc.health.v1.Health"
 #define SERVICE_NAME_BYTES 128
@@ -264,6 +265,8 @@ static bool serve_reflection(struct request *r, uint64_t timeout_us) {
         return false;
     if (is_ready(r->server) && server_look(r)) /* to include what was just deployed */
         return r->routes_again = true;
+    if (!learn_settled() && server_refuse_unlearned(r))
+        return false;
     if (start_stream(r, &REFLECTION, timeout_us) && !r->http_2)
         buffer_stream(r);
     return false;

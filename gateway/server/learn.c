@@ -410,7 +410,7 @@ static void *run(void *argument) {
         bool seen = look_for(taken);
         if (seen || gives_up(ready_ms))
             atomic_store(&settled, true);
-        resume_all(taken, !seen && current);
+        resume_all(taken, !seen && (current || gateway_heard_newer(gateway)));
         pause_briefly();
     }
     resume_all(taken, false);

@@ -161,9 +161,8 @@ static bool nodes_answer(const struct request *r) {
     return facts.ready;
 }
 
-/* A list of services must include what was just deployed, if the nodes can be asked. */
-static bool needs_newest_services(const struct request *r, const struct page *page) {
-    return (page->show == server_services || page->show == server_openapi) && nodes_answer(r);
+static bool lists_services(const struct page *page) {
+    return page->show == server_services || page->show == server_openapi;
 }
 
 /* ---- the way ---- */
@@ -213,6 +212,13 @@ bool server_look(struct request *r) {
     return true;
 }
 
+bool server_refuse_unlearned(struct request *r) {
+    if (learn_settled() && !(r->looked && r->unseen))
+        return false;
+    server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "no node has said yet which services there are");
+    return true;
+}
+
 static bool start_call(struct request *r, const char *method, const struct target *target) {
     const char *methods = target->reads ? "GET, HEAD, POST" : "POST";
     r->get = !strcmp(method, "GET") || !strcmp(method, "HEAD");
@@ -254,8 +260,11 @@ bool server_route(struct request *r) {
         if (!method_is(r, method, page->methods, "this path is asked with GET") ||
             (page->need != AUTH_ANYONE && auth_refuse(r, page->need)))
             return false;
-        if (needs_newest_services(r, page) && server_look(r))
+        /* A list of services must include what was just deployed, if the nodes can be asked. */
+        if (lists_services(page) && nodes_answer(r) && server_look(r))
             return r->routes_again = true;
+        if (lists_services(page) && !learn_settled() && server_refuse_unlearned(r))
+            return false;
         page->show(r);
         return false;
     }
@@ -282,11 +291,8 @@ bool server_route(struct request *r) {
     if (r->page == ORIGINS_ALLOWED && !strcmp(method, "OPTIONS") &&
         r->head.values[HEAD_ASKED_METHOD])
         return method_is(r, method, "GET, HEAD, POST", "");
-    if ((!learn_settled() || r->unseen) && r->looked) {
-        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
-                              "no node has said yet which services there are");
+    if (server_refuse_unlearned(r))
         return false;
-    }
     server_refuse(r, MRN_CODE_UNIMPLEMENTED, 404, why);
     return false;
 }

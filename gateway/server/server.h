@@ -183,6 +183,8 @@ bool server_next_piece(struct request *r);
 /* Counts r->response.body against http-buffer-bytes, until the next call or the end of the request. */
 void server_charge_response(struct request *r);
 
+#define SERVER_KEY_MAX_BYTES 255 /* of Idempotency-Key */
+
 /* ---- routes.c ---- */
 
 /* Answers a request whose body is there; true: later, it waits. */
@@ -190,6 +192,8 @@ bool server_route(struct request *r);
 /* What was asked for, or came, may be of a version that this gateway does not know yet. True: it looks, once, and the
  * request is suspended meanwhile. Then it goes the same way again: from its route on, if routes_again is set. */
 bool server_look(struct request *r);
+/* Responds with 503 and returns true if the gateway cannot know which services exist. */
+bool server_refuse_unlearned(struct request *r);
 /* Whether a browser says that the request comes from the gateway's own origin, or from one that is listed by name. */
 bool server_page_is_trusted(const struct request *r);
 /* Whether a browser will show the response as a page, outside any frame. */
