@@ -1,7 +1,8 @@
 /* Gives each caller its own idempotency keys.
  *
  * Nodes store an anonymous call under the hash of the key that its client chose, and any other call under the hash of a
- * `struct caller_key`. That is longer than a client's key, so no client can produce a caller's key.
+ * `struct caller_key`. No client can produce that: it is longer than a key of the C API, and ends with a zero byte,
+ * which no HTTP header contains.
  *
  * Pure, any thread. */
 #ifndef MAROON_PROTO_CALLER_KEY_H

@@ -121,8 +121,8 @@ static uint64_t wait_until_ms(const struct request *r) {
 
 /* Two keys: nobody knows which one a repeat would carry. */
 static const char *key_fault(const struct request *r, const char *key) {
-    if (!*key || strlen(key) > MRN_GATEWAY_KEY_MAX_BYTES)
-        return "Idempotency-Key must have 1 to 64 bytes";
+    if (!*key || strlen(key) > SERVER_KEY_MAX_BYTES)
+        return "Idempotency-Key must have 1 to 255 bytes";
     return head_differs(&r->head, HEAD_KEY) ? "several headers Idempotency-Key that differ" : NULL;
 }
 

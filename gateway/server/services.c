@@ -167,7 +167,7 @@ static json_t *call_parameters(void) {
         header_parameter("Idempotency-Key",
                          "a retry with the same key returns the first result and has no effect",
                          json_pack("{s:s, s:i, s:i}", "type", "string", "minLength", 1, "maxLength",
-                                   MRN_GATEWAY_KEY_MAX_BYTES)),
+                                   SERVER_KEY_MAX_BYTES)),
         header_parameter("Prefer", "respond-async: return 202 once the call is accepted",
                          json_pack("{s:s, s:[s]}", "type", "string", "enum", "respond-async")),
         header_parameter("Connect-Timeout-Ms",

@@ -9,7 +9,7 @@ import { sendPatch } from "./patches";
 export type { JsonObject, JsonValue } from "./common";
 
 export interface CallOptions {
-  /** The call's idempotency key, of up to 64 bytes. */
+  /** The call's idempotency key, of up to 255 bytes. */
   key?: string;
 }
 

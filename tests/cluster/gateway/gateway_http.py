@@ -46,7 +46,7 @@ def check_refusals(address):
     assert post(deposit, b"{}", {**JSON, "content-encoding": "br"})[:2] == (501, "unimplemented")
     assert post(deposit, b"{}", {**JSON, "connect-protocol-version": "2"})[:2] == (400, "invalid_argument")
     assert post(deposit, b"{}", {**JSON, "connect-timeout-ms": "soon"})[:2] == (400, "invalid_argument")
-    assert post(deposit, b"{}", {**JSON, "idempotency-key": "x" * 65})[:2] == (400, "invalid_argument")
+    assert post(deposit, b"{}", {**JSON, "idempotency-key": "x" * 256})[:2] == (400, "invalid_argument")
     status, code, answer = post(deposit, b" " * (17 << 20))
     assert (status, code) == (413, "resource_exhausted") and "retry-after" not in answer.headers, "it would never fit"
     got = http.request(address, deposit)
@@ -104,6 +104,8 @@ def check_keys(one, two):
     assert other.status == 400 and other.json()["code"] == "failed_precondition", "another request under the same key"
     assert deposit(one, "5", "order 2").json() == {"balance": "10"}
     assert http.call(one, c.BANK, "Balance", {"account": "60"}).json() == {"balance": "10"}
+    for balance, key in enumerate(("k" * 65, "k" * 80, "k" * 255, "k" * 254 + "l"), 11):
+        assert deposit(one, "1", key).json() == deposit(two, "1", key).json() == {"balance": str(balance)}, key
 
 
 def check_full_keys(one, admin, node):

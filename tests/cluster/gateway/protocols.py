@@ -93,7 +93,7 @@ class Protocols(SharedCluster):
                 (frame(b""), {"grpc-encoding": "snappy"}, 12, "gzip or identity", b"UNSUPPORTED"),
                 (frame(b""), {"grpc-timeout": "123456789S"}, 3, "at most 8 digits", b"INVALID_REQUEST"),
                 (frame(b""), {"grpc-timeout": "5"}, 3, "at most 8 digits", b"INVALID_REQUEST"),
-                (frame(b""), {"idempotency-key": "k" * 65}, 3, "1 to 64 bytes", b"INVALID_REQUEST"),
+                (frame(b""), {"idempotency-key": "k" * 256}, 3, "1 to 255 bytes", b"INVALID_REQUEST"),
                 (frame(b""), {"origin": "https://other.example"}, 7, "http-allowed-origins", b"ORIGIN_NOT_ALLOWED"),
                 (frame(b""), {"x-long": "x" * 12000}, 2, "too long", b"HEADERS_TOO_LARGE")):
             _, frames, trailers = web(address, body, headers)
