@@ -37,7 +37,7 @@ static struct { /* constant once the gateway serves */
     bool dev;
     bool required; /* there is an auth-file, and this is not the gateway of `app dev` */
     struct rate anonymous_rate;
-    struct address_proxies proxies;
+    struct address_proxies proxies, tls_proxies;
     uint8_t token_salt[crypto_generichash_blake2b_SALTBYTES],
         rate_secret[crypto_shorthash_KEYBYTES];
 } setup;
@@ -65,16 +65,18 @@ static uint64_t now_ns(void) {
 
 bool auth_open(const struct config *config, char ret_error[AUTH_ERROR_BYTES]) {
     char error[INI_TEXT_BYTES];
-    const char *entry = address_read_proxies(config->http_trusted_proxies, &setup.proxies);
+    const char *bad_proxy = address_read_proxies(config->http_trusted_proxies, &setup.proxies);
+    const char *entry =
+        bad_proxy ? bad_proxy : address_read_proxies(config->http_tls_proxies, &setup.tls_proxies);
     setup.path = config->auth_file;
     setup.dev = config->auth_dev_tokens == CONFIG_ON;
     setup.required = *setup.path && !setup.dev;
     setup.anonymous_rate = (struct rate){config->http_anonymous_rate, 1};
     if (entry)
-        snprintf(
-            ret_error, AUTH_ERROR_BYTES,
-            "http-trusted-proxies: \"%.*s\" is not an IP address or a network such as 10.0.0.0/8",
-            (int)strcspn(entry, "," BLANKS), entry);
+        snprintf(ret_error, AUTH_ERROR_BYTES,
+                 "%s: \"%.*s\" is not an IP address or a network such as 10.0.0.0/8",
+                 bad_proxy ? "http-trusted-proxies" : "http-tls-proxies",
+                 (int)strcspn(entry, "," BLANKS), entry);
     else if (setup.dev && !config->http_is_loopback)
         snprintf(ret_error, AUTH_ERROR_BYTES,
                  "auth-dev-tokens lets any client choose its caller, so http-address must be a "
@@ -151,8 +153,11 @@ static void read_forwarded(void *user, const char *name, const char *value) {
 static struct forwarded forwarded_of(const struct request *r) {
     struct in6_addr peer = r->transport->peer(r);
     struct forwarded forwarded = {peer, peer, false};
-    if (address_is_proxy(&setup.proxies, peer))
+    const bool is_trusted = address_is_proxy(&setup.proxies, peer);
+    if (is_trusted || address_is_proxy(&setup.tls_proxies, peer))
         r->transport->each(r, TRANSPORT_HEADER, read_forwarded, &forwarded);
+    if (!is_trusted)
+        forwarded.client = peer;
     return forwarded;
 }
 

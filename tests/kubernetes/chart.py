@@ -59,8 +59,9 @@ def render(*flags, values=None):
 def check_ingress():
     def with_ingress(*settings):
         return render(*(f"--set=gateways.{setting}" for setting in ("ingress.hosts={a.example}", *settings)))
-    trust, plain = 'MAROON_HTTP_TRUSTED_PROXIES, value: "10.0.0.0/8', with_ingress()
+    trust, plain = 'MAROON_HTTP_TLS_PROXIES, value: "10.0.0.0/8', with_ingress()
     assert trust in plain and trust not in render() and "appProtocol" not in plain and "backend-protocol" not in plain
+    assert "MAROON_HTTP_TRUSTED_PROXIES" not in plain, "any pod could forge a client's address"
     for setting in ("config.http-trusted-proxies=10.1.0.0/16", "extraEnv[0].name=MAROON_HTTP_TRUSTED_PROXIES", "service.type=NodePort"):
         assert trust not in with_ingress(setting), setting
     grpc, tls, own = "ingress.grpc=true", "tlsSecret=tls", r"ingress.annotations.nginx\.ingress\.kubernetes\.io/backend-protocol=OWN"

@@ -123,8 +123,8 @@ gateways:
     type: ClusterIP
     port: 5000
     annotations: {}
-  # With an Ingress and a ClusterIP Service, the gateways trust X-Forwarded-For and X-Forwarded-Proto from all private networks.
-  # Set `http-trusted-proxies` in `config` to the controller's network to narrow that, or if the controller has public addresses.
+  # With an Ingress and a ClusterIP Service, the gateways believe X-Forwarded-Proto from all private networks, but no
+  # X-Forwarded-For. Set `http-trusted-proxies` in `config` to the controller's network, so that they learn the clients' addresses.
   ingress:
     # Host names that lead to the gateways, such as "p{partition}.bank.example.com". A name without {partition} leads to
     # partition 0, so all partitions can share one list. If empty, the chart creates no Ingress.

@@ -384,6 +384,18 @@ class WebPages(SharedCluster):
         refusal = self.send("GET", "/club", {"Cookie": ""}, address=self.solo.add_gateway("direct", "--auth-file", "auth.conf"))
         self.assertIn("http-trusted-proxies", refusal.expect(403).json()["message"])
 
+    def test_a_tls_proxy_vouches_for_tls_but_not_for_addresses(self):
+        address = self.solo.add_gateway("ingress", "--auth-file", "auth.conf", "--http-tls-proxies", "127.0.0.1", "--http-anonymous-rate",
+                                        1)
+        self.send("GET", "/club", {"Cookie": "", "X-Forwarded-Proto": "https"}, address=address).expect(200)
+        numbers = iter(range(1 << 16))
+
+        def forged():
+            number = next(numbers)
+            headers = {"Cookie": "", "X-Forwarded-Proto": "https", "X-Forwarded-For": f"198.18.{number >> 8}.{number & 255}"}
+            return self.send("GET", "/club", headers, address=address).status
+        wait_until(lambda: forged() == 429, 120, "forged addresses share one limit", 0)
+
     def listen(self, name, address, *flags, environment=None):
         port = local.free_port()
         command = [c.absolute(c.GATEWAY), "--key-range", len(self.cluster.others), "--http-port", port, "--http-address", address]

@@ -35,9 +35,10 @@ spec:
             - {name: MAROON_HTTP_ADDRESS, value: 0.0.0.0}
             - {name: MAROON_FABRIC, value: udp}
             - {name: MAROON_HUGEPAGES, value: "off"}
-            {{- /* Through other types of Service, a client from outside can arrive with a host's private address. */}}
+            {{- /* Any pod has a private address, so only X-Forwarded-Proto is believed: it merely stops DNS rebinding by browsers.
+                   Through other types of Service, a browser can arrive with a host's private address. */}}
             {{- if and (include "maroon.lacksTrustedProxies" .) (eq .Values.gateways.service.type "ClusterIP") }}
-            - {name: MAROON_HTTP_TRUSTED_PROXIES, value: "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"}
+            - {name: MAROON_HTTP_TLS_PROXIES, value: "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"}
             {{- end }}
             {{- with compact (list (and .Values.gateways.outsideSecret "/etc/maroon/outside/outside.conf") (and .Values.workers "/etc/maroon/workers/workers.conf")) }}
             - {name: MAROON_OUTSIDE_FILE, value: {{ join "," . | quote }}}
