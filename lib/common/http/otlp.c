@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "common/http/http_handle.h"
+#include "common/http/otlp_resource.h"
 #include "common/lines.h"
 #include "common/log.h"
 #include "common/metrics.h"
@@ -19,15 +20,15 @@
 #define BATCH_SPANS 512
 #define BATCH_WAIT_US 250000
 #define PAUSE_MAX_US 8000000
+#define RETRY_AFTER_MAX_S 300
 #define TIMEOUT_MS 10000L
 #define STOP_MS 1000
 #define HEADERS_MAX 16
 #define RESPONSE_MAX_BYTES 65536
-#define SERVICE_MAX_BYTES 128
 
 static struct {
-    char url[512], service[TEXT_ESCAPED_MAX(SERVICE_MAX_BYTES)],
-        headers_text[LINES_TOKEN_MAX_BYTES + 1];
+    char url[512], headers_text[LINES_TOKEN_MAX_BYTES + 1];
+    struct buffer resource; /* its attributes, as JSON */
     const char *headers[HEADERS_MAX + 1];
     otlp_progress_callback progress;
     void *user;
@@ -259,10 +260,9 @@ static void add_span(struct buffer *out, const struct otlp_span *span) {
 
 static void add_request(struct buffer *out, const struct otlp_span *spans, uint32_t count) {
     buffer_printf(out,
-                  "{\"resourceSpans\":[{\"resource\":{\"attributes\":[{\"key\":\"service.name\","
-                  "\"value\":{\"stringValue\":\"%s\"}}]},"
+                  "{\"resourceSpans\":[{\"resource\":{\"attributes\":[%s]},"
                   "\"scopeSpans\":[{\"scope\":{\"name\":\"maroon\"},\"spans\":[",
-                  exporter.service);
+                  buffer_text(&exporter.resource));
     for (uint32_t i = 0; i < count; i++) {
         buffer_add_text(out, i ? "," : "");
         add_span(out, &spans[i]);
@@ -345,6 +345,15 @@ static bool send_batch(struct http_handle *handle, const struct otlp_span *spans
     return true;
 }
 
+/* Returns how long the last response asks to wait, or 0. */
+static uint64_t retry_after_us(const struct http_handle *handle) {
+    curl_off_t seconds = 0;
+    if (!handle->easy || curl_easy_getinfo(handle->easy, CURLINFO_RETRY_AFTER, &seconds) ||
+        seconds < 0)
+        return 0;
+    return (uint64_t)(seconds < RETRY_AFTER_MAX_S ? seconds : RETRY_AFTER_MAX_S) * 1000000;
+}
+
 /* Only otlp_stop ends the wait early, so queueing a span needs no system call. */
 static void pause_for(uint64_t duration_us) {
     const struct timespec until = clock_deadline(duration_us);
@@ -374,7 +383,8 @@ static void *run(void *user) {
         bool sent = !count || send_batch(&handle, batch, count);
         for (uint64_t pause_us = BATCH_WAIT_US; !sent && !exporter.stop_ms;
              pause_us *= pause_us < PAUSE_MAX_US ? 2 : 1) {
-            pause_for(pause_us);
+            const uint64_t asked_us = retry_after_us(&handle);
+            pause_for(asked_us > pause_us ? asked_us : pause_us);
             sent = send_batch(&handle, batch, count);
         }
         if (!sent)
@@ -434,7 +444,7 @@ bool otlp_configure(const char *endpoint, const char *headers_file, const char *
         length > strlen(PATH) && !strncmp(endpoint + length - strlen(PATH), PATH, strlen(PATH));
     snprintf(exporter.url, sizeof exporter.url, "%.*s%s", (int)length, endpoint,
              has_path ? "" : PATH);
-    (void)text_escape(exporter.service, service_name, strnlen(service_name, SERVICE_MAX_BYTES));
+    otlp_resource_write(&exporter.resource, service_name);
     return !*headers_file || read_headers(headers_file, ret_error, error_bytes);
 }
 

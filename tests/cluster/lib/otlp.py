@@ -3,11 +3,12 @@ import collections
 import secrets
 import subprocess
 import threading
+import time
 
 from . import http, mock
 from .process import Process, wait_until
 
-Span = collections.namedtuple("Span", "trace id parent name kind failed start_ns end_ns service attributes state")
+Span = collections.namedtuple("Span", "trace id parent name kind failed start_ns end_ns service attributes state resource")
 CLIENT_SPAN = "00f067aa0ba902b7"
 
 
@@ -31,6 +32,7 @@ class Collector(mock.Server):
         super().__init__(host=host)
 
     def respond(self, request):
+        request.arrived_s = time.monotonic()
         self.requests.append(request)
         if not self.is_up.is_set():
             self.is_up.wait()
@@ -45,7 +47,8 @@ class Collector(mock.Server):
         for group in request.json()["resourceSpans"]:
             self.spans += [Span(span["traceId"], span["spanId"], span["parentSpanId"], span["name"], span["kind"],
                                 span["status"]["code"] == 2, int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]),
-                                values(group["resource"]["attributes"])["service.name"], values(span["attributes"]), span["traceState"])
+                                values(group["resource"]["attributes"])["service.name"], values(span["attributes"]), span["traceState"],
+                                values(group["resource"]["attributes"]))
                            for scope in group["scopeSpans"] for span in scope["spans"]]
         return request.reply(200, {})
 

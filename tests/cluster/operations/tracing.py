@@ -5,10 +5,13 @@ import collections
 import hashlib
 import hmac
 import json
+import os
 import shutil
+import socket
 import subprocess
 import sys
 import threading
+import unittest.mock
 
 from lib import cluster as c
 from lib import apps, clients, http, local, maroonctl, mock, otlp, payout, released, scenario, typescript
@@ -261,6 +264,35 @@ def check_dump(solo, store):
     assert requests == [{"payload": base64.b64encode(b"dumped").decode()}], shown
 
 
+def check_retry_after(solo, collector):
+    wait_until(lambda: totals(solo.address)[0] == len(collector.spans), 60, "all spans are counted")
+    collector.script, count = [(429, None, {"Retry-After": 2})], len(collector.requests)
+    trace, context = otlp.start_trace()
+    echo(solo.address, context).expect(200)
+    collector.expect(trace, "Echo")
+    refused, retry = collector.requests[count:count + 2]
+    assert retry.arrived_s - refused.arrived_s >= 2
+
+
+def check_resources(solo):
+    def resource(name, variable, *flags):
+        with otlp.Collector() as collector, unittest.mock.patch.dict(os.environ, OTEL_RESOURCE_ATTRIBUTES=variable):
+            address = solo.add_gateway(name, "--otlp-endpoint", collector.url, *flags)
+            trace, context = otlp.start_trace()
+            echo(address, context).expect(200)
+            collector.expect(trace, "Echo")
+            solo.cluster.others[-1].stop()
+            return collector.of(trace)[0].resource
+
+    given = resource("given", 'service.name=shop, k8s.pod.name = a%2Cb"c=d ,host.name=Z%C3%BCrich,')
+    assert given == {**given, "service.name": "shop", "k8s.pod.name": 'a,b"c=d', "host.name": "Zürich"}, given
+    assert resource("named", "service.name=shop", "--otlp-service-name", "till")["service.name"] == "till"
+    own = resource("malformed", "zone=a,nonsense")
+    assert own == {"service.name": "maroon", "host.name": socket.gethostname(), "process.executable.name": "maroon-gateway",
+                   "process.pid": str(solo.cluster.others[-1].popen.pid), "service.instance.id": own["service.instance.id"]}, own
+    assert own["service.instance.id"] != given["service.instance.id"] and "otlp_attributes_ignored" in solo.cluster.others[-1].tail(100)
+
+
 def collector_faults(cluster):
     check_settings(cluster)
     collector = otlp.Collector()
@@ -270,6 +302,8 @@ def collector_faults(cluster):
     flags = ("--otlp-endpoint", collector.url + "/", "--otlp-headers-file", "headers.conf", "--trace-ratio", 1, "--traces-per-s", 1000000)
     solo = Solo(cluster, local.free_port(), "--store-url", store, gateway_flags=flags)
     check_sampling(cluster, solo, collector)
+    check_retry_after(solo, collector)
+    check_resources(solo)
     for script, counts in (([(503,), (429,)], (1, 0)), ([(400,)], (0, 1)), ([(200, {"partialSuccess": {"rejectedSpans": "1"}})], (0, 1))):
         wait_until(lambda: totals(solo.address)[0] == len(collector.spans), 60, "all spans are counted")
         collector.script, before = script, totals(solo.address)
