@@ -19,11 +19,11 @@ import time
 from . import cluster, network, scenario
 
 PAGES = pathlib.Path(__file__).resolve().parents[3] / "docs/tutorial"
-# Durations, line numbers of generated files, hashes, compiler-dependent sizes, timestamps, epochs, the state of a new call,
+# Durations, line numbers of generated files, hashes, compiler-dependent sizes, timestamps, epochs,
 # and state-bytes, which also changes the width of its column.
 VARIES = re.compile(r'\b[0-9.]+(?= s$)|(?<=\.h:)[0-9]+|\b[0-9a-f]{12}\b|[0-9.]+(?= KiB)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d'
                     r'|(?<=iB of )[0-9.]+ [MGT]iB|(?<=\S) {2,}|(?<=finished in )[0-9.]+|(?<="pi_)[0-9a-f]+|(?<="created":")[^"]+'
-                    r'|(?<=, first )[0-9]+|(?<="epoch":")[0-9]+|(?<="state":")(?:pending|committed|waiting)(?="\}$)', re.M)
+                    r'|(?<=, first )[0-9]+|(?<="epoch":")[0-9]+', re.M)
 DECLARED = re.compile(r"^(?:message|service) \w+ \{(?:\}|.*?^\})$", re.M | re.S)
 CALL_ID = re.compile(r'^\{"id":"([0-9]+)"')
 SERVER = re.compile(r" app dev |^python3 |^node ")  # the reader gives these a terminal of their own
