@@ -18,7 +18,7 @@
 struct ctl_import_flags {
     const char *gateway, *token_file, *ca_file;
     const char *encoding, *delimiter, *decimal, *date_order, *time_zone, *null, *quoted_empty;
-    const char *header_line, *columns, *bytes, *enums;
+    const char *header_line, *columns, *bytes, *enums, *query;
     char ignore[CTL_LIST_BYTES];
     bool exponents, verbatim, reset_missing;
 };

@@ -323,6 +323,7 @@ const struct ctl_command ctl_commands[] = {
                {"--check", "Validate the file and compare it with the table, but write nothing."},
                {"--format", "`csv`, `tsv` (no quotes or escapes), `postgres-csv`, `postgres-text` "
                             "or `jsonl`. By default, the file decides."},
+               {.name = "--query"},
                {.name = "--gateway"},
                {.name = "--token-file"},
                {.name = "--ca-file"},

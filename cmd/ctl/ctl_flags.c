@@ -85,6 +85,9 @@ const struct ctl_flag ctl_flags[] = {
              "auth-file."},
     {OWN("--ca-file", import.ca_file, TEXT), .value = "FILE",
      .text = "CA certificates for the gateway's HTTPS, instead of the system's."},
+    {OWN("--query", import.query, TEXT), .value = "SQL",
+     .text = "Convert the rows with a SELECT from the table `file`. Its result columns are the "
+             "fields. A refusal shows a query that would work."},
     {OWN("--encoding", import.encoding, TEXT), .value = "NAME",
      .text = "The encoding of a file that is neither UTF-8 nor UTF-16, such as `windows-1252`."},
     {OWN("--delimiter", import.delimiter, TEXT), .value = "CHAR",

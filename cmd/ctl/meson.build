@@ -21,7 +21,8 @@ ctl_sources += files('app/app_config.c', 'app/app_config_values.c', 'app/app_rem
 ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import/import_cell.c', 'import/import_csv.c', 'import/import_file.c', 'import/import_header.c', 'import/import_number.c', 'import/import_rows.c',
-  'import/import_bytes.c', 'import/import_duration.c', 'import/import_enum.c', 'import/import_json.c', 'import/import_rules.c', 'import/import_split.c', 'import/import_time.c')
+  'import/import_bytes.c', 'import/import_duration.c', 'import/import_enum.c', 'import/import_json.c', 'import/import_rules.c', 'import/import_split.c', 'import/import_time.c',
+  'import/import_advice.c', 'import/import_functions.c', 'import/import_query.c', 'import/import_readings.c', 'import/import_source.c', 'import/import_strict.c')
 ctl_sources += ctl_import_file_sources + files('import/import_batches.c', 'import/import_command.c', 'import/import_gateway.c', 'import/import_ids.c')
 # What `app new` and `app example` write.
 ctl_sources += custom_target('app_examples', input: '../../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',

@@ -79,6 +79,23 @@ bool import_field_is_bytes(const ProtobufCFieldDescriptor *field) {
     return unwrapped(field)->type == PROTOBUF_C_TYPE_BYTES;
 }
 
+enum import_kind import_field_kind(const ProtobufCFieldDescriptor *field) {
+    const ProtobufCType type = unwrapped(field)->type;
+    if (field->label == PROTOBUF_C_LABEL_REPEATED)
+        return IMPORT_KIND_OTHER;
+    if (strcmp(well_known(field), "Timestamp") == 0)
+        return IMPORT_KIND_TIMESTAMP;
+    if (type == PROTOBUF_C_TYPE_FLOAT || type == PROTOBUF_C_TYPE_DOUBLE)
+        return IMPORT_KIND_REAL;
+    if (type == PROTOBUF_C_TYPE_BOOL)
+        return IMPORT_KIND_BOOL;
+    if (type == PROTOBUF_C_TYPE_STRING)
+        return IMPORT_KIND_STRING;
+    const bool is_integer = type != PROTOBUF_C_TYPE_ENUM && type != PROTOBUF_C_TYPE_BYTES &&
+                            type != PROTOBUF_C_TYPE_MESSAGE;
+    return is_integer ? IMPORT_KIND_INTEGER : IMPORT_KIND_OTHER;
+}
+
 /* ---- values: `text` has no surrounding spaces ---- */
 
 static bool read_unsigned(struct import_cell *cell, const char *text, uint64_t max,
@@ -223,8 +240,7 @@ static bool encode_bytes(struct import_cell *cell, const ProtobufCFieldDescripto
 
 /* ---- the cell ---- */
 
-/* Removes spaces, tabs and no-break spaces at both ends. */
-static bool trim(const struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYTES]) {
+bool import_cell_trim(struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYTES]) {
     const char *start = cell->text, *end = start + cell->length_bytes;
     while (start < end && (*start == ' ' || *start == '\t' || !strncmp(start, "\xc2\xa0", 2)))
         start += *start == '\xc2' ? 2 : 1;
@@ -233,8 +249,8 @@ static bool trim(const struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYT
         end -= end[-1] == '\xa0' ? 2 : 1;
     const size_t length_bytes = (size_t)(end - start);
     if (length_bytes >= IMPORT_NUMBER_BYTES - 2 || memchr(start, '\0', length_bytes))
-        return false;
-    memcpy(ret_text, start, length_bytes);
+        return import_cell_refuse(cell, "is too long for this field, or contains a zero byte");
+    memmove(ret_text, start, length_bytes);
     ret_text[length_bytes] = '\0';
     return true;
 }
@@ -252,8 +268,8 @@ static bool encode_value(struct import_cell *cell, const ProtobufCFieldDescripto
         return encode_bytes(cell, field, out);
     if (inner->type == PROTOBUF_C_TYPE_STRING)
         return encode_string(cell, field, out);
-    if (!trim(cell, text))
-        return import_cell_refuse(cell, "is too long for this field, or contains a zero byte");
+    if (!import_cell_trim(cell, text))
+        return false;
     const size_t start = out->length_bytes;
     return encode_scalar(cell, text, inner, out) && (inner == field || wrap(out, start, field->id));
 }

@@ -188,8 +188,13 @@ static void on_message(void *user, bool is_error, const char *text) {
     fprintf(stderr, "maroonctl: %s: %s%s\n", job->spool.source, is_error ? "" : "note: ", text);
 }
 
+static void on_advice(void *user, const char *text) {
+    const struct job *job = user;
+    fprintf(stderr, "maroonctl: %s: %s\n", job->spool.source, text);
+}
+
 static bool validate(struct job *job, const struct import_rules *rules) {
-    const struct import_sink sink = {on_row, on_message, job};
+    const struct import_sink sink = {on_row, on_message, job, on_advice};
     job->spool.file = import_temporary_file();
     if (!job->spool.file)
         return false;

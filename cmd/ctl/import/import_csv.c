@@ -1,4 +1,4 @@
-/* The rows of a CSV or TSV file: which cells are empty, what spreadsheets did to the others, and which
+/* The rows of a CSV or TSV file, or of a query: which cells are empty, what spreadsheets did to the others, and which
  * have two readings. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -15,6 +15,7 @@ struct raw_cell {
     size_t offset, length_bytes; /* in csv.texts */
     size_t encoded_end;          /* in csv.encoded */
     bool quoted, is_null;
+    enum import_origin origin;
 };
 
 /* The first cell whose reading depends on the rest of the file. */
@@ -25,10 +26,11 @@ struct doubt {
     bool has_evidence; /* some cell shows how the file is written */
 };
 
-struct csv {
+struct import_cells {
     struct import_reader *reader;
-    struct import_header header;
-    enum import_format format; /* also if it was detected */
+    struct import_rules number_rules; /* for the numbers of a query */
+    struct import_header header;      /* its columns are borrowed */
+    enum import_format format;        /* also if it was detected */
     /* The current row. */
     bool has_text, has_quoted_key, has_extra_text;
     uint64_t line;
@@ -43,15 +45,16 @@ struct csv {
     struct doubt *hex; /* for each column; evidence: unmistakable Base64 */
 };
 
-static char *text_of(const struct csv *csv, size_t column) {
+static char *text_of(const struct import_cells *csv, size_t column) {
     return (char *)csv->texts.bytes + csv->cells[column].offset;
 }
 
-static bool refuse(struct csv *csv, size_t column, const char *problem) {
+static bool refuse(struct import_cells *csv, size_t column, const char *problem) {
     char value[IMPORT_QUOTED_BYTES];
     struct import_column *about = &csv->header.columns[column];
     if (about->errors >= ERRORS_PER_COLUMN) {
         csv->reader->errors++;
+        csv->reader->error_line = csv->line;
         return false;
     }
     about->errors++;
@@ -61,8 +64,8 @@ static bool refuse(struct csv *csv, size_t column, const char *problem) {
     return false;
 }
 
-static void add_doubt(const struct csv *csv, struct doubt *doubt, size_t column, bool is_doubtful,
-                      bool is_evidence) {
+static void add_doubt(const struct import_cells *csv, struct doubt *doubt, size_t column,
+                      bool is_doubtful, bool is_evidence) {
     doubt->has_evidence |= is_evidence;
     if (!is_doubtful || doubt->line != 0)
         return;
@@ -82,58 +85,76 @@ static bool has_escapes(const char *text) {
     return has_backslash && !at;
 }
 
-/* Without --format: refuses a cell that the possible formats read differently. */
-static bool check_format(struct csv *csv, size_t column) {
-    const struct import_column *about = &csv->header.columns[column];
-    const struct raw_cell *cell = &csv->cells[column];
-    const char *text = text_of(csv, column);
-    const bool is_tsv = csv->format == IMPORT_FORMAT_TSV;
-    if (csv->reader->rules->format != IMPORT_FORMAT_DETECT || csv->header.quoted)
-        return true;
-    if (is_tsv && *text == '"')
-        return refuse(
-            csv, column,
-            "starts with a double quote, which could be text or enclose the cell; pass --format "
-            "csv if cells are quoted, and otherwise --format tsv or --format postgres-text");
-    if (!about->field)
-        return true;
-    if (cell->quoted && cell->is_null && cell->length_bytes > 0 &&
-        import_field_is_text(about->type))
-        return refuse(csv, column,
-                      "matches --null, but is in quotes; pass --format postgres-csv to keep it as "
-                      "text, or --format csv");
+const char *import_format_problem(const struct import_rules *rules,
+                                  const struct import_header *header, enum import_format format,
+                                  const struct import_text *cell, bool is_text) {
+    const bool is_tsv = format == IMPORT_FORMAT_TSV;
+    if (rules->format != IMPORT_FORMAT_DETECT || header->quoted)
+        return NULL;
+    if (is_tsv && *cell->bytes == '"')
+        return "starts with a double quote, which could be text or enclose the cell; pass --format "
+               "csv if cells are quoted, and otherwise --format tsv or --format postgres-text";
+    if (cell->quoted && cell->is_null && cell->length_bytes > 0 && is_text)
+        return "matches --null, but is in quotes; pass --format postgres-csv to keep it as "
+               "text, or --format csv";
     if (cell->quoted || cell->is_null)
-        return true;
-    if (!strcmp(text, "\\N"))
-        return refuse(
-            csv, column,
-            is_tsv ? "could be text or NULL; pass --format postgres-text or --null '\\N' for NULL, "
+        return NULL;
+    if (!strcmp(cell->bytes, "\\N"))
+        return is_tsv
+                   ? "could be text or NULL; pass --format postgres-text or --null '\\N' for NULL, "
                      "or --format tsv for text"
-                   : "could be text or NULL; pass --null '\\N' for NULL, or --format csv for text");
-    const bool may_escape = is_tsv || csv->header.delimiter == '|' || csv->header.column_count == 1;
-    return !may_escape || !has_escapes(text) ||
-           refuse(csv, column,
-                  is_tsv ? "has backslashes that could be escapes or text; pass --format "
-                           "postgres-text or --format tsv"
-                         : "has backslashes that could be escapes or text; pass --format "
-                           "postgres-text or --format csv");
+                   : "could be text or NULL; pass --null '\\N' for NULL, or --format csv for text";
+    const bool may_escape = is_tsv || header->delimiter == '|' || header->column_count == 1;
+    if (!may_escape || !has_escapes(cell->bytes))
+        return NULL;
+    return is_tsv ? "has backslashes that could be escapes or text; pass --format "
+                    "postgres-text or --format tsv"
+                  : "has backslashes that could be escapes or text; pass --format "
+                    "postgres-text or --format csv";
 }
 
-/* A file whose lines were converted to CRLF has had the line breaks in its cells converted too. */
-static void restore_line_breaks(struct csv *csv, size_t column) {
-    char *text = text_of(csv, column);
-    size_t *length_bytes = &csv->cells[column].length_bytes, kept = 0;
-    if (!memchr(text, '\r', *length_bytes))
-        return;
-    for (size_t i = 0; i <= *length_bytes; i++)
+static bool check_format(struct import_cells *csv, size_t column) {
+    const struct import_column *about = &csv->header.columns[column];
+    const struct raw_cell *cell = &csv->cells[column];
+    const struct import_text text = {text_of(csv, column), cell->length_bytes, cell->quoted,
+                                     cell->is_null, cell->origin};
+    /* In a column that is not imported, only a quote matters, because it may join cells. */
+    if (cell->origin != IMPORT_ORIGIN_FILE ||
+        (!about->field && (*text.bytes != '"' || csv->format != IMPORT_FORMAT_TSV)))
+        return true;
+    const char *problem =
+        import_format_problem(csv->reader->rules, &csv->header, csv->format, &text,
+                              about->field && import_field_is_text(about->type));
+    return !problem || refuse(csv, column, problem);
+}
+
+size_t import_restore_line_breaks(char *text, size_t length_bytes) {
+    size_t kept = 0;
+    if (!memchr(text, '\r', length_bytes))
+        return length_bytes;
+    for (size_t i = 0; i <= length_bytes; i++)
         if (text[i] != '\r' || text[i + 1] != '\n')
             text[kept++] = text[i];
-    csv->line_breaks += *length_bytes - (kept - 1);
-    *length_bytes = kept - 1;
+    return kept - 1;
+}
+
+/* Refuses a value of a query that only looks like one of the field's type. */
+static bool check_origin(struct import_cells *csv, size_t column) {
+    const ProtobufCFieldDescriptor *field = csv->header.columns[column].type;
+    const enum import_origin origin = csv->cells[column].origin;
+    const bool is_number = origin == IMPORT_ORIGIN_INTEGER || origin == IMPORT_ORIGIN_REAL;
+    if (origin == IMPORT_ORIGIN_REAL && import_field_kind(field) != IMPORT_KIND_REAL)
+        return refuse(csv, column,
+                      "is a floating-point number, which may have been rounded or have overflowed; "
+                      "compute with to_integer(), or extract JSON with ->");
+    if (origin == IMPORT_ORIGIN_BLOB && !import_field_is_bytes(field))
+        return refuse(csv, column, "is a blob, but the field does not hold bytes");
+    return !is_number || !import_field_is_bytes(field) ||
+           refuse(csv, column, "is a number, but the field holds bytes");
 }
 
 /* Sets *ret_empty if the cell leaves its field alone. */
-static bool check_empty(struct csv *csv, size_t column, bool *ret_empty) {
+static bool check_empty(struct import_cells *csv, size_t column, bool *ret_empty) {
     const struct import_column *about = &csv->header.columns[column];
     const struct import_rules *rules = csv->reader->rules;
     const struct raw_cell *cell = &csv->cells[column];
@@ -169,7 +190,7 @@ static bool check_empty(struct csv *csv, size_t column, bool *ret_empty) {
     return true;
 }
 
-static bool check_oneof(struct csv *csv, size_t column) {
+static bool check_oneof(struct import_cells *csv, size_t column) {
     const struct import_column *columns = csv->header.columns;
     for (size_t i = 0; columns[column].field->choice != 0 && i < column; i++) {
         if (!columns[i].field || columns[i].field->choice != columns[column].field->choice ||
@@ -184,7 +205,7 @@ static bool check_oneof(struct csv *csv, size_t column) {
     return true;
 }
 
-static bool encode_cell(struct csv *csv, size_t column) {
+static bool encode_cell(struct import_cells *csv, size_t column) {
     const struct import_column *about = &csv->header.columns[column];
     const struct import_rules *rules = csv->reader->rules;
     struct import_cell cell; /* not zeroed: `problem` is large, and this runs for every cell */
@@ -193,9 +214,18 @@ static bool encode_cell(struct csv *csv, size_t column) {
         return false;
     if (empty)
         return true;
-    if (csv->header.crlf && !rules->verbatim)
-        restore_line_breaks(csv, column);
-    cell.rules = rules;
+    struct raw_cell *raw = &csv->cells[column];
+    if (raw->origin != IMPORT_ORIGIN_FILE && !check_origin(csv, column))
+        return false;
+    if (csv->header.crlf && !rules->verbatim) {
+        const size_t kept_bytes =
+            import_restore_line_breaks(text_of(csv, column), raw->length_bytes);
+        csv->line_breaks += raw->length_bytes - kept_bytes;
+        raw->length_bytes = kept_bytes;
+    }
+    const bool is_number =
+        raw->origin == IMPORT_ORIGIN_INTEGER || raw->origin == IMPORT_ORIGIN_REAL;
+    cell.rules = is_number ? &csv->number_rules : rules;
     cell.reader = csv->reader;
     cell.line = csv->line;
     cell.row_type = csv->reader->table->type;
@@ -206,33 +236,45 @@ static bool encode_cell(struct csv *csv, size_t column) {
     if (!text_is_utf8(cell.text, cell.length_bytes))
         return refuse(csv, column, IMPORT_NOT_UTF8);
     const bool is_text = import_field_is_text(about->type);
-    if (!(is_text && rules->verbatim) && csv_is_error_value(cell.text, cell.length_bytes))
+    const bool is_bytes = is_text && import_field_is_bytes(about->type);
+    /* No spreadsheet has changed a JSON string, or a cell that still had its apostrophe. */
+    const bool is_intact = raw->origin == IMPORT_ORIGIN_GUARDED ||
+                           (csv->format == IMPORT_FORMAT_JSONL && is_text && !is_bytes);
+    if (!(is_text && (rules->verbatim || is_intact)) &&
+        csv_is_error_value(cell.text, cell.length_bytes))
         return refuse(csv, column,
                       is_text
                           ? "is a spreadsheet's error value; correct the cell, pass it to --null "
                             "to leave the field empty, or pass --verbatim to keep it as text"
                           : "is a spreadsheet's error value; correct the cell, or pass it to "
                             "--null to leave the field empty");
-    csv->formulas += is_text && *cell.text == '=' && !rules->verbatim;
-    cell.guarded =
-        *cell.text == CSV_GUARD && !import_is_exact(rules) &&
-        (!is_text || (import_field_is_bytes(about->type) && rules->bytes != IMPORT_BYTES_ESCAPE) ||
-         (!rules->verbatim && csv_text_needs_guard(cell.text, cell.length_bytes)));
-    cell.text += cell.guarded;
-    cell.length_bytes -= cell.guarded;
-    csv->unguarded += cell.guarded && is_text && !import_field_is_bytes(about->type);
+    csv->formulas += is_text && *cell.text == '=' && !rules->verbatim && !is_intact;
+    /* A query has already removed the apostrophes of text. */
+    const bool has_guard = *cell.text == CSV_GUARD && !import_is_exact(rules) &&
+                           (!is_text || (is_bytes && rules->bytes != IMPORT_BYTES_ESCAPE) ||
+                            (raw->origin == IMPORT_ORIGIN_FILE && !rules->verbatim &&
+                             csv_text_needs_guard(cell.text, cell.length_bytes)));
+    if (has_guard) {
+        cell.text++;
+        cell.length_bytes--;
+    }
+    cell.guarded = has_guard || is_intact;
+    const bool lost_guard = is_text && (has_guard || raw->origin == IMPORT_ORIGIN_GUARDED);
+    csv->unguarded += lost_guard && !is_bytes;
     if (!import_cell_encode(&cell, about->type, &csv->encoded))
         return refuse(csv, column, cell.problem);
-    add_doubt(csv, &csv->grouped, column, cell.may_be_grouped, cell.has_decimal_point);
+    add_doubt(csv, &csv->grouped, column, cell.may_be_grouped,
+              cell.has_decimal_point && !is_number);
     add_doubt(csv, &csv->hex[column], column, cell.may_be_hex, cell.is_base64);
-    add_doubt(csv, &csv->postgres, column, cell.guarded && is_text, cell.is_postgres);
+    add_doubt(csv, &csv->postgres, column, lost_guard,
+              cell.is_postgres && raw->origin != IMPORT_ORIGIN_BLOB);
     return check_oneof(csv, column);
 }
 
 /* ---- a row ---- */
 
 /* The row was not decoded: finds the cell that is the reason. */
-static void blame_cell(struct csv *csv, const char *row_error) {
+static void blame_cell(struct import_cells *csv, const char *row_error) {
     char error[SCHEMA_ERROR_BYTES], problem[IMPORT_PROBLEM_BYTES];
     for (size_t i = 0, start = 0; i < csv->header.column_count; i++) {
         const size_t end = csv->cells[i].encoded_end;
@@ -246,7 +288,7 @@ static void blame_cell(struct csv *csv, const char *row_error) {
     import_error(csv->reader, csv->line, "%s", row_error);
 }
 
-static bool repeats_header(const struct csv *csv) {
+static bool repeats_header(const struct import_cells *csv) {
     size_t named = 0;
     for (size_t i = 0; i < csv->header.column_count; i++) {
         const struct schema_field *field = csv->header.columns[i].field;
@@ -257,11 +299,8 @@ static bool repeats_header(const struct csv *csv) {
     return named > 1;
 }
 
-/* Spreadsheets may write empty columns behind the last named one on some lines only. */
-static bool has_all_cells(struct csv *csv) {
-    size_t needed = csv->header.column_count;
-    while (!csv->header.columns[needed - 1].field && !csv->header.columns[needed - 1].ignored)
-        needed--;
+static bool has_all_cells(struct import_cells *csv) {
+    const size_t needed = import_header_width(&csv->header);
     if (csv->cell_count < needed || csv->has_extra_text) {
         import_error(csv->reader, csv->line, "the row has %zu cell%s, and the header has %zu%s",
                      csv->cell_count, csv->cell_count == 1 ? "" : "s", needed,
@@ -277,19 +316,9 @@ static bool has_all_cells(struct csv *csv) {
     return true;
 }
 
-static void read_row(struct csv *csv) {
+static void encode_row(struct import_cells *csv) {
     char error[SCHEMA_ERROR_BYTES];
     bool valid = true;
-    if (!has_all_cells(csv))
-        return;
-    if (csv->line == 1 && repeats_header(csv)) {
-        import_error(csv->reader, csv->line, "the file has a header; remove --columns");
-        return;
-    }
-    if (!import_is_postgres(csv->reader->rules) && repeats_header(csv)) {
-        import_error(csv->reader, csv->line, "the header is repeated; delete this line");
-        return;
-    }
     csv->encoded.length_bytes = 0;
     (void)buffer_reserve(&csv->encoded, 0);
     for (size_t i = 0; i < csv->header.column_count; i++) {
@@ -301,8 +330,21 @@ static void read_row(struct csv *csv) {
         blame_cell(csv, error);
 }
 
-static void on_cell(void *user, const struct import_text *text) {
-    struct csv *csv = user;
+static void read_row(struct import_cells *csv) {
+    if (!has_all_cells(csv))
+        return;
+    if (csv->line == 1 && repeats_header(csv)) {
+        import_error(csv->reader, csv->line, "the file has a header; remove --columns");
+        return;
+    }
+    if (!import_is_postgres(csv->reader->rules) && repeats_header(csv)) {
+        import_error(csv->reader, csv->line, "the header is repeated; delete this line");
+        return;
+    }
+    encode_row(csv);
+}
+
+void import_cells_add(struct import_cells *csv, const struct import_text *text) {
     const size_t column = csv->cell_count++, offset = csv->texts.length_bytes;
     buffer_add(&csv->texts, text->bytes, text->length_bytes);
     buffer_add(&csv->texts, "", 1);
@@ -315,13 +357,23 @@ static void on_cell(void *user, const struct import_text *text) {
         return;
     }
     csv->cells[column] =
-        (struct raw_cell){offset, text->length_bytes, 0, text->quoted, text->is_null};
+        (struct raw_cell){offset, text->length_bytes, 0, text->quoted, text->is_null, text->origin};
     /* Only quotes can tell a key that is empty or blank from a blank row. */
     csv->has_quoted_key |= text->quoted && csv->header.columns[column].is_key;
 }
 
+void import_cells_end_row(struct import_cells *csv, uint64_t line) {
+    csv->line = line;
+    encode_row(csv);
+    csv->cell_count = csv->texts.length_bytes = 0;
+}
+
+static void on_cell(void *user, const struct import_text *text) {
+    import_cells_add(user, text);
+}
+
 static void on_row_end(void *user, uint64_t first_line) {
-    struct csv *csv = user;
+    struct import_cells *csv = user;
     csv->line = first_line;
     if (csv->has_text || (csv->has_quoted_key && !csv->header.quoted))
         read_row(csv);
@@ -331,14 +383,16 @@ static void on_row_end(void *user, uint64_t first_line) {
 
 /* ---- the file ---- */
 
-static void report_doubt(struct csv *csv, const struct doubt *doubt, const char *before,
+static void report_doubt(struct import_cells *csv, const struct doubt *doubt, const char *before,
                          const char *after) {
-    if (doubt->line != 0)
-        import_error(csv->reader, doubt->line, "column %zu (%s): %s%s%s", doubt->column + 1,
-                     csv->header.columns[doubt->column].name, before, doubt->value, after);
+    if (doubt->line == 0)
+        return;
+    csv->header.columns[doubt->column].errors++;
+    import_error(csv->reader, doubt->line, "column %zu (%s): %s%s%s", doubt->column + 1,
+                 csv->header.columns[doubt->column].name, before, doubt->value, after);
 }
 
-static void check_doubts(struct csv *csv) {
+static void check_doubts(struct import_cells *csv) {
     /* Where commas do not separate the cells, they may be the decimal separator. */
     if (csv->header.delimiter != ',' && !csv->grouped.has_evidence)
         report_doubt(csv, &csv->grouped, "in ",
@@ -353,34 +407,54 @@ static void check_doubts(struct csv *csv) {
             report_doubt(csv, &csv->hex[i], "", " " IMPORT_MAY_BE_HEX);
 }
 
-void import_csv_read(struct import_reader *reader) {
-    struct csv csv = {.reader = reader};
-    if (import_header_read(reader, &csv.header)) {
-        csv.cells = ctl_must(calloc(csv.header.column_count, sizeof *csv.cells));
-        csv.hex = ctl_must(calloc(csv.header.column_count, sizeof *csv.hex));
-        csv.format = import_split_format(reader, &csv.header);
-        import_split_rows(reader, &csv.header,
-                          &(struct import_split){csv.format, on_cell, on_row_end, &csv});
-        check_doubts(&csv);
-    }
-    if (csv.unguarded > 0 && reader->errors == 0)
+struct import_cells *import_cells_open(struct import_reader *reader,
+                                       const struct import_header *header,
+                                       enum import_format format) {
+    struct import_cells *csv = ctl_must(malloc(sizeof *csv));
+    *csv = (struct import_cells){
+        .reader = reader, .number_rules = *reader->rules, .header = *header, .format = format};
+    csv->number_rules.decimal = '.';
+    csv->cells = ctl_must(calloc(header->column_count, sizeof *csv->cells));
+    csv->hex = ctl_must(calloc(header->column_count, sizeof *csv->hex));
+    return csv;
+}
+
+void import_cells_close(struct import_cells *csv) {
+    const struct import_reader *reader = csv->reader;
+    check_doubts(csv);
+    if (csv->unguarded > 0 && reader->errors == 0)
         import_note(reader,
                     "cells that lose the apostrophe that protects them in a spreadsheet: %" PRIu64
                     " (--verbatim keeps it)",
-                    csv.unguarded);
-    if (csv.formulas > 0 && reader->errors == 0)
+                    csv->unguarded);
+    if (csv->formulas > 0 && reader->errors == 0)
         import_note(
             reader,
             "cells that look like formulas, and are imported as text with their \"=\": %" PRIu64,
-            csv.formulas);
-    if (csv.line_breaks > 0 && reader->errors == 0)
+            csv->formulas);
+    if (csv->line_breaks > 0 && reader->errors == 0)
         import_note(reader,
                     "line breaks within cells that change from CRLF to LF: %" PRIu64
                     " (--verbatim keeps them)",
-                    csv.line_breaks);
-    free(csv.header.columns);
-    free(csv.cells);
-    free(csv.hex);
-    free(csv.texts.bytes);
-    free(csv.encoded.bytes);
+                    csv->line_breaks);
+    free(csv->cells);
+    free(csv->hex);
+    free(csv->texts.bytes);
+    free(csv->encoded.bytes);
+    free(csv);
+}
+
+void import_csv_read(struct import_reader *reader) {
+    struct import_header header = {0};
+    if (import_header_read(reader, &header)) {
+        const enum import_format format = import_split_format(reader, &header);
+        struct import_cells *csv = import_cells_open(reader, &header, format);
+        struct import_splitter *splitter = import_split_open(
+            reader, &header, (struct import_split){format, on_cell, on_row_end, csv});
+        while (import_split_next(splitter))
+            continue;
+        import_split_close(splitter);
+        import_cells_close(csv);
+    }
+    free(header.columns);
 }

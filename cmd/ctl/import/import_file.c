@@ -21,6 +21,7 @@ void import_error(struct import_reader *reader, uint64_t line, const char *forma
     char text[IMPORT_MESSAGE_BYTES];
     va_list arguments;
     reader->errors++;
+    reader->error_line = line;
     if (reader->reported++ >= REPORTED_MAX)
         return;
     const char *joint = strncmp(format, "column ", 7) == 0 ? "," : ":";
@@ -141,30 +142,50 @@ static bool refuse_binary(struct import_reader *reader) {
 
 /* ---- the file ---- */
 
-static void read_text(struct import_reader *reader) {
+/* Finds the format. Returns false after reporting that the file has no rows in any format. */
+static bool detect_json(struct import_reader *reader, bool *ret_is_json) {
+    const enum import_format format = reader->rules->format;
     if (reader->end > reader->at && reader->end[-1] == DOS_END_OF_FILE)
         reader->end--;
     reader->text = reader->at;
-    if (reader->rules->columns && reader->rules->format != IMPORT_FORMAT_JSONL) {
-        import_csv_read(reader); /* without a header, an empty file has no rows */
-        return;
-    }
+    *ret_is_json = false;
+    if (reader->rules->columns && format != IMPORT_FORMAT_JSONL)
+        return true; /* without a header, an empty file has no rows */
     const char *first =
         reader->at + import_blank_bytes(reader->at, (size_t)(reader->end - reader->at));
     if (first == reader->end) {
         import_error(reader, 0, "the file is empty");
-        return;
+        return false;
     }
     const char *second =
         first + 1 + import_blank_bytes(first + 1, (size_t)(reader->end - first - 1));
-    const enum import_format format = reader->rules->format;
     if ((format == IMPORT_FORMAT_DETECT || format == IMPORT_FORMAT_JSONL) && *first == '[' &&
-        second < reader->end && *second == '{')
+        second < reader->end && *second == '{') {
         import_error(reader, 0, "this is a JSON array; turn it into JSON lines with `jq -c '.[]'`");
-    else if (format == IMPORT_FORMAT_JSONL || (format == IMPORT_FORMAT_DETECT && *first == '{'))
+        return false;
+    }
+    *ret_is_json =
+        format == IMPORT_FORMAT_JSONL || (format == IMPORT_FORMAT_DETECT && *first == '{');
+    return true;
+}
+
+static void read_text(struct import_reader *reader) {
+    bool is_json;
+    if (!detect_json(reader, &is_json))
+        return;
+    if (reader->rules->query)
+        import_query_read(reader, is_json);
+    else if (is_json)
         import_json_read(reader);
     else
         import_csv_read(reader);
+    import_json_check_bytes(reader);
+
+    const uint64_t shown = reader->reported < REPORTED_MAX ? reader->reported : REPORTED_MAX;
+    if (reader->errors > shown)
+        import_note(reader, "errors that are not shown: %" PRIu64, reader->errors - shown);
+    if (reader->errors > 0 && !reader->rules->query && reader->sink->advice)
+        import_advice_give(reader, is_json);
 }
 
 uint64_t import_file_read(const struct import_table *table, const struct import_rules *rules,
@@ -181,10 +202,6 @@ uint64_t import_file_read(const struct import_table *table, const struct import_
     const char *encoding = find_encoding(&reader);
     if (!refuse_binary(&reader) && (!encoding || convert(&reader, encoding, &converted)))
         read_text(&reader);
-    import_json_check_bytes(&reader);
-    const uint64_t shown = reader.reported < REPORTED_MAX ? reader.reported : REPORTED_MAX;
-    if (reader.errors > shown)
-        import_note(&reader, "errors that are not shown: %" PRIu64, reader.errors - shown);
     free(converted.bytes);
     free(reader.fields);
     free(reader.encoded.bytes);

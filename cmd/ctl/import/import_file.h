@@ -43,6 +43,8 @@ struct import_rules {
     char delimiter;
     char decimal; /* '.' or ',' */
     struct timestamp_rules times;
+    const char *zone_name; /* may be NULL */
+    const char *query;     /* SQL that converts the rows; may be NULL */
     enum import_empty quoted_empty;
     enum import_bytes bytes;
     enum import_enums enums;
@@ -72,6 +74,8 @@ struct import_sink {
     /* One line that is safe on a terminal. A note says what the reader assumed or skipped. */
     void (*message)(void *user, bool is_error, const char *text);
     void *user;
+    /* After errors without a query: several lines with queries that would work. May be NULL. */
+    void (*advice)(void *user, const char *text);
 };
 
 /* Returns the number of errors, of which only the first few are reported. If it is not 0, the rows

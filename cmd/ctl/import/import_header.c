@@ -1,11 +1,13 @@
 /* Finds the header of a CSV file and its delimiter: among the first lines, the combination that names
- * the most fields of the table. */
+ * the most fields of the table. A query may rename every column, so other words then count too. */
 #include <csv.h>
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
 
@@ -130,7 +132,7 @@ struct candidate {
     size_t length_bytes;
     uint64_t line;
     char delimiter;
-    size_t score;
+    size_t score, fields, words, numbers; /* the last three count cells */
     struct import_header *header;
     bool *used; /* for each item of --ignore-columns */
 };
@@ -150,8 +152,32 @@ static void score_cell(void *bytes, size_t length_bytes, void *user) {
     for (const char *delimiter = DELIMITERS; length_bytes > 0 && *delimiter; delimiter++)
         if (memchr(bytes, *delimiter, length_bytes))
             return;
-    candidate->score +=
-        length_bytes > 0 && import_find_field(candidate->reader->table->type, bytes, length_bytes);
+    if (length_bytes == 0)
+        return;
+    bool has_letter = false, has_digit = false;
+    for (const unsigned char *at = bytes; at < (unsigned char *)bytes + length_bytes; at++) {
+        has_letter |= isalpha(*at) || *at >= 0x80;
+        has_digit |= isdigit(*at) != 0;
+    }
+    if (import_find_field(candidate->reader->table->type, bytes, length_bytes))
+        candidate->fields++;
+    else if (has_letter)
+        candidate->words++;
+    else if (has_digit)
+        candidate->numbers++;
+}
+
+static size_t score_line(struct candidate *line) {
+    const struct import_rules *rules = line->reader->rules;
+    line->fields = line->words = line->numbers = 0;
+    split(line, score_cell);
+    if (!rules->query)
+        return line->fields;
+    if (rules->header_line != 0)
+        return 3 * line->fields + line->words + line->numbers;
+    /* A row may hold a field's name by chance, as in "1,2026-03-04,card". */
+    const bool looks_like_row = line->numbers > 0 && line->numbers >= line->fields;
+    return looks_like_row ? 0 : 3 * line->fields + line->words;
 }
 
 static void bind_column(const struct schema_table *table, struct import_column *column) {
@@ -181,6 +207,58 @@ static bool is_ignored(const struct candidate *candidate, const char *name, size
     return ignored;
 }
 
+static bool is_sql_name_free(const struct import_header *header, const char *name) {
+    for (size_t i = 0; i < header->column_count; i++)
+        if (strcasecmp(header->columns[i].sql_name, name) == 0)
+            return false;
+    return strcasecmp(name, "rowid") != 0;
+}
+
+void import_header_add_name(struct import_header *header, const char *name, size_t name_bytes) {
+    char visible[TEXT_VISIBLE_MAX(IMPORT_QUOTED_BYTES)];
+    struct import_column *column = &header->columns[header->column_count];
+    (void)import_quote(name, name_bytes, column->name);
+    column->is_unnamed = name_bytes == 0;
+    /* A name must be safe to print in a query, and must not be taken. */
+    const bool is_printable = name_bytes > 0 && name_bytes < IMPORT_QUOTED_BYTES &&
+                              text_visible(visible, name, name_bytes) == name_bytes &&
+                              memcmp(visible, name, name_bytes) == 0;
+    if (is_printable)
+        memcpy(column->sql_name, visible, name_bytes + 1);
+    for (size_t number = header->column_count + 1;
+         !*column->sql_name || !is_sql_name_free(header, column->sql_name); number++)
+        snprintf(column->sql_name, sizeof column->sql_name, "column%zu", number);
+    header->column_count++;
+}
+
+void import_header_add_result(struct import_reader *reader, struct import_header *header,
+                              const char *name, bool is_field) {
+    char list[IMPORT_PROBLEM_BYTES], quoted[IMPORT_QUOTED_BYTES];
+    struct import_column *column = &header->columns[header->column_count];
+    snprintf(column->name, sizeof column->name, "%.230s in the result",
+             import_quote(name, strlen(name), quoted));
+    column->type = is_field ? import_find_field(reader->table->type, name, strlen(name)) : NULL;
+    if (is_field && !column->type)
+        import_error(reader, 0,
+                     "--query: the result column %s is not a field; name it with AS, or leave it "
+                     "out. The fields are %s",
+                     quoted, field_names(reader->table, list));
+    else if (is_field && column_of(header, column->type->id))
+        import_error(reader, 0, "--query: two result columns are the field %s; leave one out",
+                     column->type->name);
+    else if (is_field)
+        bind_column(reader->table->schema, column);
+    header->column_count++;
+}
+
+size_t import_header_width(const struct import_header *header) {
+    size_t width = header->column_count;
+    while (width > 1 && header->columns[width - 1].is_unnamed &&
+           !header->columns[width - 1].ignored)
+        width--;
+    return width;
+}
+
 static void add_column(void *bytes, size_t length_bytes, void *user) {
     char list[IMPORT_PROBLEM_BYTES];
     const struct candidate *candidate = user;
@@ -188,8 +266,13 @@ static void add_column(void *bytes, size_t length_bytes, void *user) {
     struct import_header *header = candidate->header;
     const size_t number = header->column_count + 1;
     struct import_column *column = &header->columns[header->column_count];
-    (void)import_quote(length_bytes ? bytes : "", length_bytes, column->name);
     column->ignored = is_ignored(candidate, bytes, length_bytes, number);
+    if (reader->rules->query) {
+        import_header_add_name(header, length_bytes ? bytes : "", length_bytes);
+        return;
+    }
+    (void)import_quote(length_bytes ? bytes : "", length_bytes, column->name);
+    column->is_unnamed = length_bytes == 0;
     if (length_bytes > 0 && !column->ignored) {
         column->type = import_find_field(reader->table->type, bytes, length_bytes);
         const struct import_column *other =
@@ -234,8 +317,7 @@ static struct candidate find_header(struct import_reader *reader, uint64_t *ret_
         for (const char *delimiter = *given ? given : delimiters_of(reader->rules->format);
              *delimiter && line.length_bytes <= HEADER_MAX_BYTES; delimiter++) {
             line.delimiter = *delimiter;
-            line.score = 0;
-            split(&line, score_cell);
+            line.score = score_line(&line);
             if (line.score > best.score) {
                 best = line;
                 *ret_titles = seen;
@@ -277,8 +359,10 @@ static bool could_be_data(const char *text, size_t length_bytes, const struct im
 static void check_titles(struct import_reader *reader, const char *start, uint64_t start_line,
                          const struct candidate *found) {
     const struct import_header *header = found->header;
-    const bool any_text_is_a_row = header->column_count == 1 && header->columns[0].field &&
-                                   import_field_is_text(header->columns[0].type);
+    const bool any_text_is_a_row =
+        header->column_count == 1 &&
+        (reader->rules->query ||
+         (header->columns[0].field && import_field_is_text(header->columns[0].type)));
     struct import_reader above = {.at = start, .end = found->text, .line = start_line};
     while (above.at < above.end) {
         char quoted[IMPORT_QUOTED_BYTES];
@@ -303,19 +387,19 @@ static void check_titles(struct import_reader *reader, const char *start, uint64
     }
 }
 
-static void check_fields(struct import_reader *reader, const struct candidate *found) {
+void import_header_check_fields(struct import_reader *reader, const struct import_header *header,
+                                uint64_t line) {
     const struct schema_table *table = reader->table->schema;
     char missing[IMPORT_PROBLEM_BYTES] = "";
     for (uint32_t i = 0; i < table->key_count; i++)
-        if (!column_of(found->header, table->key[i]->number))
-            import_error(reader, found->line, "the header has no column for the key field %s",
-                         table->key[i]->name);
+        if (!column_of(header, table->key[i]->number))
+            import_error(reader, line, "the %s has no column for the key field %s",
+                         reader->rules->query ? "query's result" : "header", table->key[i]->name);
     for (uint32_t i = 0; i < table->message->field_count; i++)
-        if (!column_of(found->header, table->message->fields[i].number))
+        if (!column_of(header, table->message->fields[i].number))
             import_list_append(missing, table->message->fields[i].name);
     if (*missing && reader->errors == 0 && reader->rules->needs_all_fields)
-        import_error(reader, found->line, "these fields have no column: %s. " IMPORT_RESETS,
-                     missing);
+        import_error(reader, line, "these fields have no column: %s. " IMPORT_RESETS, missing);
     else if (*missing && reader->errors == 0)
         import_note(reader, "these fields have no column, and get their defaults: %s", missing);
 }
@@ -355,7 +439,8 @@ static bool read_columns_flag(struct import_reader *reader, struct import_header
     *ret_header = (struct import_header){
         .delimiter = *(rules->delimiter ? &rules->delimiter : delimiters_of(rules->format))};
     bind_columns(&names, ret_header);
-    check_fields(reader, &names);
+    if (!rules->query)
+        import_header_check_fields(reader, ret_header, 0);
     return reader->errors == 0;
 }
 
@@ -367,7 +452,8 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
     const char *start = reader->at;
     const uint64_t start_line = reader->line;
     struct candidate found = find_header(reader, &titles);
-    *ret_header = (struct import_header){.delimiter = found.delimiter};
+    *ret_header = (struct import_header){.line = found.score > 0 ? found.line : 0,
+                                         .delimiter = found.delimiter};
     if (found.score == 0 && reader->rules->header_line != 0) {
         import_error(reader, reader->rules->header_line,
                      "this is not a header; check --header-line. The fields are %s",
@@ -393,7 +479,8 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
     bind_columns(&found, ret_header);
     if (titles > 0)
         check_titles(reader, start, start_line, &found);
-    check_fields(reader, &found);
+    if (!reader->rules->query)
+        import_header_check_fields(reader, ret_header, found.line);
     if (titles > 0 && reader->errors == 0)
         import_note(reader, "the header is on line %" PRIu64 "; the text above it is skipped",
                     found.line);

@@ -272,8 +272,7 @@ static void check_json_fields(struct import_reader *reader, uint64_t line, json_
         import_error(reader, line, "these fields are missing: %s. " IMPORT_RESETS, missing);
 }
 
-/* `used` has an entry for each item of --ignore-columns. */
-static bool is_ignored(const struct import_reader *reader, const char *name, bool *used) {
+bool import_json_ignores(const struct import_reader *reader, const char *name, bool *used) {
     char item[IMPORT_QUOTED_BYTES];
     bool ignored = false;
     for (const char *list = reader->rules->ignore; import_list_next(&list, item); used++)
@@ -323,7 +322,7 @@ static bool read_members(struct import_reader *reader, uint64_t line, json_t *ro
     json_t *value;
     void *next;
     json_object_foreach_safe(row, next, name, value) {
-        if (is_ignored(reader, name, used))
+        if (import_json_ignores(reader, name, used))
             (void)json_object_del(row, name);
     }
     if (reader->rules->needs_all_fields && !reader->lacks_fields)
@@ -339,21 +338,36 @@ static bool read_members(struct import_reader *reader, uint64_t line, json_t *ro
     return true;
 }
 
+json_t *import_json_parse(const char *text, size_t length_bytes,
+                          char ret_problem[IMPORT_PROBLEM_BYTES]) {
+    char error[SCHEMA_ERROR_BYTES] = "";
+    if (length_bytes > IMPORT_RECORD_MAX_BYTES) {
+        snprintf(ret_problem, IMPORT_PROBLEM_BYTES, "the line is longer than %u MiB",
+                 IMPORT_RECORD_MAX_BYTES >> 20);
+        return NULL;
+    }
+    json_t *object = json_read(text, length_bytes, error, sizeof error);
+    if (json_is_object(object))
+        return object;
+    if (!object && !text_is_utf8(text, length_bytes))
+        snprintf(ret_problem, IMPORT_PROBLEM_BYTES, "the text " IMPORT_NOT_UTF8);
+    else
+        snprintf(ret_problem, IMPORT_PROBLEM_BYTES,
+                 "each line must be one JSON object, as `jq -c` writes it%s%.500s",
+                 object ? "" : ": ", object ? "" : error);
+    json_decref(object);
+    return NULL;
+}
+
 static void read_json_row(struct import_reader *reader, bool *used, uint64_t line, const char *text,
                           size_t length_bytes) {
     char error[SCHEMA_ERROR_BYTES] = "";
     uint8_t *bytes = NULL;
     size_t encoded_bytes = 0;
-    if (length_bytes > IMPORT_RECORD_MAX_BYTES) {
-        import_error(reader, line, "the line is longer than %u MiB", IMPORT_RECORD_MAX_BYTES >> 20);
-        return;
-    }
-    json_t *object = json_read(text, length_bytes, error, sizeof error);
-    if (!object && !text_is_utf8(text, length_bytes))
-        import_error(reader, line, "the text " IMPORT_NOT_UTF8);
-    else if (!json_is_object(object))
-        import_error(reader, line, "each line must be one JSON object, as `jq -c` writes it%s%s",
-                     object ? "" : ": ", object ? "" : error);
+    char problem[IMPORT_PROBLEM_BYTES];
+    json_t *object = import_json_parse(text, length_bytes, problem);
+    if (!object)
+        import_error(reader, line, "%s", problem);
     else if (read_members(reader, line, object, used) &&
              (gateway_transcode_value(reader->table->type, object, false, &bytes, &encoded_bytes,
                                       error) ||
@@ -378,22 +392,27 @@ static const char *find_inapplicable(const struct import_rules *rules) {
 }
 
 /* A misspelled item would let in the field that it was meant to keep out. */
-static void check_ignored(struct import_reader *reader, const bool *used) {
+bool import_json_check_ignored(struct import_reader *reader, const bool *used) {
     char item[IMPORT_QUOTED_BYTES];
     for (const char *list = reader->rules->ignore; import_list_next(&list, item); used++)
         if (!*used && !import_find_field(reader->table->type, item, strlen(item)))
             import_error(reader, 0, "no line has a member named \"%s\"; correct --ignore-columns",
                          item);
+    return reader->errors == 0;
+}
+
+bool import_json_check_flags(struct import_reader *reader) {
+    const char *flag = find_inapplicable(reader->rules);
+    if (flag)
+        import_error(reader, 0, "%s does not apply to JSON lines; remove it, or check --format",
+                     flag);
+    return !flag;
 }
 
 void import_json_read(struct import_reader *reader) {
     bool used[CTL_LIST_BYTES] = {false};
-    const char *flag = find_inapplicable(reader->rules);
-    if (flag) {
-        import_error(reader, 0, "%s does not apply to JSON lines; remove it, or check --format",
-                     flag);
+    if (!import_json_check_flags(reader))
         return;
-    }
     while (reader->at < reader->end) {
         const uint64_t line = reader->line;
         const char *text = reader->at;
@@ -402,5 +421,5 @@ void import_json_read(struct import_reader *reader) {
             read_json_row(reader, used, line, text, length_bytes);
     }
     if (reader->errors == 0)
-        check_ignored(reader, used);
+        (void)import_json_check_ignored(reader, used);
 }

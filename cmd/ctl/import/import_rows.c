@@ -39,7 +39,8 @@ static void grow_keys(struct import_reader *reader) {
     free(old);
 }
 
-/* `kind` tells the table's key from its indexes. Returns the line that first had this key. */
+/* `kind` tells the table's key from its indexes. Returns the line that first had this key, or 0 if the key is new.
+ * A query can make several rows of one line. */
 static uint64_t remember(struct import_reader *reader, uint32_t kind, const void *bytes,
                          size_t length_bytes, uint64_t line) {
     uint64_t hash[2];
@@ -48,11 +49,11 @@ static uint64_t remember(struct import_reader *reader, uint32_t kind, const void
     (void)crypto_shorthash_siphashx24((uint8_t *)hash, bytes, length_bytes, reader->hash_key);
     const struct import_key key = {hash[0], (uint32_t)hash[1] + kind, (uint32_t)line};
     struct import_key *slot = find_slot(reader, key);
-    if (slot->line == 0) {
-        *slot = key;
-        reader->key_count++;
-    }
-    return slot->line;
+    if (slot->line != 0)
+        return slot->line;
+    *slot = key;
+    reader->key_count++;
+    return 0;
 }
 
 static bool is_unique(struct import_reader *reader, uint64_t line) {
@@ -60,7 +61,7 @@ static bool is_unique(struct import_reader *reader, uint64_t line) {
     uint64_t key[INDEX_KEY_WORDS];
     schema_copy_key(table, key, reader->fields);
     uint64_t first = remember(reader, 0, key, table->key_bytes, line);
-    if (first != line) {
+    if (first != 0) {
         char text[IMPORT_QUOTED_BYTES];
         schema_key_text(table, reader->fields, text, sizeof text);
         import_error(reader, line, "duplicate key: line %" PRIu64 " also has %s", first, text);
@@ -74,7 +75,7 @@ static bool is_unique(struct import_reader *reader, uint64_t line) {
         if (index_extended_has_unset(index, key))
             continue;
         first = remember(reader, i + 1, key, index->words * sizeof *key, line);
-        if (first != line) {
+        if (first != 0) {
             import_error(reader, line,
                          "line %" PRIu64 " has the same %s%s, and the index %s is unique", first,
                          index->parts[0].field->name,
@@ -117,7 +118,7 @@ static void emit(struct import_reader *reader, uint64_t line, const struct schem
                      room_bytes);
     else if (line > UINT32_MAX)
         import_error(reader, line, "the file has too many lines; split it");
-    else if (is_unique(reader, line))
+    else if (reader->is_partial || is_unique(reader, line))
         reader->sink->row(reader->sink->user,
                           &(struct import_row){line, buffer + room_bytes - length_bytes,
                                                (uint32_t)length_bytes, reader->fields,

@@ -51,6 +51,8 @@ bool import_rules_read(const struct ctl_options *options, struct import_rules *r
                               .quoted_empty = (enum import_empty)empty,
                               .bytes = (enum import_bytes)bytes,
                               .enums = (enum import_enums)enums,
+                              .zone_name = flags->time_zone,
+                              .query = flags->query,
                               .columns = flags->columns,
                               .null = flags->null,
                               .ignore = flags->ignore,

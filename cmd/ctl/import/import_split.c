@@ -9,9 +9,11 @@
 
 #define PARSER_BLOCK_BYTES 65536
 
-struct splitter {
+struct import_splitter {
     struct import_reader *reader;
-    const struct import_split *split;
+    struct import_split split;
+    struct csv_parser parser;
+    bool has_ended;
     char delimiter;
     bool padded;
     size_t column_count;
@@ -37,9 +39,7 @@ enum import_format import_split_format(const struct import_reader *reader,
     if (header->delimiter != '\t' || header->quoted || header->padded ||
         reader->rules->quoted_empty != IMPORT_EMPTY_UNKNOWN)
         return IMPORT_FORMAT_CSV;
-    size_t named = header->column_count;
-    while (!header->columns[named - 1].field && !header->columns[named - 1].ignored)
-        named--;
+    const size_t named = import_header_width(header);
     for (struct import_reader rest = {.at = reader->at, .end = reader->end}; rest.at < rest.end;) {
         const char *text = rest.at;
         size_t length_bytes = import_next_line(&rest);
@@ -54,16 +54,17 @@ enum import_format import_split_format(const struct import_reader *reader,
     return IMPORT_FORMAT_TSV;
 }
 
-static struct import_text text_of(const struct splitter *splitter, const char *bytes,
+static struct import_text text_of(const struct import_splitter *splitter, const char *bytes,
                                   size_t length_bytes) {
     const char *null = splitter->reader->rules->null;
-    return (struct import_text){bytes, length_bytes, false,
-                                null && strlen(null) == length_bytes &&
-                                    !memcmp(null, bytes, length_bytes)};
+    return (struct import_text){.bytes = bytes,
+                                .length_bytes = length_bytes,
+                                .is_null = null && strlen(null) == length_bytes &&
+                                           !memcmp(null, bytes, length_bytes)};
 }
 
-static void end_row(struct splitter *splitter) {
-    splitter->split->row_end(splitter->split->user, splitter->line);
+static void end_row(struct import_splitter *splitter) {
+    splitter->split.row_end(splitter->split.user, splitter->line);
     splitter->row_start = NULL;
     splitter->cell_count = 0;
 }
@@ -83,7 +84,7 @@ static size_t read_code(const char *at, const char *end, size_t most, int base, 
 }
 
 /* Replaces the escapes of COPY's text format. */
-static void unescape(struct splitter *splitter, struct import_text *text) {
+static void unescape(struct import_splitter *splitter, struct import_text *text) {
     static const char LETTERS[] = "bfnrtv", CONTROLS[] = "\b\f\n\r\t\v";
     const char *at = text->bytes, *end = at + text->length_bytes;
     char *to = buffer_reserve(&splitter->unescaped, text->length_bytes);
@@ -103,8 +104,8 @@ static void unescape(struct splitter *splitter, struct import_text *text) {
     text->length_bytes = (size_t)(to - text->bytes);
 }
 
-static void split_plain(struct splitter *splitter, const char *at, const char *end) {
-    const bool has_escapes = splitter->split->format == IMPORT_FORMAT_POSTGRES_TEXT;
+static void split_plain(struct import_splitter *splitter, const char *at, const char *end) {
+    const bool has_escapes = splitter->split.format == IMPORT_FORMAT_POSTGRES_TEXT;
     for (;; at++) {
         if (has_escapes && at < end && *at == '\\') {
             if (++at < end)
@@ -118,7 +119,7 @@ static void split_plain(struct splitter *splitter, const char *at, const char *e
             text_of(splitter, splitter->cell_start, (size_t)(at - splitter->cell_start));
         if (has_escapes && !text.is_null)
             unescape(splitter, &text);
-        splitter->split->cell(splitter->split->user, &text);
+        splitter->split.cell(splitter->split.user, &text);
         if (at == end)
             break;
         splitter->cell_start = at + 1;
@@ -130,7 +131,7 @@ static void split_plain(struct splitter *splitter, const char *at, const char *e
 
 /* libcsv does not report whether a cell had quotes, so this follows it through the text. */
 static void on_cell(void *bytes, size_t length_bytes, void *user) {
-    struct splitter *splitter = user;
+    struct import_splitter *splitter = user;
     struct import_text text = text_of(splitter, length_bytes ? bytes : "", length_bytes);
     const char *at = splitter->cell_start, *end = splitter->reader->at;
     while (splitter->padded && at < end && *at == ' ' && *at != splitter->delimiter)
@@ -143,11 +144,11 @@ static void on_cell(void *bytes, size_t length_bytes, void *user) {
              : NULL;
     splitter->cell_start = at ? at + 1 : end;
     splitter->cell_count++;
-    splitter->split->cell(splitter->split->user, &text);
+    splitter->split.cell(splitter->split.user, &text);
 }
 
 /* Whether quotes have joined several lines that each look like a row. */
-static bool joins_rows(const struct splitter *splitter) {
+static bool joins_rows(const struct import_splitter *splitter) {
     struct import_reader row = {.at = splitter->row_start, .end = splitter->reader->at};
     if (!row.at || splitter->reader->line - splitter->line < 2)
         return false;
@@ -162,7 +163,7 @@ static bool joins_rows(const struct splitter *splitter) {
 }
 
 static void on_row_end(int terminator, void *user) {
-    const struct splitter *splitter = user;
+    const struct import_splitter *splitter = user;
     (void)terminator;
     /* A file with commas always quotes. */
     if (splitter->reader->rules->format == IMPORT_FORMAT_DETECT && splitter->delimiter != ',' &&
@@ -182,7 +183,7 @@ static int is_never_padding(unsigned char c) {
     return 0;
 }
 
-static void refuse_quote(const struct splitter *splitter, const char *problem) {
+static void refuse_quote(const struct import_splitter *splitter, const char *problem) {
     import_error(splitter->reader, splitter->line,
                  "column %zu: %s. If the file does not quote its cells, pass --format tsv or "
                  "--format postgres-text",
@@ -202,54 +203,70 @@ static bool is_end_marker(struct import_reader *reader, const char *text, size_t
     return true;
 }
 
-static void split_lines(struct splitter *splitter, struct csv_parser *parser) {
+static bool split_line(struct import_splitter *splitter) {
     struct import_reader *reader = splitter->reader;
-    while (reader->at < reader->end) {
-        const char *text = reader->at;
-        const size_t length_bytes = import_next_line(reader),
-                     whole_bytes = (size_t)(reader->at - text);
-        if (!splitter->row_start) {
-            splitter->row_start = splitter->cell_start = text;
-            splitter->line = reader->line - 1;
-            if (is_end_marker(reader, text, length_bytes))
-                return;
-        }
-        if ((size_t)(reader->at - splitter->row_start) > IMPORT_RECORD_MAX_BYTES) {
-            import_error(reader, splitter->line,
-                         "the row is longer than %u MiB; check that its quotes are closed",
-                         IMPORT_RECORD_MAX_BYTES >> 20);
-            return;
-        }
-        /* libcsv reports no cell for an empty line. */
-        if (import_has_no_quotes(splitter->split->format) ||
-            (length_bytes == 0 && splitter->row_start == text)) {
-            split_plain(splitter, text, text + length_bytes);
-        } else if (csv_parse(parser, text, whole_bytes, on_cell, on_row_end, splitter) !=
-                   whole_bytes) {
-            if (csv_error(parser) != CSV_EPARSE)
-                (void)ctl_must(NULL);
-            refuse_quote(splitter, "a double quote is out of place; enclose the whole cell in "
-                                   "double quotes, and double those inside it");
-            return;
-        }
+    struct csv_parser *parser = &splitter->parser;
+    if (reader->at == reader->end) {
+        if (csv_fini(parser, on_cell, on_row_end, splitter) != 0)
+            refuse_quote(splitter, "the cell's opening quote is never closed");
+        return false;
     }
-    if (csv_fini(parser, on_cell, on_row_end, splitter) != 0)
-        refuse_quote(splitter, "the cell's opening quote is never closed");
+
+    const char *text = reader->at;
+    const size_t length_bytes = import_next_line(reader), whole_bytes = (size_t)(reader->at - text);
+    if (!splitter->row_start) {
+        splitter->row_start = splitter->cell_start = text;
+        splitter->line = reader->line - 1;
+        if (is_end_marker(reader, text, length_bytes))
+            return false;
+    }
+    if ((size_t)(reader->at - splitter->row_start) > IMPORT_RECORD_MAX_BYTES) {
+        import_error(reader, splitter->line,
+                     "the row is longer than %u MiB; check that its quotes are closed",
+                     IMPORT_RECORD_MAX_BYTES >> 20);
+        return false;
+    }
+    /* libcsv reports no cell for an empty line. */
+    if (import_has_no_quotes(splitter->split.format) ||
+        (length_bytes == 0 && splitter->row_start == text)) {
+        split_plain(splitter, text, text + length_bytes);
+    } else if (csv_parse(parser, text, whole_bytes, on_cell, on_row_end, splitter) != whole_bytes) {
+        if (csv_error(parser) != CSV_EPARSE)
+            (void)ctl_must(NULL);
+        refuse_quote(splitter, "a double quote is out of place; enclose the whole cell in "
+                               "double quotes, and double those inside it");
+        return false;
+    }
+    return true;
 }
 
-void import_split_rows(struct import_reader *reader, const struct import_header *header,
-                       const struct import_split *split) {
-    struct splitter splitter = {.reader = reader,
-                                .split = split,
-                                .delimiter = header->delimiter,
-                                .column_count = header->column_count,
-                                .padded = header->padded && !reader->rules->verbatim};
-    struct csv_parser parser;
-    (void)csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
-    csv_set_delim(&parser, (unsigned char)header->delimiter);
-    csv_set_space_func(&parser, splitter.padded ? is_padding : is_never_padding);
-    csv_set_blk_size(&parser, PARSER_BLOCK_BYTES);
-    split_lines(&splitter, &parser);
-    csv_free(&parser);
-    free(splitter.unescaped.bytes);
+bool import_split_next(struct import_splitter *splitter) {
+    if (!splitter->has_ended)
+        splitter->has_ended = !split_line(splitter);
+    return !splitter->has_ended;
+}
+
+struct import_splitter *import_split_open(struct import_reader *reader,
+                                          const struct import_header *header,
+                                          struct import_split split) {
+    struct import_splitter *splitter = ctl_must(malloc(sizeof *splitter));
+    *splitter = (struct import_splitter){.reader = reader,
+                                         .split = split,
+                                         .delimiter = header->delimiter,
+                                         .column_count = header->column_count,
+                                         .padded = header->padded && !reader->rules->verbatim};
+    struct csv_parser *parser = &splitter->parser;
+    (void)csv_init(parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
+    csv_set_delim(parser, (unsigned char)header->delimiter);
+    csv_set_space_func(parser, splitter->padded ? is_padding : is_never_padding);
+    csv_set_blk_size(parser, PARSER_BLOCK_BYTES);
+    return splitter;
+}
+
+void import_split_close(struct import_splitter *splitter) {
+    if (!splitter)
+        return;
+    csv_free(&splitter->parser);
+    free(splitter->unescaped.bytes);
+    free(splitter);
 }

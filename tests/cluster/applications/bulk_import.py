@@ -9,6 +9,7 @@ import hashlib
 import io
 import json
 import re
+import shlex
 import subprocess
 import sys
 
@@ -156,6 +157,19 @@ def validation_and_reruns(solo):
     load(solo, "id,code\n53,x\n", "1 inserted")
 
 
+def suggested_query(solo):
+    """The refusal's query loads the file, and a second run finds its rows."""
+    text = "Date,Text,Amount\n2/20/24,Tea,-$19.99\n2/20/24,Tea,-$19.99\n"
+    refusal = load(solo, text, "nothing was imported", table="stock.Payment", status=1)
+    flags = shlex.split(re.search(r"^  (--query .*)", refusal, re.M)[1].replace("\\$", "$"))
+    load(solo, text, "2 would be inserted", "--check", *flags, table="stock.Payment")
+    load(solo, text, "2 inserted", *flags, table="stock.Payment")
+    load(solo, text + "2/21/24,Pay,$1.15\n", "1 inserted, 0 replaced, 2 unchanged", *flags, table="stock.Payment")
+    load(solo, text.replace("Tea", "Rice"), "line 2: the table has a different row", *flags, table="stock.Payment", status=1)
+    rows = maroonctl.run("sql", "--format", "csv", "select * from stock_payment where id > 2 order by id", admin=solo.admin).stdout
+    assert rows.splitlines()[1:] == ["3,2024-02-20T00:00:00Z,-1999,Tea", "4,2024-02-21T00:00:00Z,115,Pay"], rows
+
+
 def export(solo, form="csv"):
     return maroonctl.run("sql", "--format", form, "select * from stock_item order by id", admin=solo.admin, text=False).stdout
 
@@ -266,6 +280,7 @@ def one_node(cluster):
     solo.deploy(folder)
     access(cluster, solo, port)
     validation_and_reruns(solo)
+    suggested_query(solo)
     new_ids(solo)
     round_trip(solo, folder / "stock.wasm")
     removal(solo, crash_and_full_state(solo))

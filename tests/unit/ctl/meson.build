@@ -28,7 +28,10 @@ import_set = custom_target('import_set', input: 'import.proto', output: 'import.
 import_embedded = custom_target('import_embedded', input: import_set, output: 'import_set.c', capture: true,
   command: [embed_py, 'import_set', '@INPUT@'])
 test('ctl_import', executable('test_ctl_import', 'test_import.c', import_embedded, objects: maroonctl_exe.extract_objects(ctl_import_file_sources),
-  dependencies: [common_dep, transcode_dep, csv_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+  dependencies: [common_dep, transcode_dep, csv_dep, sqlite_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+import_rows = executable('import_rows', 'import_rows.c', import_embedded, objects: maroonctl_exe.extract_objects(ctl_import_file_sources),
+  dependencies: [common_dep, transcode_dep, csv_dep, sqlite_dep])
+test('ctl_import_query', find_program('python3'), suite: 'unit', timeout: 300, args: [files('test_import_query.py'), import_rows])
 
 foreach name, cases : {'versions_c': 'C', 'versions_typescript': 'TypeScript', 'versions_rust': 'Rust'}
   test(name, find_program('python3'), suite: ['sdk', 'long'], timeout: 600, depends: protoc_gen_maroon,

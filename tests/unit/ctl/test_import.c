@@ -51,7 +51,7 @@ static void read_example(const struct example *example, struct result *result) {
     result->error_count =
         import_file_read(&table, &rules, example->file,
                          example->file_bytes ? example->file_bytes : strlen(example->file),
-                         &(struct import_sink){on_row, on_message, result});
+                         &(struct import_sink){on_row, on_message, result, NULL});
 }
 
 static void assert_rows(const struct example *examples, size_t count) {

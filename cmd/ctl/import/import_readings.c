@@ -1,0 +1,275 @@
+#include "ctl/import/import_readings.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/text.h"
+#include "ctl/ctl.h"
+
+#define TRIALS_MAX 20000 /* bounds the search in a file with hundreds of unknown columns */
+#define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define WORD_BYTES CAPITALS "abcdefghijklmnopqrstuvwxyz_0123456789"
+#define SAMPLE_BYTES 80
+#define UNIT_BYTES 12
+
+struct search {
+    struct import_trials *trials;
+    const struct import_column *column;
+    char name[IMPORT_SQL_NAME_BYTES], field[IMPORT_SQL_NAME_BYTES]; /* in SQL */
+    struct buffer *readings;
+    size_t first_bytes; /* where this column's readings start */
+    bool is_number_for_time;
+};
+
+const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]) {
+    const size_t length_bytes = strlen(name);
+    const bool is_word = strspn(name, WORD_BYTES) == length_bytes &&
+                         !isdigit((unsigned char)*name) &&
+                         !sqlite3_keyword_check(name, (int)length_bytes);
+    if (is_word)
+        return sqlite3_snprintf(IMPORT_SQL_NAME_BYTES, buffer, "%s", name);
+    /* Brackets need no escapes in a shell. */
+    return sqlite3_snprintf(IMPORT_SQL_NAME_BYTES, buffer, strchr(name, ']') ? "\"%w\"" : "[%s]",
+                            name);
+}
+
+/* ---- trials ---- */
+
+bool import_trials_run(struct import_trials *trials, const char *sql, bool is_partial,
+                       bool *ret_refused) {
+    struct import_reader *reader = &trials->reader;
+    if (is_partial && trials->count >= TRIALS_MAX)
+        return false;
+    trials->count++;
+    trials->digest = 0;
+    trials->source.is_hasty = !ret_refused;
+    free(reader->keys);
+    reader->keys = NULL;
+    reader->key_count = reader->key_capacity = reader->tallies.length_bytes = reader->errors = 0;
+    reader->is_partial = is_partial;
+    import_query_run(&trials->source, trials->db, sql, ret_refused);
+    import_json_check_bytes(reader);
+    return reader->errors == 0;
+}
+
+/* Evaluates the expression in the first row whose cell matches a GLOB pattern. False: there is none. */
+static bool sample(const struct search *search, const char *expression, const char *pattern,
+                   char ret_text[SAMPLE_BYTES]) {
+    sqlite3_stmt *statement = NULL;
+    char *sql = ctl_must(sqlite3_mprintf("SELECT %s FROM file WHERE coalesce(%s, '') GLOB %Q",
+                                         expression, search->name, pattern));
+    search->trials->reader.errors = 0;
+    const bool is_found =
+        sqlite3_prepare_v2(search->trials->db, sql, -1, &statement, NULL) == SQLITE_OK &&
+        sqlite3_step(statement) == SQLITE_ROW;
+    const char *text = is_found ? (const char *)sqlite3_column_text(statement, 0) : NULL;
+    snprintf(ret_text, SAMPLE_BYTES, "%s", text ? text : "");
+    (void)sqlite3_finalize(statement);
+    sqlite3_free(sql);
+    return is_found;
+}
+
+/* Writes, for example, `"27.50" is 2750 (2 decimal places)`. */
+static void describe(const struct search *search, const char *details,
+                     struct import_reading *reading) {
+    static const char *const PATTERNS[] = {"*[1-9]*[.,/-]*", "*[1-9]*",
+                                           "*[^ ]*"}; /* the most telling first */
+    char cell[SAMPLE_BYTES] = "", value[SAMPLE_BYTES] = "", quoted[IMPORT_QUOTED_BYTES];
+    for (size_t i = 0; i < sizeof PATTERNS / sizeof *PATTERNS && !*cell; i++)
+        if (sample(search, search->name, PATTERNS[i], cell))
+            (void)sample(search, reading->expression, PATTERNS[i], value);
+    char *zeros = strstr(value, ".000000000Z");
+    if (zeros)
+        memcpy(zeros, "Z", 2);
+    snprintf(reading->assumption, sizeof reading->assumption, "%s is %s (%.400s)",
+             import_quote(cell, strlen(cell), quoted), text_clean_string(value), details);
+}
+
+/* Returns whether the expression converts every cell. Keeps it, unless an earlier one gives the same
+ * values. `format` is for sqlite3_mprintf. `details` is NULL for the column itself. */
+static bool attempt(const struct search *search, const char *details, const char *format, ...) {
+    struct import_reading reading = {.column = search->column};
+    const char *expression = reading.expression;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)sqlite3_vsnprintf(sizeof reading.expression, reading.expression, format, arguments);
+    va_end(arguments);
+
+    /* A number is a time in any unit, but is a recent time in at most one. */
+    char *sql = search->is_number_for_time
+                    ? sqlite3_mprintf("SELECT iif(%s NOT BETWEEN '1980' AND '2100' AND %s <> '0', "
+                                      "'no', %s) AS %s FROM file",
+                                      expression, search->name, expression, search->field)
+                    : sqlite3_mprintf("SELECT %s AS %s FROM file", expression, search->field);
+    const bool works = import_trials_run(search->trials, ctl_must(sql), true, NULL);
+    sqlite3_free(sql);
+    if (!works)
+        return false;
+
+    reading.digest = search->trials->digest;
+    for (size_t at = search->first_bytes; at < search->readings->length_bytes; at += sizeof reading)
+        if (((const struct import_reading *)(void *)(search->readings->bytes + at))->digest ==
+            reading.digest)
+            return true;
+    if (details)
+        describe(search, details, &reading);
+    buffer_add(search->readings, &reading, sizeof reading);
+    return true;
+}
+
+/* ---- times ---- */
+
+static void attempt_form(const struct search *search, const char *form, const char *meaning) {
+    const char *given_zone = search->trials->rules.zone_name,
+               *zone = given_zone ? given_zone : "UTC";
+    const char *caveat =
+        given_zone ? "" : "; in UTC, unless you replace 'UTC' with the file's zone";
+    char details[IMPORT_PROBLEM_BYTES];
+    if (attempt(search, meaning, "to_timestamp(%s, %Q)", search->name, form))
+        return;
+    snprintf(details, sizeof details, "%s%s", meaning, caveat);
+    if (attempt(search, details, "to_timestamp(%s, %Q, %Q)", search->name, form, zone))
+        return;
+
+    /* A year of two digits is in this century, or else in the past. */
+    const time_t now = time(NULL);
+    struct tm today = {0};
+    (void)gmtime_r(&now, &today);
+    const int first_years[] = {2000, 1900 + today.tm_year - 99};
+    for (size_t i = 0; i < 2; i++) {
+        snprintf(details, sizeof details, "%s; years from %d to %d%s", meaning, first_years[i],
+                 first_years[i] + 99, caveat);
+        (void)attempt(search, details, "to_timestamp(%s, %Q, %Q, %d)", search->name, form, zone,
+                      first_years[i]);
+    }
+}
+
+static void find_times(struct search *search) {
+    const enum timestamp_form order = search->trials->rules.times.form;
+    char text[SAMPLE_BYTES];
+    (void)sample(search, search->name, "*[1-9]*", text);
+    struct timestamp time;
+    search->is_number_for_time =
+        timestamp_read(text, &(struct timestamp_rules){0}, &time) == TIMESTAMP_IS_NUMBER;
+    if (search->is_number_for_time) {
+        attempt_form(search, "unix-s", "seconds since 1970");
+        attempt_form(search, "unix-ms", "milliseconds since 1970");
+        attempt_form(search, "unix-us", "microseconds since 1970");
+        attempt_form(search, "unix-ns", "nanoseconds since 1970");
+        attempt_form(search, "days-1900", "a spreadsheet's days since 1900");
+    } else {
+        attempt_form(search, NULL, "as written");
+    }
+    if (order != TIMESTAMP_MDY)
+        attempt_form(search, "dmy", "day first");
+    if (order != TIMESTAMP_DMY)
+        attempt_form(search, "mdy", "month first");
+    if (order == TIMESTAMP_ANY || search->is_number_for_time)
+        attempt_form(search, "ymd", "year first");
+}
+
+/* ---- numbers ---- */
+
+/* Finds a currency such as $, €, kr or USD beside the digits. Other words, such as DR, k or %, change
+ * the value, so nothing may drop them. */
+static void find_unit(const struct search *search, char ret_unit[UNIT_BYTES]) {
+    static const char *const NEUTRAL[] = {" ",
+                                          "-",
+                                          "+",
+                                          "(",
+                                          ")",
+                                          ".",
+                                          ",",
+                                          "'",
+                                          "\xc2\xa0",
+                                          "\xe2\x80\xaf",
+                                          "\xe2\x80\x99",
+                                          "\xe2\x88\x92"};
+    char text[SAMPLE_BYTES];
+    size_t length_bytes = 0;
+    (void)sample(search, search->name,
+                 "*[^0-9 +().,'\xc2\xa0\xe2\x80\xaf\xe2\x80\x99\xe2\x88\x92-]*", text);
+    for (const char *at = text; *at && length_bytes < UNIT_BYTES - 1;) {
+        size_t skipped = strspn(at, "0123456789");
+        for (size_t i = 0; i < sizeof NEUTRAL / sizeof *NEUTRAL && skipped == 0; i++)
+            skipped = strncmp(at, NEUTRAL[i], strlen(NEUTRAL[i])) == 0 ? strlen(NEUTRAL[i]) : 0;
+        if (skipped == 0)
+            ret_unit[length_bytes++] = *at;
+        at += skipped > 0 ? skipped : 1;
+    }
+    ret_unit[length_bytes] = '\0';
+
+    static const char *const SIGNS[] = {"$", "£", "¥", "€", "₹",  "₩",  "₽", "₺",  "₪", "₫",
+                                        "₱", "₴", "₦", "฿", "￥", "zł", "Kč",  "kr", "Ft"};
+    bool is_currency = length_bytes == 3 && strspn(ret_unit, CAPITALS) == 3;
+    for (size_t i = 0; i < sizeof SIGNS / sizeof *SIGNS;
+         i++) /* perhaps with a country, as in US$ */
+        is_currency |= strcmp(ret_unit, SIGNS[i]) == 0 ||
+                       strcmp(ret_unit + strspn(ret_unit, CAPITALS), SIGNS[i]) == 0;
+    if (!is_currency)
+        ret_unit[0] = '\0';
+}
+
+static void attempt_separator(const struct search *search, bool is_integer, char separator,
+                              const char *unit) {
+    static const int PLACES[] = {2, 3, 4, 6, 8};
+    const char *words = separator == '.' ? "a decimal point" : "a decimal comma";
+    char options[2 * UNIT_BYTES + 16], details[IMPORT_PROBLEM_BYTES], text[SAMPLE_BYTES];
+    (void)sqlite3_snprintf(sizeof options, options, *unit ? "'%c', %Q" : "'%c'", separator, unit);
+    if (!is_integer) {
+        (void)attempt(search, words, "to_real(%s, %s)", search->name, options);
+        return;
+    }
+
+    /* "$27.00" may be meant as 27 or as 2700, although it is a whole number. */
+    const char pattern[] = {'*', separator, '*', '\0'};
+    const bool may_be_scaled = *unit || sample(search, search->name, pattern, text);
+    for (size_t i = 0; may_be_scaled && i < sizeof PLACES / sizeof *PLACES; i++) {
+        snprintf(details, sizeof details, "%s; the field counts units of 0.%0*d", words, PLACES[i],
+                 1);
+        if (attempt(search, details, "to_integer(%s, %d, %s)", search->name, PLACES[i], options))
+            break;
+    }
+    snprintf(details, sizeof details, "%s; the field counts whole units", words);
+    (void)attempt(search, details, "to_integer(%s, 0, %s)", search->name, options);
+}
+
+static void find_numbers(const struct search *search, bool is_integer) {
+    char unit[UNIT_BYTES], text[SAMPLE_BYTES];
+    const char given = search->trials->rules.decimal;
+    find_unit(search, unit);
+    if (given != ',')
+        attempt_separator(search, is_integer, '.', unit);
+    if (given == ',' || (given != '.' && sample(search, search->name, "*[.,]*", text)))
+        attempt_separator(search, is_integer, ',', unit);
+}
+
+void import_readings_find(struct import_trials *trials, const struct import_column *column,
+                          const ProtobufCFieldDescriptor *field, bool is_renamed,
+                          struct buffer *readings) {
+    struct search search = {.trials = trials,
+                            .column = column,
+                            .readings = readings,
+                            .first_bytes = readings->length_bytes};
+    const enum import_kind kind = import_field_kind(field);
+    char text[SAMPLE_BYTES];
+    (void)import_sql_name(column->sql_name, search.name);
+    (void)import_sql_name(field->name, search.field);
+    if (is_renamed && !sample(&search, "1", "*[^ ]*", text)) /* an empty column fits any field */
+        return;
+
+    /* Under another name, "27.00" may also be in another unit. */
+    if (attempt(&search, NULL, "%s", search.name) && !(is_renamed && kind == IMPORT_KIND_INTEGER))
+        return;
+    if (kind == IMPORT_KIND_TIMESTAMP)
+        find_times(&search);
+    else if (kind == IMPORT_KIND_INTEGER || kind == IMPORT_KIND_REAL)
+        find_numbers(&search, kind == IMPORT_KIND_INTEGER);
+    else if (kind == IMPORT_KIND_BOOL)
+        (void)attempt(&search, "Y is true, and N is false",
+                      "CASE upper(%s) WHEN 'Y' THEN 'true' WHEN 'N' THEN 'false' ELSE %s END",
+                      search.name, search.name);
+}

@@ -1,0 +1,44 @@
+/* import_readings: finds the SQL expressions that convert a column to a field, by trying them on the file.
+ *
+ * Trials print nothing and write nothing. Each reads the file up to its first error, or up to
+ * source.rows_max. */
+#ifndef MAROON_CTL_IMPORT_READINGS_H
+#define MAROON_CTL_IMPORT_READINGS_H
+
+#include "ctl/import/import_query.h"
+
+#define IMPORT_SQL_NAME_BYTES (2 * IMPORT_QUOTED_BYTES + 2)
+#define IMPORT_EXPRESSION_BYTES (2 * IMPORT_SQL_NAME_BYTES + 256)
+
+struct import_trials {
+    struct import_reader reader;
+    struct import_rules rules;
+    struct import_sink sink;
+    struct import_source source;
+    sqlite3 *db;
+    uint64_t digest; /* of the rows of the last trial */
+    uint32_t count;
+};
+
+struct import_reading {
+    const struct import_column *column; /* NULL: the value is the row's line */
+    char expression[IMPORT_EXPRESSION_BYTES];
+    char assumption[IMPORT_MESSAGE_BYTES]; /* empty if the column is read as it is */
+    uint64_t digest;
+    bool is_shown;
+};
+
+/* Whether the query gives valid rows. If `is_partial`, they may lack fields and repeat keys. With
+ * `ret_refused`, as for import_query_run, it reads on after an error. */
+bool import_trials_run(struct import_trials *trials, const char *sql, bool is_partial,
+                       bool *ret_refused);
+
+/* Appends a struct import_reading for each distinct way to read the column. */
+void import_readings_find(struct import_trials *trials, const struct import_column *column,
+                          const ProtobufCFieldDescriptor *field, bool is_renamed,
+                          struct buffer *readings);
+
+/* Quotes a name if SQL needs that. Returns `buffer`. */
+const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]);
+
+#endif
