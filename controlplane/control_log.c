@@ -30,6 +30,7 @@ void control_log_handover(enum handover_reason reason) {
         [HANDOVER_EXECUTION] = "check this node's CPU, memory and alarms: its execution stalls",
         [HANDOVER_ETCD] =
             "check this node's route and credentials to etcd: another voter reaches it",
+        [HANDOVER_JOURNAL] = "raise retain-bytes, or use a faster disk: the journal is full",
     };
     mrn_log_warning("leader_unfit", "reason=%s do=%s", handover_reason_name(reason),
                     mrn_log_quote(advice[reason]));

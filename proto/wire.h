@@ -479,10 +479,11 @@ struct wire_ping {
 };
 
 #define WIRE_PONG_HEARS_LEADER 1
-#define WIRE_PONG_AMNESIAC 2 /* its memory is lost and not yet recovered */
-#define WIRE_PONG_DAMAGED 4  /* from level 9: it is under repair */
-#define WIRE_PONG_NO_ETCD 8  /* FEATURE_HEALTH: etcd does not respond to it */
-#define WIRE_PONG_STALLED 16 /* FEATURE_HEALTH: it leads, and commits have stopped */
+#define WIRE_PONG_AMNESIAC 2      /* its memory is lost and not yet recovered */
+#define WIRE_PONG_DAMAGED 4       /* from level 9: it is under repair */
+#define WIRE_PONG_NO_ETCD 8       /* FEATURE_HEALTH: etcd does not respond to it */
+#define WIRE_PONG_STALLED 16      /* FEATURE_HEALTH: it leads, and commits have stopped */
+#define WIRE_PONG_JOURNAL_FULL 32 /* it takes no bodies until a snapshot is written */
 struct wire_pong {
     uint64_t nonce;
     uint64_t sent_ns;

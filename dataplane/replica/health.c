@@ -19,6 +19,7 @@ static const struct {
     [HANDOVER_EXECUTION] = {1000 * MS, 1000 * MS},
     /* Nodes notice the start and the end of an outage up to 3.5 s apart. */
     [HANDOVER_ETCD] = {6000 * MS, 5000 * MS},
+    [HANDOVER_JOURNAL] = {500 * MS, 1000 * MS},
 };
 
 /* ---- waits ---- */
@@ -59,6 +60,8 @@ static void sample_self(struct replica *r, uint64_t elapsed_ns) {
     stall_sample(&own[HANDOVER_EXECUTION], r->exec_seq, r->delivered_seq > r->exec_seq,
                  r->health.runs_long_call && !MUTANT(health_long_call_blamed) ? 0 : elapsed_ns);
     stall_sample(&own[HANDOVER_ETCD], r->health.etcd_ns, true, elapsed_ns);
+    own[HANDOVER_JOURNAL].ns =
+        r->health.is_journal_full ? own[HANDOVER_JOURNAL].ns + elapsed_ns : 0;
 
     bool leads = r->role == REPLICA_ROLE_LEADER;
     bool silent = !leads && r->now_ns - r->silence.heard_ns > r->timeout.election_ns;
@@ -80,15 +83,26 @@ static bool lacks_etcd(const struct replica *r) {
 
 uint8_t replica_health_pong_flags(const struct replica *r) {
     bool no_etcd = lacks_etcd(r) && level_has(r->level, FEATURE_HEALTH);
-    return (uint8_t)((no_etcd ? WIRE_PONG_NO_ETCD : 0) |
+    bool is_full = r->health.is_journal_full && !MUTANT(health_journal_unreported);
+    return (uint8_t)((no_etcd ? WIRE_PONG_NO_ETCD : 0) | (is_full ? WIRE_PONG_JOURNAL_FULL : 0) |
                      (r->health.stalled ? WIRE_PONG_STALLED : 0));
 }
 
 bool replica_health_campaigns_last(const struct replica *r) {
-    return suffers(r, HANDOVER_DISK) && !MUTANT(health_stalled_campaigns);
+    return (suffers(r, HANDOVER_DISK) || suffers(r, HANDOVER_JOURNAL)) &&
+           !MUTANT(health_stalled_campaigns);
 }
 
 /* ---- a leader's view of its peers ---- */
+
+/* A full journal still takes epochs without bodies, so only its node can tell that it is full. */
+static uint8_t peers_with_room(const struct replica *r) {
+    uint8_t nodes = 0;
+    for (uint8_t i = 0; i < peers_count(r); i++)
+        if (is_peer(r, i) && !(r->peers[i].pong_flags & WIRE_PONG_JOURNAL_FULL))
+            nodes |= wire_node_bit(i);
+    return nodes;
+}
 
 static bool does_better(const struct replica *r, uint8_t peer, enum handover_reason reason) {
     const struct peer *p = &r->peers[peer];
@@ -103,6 +117,10 @@ static bool does_better(const struct replica *r, uint8_t peer, enum handover_rea
     case HANDOVER_ETCD:
         return level_has(r->level, FEATURE_HEALTH) && p->pong_ns &&
                (!(p->pong_flags & WIRE_PONG_NO_ETCD) || MUTANT(health_etcd_uncompared));
+    case HANDOVER_JOURNAL: { /* a successor commits bodies only if a quorum takes them */
+        const uint8_t nodes = peers_with_room(r) & replica_members_responsive(r);
+        return wire_nodes_have(nodes, peer) && wire_members_is_quorum(&r->members.now, nodes);
+    }
     }
     return false;
 }
@@ -117,11 +135,12 @@ static void sample_peer(struct replica *r, uint8_t peer, uint64_t elapsed_ns) {
 uint8_t replica_health_unfit(const struct replica *r) {
     uint64_t ack_max_ns =
         max_u64(rules[HANDOVER_DISK].limit_ns, FASTER * r->health.own[HANDOVER_DISK].ns);
+    const uint8_t faults = WIRE_PONG_NO_ETCD | WIRE_PONG_DAMAGED | WIRE_PONG_JOURNAL_FULL;
     uint8_t nodes = 0;
     for (uint8_t i = 0; i < peers_count(r) && !MUTANT(health_unfit_chosen); i++)
         if (is_peer(r, i) && (r->health.peers[i].ack.ns > ack_max_ns ||
                               replica_members_lag_ns(r, i) > rules[HANDOVER_EXECUTION].limit_ns ||
-                              r->peers[i].pong_flags & (WIRE_PONG_NO_ETCD | WIRE_PONG_DAMAGED)))
+                              r->peers[i].pong_flags & faults))
             nodes |= wire_node_bit(i);
     return nodes;
 }
@@ -157,6 +176,7 @@ static uint8_t successors(const struct replica *r, enum handover_reason reason) 
 static bool overlooked(enum handover_reason reason) {
     return (MUTANT(health_disk_ignored) && reason == HANDOVER_DISK) ||
            (MUTANT(health_exec_ignored) && reason == HANDOVER_EXECUTION) ||
+           (MUTANT(health_journal_ignored) && reason == HANDOVER_JOURNAL) ||
            (MUTANT(health_etcd_ignored) && reason == HANDOVER_ETCD);
 }
 

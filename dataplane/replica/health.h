@@ -21,9 +21,9 @@ struct suspended { /* a term that we stopped leading for lack of contact */
 
 struct health {
     uint64_t sample_at_ns, sampled_ns;
-    bool stalled;        /* we lead, commit nothing, and say so to peers and gateways */
-    bool runs_long_call; /* as of the last TICK */
-    uint64_t etcd_ns;    /* when etcd last responded */
+    bool stalled; /* we lead, commit nothing, and say so to peers and gateways */
+    bool runs_long_call, is_journal_full; /* as of the last TICK */
+    uint64_t etcd_ns;                     /* when etcd last responded */
     struct wait own[HANDOVER_REASONS], leader, commit;
     uint64_t term, handover_at_ns; /* of the last term that we led, as is `peers` */
     struct peer_health peers[WIRE_NODES_MAX];
@@ -33,7 +33,7 @@ struct health {
 
 void replica_health_sample(struct replica *r); /* at health.sample_at_ns */
 uint8_t replica_health_pong_flags(const struct replica *r);
-/* Whether this node's journal is stalled, so that every other voter should try before it. */
+/* Whether this node's journal is stalled or full, so that every other voter should try before it. */
 bool replica_health_campaigns_last(const struct replica *r);
 /* Leader: the peers that would be bad leaders, by their storage, execution or lack of etcd. */
 uint8_t replica_health_unfit(const struct replica *r);

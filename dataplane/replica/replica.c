@@ -173,8 +173,9 @@ static void frame_event(struct replica *r, const struct replica_event_frame *fra
     }
 }
 
-static void tick_event(struct replica *r, bool runs_long_call) {
-    r->health.runs_long_call = runs_long_call;
+static void tick_event(struct replica *r, const struct replica_event *event) {
+    r->health.runs_long_call = event->tick.runs_long_call;
+    r->health.is_journal_full = event->tick.is_journal_full;
     if (r->stopped)
         return;
     r->loading = false;
@@ -239,7 +240,7 @@ void replica_step(struct replica *r, const struct replica_event *event,
     if (event->kind != REPLICA_EVENT_BODY && event->kind != REPLICA_EVENT_BODIES)
         r->run.left = 0;
     switch (event->kind) {
-    case REPLICA_EVENT_TICK: tick_event(r, event->tick.runs_long_call); break;
+    case REPLICA_EVENT_TICK: tick_event(r, event); break;
     case REPLICA_EVENT_BODY: replica_bodies_event(r, &event->body, 1); break;
     case REPLICA_EVENT_BODIES:
         assert(event->bodies.count <= REPLICA_BODIES_MAX);

@@ -231,7 +231,8 @@ struct replica_event {
     uint64_t wall_us; /* since 1970; may jump */
     union {
         struct {
-            bool runs_long_call; /* execution is busy with one call, and so is not stalled */
+            bool runs_long_call;  /* execution is busy with one call, and so is not stalled */
+            bool is_journal_full; /* the caller refuses bodies until a snapshot is written */
         } tick;
         struct replica_event_body body;
         struct {

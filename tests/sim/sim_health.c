@@ -42,8 +42,15 @@ static const struct plan {
     {ALL, SIM_NO_ETCD, .lasts_ms = 5000, .interference = CUT_ALL_LINKS, .interferes_ms = 1000},
     {LEADER, SIM_NO_ETCD, .lasts_ms = 5000, .terms = 1, .interference = CUT_LEADER,
      .interferes_ms = 3000},
+    {LEADER, SIM_JOURNAL_FULL, .lasts_ms = 2500, .terms = 1},
+    {ALL, SIM_JOURNAL_FULL, .lasts_ms = 4000},
+    {LEADER_AND_FOLLOWER, SIM_JOURNAL_FULL, SIM_JOURNAL_FULL, .lasts_ms = 3000, .nodes = 3},
+    {LEADER_AND_FOLLOWER, SIM_JOURNAL_FULL, SIM_JOURNAL_FULL, .lasts_ms = 3000, .terms = 1,
+     .nodes = 5},
 };
-#define PLANS (sizeof plans / sizeof *plans)
+/* The last plans have seeds of their own, so that those in seeds.txt keep their plans. */
+#define JOURNAL_PLANS 4
+#define OTHER_PLANS (sizeof plans / sizeof *plans - JOURNAL_PLANS)
 
 /* By how much the nodes' recoveries from a common fault may differ. */
 static uint64_t spread_ns(const struct plan *plan) {
@@ -59,15 +66,18 @@ void sim_health_draw(struct sim_config *config, uint64_t seed) {
     struct sim_random stream, *random = &stream;
     sim_random_seed(random, seed, 1015);
     struct replica_config *c = &config->replica;
-    config->health.plan = (uint32_t)(seed % PLANS);
-    config->health.noisy = seed / PLANS % 3 == 0;
+    const bool fills_journal = seed % 9 == 0;
+    config->health.plan =
+        (uint32_t)(fills_journal ? OTHER_PLANS + seed / 9 % JOURNAL_PLANS : seed % OTHER_PLANS);
+    config->health.noisy = seed / OTHER_PLANS % 3 == 0;
     const struct plan *plan = &plans[config->health.plan];
     c->node_count = (uint8_t)(plan->nodes ? plan->nodes : sim_random_u32(random, 3, 5));
     c->quorum = (uint8_t)(c->node_count / 2 + 1);
     config->listed = c->node_count;
     for (uint8_t i = 0; i < c->node_count; i++)
         c->ring[i] = (uint8_t)((c->node_count - i) % c->node_count); /* node 0 follows node 1 */
-    c->durable |= plan->ailment == SIM_DISK_HANGS || plan->ailment == SIM_DISK_SLOW;
+    c->durable |= plan->ailment == SIM_DISK_HANGS || plan->ailment == SIM_DISK_SLOW ||
+                  plan->ailment == SIM_JOURNAL_FULL;
     c->heartbeat_interval_ns = 10 * SIM_MS;
     c->timeout_floor_ns = 50 * SIM_MS;
     c->timeout_max_ns = 100 * SIM_MS;
@@ -107,6 +117,11 @@ bool sim_health_delays(struct sim *sim, const struct sim_event *event) {
 
 bool sim_health_runs_long_call(const struct sim *sim, uint8_t node) {
     return sim->health.nodes[node].ailment == SIM_LONG_CALL &&
+           sim->now_ns < sim->health.nodes[node].until_ns;
+}
+
+bool sim_health_is_journal_full(const struct sim *sim, uint8_t node) {
+    return sim->health.nodes[node].ailment == SIM_JOURNAL_FULL &&
            sim->now_ns < sim->health.nodes[node].until_ns;
 }
 
@@ -223,6 +238,7 @@ static void count(struct sim *sim, const struct plan *plan) {
     sim->tally[SIM_TALLY_health_disk] += handovers(sim, HANDOVER_DISK);
     sim->tally[SIM_TALLY_health_execution] += handovers(sim, HANDOVER_EXECUTION);
     sim->tally[SIM_TALLY_health_etcd] += handovers(sim, HANDOVER_ETCD);
+    sim->tally[SIM_TALLY_health_journal] += handovers(sim, HANDOVER_JOURNAL);
     sim->tally[SIM_TALLY_health_kept] += !plan->terms && !sim->config.health.noisy;
 }
 

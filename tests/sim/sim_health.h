@@ -27,7 +27,8 @@ enum sim_ailment {
     SIM_DISK_SLOW,
     SIM_EXEC_HANGS,
     SIM_NO_ETCD,
-    SIM_LONG_CALL
+    SIM_LONG_CALL,
+    SIM_JOURNAL_FULL
 };
 
 struct sim_health {
@@ -49,5 +50,7 @@ void sim_fault_health(struct sim *sim);
 /* Queues the event again, and returns true, if a node's disk or execution is not ready for it. */
 bool sim_health_delays(struct sim *sim, const struct sim_event *event);
 bool sim_health_runs_long_call(const struct sim *sim, uint8_t node);
+/* Whether the node refuses bodies. Its journal still takes all other records. */
+bool sim_health_is_journal_full(const struct sim *sim, uint8_t node);
 
 #endif

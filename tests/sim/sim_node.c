@@ -179,7 +179,8 @@ static void gateway_body(struct sim *sim, struct sim_node *node, uint8_t gateway
         sim_node_to_gateway(sim, node, gateway, WIRE_NOT_OWNER, &answer, sizeof answer);
         return;
     }
-    if (!sim_node_store(sim, node, tx.id, frame->payload + sizeof tx,
+    if (sim_health_is_journal_full(sim, node->index) ||
+        !sim_node_store(sim, node, tx.id, frame->payload + sizeof tx,
                         frame->length_bytes - (uint32_t)sizeof tx, &event.body))
         return;
     if (MUTANT(shell_resend_executed) && sim_runtime_result(node->runtime, tx.id))
@@ -275,7 +276,8 @@ static void peer_frame(struct sim *sim, struct sim_node *node, const struct sim_
         struct wire_body body;
         memcpy(&body, frame->payload, sizeof body);
         event.kind = REPLICA_EVENT_BODY;
-        if (!sim_node_store(sim, node, body.id, frame->payload + sizeof body,
+        if (sim_health_is_journal_full(sim, node->index) ||
+            !sim_node_store(sim, node, body.id, frame->payload + sizeof body,
                             frame->length_bytes - (uint32_t)sizeof body, &event.body))
             return;
         event.body.owner = body.owner;
@@ -483,6 +485,7 @@ void sim_node_pass(struct sim *sim, struct sim_node *node) {
     sim_stretch_poll(sim, node);
     struct replica_event tick = {.kind = REPLICA_EVENT_TICK};
     tick.tick.runs_long_call = sim_health_runs_long_call(sim, node->index);
+    tick.tick.is_journal_full = sim_health_is_journal_full(sim, node->index);
     sim_node_step(sim, node, &tick);
     sim_node_flush(sim, node);
     sim_fault_flushed(sim, node);
