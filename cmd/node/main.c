@@ -16,6 +16,7 @@
 #include "dataplane/stages/stage.h"
 #include "hugepages/preflight/preflight.h"
 #include "node/admin_look.h"
+#include "node/key_process.h"
 #include "node/node.h"
 #include "node/restart.h"
 #include "runtime/crash.h"
@@ -60,6 +61,7 @@ int main(int argc, char **argv) {
     static struct config g;
     char text[NET_TEXT_BYTES > CONFIG_ERROR_BYTES ? NET_TEXT_BYTES : CONFIG_ERROR_BYTES];
     thread_stacks_init(main, argc, argv);
+    const bool recreates_key_file = key_process_prepare(&argc, &argv);
     restart_prepare(argv);
     if (config_load(&g, CONFIG_NODE, argc, argv, environ, text)) {
         fprintf(stderr, "maroon-node: %s\n", text);
@@ -99,6 +101,10 @@ int main(int argc, char **argv) {
     }
     if (g.action == CONFIG_PREFLIGHT)
         return preflight(&g, &(struct system){g.preflight_root}, admin_look, stdout).fail ? 1 : 0;
+    if (recreates_key_file) {
+        log_from_config(&g);
+        return key_process_main(&g);
+    }
     (void)log_relay_start();          /* without it the log may hold us up */
     (void)rte_openlog_stream(stderr); /* DPDK's words: not to syslog, which may do so, too */
     mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)g.log_level));

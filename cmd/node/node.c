@@ -32,6 +32,7 @@
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/telemetry.h"
 #include "hugepages/preflight/preflight.h"
+#include "node/key_process.h"
 #include "node/loss_steps.h"
 #include "node/notify.h"
 #include "node/own_address.h"
@@ -72,6 +73,8 @@ struct node {
     struct mailbox *mailbox;
     struct control_config control_config;
     struct control *control;
+    bool has_started_control;
+    int control_error; /* of that start */
     struct control_identity identity;
     struct stage *stage;
     pthread_t stage_thread;
@@ -354,6 +357,30 @@ static void tell_started(const struct node *node) {
     mrn_log_info("storage", "%s", stage_describe(node->stage));
 }
 
+static int start_control(void *context) {
+    struct node *node = context;
+    if (!node->has_started_control)
+        node->control_error = control_start(node->control, node->mailbox);
+    node->has_started_control = true;
+    return node->control_error;
+}
+
+/* A start that waits for a key file must serve the node's other files, because its peers may be waiting
+ * too. The admin port also shows the alarm. */
+static void serve_early(void *context) {
+    (void)start_control(context);
+}
+
+static int prepare_key_sources(void *context) {
+    const struct node *node = context;
+    struct key_sources *sources = control_key_sources(node->control);
+    sources->status = mailbox_status(node->mailbox);
+    sources->recreate = key_process_run;
+    if (*node->control_config.data_dir)
+        key_process_clean(node->control_config.data_dir);
+    return 0;
+}
+
 /* Takes the memory, starts from the disk. */
 static int open_dataplane(void *context) {
     struct node *node = context;
@@ -366,7 +393,9 @@ static int open_dataplane(void *context) {
                                 .schema_of = applications_schema_of,
                                 .interrupted = &interrupted,
                                 .fetch_key_file = key_sources_fetch,
-                                .fetch_context = control_key_sources(node->control)};
+                                .fetch_context = control_key_sources(node->control),
+                                .on_start_waits = serve_early,
+                                .context = node};
     setup.applications = applications_list(&setup.application_count);
     struct start_timeout timeout;
     start_timeout_begin(&timeout);
@@ -426,11 +455,6 @@ static void stop_telemetry(void *context) {
 
 /* ---- threads ---- */
 
-static int start_control(void *context) {
-    struct node *node = context;
-    return control_start(node->control, node->mailbox);
-}
-
 static void stop_control(void *context) {
     control_stop(((struct node *)context)->control);
 }
@@ -456,6 +480,7 @@ static void stop_stages(void *context) {
         control_announce_stop(node->control);
         usleep(facts.peers ? HANDOVER_US : 1000);
     }
+    control_key_sources(node->control)->stop = true; /* execution may be waiting for a repair */
     stage_stop(node->stage, node->end == END_SIGNAL);
     pthread_join(node->stage_thread, NULL);
 }
@@ -483,6 +508,7 @@ static const struct part parts[] = {
     {"membership", join_cluster, leave_cluster}, /* its own parts: control.c */
     {"partition", check_partition, NULL},
     {"the cluster's settings", follow_cluster, NULL},
+    {"sources of key files", prepare_key_sources, NULL},
     {"dataplane", open_dataplane, close_dataplane}, /* its own parts: open.c */
     {"memory for the settings", look_at_memory, NULL},
     {"telemetry", start_telemetry, stop_telemetry},
@@ -495,6 +521,7 @@ static const struct part parts[] = {
 static enum end take_part_in_loss(struct node *node) {
     struct pollfd woken = {.fd = wake_pipe[0], .events = POLLIN};
     char why = END_NOT_YET;
+    control_key_sources(node->control)->stop = true; /* as in stop_stages */
     node->loss_steps = (struct loss_steps){.restore = {.config = &node->control_config,
                                                        .loss = &node->loss,
                                                        .cluster_id = node->identity.cluster_id},

@@ -368,14 +368,15 @@ int nodes_fetch_key_file(void *context, const struct key_file_name *name, bool n
                          const char *directory) {
     struct reader *reader = context;
     struct nodes_view view;
-    int error = MRN_ERR_CORRUPT;
+    const char *addresses[sizeof view.slot / sizeof *view.slot];
+    uint32_t count = 0;
     (void)needs_records;
     nodes_view(reader->nodes, &view);
-    for (uint32_t i = 0; error == MRN_ERR_CORRUPT && i < view.count; i++)
+    for (uint32_t i = 0; i < view.count; i++)
         if (nodes_view_is_usable(&view, i))
-            error = key_sources_fetch_from(&reader->nodes->credentials, view.slot[i].address, name,
-                                           directory, &reader->stopping);
-    return error;
+            addresses[count++] = view.slot[i].address;
+    return key_sources_fetch_from(&reader->nodes->credentials, addresses, count, name, directory,
+                                  &reader->stopping);
 }
 
 /* A reader that has stopped needs no epochs, so it names none. */

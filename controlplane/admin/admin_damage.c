@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/text.h"
 #include "controlplane/rollback.h"
 
 static json_t *lacking_text(const struct mailbox_facts *facts) {
@@ -61,6 +62,9 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
     const uint32_t damaged_files = atomic_load(&status->key_files.damaged);
     if (damaged_files)
         ALARM_RAISE(alarms, key_file_damaged, damaged_files);
+    char problem[MAILBOX_KEY_PROBLEM_BYTES];
+    if (mailbox_text_load(status->key_files.problem, problem, sizeof problem))
+        ALARM_RAISE(alarms, key_file_unavailable, text_clean_string(problem));
 
     json_t *lacking = lacking_text(facts), *missing = missing_text(facts);
     if (lacking)

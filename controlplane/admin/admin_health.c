@@ -8,6 +8,8 @@
 const char *admin_not_ready(const struct mailbox_facts *facts) {
     if (facts->role != MAILBOX_ROLE_LEADER && facts->role != MAILBOX_ROLE_FOLLOWER)
         return "neither leader nor follower";
+    if (facts->waits_for_key_file)
+        return "waiting for a key file";
     if (admin_is_under_repair(facts))
         return "repairing its storage";
     if (facts->damage.missing_seq)

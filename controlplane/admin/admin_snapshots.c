@@ -1,9 +1,11 @@
 #include "controlplane/admin/admin_snapshots.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/decimal.h"
@@ -39,10 +41,14 @@ static void free_download(void *context) {
     free(context);
 }
 
-static struct MHD_Response *merged_response(const struct admin_request *request) {
-    struct snapshot_chain *chain = request->chain;
+static size_t block_bytes(const struct admin_request *request) {
     const bool is_tls =
         request->admin->listener && admin_callers_connection(request->connection)->tls.session;
+    return is_tls ? TLS_RECORD_BYTES : BLOCK_BYTES;
+}
+
+static struct MHD_Response *merged_response(const struct admin_request *request) {
+    struct snapshot_chain *chain = request->chain;
     struct MHD_Response *response = NULL;
     struct download *download = malloc(sizeof *download);
     if (!download)
@@ -50,8 +56,8 @@ static struct MHD_Response *merged_response(const struct admin_request *request)
     *download = (struct download){.admin = request->admin, .chain = chain};
     if (!snapshot_cursor_open(chain, chain->file_count, &download->cursor))
         response = MHD_create_response_from_callback(
-            snapshot_stream_bytes(snapshot_chain_tip(chain)->tail.page_count),
-            is_tls ? TLS_RECORD_BYTES : BLOCK_BYTES, read_download, download, free_download);
+            snapshot_stream_bytes(snapshot_chain_tip(chain)->tail.page_count), block_bytes(request),
+            read_download, download, free_download);
     if (!response)
         free_download(download);
     return response;
@@ -118,33 +124,79 @@ enum MHD_Result admin_snapshots_get(struct admin *admin, struct admin_request *r
     return request->answered ? reply(request) : admin_reply_later(request);
 }
 
-/* The receiver verifies the file. During accept-loss, the new state's files are served too. */
-enum MHD_Result admin_snapshots_key_file(struct admin *admin, struct admin_request *request) {
-    const struct control_config *config = admin->setup.config;
-    const char *const folders[] = {config->durable ? "snapshots" : "tmp",
-                                   LOSS_DIRECTORY "/snapshots"};
-    const char *text = admin_request_argument(request, "name");
+/* ---- key files ---- */
+
+struct key_download {
+    struct admin *admin;
+    int fd;
+    size_t length_bytes;
+};
+
+/* The receiver checks each block, so a damaged or truncated file is still of use to it. */
+static ssize_t read_key_file(void *context, uint64_t offset, char *buffer, size_t max_bytes) {
+    const struct key_download *download = context;
+    const size_t count = MIN(max_bytes, download->length_bytes - offset);
+    (void)key_file_read_unchecked(download->fd, offset, buffer, count);
+    download->admin->idle_runs = 0;
+    return (ssize_t)count;
+}
+
+static void free_key_download(void *context) {
+    close(((struct key_download *)context)->fd);
+    free(context);
+}
+
+/* During accept-loss, the new state's files are served too. Returns -1 with errno. */
+static int open_key_file(const struct control_config *config, const struct key_file_name *name) {
+    const char *const folders[] = {LOSS_DIRECTORY "/snapshots",
+                                   config->durable ? "snapshots" : "tmp"};
     char directory[KEY_FILE_PATH_BYTES], path[KEY_FILE_PATH_BYTES];
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
+        snprintf(directory, sizeof directory, "%s/%s/" KEY_FILE_FOLDER, config->data_dir,
+                 folders[i]);
+        key_file_path(directory, name, path);
+        const int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd >= 0 || errno != ENOENT)
+            return fd;
+    }
+    return -1;
+}
+
+/* Status 404 can make the requester stop, so it is only for a file that this node will not write either. */
+enum MHD_Result admin_snapshots_key_file(struct admin *admin, struct admin_request *request) {
+    const struct mailbox_status *status = mailbox_status(admin->setup.mailbox);
+    const char *text = admin_request_argument(request, "name");
+    const char *epoch = admin_request_argument(request, "epoch");
     struct key_file_name name;
+    uint64_t seq = 0;
     if (!text || !key_file_name_parse(text, &name))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "name is not that of a key file");
+    if (epoch && !decimal_read(epoch, &seq))
+        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
+                                   "epoch is not a number");
 
-    int fd = -1;
-    for (size_t i = sizeof folders / sizeof *folders; fd < 0 && i-- > 0;) {
-        snprintf(directory, sizeof directory, "%s/%s/" KEY_FILE_FOLDER, config->data_dir,
-                 folders[i]);
-        key_file_path(directory, &name, path);
-        fd = key_file_exists(directory, &name) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    }
-    if (fd < 0)
+    const bool may_write_it = epoch && (mailbox_executing_seq(status) < seq ||
+                                        atomic_load(&status->key_files.has_unwritten));
+    const int fd = open_key_file(admin->setup.config, &name);
+    if (fd < 0 && errno == ENOENT && !may_write_it)
         return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such key file");
+    if (fd < 0)
+        return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                   "this node cannot send the key file now");
 
-    struct MHD_Response *response = admin_response_from_file(
-        request, fd,
-        admin_request_argument(request, "directory") ? key_file_directory_bytes(&name)
-                                                     : key_file_image_bytes(&name));
+    const size_t length_bytes = admin_request_argument(request, "directory")
+                                    ? key_file_directory_bytes(&name)
+                                    : key_file_image_bytes(&name);
+    struct key_download *download = malloc(sizeof *download);
+    struct MHD_Response *response = NULL;
+    if (download) {
+        *download = (struct key_download){admin, fd, length_bytes};
+        response = MHD_create_response_from_callback(length_bytes, block_bytes(request),
+                                                     read_key_file, download, free_key_download);
+    }
     if (!response) {
+        free(download);
         close(fd);
         return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE, "no memory");
     }

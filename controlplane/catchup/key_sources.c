@@ -1,5 +1,6 @@
 #include "controlplane/catchup/key_sources.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,7 @@
 
 #define STALL_TIMEOUT_S 3 /* execution may be waiting, and another peer may be quicker */
 #define POLL_MS 100
-#define STORE WIRE_NODES_MAX /* the source after the peers */
+#define STORE WIRE_NODES_MAX /* in place of a peer */
 
 void key_sources_init(struct key_sources *ret_sources, const struct control_config *config) {
     *ret_sources = (struct key_sources){.config = config, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -31,12 +32,28 @@ static bool is_stopped(const struct control_config *config, const _Atomic bool *
     return (stop != NULL && *stop) || (config->interrupted != NULL && *config->interrupted);
 }
 
-/* ---- from a node ---- */
+bool key_sources_are_stopped(const struct key_sources *sources) {
+    return is_stopped(sources->config, &sources->stop);
+}
+
+/* ---- from nodes ---- */
+
+struct peers {
+    const struct control_config *config;
+    const _Atomic bool *stop;
+    const char *const *addresses;
+    uint32_t count;
+    uint32_t first; /* to be asked: the last one that completed a file */
+    /* A repair names the epoch that it is for, so that a peer which lags does not deny having the file. */
+    bool is_repair;
+    uint64_t seq;
+};
 
 struct download {
     uint8_t *image;
     size_t length_bytes, room_bytes;
-    bool is_done, is_whole;
+    bool is_done;
+    long status; /* 0: the response was incomplete */
 };
 
 static bool on_data(void *context, const char *bytes, size_t count) {
@@ -51,16 +68,15 @@ static bool on_data(void *context, const char *bytes, size_t count) {
 static void on_done(void *context, const struct http_answer *answer) {
     struct download *download = context;
     download->is_done = true;
-    download->is_whole =
-        !answer->error && answer->status == 200 && download->length_bytes == download->room_bytes;
+    download->status = answer->error ? 0 : answer->status;
 }
 
-int key_sources_fetch_from(const struct control_config *config, const char *address,
-                           const struct key_file_name *name, const char *directory,
-                           const _Atomic bool *stop) {
-    char path[sizeof KEY_FILE_ROUTE + KEY_FILE_TEXT_BYTES + 8], digits[KEY_FILE_TEXT_BYTES];
-    struct download download = {.image = malloc(key_file_image_bytes(name)),
-                                .room_bytes = key_file_image_bytes(name)};
+/* Adds the peer's intact blocks. Returns 0 if it has sent all that it has, which may be nothing. */
+static int ask_peer(const struct peers *peers, const char *address,
+                    struct key_file_repair *repair) {
+    char path[sizeof KEY_FILE_ROUTE + KEY_FILE_TEXT_BYTES + 40], digits[KEY_FILE_TEXT_BYTES];
+    const size_t image_bytes = key_file_image_bytes(&repair->name);
+    struct download download = {.image = malloc(image_bytes), .room_bytes = image_bytes};
     const struct http_options options = {.stall_timeout_s = STALL_TIMEOUT_S,
                                          .connect_timeout_ms = STALL_TIMEOUT_S * 1000,
                                          .bulk = true,
@@ -68,40 +84,121 @@ int key_sources_fetch_from(const struct control_config *config, const char *addr
                                          .done = on_done,
                                          .context = &download};
     struct peer_request request = {0};
-    key_file_name_text(name, digits);
-    snprintf(path, sizeof path, KEY_FILE_ROUTE "?name=%s", digits);
+    key_file_name_text(&repair->name, digits);
+    const int length = snprintf(path, sizeof path, KEY_FILE_ROUTE "?name=%s", digits);
+    if (peers->is_repair)
+        snprintf(path + length, sizeof path - (size_t)length, "&epoch=%" PRIu64, peers->seq);
 
     struct loop *loop = download.image != NULL ? loop_create() : NULL;
     struct http_client *http = loop != NULL ? http_client_create(loop) : NULL;
-    int error = http != NULL ? peer_request_start(&request, http, config, address, path, &options)
-                             : MRN_ERR_NO_MEMORY;
-    while (!error && !download.is_done && !is_stopped(config, stop))
+    int error = http != NULL
+                    ? peer_request_start(&request, http, peers->config, address, path, &options)
+                    : MRN_ERR_NO_MEMORY;
+    while (!error && !download.is_done && !is_stopped(peers->config, peers->stop))
         loop_run_once(loop, POLL_MS);
     peer_request_cancel(&request);
     http_client_destroy(http);
     if (loop != NULL)
         loop_destroy(loop);
 
-    uint8_t *payload = NULL;
-    error = download.is_whole ? key_file_decode(name, download.image, &payload) : MRN_ERR_CORRUPT;
-    free(download.image);
     if (!error)
-        error = key_file_write(directory, name, payload, true);
-    free(payload);
-    return error;
+        error = key_file_repair_add(repair, download.image, download.length_bytes);
+    free(download.image);
+    const bool has_responded = download.status == 200 || download.status == 404;
+    return error || !has_responded ? MRN_ERR_UNAVAILABLE : 0;
+}
+
+static int fetch_from_peers(struct peers *peers, const struct key_file_name *name,
+                            const char *directory) {
+    struct key_file_repair repair;
+    bool have_all_responded = true;
+    if (peers->count == 0)
+        return MRN_ERR_CORRUPT;
+    int error = key_file_repair_begin(directory, name, &repair);
+    if (error)
+        return error;
+
+    for (uint32_t i = 0; i < peers->count && !is_stopped(peers->config, peers->stop); i++) {
+        have_all_responded &= !ask_peer(peers, peers->addresses[peers->first], &repair);
+        if (repair.payload != NULL)
+            break;
+        peers->first = (peers->first + 1) % peers->count;
+    }
+
+    error = key_file_repair_end(&repair, peers->is_repair);
+    if (error != MRN_ERR_CORRUPT)
+        return error;
+    if (is_stopped(peers->config, peers->stop))
+        return MRN_ERR_CLOSED;
+    return have_all_responded ? MRN_ERR_CORRUPT : MRN_ERR_UNAVAILABLE;
+}
+
+int key_sources_fetch_from(const struct control_config *config, const char *const *addresses,
+                           uint32_t count, const struct key_file_name *name, const char *directory,
+                           const _Atomic bool *stop) {
+    struct peers peers = {.config = config, .stop = stop, .addresses = addresses, .count = count};
+    return count > 0 ? fetch_from_peers(&peers, name, directory) : MRN_ERR_UNAVAILABLE;
 }
 
 /* ---- from any source ---- */
 
 struct session {
     struct key_sources *sources;
-    uint32_t source;   /* that is tried first: the last one that had a file */
+    struct peers peers;
+    char texts[WIRE_NODES_MAX][CONTROL_ADDRESS_MAX];
+    const char *addresses[WIRE_NODES_MAX];
     uint64_t base_seq; /* the newest base up to this epoch is used */
-    bool has_tried_store, has_store;
+    bool prefers_store, has_tried_store, has_store;
     struct dump_store store;
     struct dump_key key;
     struct dump_history history;
 };
+
+static void open_session(struct session *ret_session, struct key_sources *sources,
+                         uint8_t preferred) {
+    struct peers *peers = &ret_session->peers;
+    *ret_session = (struct session){
+        .sources = sources, .base_seq = UINT64_MAX, .prefers_store = preferred == STORE};
+    *peers = (struct peers){
+        .config = sources->config, .stop = &sources->stop, .addresses = ret_session->addresses};
+    pthread_mutex_lock(&sources->lock);
+    memcpy(ret_session->texts, sources->peers, sizeof ret_session->texts);
+    pthread_mutex_unlock(&sources->lock);
+
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+        if (!*ret_session->texts[i])
+            continue;
+        if (i == preferred)
+            peers->first = peers->count;
+        ret_session->addresses[peers->count++] = ret_session->texts[i];
+    }
+}
+
+static void close_session(struct session *session) {
+    dump_history_close(&session->history);
+    if (session->has_store)
+        dump_store_close(&session->store);
+    sodium_memzero(&session->key, sizeof session->key);
+}
+
+int key_sources_fetch(void *context, const struct key_file_name *name, bool needs_records,
+                      const char *directory) {
+    struct key_sources *sources = context;
+    struct session session;
+    (void)needs_records;
+    open_session(&session, sources, 0);
+    session.peers.is_repair = true;
+    session.peers.seq = sources->status != NULL ? mailbox_executing_seq(sources->status) : 0;
+    const int error = fetch_from_peers(&session.peers, name, directory);
+    close_session(&session);
+    if (sources->recreate == NULL || (error != MRN_ERR_CORRUPT && error != MRN_ERR_UNAVAILABLE))
+        return error;
+
+    const int recreate_error = sources->recreate(sources, name, directory);
+    return recreate_error == MRN_ERR_CORRUPT ? error : recreate_error;
+}
+
+/* ---- all files of a snapshot ---- */
 
 static int fetch_from_store(struct session *session, const struct key_file_name *name,
                             const char *directory) {
@@ -122,50 +219,29 @@ static int fetch_from_store(struct session *session, const struct key_file_name 
                            directory, text);
 }
 
+/* Begins with the kind of source that had the last file. */
 static int fetch(struct session *session, const struct key_file_name *name, const char *directory) {
-    struct key_sources *sources = session->sources;
-    for (uint32_t i = 0; i <= STORE; i++, session->source = (session->source + 1) % (STORE + 1)) {
-        char address[CONTROL_ADDRESS_MAX] = "";
-        if (is_stopped(sources->config, &sources->stop))
+    int error = 0;
+    for (uint32_t i = 0; i < 2; i++) {
+        if (key_sources_are_stopped(session->sources))
             return MRN_ERR_CLOSED;
-        pthread_mutex_lock(&sources->lock);
-        if (session->source != STORE)
-            memcpy(address, sources->peers[session->source], sizeof address);
-        pthread_mutex_unlock(&sources->lock);
-
-        const int error = session->source == STORE ? fetch_from_store(session, name, directory)
-                          : *address ? key_sources_fetch_from(sources->config, address, name,
-                                                              directory, &sources->stop)
-                                     : MRN_ERR_CORRUPT;
+        error = session->prefers_store ? fetch_from_store(session, name, directory)
+                                       : fetch_from_peers(&session->peers, name, directory);
         if (!error || error == MRN_ERR_NO_SPACE)
-            return error;
+            break;
+        session->prefers_store = !session->prefers_store;
     }
-    return MRN_ERR_CORRUPT;
-}
-
-static void close_session(struct session *session) {
-    dump_history_close(&session->history);
-    if (session->has_store)
-        dump_store_close(&session->store);
-    sodium_memzero(&session->key, sizeof session->key);
-}
-
-int key_sources_fetch(void *context, const struct key_file_name *name, bool needs_records,
-                      const char *directory) {
-    struct session session = {.sources = context, .base_seq = UINT64_MAX};
-    (void)needs_records;
-    const int error = fetch(&session, name, directory);
-    close_session(&session);
     return error;
 }
 
 int key_sources_fetch_all(struct key_sources *sources, const char *path, uint8_t peer,
                           const char *directory, _Atomic uint64_t *fetched_bytes) {
-    struct session session = {.sources = sources, .source = peer, .base_seq = UINT64_MAX};
+    struct session session;
     char culprit[SNAPSHOT_PATH_BYTES];
     struct snapshot_chain *chain = NULL;
     struct key_file_name *names = NULL;
     uint32_t count = 0;
+    open_session(&session, sources, peer);
     int error = snapshot_chain_open(path, &chain, culprit);
     if (!error && peer == STORE)
         session.base_seq = snapshot_chain_tip(chain)->head.seq;

@@ -53,7 +53,7 @@ static int upload_file(struct dump_upload *upload, const char *directory,
     free(payload);
     error = error ? fail(error, name,
                          error == MRN_ERR_CORRUPT ? "missing or damaged, and no copy is available"
-                                                  : "no memory",
+                                                  : mrn_error_text(error),
                          upload->text)
                   : dump_upload_object(upload, DUMP_KEYS, &file->records, &file->records_bytes);
 

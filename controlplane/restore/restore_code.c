@@ -77,6 +77,7 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
     const struct key_files_config files = {.directory = code->keys_directory,
                                            .is_durable = code->keeps_key_files,
                                            .fetch = code->fetch_key_file,
+                                           .has_copy = code->has_key_file,
                                            .context = code->fetch_context};
     int error = code->key_files ? 0 : key_files_open(&files, &code->key_files);
     config.key_files = code->key_files;

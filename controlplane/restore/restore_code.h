@@ -17,6 +17,8 @@ struct restore_code {
     struct key_files *key_files; /* NULL until the first runtime */
     /* Set these after restore_code_open. NULL: no lookup needs a file that is not there. */
     key_files_fetch *fetch_key_file;
+    bool (*has_key_file)(void *context,
+                         const struct key_file_name *name); /* as has_copy in key_files.h */
     void *fetch_context;
     bool keeps_key_files;          /* for another attempt, until restore_code_discard */
     struct wire_hash genesis_hash; /* of the cluster whose epochs it executes; all zero: unknown */

@@ -210,7 +210,8 @@ static int load(const struct restore_directory *directory, struct restore_state 
                      error == MRN_ERR_CORRUPT
                          ? "missing or damaged; copy it from another node, or give up its keys "
                            "with `restore --from-dir --force`"
-                         : mrn_error_text(error));
+                     : error == MRN_ERR_IO ? strerror(errno)
+                                           : mrn_error_text(error));
     }
     return error;
 }
@@ -309,7 +310,8 @@ static int salvage_some(const struct restore_directory *directory, struct restor
         return error;
     snprintf(text, DUMP_TEXT_BYTES, "cannot read epoch %" PRIu64 " from %.200s: %s", state->seq + 1,
              journal, mrn_error_text(read_error ? read_error : MRN_ERR_CORRUPT));
-    return MRN_ERR_CORRUPT;
+    return read_error == MRN_ERR_IO || read_error == MRN_ERR_NO_MEMORY ? read_error
+                                                                       : MRN_ERR_CORRUPT;
 }
 
 int restore_directory_salvage(struct restore_directory *directory, const char *path, uint64_t seq,
@@ -335,4 +337,33 @@ int restore_directory_salvage(struct restore_directory *directory, const char *p
     return memcmp(&state->epoch_hash, hash, sizeof *hash) != 0
                ? fail(directory, MRN_ERR_MISMATCH, "its journal differs from the node's log", text)
                : 0;
+}
+
+int restore_directory_load(struct restore_directory *directory, const char *path, bool from_start,
+                           struct restore_state *state, const char *scratch,
+                           const struct restore_hooks *hooks, char *text) {
+    struct dump_cluster_file file;
+    *directory = (struct restore_directory){
+        .path = path, .to_seq = RESTORE_NEWEST, .last_seq = RESTORE_NEWEST};
+    int error = dump_cluster_file_load(path, &file);
+    if (error)
+        return fail(directory, error, "cannot read " DUMP_CLUSTER_FILE, text);
+    if (!from_start)
+        error = find_snapshot(directory, text);
+    if (!error)
+        error = read_origin(directory, &file, text);
+    if (error)
+        return error;
+    return restore_state_load(state, &directory->origin,
+                              *directory->snapshot ? directory->snapshot : NULL, scratch, hooks,
+                              text);
+}
+
+int restore_directory_continue(const char *path, struct restore_state *state, char *text) {
+    const struct restore_directory directory = {
+        .path = path, .origin.digest_key = state->any->digest_key, .to_seq = RESTORE_NEWEST};
+    int error = 0;
+    while (!error)
+        error = salvage_some(&directory, state, text);
+    return error;
 }

@@ -38,4 +38,14 @@ int restore_directory_salvage(struct restore_directory *directory, const char *p
                               const struct wire_hash *hash, struct restore_state *state,
                               const char *scratch, char *text);
 
+/* For a node that may be running. It loads the newest snapshot, or with `from_start` the empty state, and
+ * takes key files only from the hooks. Otherwise it is as restore_directory_salvage. */
+int restore_directory_load(struct restore_directory *directory, const char *path, bool from_start,
+                           struct restore_state *state, const char *scratch,
+                           const struct restore_hooks *hooks, char *text);
+
+/* Executes all epochs of a node's journal that continue the state, committed or not. It takes no lock,
+ * and always ends with an error: CORRUPT if the journal has no further epoch. */
+int restore_directory_continue(const char *path, struct restore_state *state, char *text);
+
 #endif

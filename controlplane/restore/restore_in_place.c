@@ -206,6 +206,7 @@ static int fetch_key_files(const struct restore_in_place *restore, const char *s
     char culprit[SNAPSHOT_PATH_BYTES], own[PATH_BYTES], new[PATH_BYTES];
     struct snapshot_chain *chain = NULL;
     struct key_file_name *names = NULL;
+    const char *const source = restore->loss->source;
     uint32_t count = 0;
     int error = snapshot_chain_open(snapshot, &chain, culprit);
     if (!error)
@@ -216,8 +217,7 @@ static int fetch_key_files(const struct restore_in_place *restore, const char *s
     make_path(restore, LOSS_DIRECTORY "/snapshots/" KEY_FILE_FOLDER, new);
     for (uint32_t i = 0; !error && i < count; i++)
         if (key_file_copy(own, &names[i], new))
-            error = key_sources_fetch_from(restore->config, restore->loss->source, &names[i], new,
-                                           NULL);
+            error = key_sources_fetch_from(restore->config, &source, 1, &names[i], new, NULL);
     free(names);
     return error ? fail(restore, error, "cannot copy the key files", mrn_error_text(error)) : 0;
 }

@@ -135,8 +135,19 @@ static int fetch_key_file(void *context, const struct key_file_name *name, bool 
                           const char *directory) {
     const struct restore_state *state = context;
     char ignored[DUMP_TEXT_BYTES];
+    const struct restore_hooks *hooks = state->hooks;
+    const int error = hooks->fetch_key_file ? hooks->fetch_key_file(hooks->fetch_context, name,
+                                                                    needs_records, directory)
+                                            : MRN_ERR_CORRUPT;
+    if (!error || !state->base)
+        return error;
     return dump_keys_fetch(state->history.store, state->history.key, state->base, name,
                            needs_records, directory, ignored);
+}
+
+static bool has_key_file(void *context, const struct key_file_name *name) {
+    const struct restore_hooks *hooks = ((const struct restore_state *)context)->hooks;
+    return hooks->has_key_file && hooks->has_key_file(hooks->fetch_context, name);
 }
 
 /* ---- the epochs ---- */
@@ -171,6 +182,8 @@ static int compare_results(struct restore_state *state, const struct dump_manife
 
 int restore_state_execute(struct restore_state *state, const struct wire_record *record) {
     const struct wire_epoch_head *head = (const void *)record->epoch;
+    if (state->hooks->is_done && *state->hooks->is_done)
+        return MRN_ERR_CLOSED;
     if (head->configuration_id != state->any->head.configuration_id) {
         snprintf(state->text, DUMP_TEXT_BYTES, "epoch %" PRIu64 ": of another configuration",
                  record->seq);
@@ -209,8 +222,9 @@ static int start(struct restore_state *state, const char *file, const struct res
     if (!state->bodies)
         return wrong(text, MRN_ERR_NO_MEMORY, "no memory");
     restore_code_open(&state->code, file);
-    state->code.fetch_key_file = state->base ? fetch_key_file : hooks->fetch_key_file;
-    state->code.fetch_context = state->base ? state : hooks->fetch_context;
+    state->code.fetch_key_file = fetch_key_file;
+    state->code.has_key_file = has_key_file;
+    state->code.fetch_context = state;
     state->code.genesis_hash = state->any->genesis_hash;
     state->code.keeps_key_files = hooks->key_progress != NULL;
     state->epoch_hash = state->any->head.origin;

@@ -30,7 +30,11 @@ struct restore_hooks { /* each may be NULL */
     void (*key_progress)(uint64_t done_bytes, uint64_t total_bytes);
     /* A directory's key file, with keys of this period of logical time, was damaged. */
     void (*keys_lost)(const struct key_file_salvage *salvage, uint64_t first_us, uint64_t last_us);
-    key_files_fetch *fetch_key_file; /* for restore_state_load */
+    /* These two get `fetch_context`. The base is asked for a key file only after the first. */
+    key_files_fetch *fetch_key_file;
+    bool (*has_key_file)(void *context,
+                         const struct key_file_name *name); /* as has_copy in key_files.h */
+    const bool *is_done; /* once it is set, the next epoch fails with CLOSED */
     void *context, *fetch_context;
 };
 

@@ -8,6 +8,7 @@
 #include "runtime/leases.h"
 #include "runtime/reclaim.h"
 #include "runtime/reporting.h"
+#include "runtime/state/sealed_keys.h"
 #include "runtime/tables/row_values.h"
 #include <rte_cycles.h>
 
@@ -397,20 +398,17 @@ static void tap_epoch(const struct execute *x, const struct delivery *d) {
 }
 
 static void fail_execution(struct stage *s, int error) {
-    const char *failure = key_files_failure(s->execute.key_files);
-    const bool is_of_disk = error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE;
-    stage_fail(s, error,
-               is_of_disk && failure ? failure : "the runtime cannot execute a committed epoch");
+    const int keys_error = error == MRN_ERR_IO ? runtime_sealed_keys_error(s->execute.runtime) : 0;
+    const char *failure = keys_error ? key_files_failure(s->execute.key_files) : NULL;
+    stage_fail(s, failure ? keys_error : error,
+               failure ? failure : "the runtime cannot execute a committed epoch");
 }
 
-/* A slow disk slows calls, instead of filling the memory with key files or copies of pages. */
-static bool waits_for_disk(struct stage *s) {
+/* A slow or full disk slows calls, instead of filling the memory with key files or copies of pages. */
+static bool waits_for_disk(const struct stage *s) {
     const struct execute *x = &s->execute;
-    if (!key_files_are_backlogged(x->key_files))
-        return x->snapshot_on && runtime_snapshot_is_behind(x->runtime);
-    if (key_files_error(x->key_files))
-        fail_execution(s, key_files_error(x->key_files));
-    return true;
+    return key_files_are_backlogged(x->key_files) ||
+           (x->snapshot_on && runtime_snapshot_is_behind(x->runtime));
 }
 
 /* Or goes on with it. An epoch that a restored snapshot covers was ordered before it came, and is passed
@@ -433,7 +431,9 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
     epoch.body_count = d->count;
     atomic_store_explicit(&s->status->executing_seq, seq, memory_order_release);
     standby_lend(&s->standby);
+    key_files_set_patient(x->key_files, true); /* unlike a read, an epoch cannot fail */
     int error = runtime_execute_epoch(x->runtime, &epoch, executed, s);
+    key_files_set_patient(x->key_files, false);
     standby_reclaim(&s->standby);
     atomic_fetch_add_explicit(&s->status->transactions_executed, x->transactions - before,
                               memory_order_relaxed);

@@ -264,6 +264,8 @@ static void health(struct stage *s, const struct replica_facts *f, struct mailbo
     m->leader_wait_ns = f->leader_wait_ns;
     m->commit_wait_ns = f->commit_wait_ns;
     m->journal_wait_ns = f->journal_wait_ns;
+    m->waits_for_key_file = stage_keys_stall_execution(s);
+    atomic_store(&s->status->key_files.has_unwritten, key_files_are_pending(s->execute.key_files));
     m->lags_by_long_call = /* `m` still has the positions of the last time */
         s->gossip.worker->now_ns < atomic_load_explicit(&s->catch_up_ns, memory_order_relaxed) &&
         (m->lags_by_long_call || m->commit_seq <= m->exec_seq + MAILBOX_READY_LAG_EPOCHS);

@@ -438,7 +438,7 @@ void stage_gossip_send(struct stage *s) {
 static bool note_long_call(struct stage *s) {
     const uint64_t now_ns = s->gossip.worker->now_ns;
     const uint64_t ran_ns = standby_long_call_ns(&s->standby, now_ns);
-    if (!ran_ns)
+    if (!ran_ns || standby_is_waiting(&s->standby)) /* other nodes need not wait for a key file */
         return false;
     uint64_t until_ns = now_ns + CATCH_UP_MIN_NS + (ran_ns < FRESH_NS ? ran_ns : FRESH_NS);
     if (until_ns > atomic_load_explicit(&s->catch_up_ns, memory_order_relaxed))
@@ -456,8 +456,10 @@ uint32_t stage_gossip_poll(struct stage *s) {
     work += stage_control_poll(s);
     work += stage_done_poll(s);
     work += stage_learn_poll(s);
-    struct replica_event event = {.kind = REPLICA_EVENT_TICK,
-                                  .tick.runs_long_call = note_long_call(s)};
+    struct replica_event event = {
+        .kind = REPLICA_EVENT_TICK,
+        .tick.runs_long_call = note_long_call(s),
+        .tick.is_journal_full = atomic_load_explicit(&s->status->log_full, memory_order_relaxed)};
     stage_step(s, &event);
     if (s->gossip.storage) /* proposals go before our own write: starting one is a long call */
         outbox_flush(&s->gossip.port.outbox, s->gossip.worker->now_us);

@@ -382,6 +382,8 @@ void stage_ingress_piece(struct ingress *in, const struct answer *answer, const 
 static bool executes(const struct stage *s, uint64_t now_ns) {
     const struct worker *w = s->execute.worker;
     uint64_t pass_ns = atomic_load_explicit(&w->pass_ns, memory_order_relaxed);
+    if (standby_is_waiting(&s->standby))
+        return false;
     return standby_long_call_ns(&s->standby, now_ns) ||
            (pass_ns + EXECUTE_SILENT_NS > now_ns && pass_ns < now_ns + EXECUTE_SILENT_NS);
 }

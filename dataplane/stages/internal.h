@@ -424,6 +424,7 @@ struct stage {
     struct mailbox_status *status;
     uint64_t rest_us; /* longest sleep at rest */
     _Atomic bool stop, failed, failed_told, leads, pressed;
+    _Atomic bool is_starting;      /* until stage_open returns */
     _Atomic bool wants_truncation; /* so that expired key files can be deleted */
     _Atomic bool saves;            /* execute writes a snapshot after `stop` */
     struct {
@@ -616,5 +617,13 @@ uint32_t stage_deployed_poll(struct stage *s);
 void stage_deployed_waits(struct stage *s, bool waits);
 /* Gossip's: a leader that waits for long hands over. */
 void stage_deployed_lead(struct stage *s);
+
+/* ---- key_waits.c ---- */
+
+struct key_files_waiter stage_keys_waiter(struct stage *s);
+/* During stage_open: the start cannot continue until a key file is read or written. */
+void stage_keys_start_waits(struct stage *s);
+/* Any thread: whether execution waits for a key file that it cannot read or write now. */
+bool stage_keys_stall_execution(const struct stage *s);
 
 #endif

@@ -45,7 +45,8 @@ static int open_key_files(void *context) {
                                             .is_durable = is_durable,
                                             .is_server = true,
                                             .fetch = s->setup.fetch_key_file,
-                                            .context = s->setup.fetch_context};
+                                            .context = s->setup.fetch_context,
+                                            .waiter = stage_keys_waiter(s)};
     return key_files_open(&config, &s->execute.key_files);
 }
 
@@ -325,6 +326,7 @@ static int open_memory(void *context) {
 
 static void close_snapshots(void *context) {
     struct stage *s = context;
+    atomic_store(&s->stop, true); /* a snapshot may be waiting for a key file */
     snapshots_close(s->execute.snapshots);
     snapshot_plan_clear(&s->execute.plan);
     trail_close(s->execute.trail);
@@ -457,7 +459,9 @@ int stage_open(const struct stage_setup *setup, struct stage **ret_stage, char *
     int error = MRN_ERR_NO_MEMORY;
     if (s) {
         s->opening = &opening;
+        atomic_store(&s->is_starting, true);
         error = parts_start(&s->parts, &failed);
+        atomic_store(&s->is_starting, false);
         s->opening = NULL;
     }
     if (!error) {

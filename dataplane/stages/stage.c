@@ -98,6 +98,8 @@ void stage_fail(struct stage *s, int error, const char *text) {
 static void tell_failed(struct stage *s) {
     if (!atomic_load_explicit(&s->failed, memory_order_acquire))
         return;
+    if (s->failed_error == MRN_ERR_CLOSED && atomic_load(&s->stop)) /* the stop ended a wait */
+        return;
     struct mailbox_up up = {.kind = MAILBOX_UP_FAILED, .error = s->failed_error};
     memcpy(up.text, s->failed_text, sizeof up.text);
     mailbox_send_up(s->setup.mailbox, &up);

@@ -38,6 +38,9 @@ struct stage_setup {
     const volatile bool *interrupted;
     key_files_fetch *fetch_key_file; /* NULL: a damaged one has no other copy */
     void *fetch_context;
+    /* Called within stage_open whenever it has to wait for a key file. May be NULL. */
+    void (*on_start_waits)(void *context);
+    void *context;
 };
 
 /* What stage_open takes beside DPDK's heap: ordinary memory, of which the bodies and the state fill

@@ -106,6 +106,15 @@ void standby_lend(struct standby *b) {
     standby_next_call(b, clock_read_ns(CLOCK_MONOTONIC));
 }
 
+void standby_wait_begin(struct standby *b) {
+    atomic_fetch_add(&b->wait_depth, 1);
+}
+
+void standby_wait_end(struct standby *b) {
+    standby_next_call(b, clock_read_ns(CLOCK_MONOTONIC));
+    atomic_fetch_sub(&b->wait_depth, 1);
+}
+
 static void wait_for_stages(struct standby *b) {
     sleeper_wake(b->sleeper);
     while (sem_wait(&b->returned))

@@ -14,7 +14,8 @@
  *
  * A call counts as hung after STANDBY_CALL_MAX_NS plus the longest time that its work limit permits. The
  * standby then stops, so that peers, gateways and the watchdog notice. A valid transaction must never get
- * there, because it would end every node, and again after each restart.
+ * there, because it would end every node, and again after each restart. A call that waits for a key file
+ * never counts as hung.
  *
  * Threads: the execution thread, unless noted. Without standby_start, nothing takes the stages. */
 #ifndef MAROON_STAGE_STANDBY_H
@@ -42,8 +43,9 @@ enum standby_state {
 
 struct standby { /* starts zeroed */
     _Atomic uint32_t state;
-    _Atomic uint64_t call_ns; /* about when the current call began; 0: none runs */
-    uint64_t due_ns;          /* of the timer; 0: it is stopped */
+    _Atomic uint64_t call_ns;    /* about when the current call began; 0: none runs */
+    _Atomic uint32_t wait_depth; /* of standby_wait_begin */
+    uint64_t due_ns;             /* of the timer; 0: it is stopped */
     bool started;
     _Atomic bool stops;
     int timer_fd;
@@ -70,6 +72,15 @@ void standby_next_call(struct standby *standby, uint64_t now_ns);
 /* After a pass without work: stops a timer that would soon wake the standby for nothing. */
 void standby_idle(struct standby *standby, uint64_t now_ns);
 
+/* Around a wait of any length, after which the call gets its full time again. They may nest. */
+void standby_wait_begin(struct standby *standby);
+void standby_wait_end(struct standby *standby);
+
+/* Any thread. */
+static inline bool standby_is_waiting(const struct standby *standby) {
+    return atomic_load_explicit(&standby->wait_depth, memory_order_relaxed) > 0;
+}
+
 void standby_recall(struct standby *standby); /* the slow path of standby_hold */
 
 /* Takes lent stages back until standby_release. Returns false, and does nothing, if they are not lent. */
@@ -91,6 +102,8 @@ static inline uint64_t standby_long_call_ns(const struct standby *standby, uint6
     uint64_t ran_ns = now_ns - call_ns;
     if (!call_ns || ran_ns < STANDBY_CALL_LONG_NS)
         return 0;
+    if (standby_is_waiting(standby))
+        return ran_ns;
     uint64_t units =
         standby->work_limit ? atomic_load_explicit(standby->work_limit, memory_order_relaxed) : 0;
     return ran_ns < STANDBY_CALL_MAX_NS + units * STANDBY_WORK_UNIT_MAX_NS ? ran_ns : 0;

@@ -266,6 +266,19 @@ static int verify(const struct execute *x, const char *path, const struct snapsh
     return error ? error : runtime_snapshot_differs(x->runtime, head, text) ? MRN_ERR_MISMATCH : 0;
 }
 
+/* The standby keeps the node responsive, because a file may need a repair. */
+static int load_key_files(struct stage *s) {
+    struct execute *x = &s->execute;
+    standby_lend(&s->standby);
+    standby_wait_begin(&s->standby);
+    key_files_set_patient(x->key_files, true);
+    const int error = runtime_sealed_keys_load(x->runtime);
+    key_files_set_patient(x->key_files, false);
+    standby_wait_end(&s->standby);
+    standby_reclaim(&s->standby);
+    return error;
+}
+
 /* Loads a peer's snapshot or a dump. EXISTS: this node went further while it came.
  *
  * The node has no memory for two states, so it frees the old one once the file is verified. If the load
@@ -290,7 +303,7 @@ static int load(struct stage *s, const char *path) {
 
     if (error && clears)
         stage_fail(s, error, "a verified snapshot cannot be loaded");
-    else if (!error && (error = runtime_sealed_keys_load(x->runtime)))
+    else if (!error && (error = load_key_files(s)))
         stage_fail(s, error,
                    error == MRN_ERR_CORRUPT ? key_files_failure(x->key_files)
                                             : "no memory for the index of key files");
@@ -437,7 +450,7 @@ void stage_state_save(struct stage *s) {
     uint64_t end_ns = stage_clock_ns() + SAVE_MAX_NS;
     if (!is_durable(s) || atomic_load(&s->failed) || x->handed_over || is_quarantined(s) ||
         !runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS) || !complete_epoch(s, end_ns) ||
-        would_strand_a_peer(s))
+        would_strand_a_peer(s) || key_files_error(x->key_files))
         return;
     if (x->plan.newest) /* otherwise the file in progress is the quickest way to a chain */
         abandon(x);

@@ -24,14 +24,18 @@ struct loading {
 };
 
 /* A snapshot before a damaged one may name key files that have since been deleted everywhere. It then
- * counts as damaged too. The newest one stays, because a later start may find a copy. */
+ * counts as damaged too, without a wait for absent peers: those that respond have a newer state. The
+ * newest snapshot stays, because a later start may find a copy. */
 static int load_key_files(struct loading *loading) {
     struct stage *s = loading->stage;
     struct execute *x = &s->execute;
+    const bool is_newest = x->restored.seq >= loading->newest_seq;
+    key_files_set_patient(x->key_files, is_newest);
     const int error = runtime_sealed_keys_load(x->runtime);
+    key_files_set_patient(x->key_files, false);
     if (error && s->setup.interrupted && *s->setup.interrupted)
         return MRN_ERR_CLOSED;
-    if (error != MRN_ERR_CORRUPT || x->restored.seq >= loading->newest_seq) {
+    if (is_newest || (error != MRN_ERR_CORRUPT && error != MRN_ERR_UNAVAILABLE)) {
         loading->keys_error = error;
         return 0;
     }
@@ -91,9 +95,9 @@ static int load_snapshot(struct stage *s, const struct replica_config *config, c
     if (error)
         return refuse_snapshot(s, error, loaded.path, ret_error);
     if (loading.keys_error) {
+        const char *failure = key_files_failure(s->execute.key_files);
         snprintf(ret_error, NET_TEXT_BYTES, "%.400s; see \"A disk is damaged\" in the runbooks",
-                 loading.keys_error == MRN_ERR_CORRUPT ? key_files_failure(s->execute.key_files)
-                                                       : mrn_error_text(loading.keys_error));
+                 failure ? failure : mrn_error_text(loading.keys_error));
         return loading.keys_error;
     }
     if (storage_begin(storage, loaded.seq, *loaded.damaged, &promise)) {
@@ -131,12 +135,14 @@ static int replay_step(void *context, struct replica_event *event) {
         stage_done_poll(s);
         if (s->execute.waits && s->setup.interrupted && *s->setup.interrupted)
             return MRN_ERR_CLOSED;
+        if (s->execute.waits && stage_keys_stall_execution(s))
+            stage_keys_start_waits(s);
         if (s->execute.waits) /* the thread that makes machine code needs the core */
             (void)usleep(CODE_WAIT_US);
     }
     if (!atomic_load(&s->failed))
         return 0;
-    return s->failed_error == MRN_ERR_NO_SPACE ? MRN_ERR_NO_SPACE : MRN_ERR_MISMATCH;
+    return s->failed_error == MRN_ERR_CLOSED ? MRN_ERR_CLOSED : MRN_ERR_MISMATCH;
 }
 
 struct covering {

@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: A file of idempotency keys is damaged, and no copy is available
           runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonKeyFileUnavailable
+        expr: maroon_alarm{alarm="key_file_unavailable"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot read or write a file of idempotency keys
+          runbook: docs/how-to/runbooks.md#a-node-waits-for-a-key-file
       - alert: MaroonNodeUnderRepair
         expr: maroon_alarm{alarm="node_under_repair"} == 1
         for: 5m

@@ -311,7 +311,8 @@ struct mailbox_facts {
     uint64_t takeover_delay_us; /* what this node would wait before it tries */
     uint64_t election_timeout_us;
     uint64_t leader_wait_ns, commit_wait_ns, journal_wait_ns; /* as in replica_facts */
-    bool lags_by_long_call; /* execution kept up until a long call, which runs or has just ended */
+    bool lags_by_long_call;  /* execution kept up until a long call, which runs or has just ended */
+    bool waits_for_key_file; /* execution cannot continue until it reads or writes one */
     uint64_t handovers[HANDOVER_REASONS];
     struct mailbox_takeover takeover;
     uint64_t quarantined_seq;                  /* 0: this node is not */
@@ -382,6 +383,7 @@ static inline uint32_t mailbox_wait_place(uint64_t method) {
 
 #define MAILBOX_USAGE_MAX_ROWS WIRE_SETTINGS_COUNT /* of the table that is closest to its own */
 #define MAILBOX_USAGE_COUNT (WIRE_SETTINGS_COUNT + 1)
+#define MAILBOX_KEY_PROBLEM_BYTES 320
 #define MAILBOX_TABLE_NAME_BYTES 96
 
 /* Of a setting that is a capacity, or of max_rows. */
@@ -478,7 +480,9 @@ struct mailbox_status {
     } storage;
     struct {
         _Atomic uint64_t bytes, reads;
-        _Atomic uint32_t damaged; /* files without a copy to repair them from */
+        _Atomic uint32_t damaged;   /* files without a copy to repair them from */
+        _Atomic bool has_unwritten; /* the state names a file that is only in memory */
+        _Atomic uint64_t problem[MAILBOX_KEY_PROBLEM_BYTES / 8]; /* a text: why one must wait */
     } key_files;
     _Atomic bool snapshot_damaged; /* set by any reader of the chain; the dataplane rewrites it */
     /* share of the last second with work, in millionths */

@@ -35,6 +35,7 @@ cluster_programs += executable('cluster-partition-client', 'helpers/partition_cl
 cluster_programs += executable('cluster-delay-line', 'helpers/delay_line.c', include_directories: root_inc, implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'helpers/wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-hung-disk', 'helpers/hung_disk.c', name_prefix: '', implicit_include_directories: false)
+cluster_programs += shared_module('cluster-file-faults', 'helpers/file_faults.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-kill-countdown', 'helpers/kill_countdown.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'helpers/many_cpus.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-no-ipv6', 'helpers/no_ipv6.c', name_prefix: '', implicit_include_directories: false)
@@ -68,6 +69,9 @@ foreach name, scenario : {
   'key_files_accept_loss': ['storage/key_files.py', 400, ['accept_loss']],
   'key_files_lost': ['storage/key_files.py', 300, ['lost']],
   'key_files_upgrade': ['storage/key_files.py', 1200, ['upgrade']],
+  'key_repairs': ['storage/key_repairs.py', 600, []],
+  'key_recreation': ['storage/key_recreation.py', 400, []],
+  'key_disk_full': ['storage/key_disk_full.py', 300, []],
   'long_journal': ['storage/long_journal.py', 400, []],
   'incremental': ['storage/incremental.py', 180, []],
   'dump_kills': ['storage/dump_kills.py', 240, ['--mib', '16', '--kills', '2']],

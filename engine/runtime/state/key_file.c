@@ -125,33 +125,50 @@ static uint64_t checksum_of(const struct key_file_name *name, uint32_t number,
     return wire_hash_packet(seed + number, block->bytes, BLOCK_ROOM);
 }
 
+/* Of errno. A lack of descriptors, memory or permission says nothing about the file. */
+static int read_error(void) {
+    const bool is_damage = errno == ENOENT || errno == EIO || errno == EBADMSG || errno == EUCLEAN;
+    return is_damage || MUTANT(key_file_unopened_is_damaged) ? MRN_ERR_CORRUPT : MRN_ERR_IO;
+}
+
+static bool is_intact(const struct key_file_name *name, uint32_t number,
+                      const struct block *block) {
+    return block->checksum == checksum_of(name, number, block);
+}
+
+/* Returns a descriptor or an error. */
 static int open_file(const char *directory, const struct key_file_name *name) {
     char path[KEY_FILE_PATH_BYTES];
     key_file_path(directory, name, path);
-    return open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 ? fd : read_error();
 }
 
 static void close_file(int fd) {
     if (fd >= 0)
-        close(fd);
+        io_close_quietly(fd);
 }
 
-/* `fd` may be -1. */
+/* `fd` may be an error of open_file. */
 static int read_blocks(int fd, const struct key_file_name *name, uint32_t first, uint32_t count,
                        struct block *ret_blocks) {
     const size_t length_bytes = (size_t)count * BLOCK_BYTES;
     if (length_bytes == 0)
         return 0;
+    if (fd < 0)
+        return fd;
     for (size_t done = 0; done < length_bytes;) {
         const ssize_t got = pread(fd, (uint8_t *)ret_blocks + done, length_bytes - done,
                                   (off_t)((size_t)first * BLOCK_BYTES + done));
-        if (got == 0 || (got < 0 && errno != EINTR))
+        if (got == 0)
             return MRN_ERR_CORRUPT;
+        if (got < 0 && errno != EINTR)
+            return read_error();
         done += got > 0 ? (size_t)got : 0;
     }
 
     for (uint32_t i = 0; i < count; i++)
-        if (ret_blocks[i].checksum != checksum_of(name, first + i, &ret_blocks[i]))
+        if (!is_intact(name, first + i, &ret_blocks[i]))
             return MRN_ERR_CORRUPT;
     return 0;
 }
@@ -165,8 +182,9 @@ static int read_payload(int fd, const struct key_file_name *name, uint32_t offse
         const uint32_t first = offset_bytes / BLOCK_ROOM;
         const uint32_t count =
             MIN((end - 1) / BLOCK_ROOM - first + 1, (uint32_t)(sizeof blocks / sizeof *blocks));
-        if (read_blocks(fd, name, directory_blocks(name) + first, count, blocks))
-            return MRN_ERR_CORRUPT;
+        const int error = read_blocks(fd, name, directory_blocks(name) + first, count, blocks);
+        if (error)
+            return error;
 
         for (uint32_t i = 0; i < count; i++) {
             const uint32_t from = offset_bytes % BLOCK_ROOM;
@@ -208,13 +226,16 @@ static bool parse_record(const struct key_file_name *name, uint32_t offset_bytes
     return key_record_bytes(ret_key) == record_bytes;
 }
 
-static bool read_record(int fd, const struct key_file_name *name, uint32_t offset_bytes,
-                        struct stored_key *ret_key) {
+static int read_record(int fd, const struct key_file_name *name, uint32_t offset_bytes,
+                       struct stored_key *ret_key) {
     uint8_t head[KEY_RECORD_HEAD_MAX_BYTES] = {0};
-    return offset_bytes < name->length_bytes &&
-           !read_payload(fd, name, offset_bytes, head,
-                         MIN((uint32_t)sizeof head, name->length_bytes - offset_bytes)) &&
-           parse_record(name, offset_bytes, head, ret_key);
+    if (offset_bytes >= name->length_bytes)
+        return MRN_ERR_CORRUPT;
+    const int error = read_payload(fd, name, offset_bytes, head,
+                                   MIN((uint32_t)sizeof head, name->length_bytes - offset_bytes));
+    if (error)
+        return error;
+    return parse_record(name, offset_bytes, head, ret_key) ? 0 : MRN_ERR_CORRUPT;
 }
 
 bool key_file_next(const struct key_file_name *name, const uint8_t *payload, uint32_t *offset,
@@ -481,11 +502,14 @@ static int find(int fd, const struct key_file_name *name, const struct key_query
                 return 0;
             if (entry.hash < query->hash)
                 continue;
-            if (ret_key == NULL)
+            if (ret_key == NULL) {
                 request_blocks(fd, directory_blocks(name) + entry.offset_bytes / BLOCK_ROOM, 2);
-            else if (!read_record(fd, name, entry.offset_bytes, ret_key))
-                return MRN_ERR_CORRUPT;
-            else if (key_record_matches(ret_key, query))
+                continue;
+            }
+            error = read_record(fd, name, entry.offset_bytes, ret_key);
+            if (error)
+                return error;
+            if (key_record_matches(ret_key, query))
                 return 1;
         }
         if (++number == directory_blocks(name))
@@ -518,6 +542,100 @@ void key_file_read_ahead(const char *directory, const struct key_file_name *name
     close_file(fd);
 }
 
+bool key_file_read_unchecked(int fd, size_t offset_bytes, void *ret_bytes, size_t length_bytes) {
+    bool is_readable = true;
+    uint8_t *bytes = ret_bytes;
+    for (size_t done = 0; done < length_bytes;) {
+        const size_t left = length_bytes - done;
+        const size_t in_block = MIN(left, BLOCK_BYTES - (offset_bytes + done) % BLOCK_BYTES);
+        const ssize_t got =
+            pread(fd, bytes + done, is_readable ? left : in_block, (off_t)(offset_bytes + done));
+        if (got > 0) {
+            done += (size_t)got;
+        } else if (got < 0 && errno == EINTR) {
+            continue;
+        } else if (got < 0 && is_readable) { /* find the bad blocks one by one */
+            is_readable = false;
+        } else {
+            const size_t lost = got == 0 ? left : in_block;
+            memset(bytes + done, 0, lost);
+            done += lost;
+        }
+    }
+    return is_readable;
+}
+
+/* ---- repair ---- */
+
+int key_file_probe(const char *directory, const struct key_file_name *name) {
+    struct block blocks[16];
+    const int fd = open_file(directory, name);
+    bool is_readable = fd >= 0 || errno == ENOENT;
+    for (size_t at = 0; fd >= 0 && is_readable && at < key_file_image_bytes(name);
+         at += sizeof blocks)
+        is_readable = key_file_read_unchecked(fd, at, blocks, sizeof blocks);
+    close_file(fd);
+    return is_readable ? 0 : MRN_ERR_IO;
+}
+
+int key_file_repair_begin(const char *directory, const struct key_file_name *name,
+                          struct key_file_repair *ret_repair) {
+    uint8_t *image = calloc(all_blocks(name), BLOCK_BYTES);
+    if (image == NULL)
+        return MRN_ERR_NO_MEMORY;
+    const int fd = open_file(directory, name);
+    if (fd >= 0)
+        (void)key_file_read_unchecked(fd, 0, image, key_file_image_bytes(name));
+    close_file(fd);
+    if (fd == MRN_ERR_IO) { /* writing other blocks could destroy the only copy of some */
+        free(image);
+        return fd;
+    }
+    *ret_repair = (struct key_file_repair){.name = *name, .directory = directory, .image = image};
+    return 0;
+}
+
+int key_file_repair_add(struct key_file_repair *repair, const uint8_t *image, size_t count) {
+    const struct key_file_name *name = &repair->name;
+    struct block *ours = (struct block *)repair->image;
+    const struct block *theirs = (const struct block *)image;
+    bool has_records = true;
+    assert(repair->payload == NULL);
+    if (MUTANT(key_file_blocks_unmerged))
+        memset(ours, 0, key_file_image_bytes(name));
+
+    /* Their blocks replace ours, so one right copy is enough even if a wrong block passed its check. */
+    for (uint32_t i = 0; i < all_blocks(name); i++) {
+        const bool was_intact = is_intact(name, i, &ours[i]);
+        if (i < count / BLOCK_BYTES && is_intact(name, i, &theirs[i])) {
+            ours[i] = theirs[i];
+            repair->has_gained |= !was_intact;
+        } else if (!was_intact && i >= directory_blocks(name)) {
+            has_records = false;
+        }
+    }
+
+    const int error = has_records ? key_file_decode(name, repair->image, &repair->payload) : 0;
+    if (error == MRN_ERR_CORRUPT) /* some block is wrong, so none may be kept */
+        repair->has_gained = false;
+    return error == MRN_ERR_CORRUPT ? 0 : error;
+}
+
+int key_file_repair_end(struct key_file_repair *repair, bool keeps_blocks) {
+    const struct key_file_name *name = &repair->name;
+    int error = 0;
+    if (repair->payload != NULL)
+        error = key_file_write(repair->directory, name, repair->payload, true);
+    else if (keeps_blocks && repair->has_gained && !key_file_probe(repair->directory, name))
+        error = key_file_write_image(repair->directory, name, repair->image,
+                                     key_file_image_bytes(name), true);
+    if (!error && repair->payload == NULL)
+        error = MRN_ERR_CORRUPT;
+    free(repair->payload);
+    free(repair->image);
+    return error;
+}
+
 /* ---- salvage ---- */
 
 /* Returns the number of readable entries, which it sorts by offset. */
@@ -540,7 +658,7 @@ static void salvage_records(int fd, const struct key_file_name *name, struct ent
     struct key_file_name *made = &salvage->name;
     for (uint32_t offset = made->length_bytes, next = 0; offset < name->length_bytes;) {
         struct stored_key key;
-        const bool has_head = read_record(fd, name, offset, &key);
+        const bool has_head = !read_record(fd, name, offset, &key);
         const bool is_whole =
             has_head && !read_payload(fd, name, offset, salvage->payload + made->length_bytes,
                                       key_record_bytes(&key));
@@ -576,13 +694,14 @@ int key_file_salvage(const char *directory, const struct key_file_name *name,
         .name.length_bytes = sizeof header,
         .payload =
             malloc(name->length_bytes + name->entry_count * sizeof(struct key_record_header))};
-    if (entries == NULL || salvage.payload == NULL) {
+    const int fd = open_file(directory, name);
+    if (entries == NULL || salvage.payload == NULL || fd == MRN_ERR_IO) {
+        close_file(fd);
         free(entries);
         free(salvage.payload);
-        return MRN_ERR_NO_MEMORY;
+        return fd == MRN_ERR_IO ? fd : MRN_ERR_NO_MEMORY;
     }
 
-    const int fd = open_file(directory, name);
     memcpy(salvage.payload, &header, sizeof header);
     salvage_records(fd, name, entries, time_us, &salvage);
     close_file(fd);

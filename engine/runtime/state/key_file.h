@@ -7,7 +7,8 @@
  *
  * Threads: any. Functions with a `directory` block on the disk.
  * Ownership: the caller frees a returned payload or image.
- * Errors: CORRUPT (the file is missing, unreadable or damaged), NO_MEMORY; IO and NO_SPACE for writes. */
+ * Errors: CORRUPT (the file is missing or damaged, or has a bad sector), IO (it cannot be read or written
+ * now, and errno says why), NO_SPACE, NO_MEMORY. */
 #ifndef MAROON_RUNTIME_KEY_FILE_H
 #define MAROON_RUNTIME_KEY_FILE_H
 
@@ -107,6 +108,35 @@ void key_file_read_ahead(const char *directory, const struct key_file_name *name
 /* Reads only the file's directory. It visits nothing unless that is intact. */
 int key_file_hashes(const char *directory, const struct key_file_name *name, key_file_visit *visit,
                     void *user);
+
+/* Reads a part of an image without checking it. What is missing or unreadable becomes zeros. Returns
+ * false if a read has failed. */
+bool key_file_read_unchecked(int fd, size_t offset_bytes, void *ret_bytes, size_t length_bytes);
+
+/* ---- repair: assembles a file from the intact blocks of several copies ---- */
+
+struct key_file_repair {
+    struct key_file_name name;
+    const char *directory;
+    uint8_t *image;
+    uint8_t *payload; /* NULL until it is complete and verified */
+    bool has_gained;  /* a block that the directory's copy lacks */
+};
+
+/* Starts with the copy in `directory`, if there is one. After 0, call key_file_repair_end. */
+int key_file_repair_begin(const char *directory, const struct key_file_name *name,
+                          struct key_file_repair *ret_repair);
+/* Adds the first `count` bytes of another, untrusted image. NO_MEMORY. */
+int key_file_repair_add(struct key_file_repair *repair, const uint8_t *image, size_t count);
+/* Writes the file durably, or returns CORRUPT if blocks are still missing. With `keeps_blocks`, it writes
+ * the blocks that it has gained even then. */
+int key_file_repair_end(struct key_file_repair *repair, bool keeps_blocks);
+
+/* Returns 0 if the disk returns all bytes that the file has, intact or not, or if there is no file.
+ * Otherwise IO. */
+int key_file_probe(const char *directory, const struct key_file_name *name);
+
+/* ---- salvage ---- */
 
 struct key_file_salvage {
     struct key_file_name name;

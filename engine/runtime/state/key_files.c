@@ -19,6 +19,10 @@
 #define REPAIR_INTERVAL_MS 10000
 #define DELETE_INTERVAL_MS 1000
 #define THREAD_NICENESS 10
+#define STOP_POLL_MS 50
+#define RETRY_DOUBLINGS 4
+#define REPAIRS_MAX 2 /* for one read: the directory, and then the records */
+#define PROBLEM_BYTES (KEY_FILE_PATH_BYTES + 96)
 
 struct known_file {
     struct key_file_name name;
@@ -35,7 +39,8 @@ struct pending_file {
 struct key_files {
     struct key_files_config config;
     char directory[KEY_FILE_PATH_BYTES - KEY_FILE_TEXT_BYTES - 8];
-    char failure[KEY_FILE_PATH_BYTES + 64];
+    char failure[PROBLEM_BYTES]; /* the runtime's thread owns this and the next */
+    bool is_patient;
     pthread_t threads[2];
     uint32_t thread_count;
     _Atomic uint32_t pending_count;
@@ -47,7 +52,9 @@ struct key_files {
     bool is_busy;                 /* the writer is writing or deleting a file */
     struct pending_file *pending; /* oldest first */
     uint64_t put_count, written_count;
-    struct known_file *known; /* oldest first */
+    uint64_t write_at_ms; /* of the next attempt after a failed write */
+    char read_problem[PROBLEM_BYTES], write_problem[PROBLEM_BYTES]; /* "": none */
+    struct known_file *known;                                       /* oldest first */
     uint32_t known_count, known_room;
     uint64_t collected_seq;
     struct key_files_stats stats;
@@ -146,22 +153,61 @@ static void begin_thread(const char *name) {
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), THREAD_NICENESS);
 }
 
-/* ---- repair ---- */
+/* ---- problems ---- */
 
-/* Call it before anything changes errno. */
-static const char *problem_of(int error) {
-    return error == MRN_ERR_IO || error == MRN_ERR_NO_SPACE ? strerror(errno)
-                                                            : mrn_error_text(error);
+static bool has_waiter(const struct key_files *files) {
+    return files->config.waiter.is_stopping != NULL;
 }
 
-static void note_failure(struct key_files *files, const struct key_file_name *name,
-                         const char *problem) {
+static bool is_stopping(const struct key_files *files) {
+    return files->config.waiter.is_stopping(files->config.waiter.context);
+}
+
+/* Call it before anything changes errno. */
+static void describe(const struct key_files *files, const struct key_file_name *name,
+                     const char *action, int error, char ret_text[PROBLEM_BYTES]) {
     char path[KEY_FILE_PATH_BYTES];
+    const char *cause = error == MRN_ERR_IO         ? strerror(errno)
+                        : error == MRN_ERR_NO_SPACE ? "the disk is full"
+                                                    : mrn_error_text(error);
     key_file_path(files->directory, name, path);
+    if (error == MRN_ERR_CORRUPT)
+        snprintf(ret_text, PROBLEM_BYTES, "key file %s: missing or damaged, and no copy exists",
+                 path);
+    else if (error == MRN_ERR_UNAVAILABLE)
+        snprintf(
+            ret_text, PROBLEM_BYTES,
+            "cannot repair key file %s: a node or the store that may have a copy is unavailable",
+            path);
+    else
+        snprintf(ret_text, PROBLEM_BYTES, "cannot %.8s key file %s: %.60s", action, path, cause);
+}
+
+/* Changes read_problem or write_problem. It needs the lock. */
+static void set_problem(struct key_files *files, char *problem, const char *text) {
+    const struct key_files_waiter *waiter = &files->config.waiter;
+    if (strcmp(problem, text) == 0)
+        return;
+    snprintf(problem, PROBLEM_BYTES, "%s", text);
+    if (has_waiter(files))
+        waiter->on_problem(waiter->context,
+                           *files->read_problem ? files->read_problem : files->write_problem);
+}
+
+static void set_read_problem(struct key_files *files, const char *text) {
     pthread_mutex_lock(&files->lock);
-    if (!files->error) /* its message must not change any more */
-        snprintf(files->failure, sizeof files->failure, "key file %s: %.50s", path, problem);
+    set_problem(files, files->read_problem, text);
     pthread_mutex_unlock(&files->lock);
+}
+
+/* ---- repair ---- */
+
+static bool is_damaged_now(struct key_files *files, const struct key_file_name *name) {
+    pthread_mutex_lock(&files->lock);
+    const struct known_file *file = find_known(files, name);
+    const bool is_damaged = file != NULL && file->is_damaged;
+    pthread_mutex_unlock(&files->lock);
+    return is_damaged;
 }
 
 /* Returns whether this is news. */
@@ -194,29 +240,116 @@ static int repair(struct key_files *files, const struct key_file_name *name, boo
     int error = key_file_load(files->directory, name, &payload);
     if (!error)
         error = key_file_write(files->directory, name, payload, config->is_durable);
-    else if (config->fetch != NULL)
+    else if (error == MRN_ERR_CORRUPT && config->fetch != NULL)
         error = config->fetch(config->context, name, needs_records, files->directory);
     free(payload);
+    if (error == MRN_ERR_NOT_FOUND ||
+        (error == MRN_ERR_UNAVAILABLE && MUTANT(key_files_unreachable_is_lost)))
+        error = MRN_ERR_CORRUPT;
+    /* A read error may pass, so our own copy is not lost while the disk reports one. */
+    if (error == MRN_ERR_CORRUPT && config->is_server && key_file_probe(files->directory, name))
+        return MRN_ERR_IO;
     if (!error && set_damaged(files, name, false))
         mrn_log_info("key_file_repaired", "path=%s", mrn_log_quote(path));
     return error;
 }
 
-/* Whether an operation that ended with `result` should be repeated. It may first need the file's
- * directory, and then its records. Every final error replaces the text of the last failure. */
-static bool retries(struct key_files *files, const struct key_file_name *name, int result,
-                    uint32_t attempt, bool needs_records) {
-    if (result != MRN_ERR_CORRUPT) {
-        if (result < 0)
-            note_failure(files, name, problem_of(result));
-        return false;
+/* ---- retries ---- */
+
+struct reading { /* one read, over all its attempts */
+    const struct key_file_name *name;
+    bool needs_records; /* otherwise it first tries to do with the file's directory */
+    bool has_failed;
+    bool is_waiting; /* the waiter knows of it */
+    uint32_t repair_count, pause_count;
+    int final_error; /* for the case that the next attempt fails too */
+};
+
+static void set_waiting(struct key_files *files, struct reading *reading, bool is_waiting) {
+    const struct key_files_waiter *waiter = &files->config.waiter;
+    if (!has_waiter(files) || reading->is_waiting == is_waiting)
+        return;
+    reading->is_waiting = is_waiting;
+    if (!is_waiting)
+        set_read_problem(files, "");
+    waiter->on_wait(waiter->context, is_waiting);
+}
+
+static int repair_for(struct key_files *files, struct reading *reading) {
+    char path[KEY_FILE_PATH_BYTES], text[PROBLEM_BYTES];
+    if (reading->repair_count == REPAIRS_MAX) { /* the disk does not keep what it is given */
+        reading->repair_count = 0;
+        errno = EIO;
+        return files->config.is_server ? MRN_ERR_IO : MRN_ERR_CORRUPT;
     }
-    const int error = attempt < 2 ? repair(files, name, needs_records || attempt > 0) : result;
-    if (error)
-        note_failure(files, name,
-                     error == MRN_ERR_NO_SPACE ? "the disk has no room for a copy"
-                                               : "missing or damaged, and no copy is available");
-    return !error;
+    /* The scrubber keeps trying, so reads that may fail need not hold up execution. */
+    if (has_waiter(files) && !files->is_patient && is_damaged_now(files, reading->name))
+        return MRN_ERR_UNAVAILABLE;
+
+    if (has_waiter(files) && reading->pause_count == 0) {
+        key_file_path(files->directory, reading->name, path);
+        snprintf(text, sizeof text, "key file %s is damaged, and is being repaired", path);
+        set_read_problem(files, text);
+    }
+    const int error =
+        repair(files, reading->name, reading->needs_records || reading->repair_count > 0);
+    reading->repair_count += !error;
+    return error;
+}
+
+/* Pauses for at least as long as the failed attempt took. Returns false if the process stops. */
+static bool pause_reading(struct key_files *files, struct reading *reading, uint64_t began_ms) {
+    const uint64_t now_ms = clock_now_ms();
+    const uint64_t backoff_ms = files->config.retry_ms
+                                << MIN(reading->pause_count, RETRY_DOUBLINGS);
+    const uint64_t end_ms = now_ms + MAX(backoff_ms, MIN(now_ms - began_ms, REPAIR_INTERVAL_MS));
+    reading->pause_count++;
+    do {
+        if (is_stopping(files))
+            return false;
+        (void)usleep((useconds_t)MIN(backoff_ms, STOP_POLL_MS) * 1000);
+    } while (clock_now_ms() < end_ms);
+    return true;
+}
+
+/* Repairs or waits after an attempt that has failed with `error`. Returns 0 if another should follow. */
+static int recover(struct key_files *files, struct reading *reading, int error) {
+    const uint64_t began_ms = clock_now_ms();
+    const bool is_damage = error == MRN_ERR_CORRUPT;
+    if (reading->final_error)
+        return reading->final_error;
+    describe(files, reading->name, "read", error, files->failure);
+    if (!is_damage && !(error == MRN_ERR_IO && files->is_patient))
+        return error;
+
+    set_waiting(files, reading, true);
+    if (is_damage) {
+        error = repair_for(files, reading);
+        if (!error)
+            return 0;
+        describe(files, reading->name, "repair", error, files->failure);
+    }
+    if (error == MRN_ERR_CORRUPT || !files->is_patient) {
+        reading->final_error =
+            error; /* the repair may have gained the blocks that this read needs */
+        return 0;
+    }
+    set_read_problem(files, files->failure);
+    return pause_reading(files, reading, began_ms) ? 0 : MRN_ERR_CLOSED;
+}
+
+/* Whether to repeat the attempt that ended with *result. Otherwise *result is final. */
+static bool retries(struct key_files *files, struct reading *reading, int *result) {
+    if (*result < 0) {
+        reading->has_failed = true;
+        *result = recover(files, reading, *result);
+        if (*result == 0)
+            return true;
+    } else if (reading->has_failed) {
+        files->failure[0] = '\0';
+    }
+    set_waiting(files, reading, false);
+    return false;
 }
 
 /* ---- reading ---- */
@@ -243,10 +376,10 @@ int key_files_find(struct key_files *files, const struct key_file_name *name,
         return result;
     }
 
-    uint32_t attempt = 0;
+    struct reading reading = {.name = name};
     do
         result = key_file_find(files->directory, name, query, ret_key);
-    while (retries(files, name, result, attempt++, false));
+    while (retries(files, &reading, &result));
     return result;
 }
 
@@ -259,11 +392,11 @@ int key_files_read(struct key_files *files, const struct key_file_name *name, ui
         return 0;
     }
 
-    uint32_t attempt = 0;
+    struct reading reading = {.name = name, .needs_records = true};
     int error;
     do
         error = key_file_read(files->directory, name, offset_bytes, ret_bytes, length_bytes);
-    while (retries(files, name, error, attempt++, true));
+    while (retries(files, &reading, &error));
     return error;
 }
 
@@ -284,36 +417,46 @@ int key_files_hashes(struct key_files *files, const struct key_file_name *name,
     if (payload != NULL)
         return error;
 
-    uint32_t attempt = 0;
+    struct reading reading = {.name = name};
     do
         error = key_file_hashes(files->directory, name, visit, user);
-    while (retries(files, name, error, attempt++, false));
+    while (retries(files, &reading, &error));
     return error;
 }
 
 int key_files_copy(struct key_files *files, const struct key_file_name *name,
                    const char *to_directory) {
-    uint32_t attempt = 0;
+    struct reading reading = {.name = name, .needs_records = true};
     int error;
     do
         error = key_file_copy(files->directory, name, to_directory);
-    while (retries(files, name, error, attempt++, true));
+    while (retries(files, &reading, &error));
     return error;
 }
 
 const char *key_files_failure(struct key_files *files) {
-    return files->error || *files->failure ? files->failure : NULL;
+    pthread_mutex_lock(&files->lock);
+    if (!*files->failure)
+        memcpy(files->failure, files->write_problem, sizeof files->failure);
+    pthread_mutex_unlock(&files->lock);
+    return *files->failure ? files->failure : NULL;
+}
+
+void key_files_set_patient(struct key_files *files, bool is_patient) {
+    assert(has_waiter(files) || !is_patient);
+    files->is_patient = is_patient;
 }
 
 /* ---- writing ---- */
 
-static int write_file(struct key_files *files, const struct key_file_name *name,
-                      const uint8_t *payload) {
-    const int error = key_file_write(files->directory, name, payload, files->config.is_durable);
-    if (error) {
-        note_failure(files, name, problem_of(error));
-        files->error = error;
-    }
+static int write_now(struct key_files *files, const struct key_file_name *name,
+                     const uint8_t *payload) {
+    const struct key_files_config *config = &files->config;
+    if (config->has_copy != NULL && config->has_copy(config->context, name))
+        return 0;
+    const int error = key_file_write(files->directory, name, payload, config->is_durable);
+    if (error)
+        describe(files, name, "write", error, files->failure);
     return error;
 }
 
@@ -321,7 +464,7 @@ int key_files_put(struct key_files *files, const struct key_file_name *name, uin
     const bool blocks = files->config.directory != NULL && !files->config.is_server;
     struct pending_file *file = blocks ? NULL : malloc(sizeof *file);
     if (file == NULL) {
-        const int error = blocks ? write_file(files, name, payload) : MRN_ERR_NO_MEMORY;
+        const int error = blocks ? write_now(files, name, payload) : MRN_ERR_NO_MEMORY;
         free(payload);
         return error;
     }
@@ -341,32 +484,54 @@ int key_files_put(struct key_files *files, const struct key_file_name *name, uin
 
 bool key_files_are_backlogged(const struct key_files *files) {
     return atomic_load_explicit(&files->pending_count, memory_order_relaxed) >=
-               KEY_FILES_PENDING_MAX ||
-           atomic_load_explicit(&files->error, memory_order_relaxed);
+           KEY_FILES_PENDING_MAX;
+}
+
+bool key_files_are_pending(const struct key_files *files) {
+    return atomic_load_explicit(&files->pending_count, memory_order_relaxed) > 0;
 }
 
 int key_files_error(const struct key_files *files) {
     return files->error;
 }
 
-int key_files_flush(struct key_files *files) {
+static int flush(struct key_files *files, bool is_patient) {
+    int error = 0;
     pthread_mutex_lock(&files->lock);
     const uint64_t count = files->put_count;
-    while (files->config.is_server && files->written_count < count && !files->error &&
-           !MUTANT(key_files_unflushed))
-        pthread_cond_wait(&files->changed, &files->lock);
+    while (!error && files->config.is_server && files->written_count < count &&
+           !MUTANT(key_files_unflushed)) {
+        if (files->error && !is_patient)
+            error = files->error;
+        else if (files->error && is_stopping(files))
+            error = MRN_ERR_CLOSED;
+        else
+            wait_ms(files, STOP_POLL_MS);
+    }
     pthread_mutex_unlock(&files->lock);
-    return files->error;
+    return error;
+}
+
+int key_files_flush(struct key_files *files) {
+    return flush(files, has_waiter(files));
 }
 
 /* This and the next hold the lock, except while they use the disk. */
 static void write_oldest(struct key_files *files) {
+    char problem[PROBLEM_BYTES] = "";
     struct pending_file *file = files->pending;
     pthread_mutex_unlock(&files->lock);
-    const int error = write_file(files, &file->name, file->payload);
-    pthread_mutex_lock(&files->lock);
+    const int error =
+        key_file_write(files->directory, &file->name, file->payload, files->config.is_durable);
     if (error)
+        describe(files, &file->name, "write", error, problem);
+    pthread_mutex_lock(&files->lock);
+    files->error = error;
+    set_problem(files, files->write_problem, problem);
+    if (error && !MUTANT(key_files_write_dropped)) {
+        files->write_at_ms = clock_now_ms() + files->config.retry_ms;
         return;
+    }
 
     (void)take_pending(files);
     pthread_mutex_unlock(&files->lock);
@@ -403,7 +568,7 @@ static void *write_and_delete(void *context) {
     begin_thread("key-files");
     pthread_mutex_lock(&files->lock);
     while (!files->stops) {
-        const bool writes = files->pending != NULL && !files->error;
+        const bool writes = files->pending != NULL && clock_now_ms() >= files->write_at_ms;
         files->is_busy = true;
         if (writes)
             write_oldest(files);
@@ -412,6 +577,8 @@ static void *write_and_delete(void *context) {
 
         if (writes || has_deleted)
             note_change(files);
+        else if (files->pending != NULL)
+            wait_ms(files, files->config.retry_ms);
         else if (files->stats.live_count < files->known_count)
             wait_ms(files, MIN(DELETE_INTERVAL_MS, files->config.grace_ms));
         else
@@ -440,9 +607,10 @@ static void scrub_file(struct key_files *files, const struct known_file *file) {
         return;
     const struct key_file_name name = file->name;
     pthread_mutex_unlock(&files->lock);
-    if (key_file_verify(files->directory, &name))
+    const int error = key_file_verify(files->directory, &name);
+    if (error == MRN_ERR_CORRUPT)
         (void)repair(files, &name, true);
-    else
+    else if (!error)
         (void)set_damaged(files, &name, false); /* an operator has replaced it */
     pthread_mutex_lock(&files->lock);
 }
@@ -466,6 +634,7 @@ static void *scrub(void *context) {
         if (now_ms >= repair_ms) {
             scrub_file(files, next_live(files, &damaged_position, true));
             repaired_ms = clock_now_ms();
+            repaired_ms += repaired_ms - now_ms; /* a repair may replay the log, so rest as long */
         } else if (now_ms >= scrub_ms) {
             scrub_file(files, next_live(files, &position, false));
             scrubbed_ms = now_ms;
@@ -502,7 +671,7 @@ void key_files_begin_state(struct key_files *files, uint64_t seq) {
     struct key_file_name name;
     if (!files->config.is_server)
         return;
-    (void)key_files_flush(files);
+    (void)flush(files, false);
     pthread_mutex_lock(&files->lock);
     files->collected_seq = 0;
     while (files->is_busy)
@@ -510,6 +679,8 @@ void key_files_begin_state(struct key_files *files, uint64_t seq) {
     while (files->pending != NULL)
         free_pending(take_pending(files));
     files->error = 0;
+    files->write_at_ms = 0;
+    set_problem(files, files->write_problem, "");
     files->failure[0] = '\0';
 
     files->known_count = 0;
@@ -560,6 +731,8 @@ int key_files_open(const struct key_files_config *config, struct key_files **ret
         files->config.scrub_interval_ms = KEY_FILES_SCRUB_INTERVAL_MS;
     if (!config->grace_ms)
         files->config.grace_ms = KEY_FILES_GRACE_MS;
+    if (!config->retry_ms)
+        files->config.retry_ms = KEY_FILES_RETRY_MS;
     if (!config->spare_bytes)
         files->config.spare_bytes = KEY_FILES_SPARE_BYTES;
     if (config->directory != NULL) {

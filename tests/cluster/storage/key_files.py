@@ -17,71 +17,11 @@ import threading
 
 from lib import cluster as c
 from lib import dumps, http, loss, maroonctl, released, scenario
+from lib.key_files import LIMIT, SHORT_JOURNAL, Client, damage, key_files, oldest, repairs, truncate_journal
 from lib.local import free_port
-from lib.payloads import as_proto
 from lib.process import wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
-
-LIMIT = {"idempotency-bytes": 8 << 20}  # files of 128 KiB
-BLOCK_BYTES = 4096
-
-
-class Client:
-    """Each deposit returns the balance, so one that runs twice returns another result. Echoes fill the files."""
-
-    def __init__(self, address):
-        self.address, self.results = address, {}
-
-    def send(self, key):
-        headers = {"idempotency-key": key}
-        if key.startswith("echo"):
-            path, body = f"/{c.ECHO}/Echo", as_proto(key.encode().ljust(9000, b"."))
-            headers["content-type"] = "application/proto"
-        else:
-            path, body = f"/{c.BANK}/Deposit", b'{"account": 1, "amount": 1}'
-            headers["content-type"] = "application/json"
-
-        def attempt():
-            answer = http.request(self.address, path, "POST", body, headers, timeout=60)
-            return answer if answer.status not in (503, 504) else None
-        return wait_until(attempt, 300, f"a result for {key}")
-
-    def add(self, count):
-        keys = [f"{kind}-{os.urandom(8).hex()}" for _ in range(count) for kind in ("deposit", "echo")]
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            self.results.update(zip(keys, pool.map(lambda key: self.send(key).expect(200).body, keys), strict=True))
-
-    def retry(self):
-        """Returns the responses that differ from the first ones."""
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            answers = zip(self.results.items(), pool.map(self.send, self.results), strict=True)
-            return {key: answer for (key, body), answer in answers if (answer.status, answer.body) != (200, body)}
-
-    def check(self):
-        assert not self.retry()
-        total = http.call_until(http.has_result, self.address, c.BANK, "Total", {}, {"Maroon-Read": "latest"}).json()["total"]
-        assert int(total) == sum(key.startswith("deposit") for key in self.results)
-
-
-def key_files(folder):
-    return sorted(path for path in (folder / "keys").glob("*") if not path.name.startswith("new-"))
-
-
-def oldest(folder):
-    return min(key_files(folder), key=lambda path: path.stat().st_mtime_ns)
-
-
-def damage(path, block):
-    """Block 0 is the directory. It replaces the file, which may be linked elsewhere."""
-    data = bytearray(path.read_bytes())
-    data[block * BLOCK_BYTES + 100] ^= 1
-    path.unlink()
-    path.write_bytes(data)
-
-
-def repairs(cluster, index):
-    return cluster.metrics(index)['maroon_storage_repairs_total{file="keys"}']
 
 
 def nodes(cluster):
@@ -289,9 +229,10 @@ def accept_loss(cluster):
 
 
 def lost(cluster):
-    solo = Solo(cluster, free_port(), *c.flags(LIMIT), "--applications", "bank,echo")
+    solo = Solo(cluster, free_port(), *c.flags({**LIMIT, **SHORT_JOURNAL}), "--applications", "bank,echo")
     data, client = solo.workdir / "data", Client(solo.address)
     client.add(100)
+    truncate_journal(solo.admin, solo.address)
     solo.node.stop()
     victim = oldest(data / "snapshots")
     damage(victim, 1)

@@ -1,5 +1,6 @@
 #include "read_cache.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@ static struct slot {
 static _Atomic uint64_t versions[SLOTS];
 static _Atomic uint32_t changes_in_progress;
 
-static _Thread_local bool is_enabled;
+static _Thread_local bool is_enabled, refuses_opens;
 static _Thread_local const struct slot *open_slot; /* at most one at a time */
 
 static size_t index_of(const char *text) {
@@ -32,6 +33,10 @@ static size_t index_of(const char *text) {
 
 void read_cache_enable(void) {
     is_enabled = true;
+}
+
+void read_cache_refuse_opens(bool refuses) {
+    refuses_opens = refuses;
 }
 
 void read_cache_invalidate(const char *path) {
@@ -71,6 +76,10 @@ static bool is_cached(int fd) {
     type __wrap_##name parameters
 
 WRAP(int, open64, (const char *path, int flags, mode_t mode)) {
+    if (refuses_opens && strstr(path, "/own/") != NULL) {
+        errno = EMFILE;
+        return -1;
+    }
     if (!is_enabled || flags != (O_RDONLY | O_CLOEXEC) || open_slot || changes_in_progress > 0)
         return __real_open64(path, flags, mode);
     struct slot *slot = &slots[index_of(path)];

@@ -1,6 +1,8 @@
 /* Two runtimes execute the same random epochs of idempotency keys. The reference has a perfect disk, and
  * is compared with a plain map. The node has real key files with their threads, and crashes and replays.
- * Its disk is slow, fills, and in odd seeds is damaged; the reference's files are its unreliable peer.
+ * Its disk is slow, fills, refuses to open files, and in odd seeds is damaged. Its two peers have the
+ * reference's files, but may be away, lie, or have damaged blocks of their own. These faults end once the
+ * node has waited for a while. It may stop only if it is told to, or if no copy exists.
  *
  * usage: sim-keys [--mutant NAME] [--seeds N] [--seed-base N] */
 #include <errno.h>
@@ -19,7 +21,9 @@
 
 #define SECOND UINT64_C(1000000)
 #define SPAN_MAX_S 100
+#define BLOCK_BYTES ((size_t)4096)
 enum { EPOCHS = 300, KEYS = 1500, SPANS = 20, RESULT_MAX_BYTES = 200000 };
+enum { FAULT_POLLS = 2, POLLS_MAX = 1000 };
 
 #ifdef MAROON_MUTANTS
 enum replica_mutant replica_mutant;
@@ -40,7 +44,18 @@ static struct world {
     } keys[KEYS];
 } world;
 
-static _Atomic bool disk_is_slow, disk_is_full, peer_is_up, peer_lies;
+enum peers {
+    PEERS_INTACT,
+    PEERS_AWAY,
+    PEERS_FIRST_LIES,
+    PEERS_DAMAGED, /* each has every second block */
+    PEERS_EMPTY
+};
+
+static _Atomic enum peers peers;
+static _Atomic bool disk_is_slow, disk_is_full, has_problem;
+static bool is_told_to_stop, is_read_waiting;
+static uint64_t poll_count, wait_count;
 static uint64_t file_count, restart_count, repair_count, stop_count;
 static uint8_t results[RESULT_MAX_BYTES + KEYS];
 
@@ -78,25 +93,75 @@ int __wrap_fsync(int fd) { /* NOLINT(bugprone-reserved-identifier) */
     return 0;
 }
 
+static void add_peer(struct key_file_repair *repair, enum peers state, size_t peer) {
+    char path[KEY_FILE_PATH_BYTES];
+    size_t length_bytes;
+    key_file_path(world.peer, &repair->name, path);
+    read_cache_invalidate(path);
+    uint8_t *image = io_load_file(path, &length_bytes);
+    if (image == NULL)
+        return;
+
+    for (size_t at = peer * BLOCK_BYTES; state == PEERS_DAMAGED && at < length_bytes;
+         at += 2 * BLOCK_BYTES)
+        image[at] ^= 1;
+    if (state == PEERS_FIRST_LIES && peer == 0) { /* a wrong request hash under a right checksum */
+        const size_t at = key_file_directory_bytes(&repair->name),
+                     room = BLOCK_BYTES - sizeof(uint64_t);
+        uint64_t checksum;
+        memcpy(&checksum, repair->name.hash, sizeof checksum);
+        image[at + sizeof(struct key_file_header) + 16] ^= 1;
+        checksum = wire_hash_packet(checksum + at / BLOCK_BYTES, image + at, room);
+        memcpy(image + at + room, &checksum, sizeof checksum);
+    }
+    check(!key_file_repair_add(repair, image, length_bytes), "no memory");
+    check(repair->payload == NULL || repair->payload[sizeof(struct key_file_header) + 16] == 0,
+          "a damaged copy was accepted");
+    free(image);
+}
+
 static int fetch(void *context, const struct key_file_name *name, bool needs_records,
                  const char *directory) {
-    char path[KEY_FILE_PATH_BYTES];
-    uint8_t *payload = NULL;
-    size_t length_bytes;
+    const enum peers state = peers;
+    struct key_file_repair repair;
     (void)context, (void)needs_records;
-    key_file_path(world.peer, name, path);
-    read_cache_invalidate(path);
-    uint8_t *image = peer_is_up ? io_load_file(path, &length_bytes) : NULL;
-    if (image != NULL && peer_lies) /* the first record's request hash */
-        image[key_file_directory_bytes(name) + sizeof(struct key_file_header) + 16] ^= 1;
-    int error = image != NULL ? key_file_decode(name, image, &payload) : MRN_ERR_CORRUPT;
-    check(error || payload[sizeof(struct key_file_header) + 16] == 0,
-          "a damaged copy was accepted");
-    if (!error)
-        error = key_file_write(directory, name, payload, true);
-    free(image);
-    free(payload);
-    return error;
+    if (state == PEERS_AWAY || state == PEERS_EMPTY)
+        return state == PEERS_AWAY ? MRN_ERR_UNAVAILABLE : MRN_ERR_CORRUPT;
+    const int error = key_file_repair_begin(directory, name, &repair);
+    if (error)
+        return error;
+    for (size_t peer = 0; peer < 2 && repair.payload == NULL; peer++)
+        add_peer(&repair, state, peer);
+    return key_file_repair_end(&repair, false);
+}
+
+static void end_passing_faults(void) {
+    disk_is_full = false;
+    read_cache_refuse_opens(false);
+    if (peers == PEERS_AWAY)
+        peers = PEERS_DAMAGED;
+}
+
+static void on_wait(void *context, bool begins) {
+    (void)context;
+    check(is_read_waiting != begins, "the waits of reads overlap");
+    is_read_waiting = begins;
+}
+
+static void on_problem(void *context, const char *text) {
+    (void)context;
+    has_problem = *text != '\0';
+}
+
+/* Only the main thread waits. */
+static bool is_stopping(void *context) {
+    (void)context;
+    check(has_problem, "the node waits without an alarm");
+    check(++poll_count < POLLS_MAX, "the node keeps waiting after the fault has ended");
+    wait_count += poll_count == 1;
+    if (poll_count >= FAULT_POLLS && !is_told_to_stop)
+        end_passing_faults();
+    return is_told_to_stop;
 }
 
 static void damage_a_file(void) {
@@ -265,13 +330,19 @@ static void open_node(void) {
                                             .scrub_interval_ms = world.seed % 3 == 0 ? 100 : 0,
                                             .grace_ms = world.seed % 5 == 0 ? 0 : 1,
                                             .spare_bytes = 1,
-                                            .fetch = fetch};
+                                            .retry_ms = 1,
+                                            .fetch = fetch,
+                                            .waiter = {on_wait, on_problem, is_stopping}};
+    has_problem = false;
     check(!key_files_open(&config, &world.node_files), "no key files");
+    key_files_set_patient(world.node_files, true);
     world.node = open_feed(world.node_files);
 }
 
 static void close_node(void) {
-    repair_count += key_files_stats(world.node_files).repair_count;
+    const struct key_files_stats stats = key_files_stats(world.node_files);
+    check(world.seed % 2 == 1 || stats.damage_count == 0, "the node blames an intact disk");
+    repair_count += stats.repair_count;
     feed_free(world.node);
     key_files_close(world.node_files);
 }
@@ -281,7 +352,7 @@ static void check_lookup_after_failed_load(struct runtime *runtime) {
     struct stored_key found;
     check(runtime_key_store_find_call(runtime, UINT64_MAX, &found)
               ? runtime_sealed_keys_error(runtime) != 0 && runtime->state.failed
-              : peer_is_up,
+              : peers != PEERS_EMPTY,
           "a key is absent, although a file's directory is unreadable");
 }
 
@@ -300,7 +371,7 @@ static bool restart_node(void) {
     world.node_epoch = world.saved_epoch;
     if (!runtime_sealed_keys_load(world.node->runtime))
         return true;
-    if (!disk_is_full)
+    if (!is_told_to_stop)
         check_lookup_after_failed_load(world.node->runtime);
     return false;
 }
@@ -322,31 +393,35 @@ static bool catch_up(void) {
 }
 
 static void advance_node(void) {
-    static bool was_full;
+    static const enum peers states[] = {PEERS_INTACT, PEERS_AWAY, PEERS_FIRST_LIES, PEERS_DAMAGED,
+                                        PEERS_EMPTY};
     const bool damages = world.seed % 2 == 1;
     disk_is_slow = world.epoch / 50 % 3 == 1;
-    const bool is_full = below(&world.random, 60) == 0;
-    disk_is_full = is_full;
-    was_full |= is_full;
-    peer_is_up = damages && below(&world.random, 4) != 0;
-    peer_lies = below(&world.random, 4) == 0;
+    disk_is_full = below(&world.random, disk_is_full ? 2 : 30) == 0;
+    peers = damages ? states[below(&world.random, sizeof states / sizeof *states)] : PEERS_EMPTY;
+    is_told_to_stop = below(&world.random, 5) == 0;
+    poll_count = 0;
     if (damages && below(&world.random, 10) == 0)
         damage_a_file();
+    read_cache_refuse_opens(below(&world.random, 20) == 0);
 
     bool runs = (below(&world.random, 25) != 0 || restart_node()) && catch_up();
     if (runs && below(&world.random, 12) == 0) {
         save_node();
         runs = below(&world.random, 3) != 0 || (restart_node() && catch_up());
     }
+    read_cache_refuse_opens(false);
+    check(!is_read_waiting, "a wait has not ended");
     if (runs)
         return;
-    check(damages || was_full, "the node has stopped on an intact disk");
+    const bool has_no_copy = damages && peers == PEERS_EMPTY;
+    check(has_no_copy || (is_told_to_stop && poll_count > 0),
+          "the node has stopped although a copy exists");
     check(key_files_failure(world.node_files) != NULL, "the node does not say why it has stopped");
     stop_count++;
-    was_full = false;
-    disk_is_full = false;
-    peer_lies = false;
-    peer_is_up = damages;
+    is_told_to_stop = false;
+    end_passing_faults();
+    peers = damages ? PEERS_INTACT : PEERS_EMPTY;
     check(restart_node() && catch_up(), "the node does not recover");
 }
 
@@ -360,7 +435,7 @@ static void run(uint64_t seed) {
     snprintf(world.own, sizeof world.own, "%s/own", world.root);
     snprintf(world.peer, sizeof world.peer, "%s/peer", world.root);
     snprintf(world.snapshot, sizeof world.snapshot, "%s/snapshot", world.root);
-    disk_is_full = false;
+    end_passing_faults();
     check(!key_files_open(&(struct key_files_config){.directory = world.peer},
                           &world.reference_files),
           "no key files");
@@ -420,7 +495,7 @@ int main(int argc, char **argv) {
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run(seed);
     printf("%" PRIu64 " seeds, 0 failed; %" PRIu64 " files, %" PRIu64 " restarts, %" PRIu64
-           " repairs, %" PRIu64 " stops\n",
-           seeds, file_count, restart_count, repair_count, stop_count);
+           " repairs, %" PRIu64 " waits, %" PRIu64 " stops\n",
+           seeds, file_count, restart_count, repair_count, wait_count, stop_count);
     return file_count > 0 ? 0 : 1;
 }

@@ -1,0 +1,63 @@
+/* Loaded before libc (LD_PRELOAD). Each fault lasts while the file $FILE_FAULTS.KIND exists:
+ *
+ *   open       a key file cannot be opened (EMFILE)
+ *   read       a key file cannot be read (EIO)
+ *   snapshot   a new snapshot does not finish its sync */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static bool has_fault(const char *kind) {
+    char path[PATH_MAX];
+    const char *prefix = getenv("FILE_FAULTS");
+    snprintf(path, sizeof path, "%s.%s", prefix ? prefix : "", kind);
+    return prefix && access(path, F_OK) == 0;
+}
+
+static bool path_contains(int fd, const char *part) {
+    char link[32], path[PATH_MAX] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof path - 1) > 0 && strstr(path, part);
+}
+
+int open64(const char *path, int flags, ...) {
+    va_list arguments;
+    va_start(arguments, flags);
+    const bool has_mode = (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE;
+    const mode_t mode = has_mode ? va_arg(arguments, mode_t) : 0;
+    va_end(arguments);
+    if (strstr(path, "/keys/") && has_fault("open")) {
+        errno = EMFILE;
+        return -1;
+    }
+    return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+}
+
+ssize_t pread64(int fd, void *bytes, size_t count, off64_t offset) {
+    if (has_fault("read") && path_contains(fd, "/keys/")) {
+        errno = EIO;
+        return -1;
+    }
+    return syscall(SYS_pread64, fd, bytes, count, offset);
+}
+
+static int sync_later(long call, int fd) {
+    while (has_fault("snapshot") && path_contains(fd, "snapshot.new"))
+        usleep(10000);
+    return (int)syscall(call, fd);
+}
+
+int fdatasync(int fd) {
+    return sync_later(SYS_fdatasync, fd);
+}
+
+int fsync(int fd) {
+    return sync_later(SYS_fsync, fd);
+}
