@@ -37,16 +37,6 @@ static struct answer answer_of(enum mrn_code code, const char *message) {
                            false};
 }
 
-/* In the schema by which the method was compiled; NULL: it is gone. */
-static const struct schema_method *outside_method(const struct maroon_task *task,
-                                                  const struct maroon_outside *ask) {
-    const struct schema *schema = tasks_external_schema(runtime_here(), task, ask);
-    if (schema == NULL)
-        return NULL;
-    uint32_t place = external_label(ask).position;
-    return place < schema->outside_count ? &schema->outside[place] : NULL;
-}
-
 /* A GET is a read, whatever its idempotency_level. */
 bool tasks_method_reads(const struct schema *schema, uint32_t position) {
     return schema != NULL && position < schema->outside_count &&
@@ -54,12 +44,22 @@ bool tasks_method_reads(const struct schema *schema, uint32_t position) {
             schema_external_route(schema, position) == SCHEMA_ROUTE_GET);
 }
 
-/* The version of an ended call may have been pruned. */
+/* A call that began at level 10 or later has recorded the kind of each request, except for its compensations. */
+static bool records_kind(const struct maroon_task *task, const struct maroon_outside *ask) {
+    return call_get(task, CALL_IS_SALTED) && ask->undoes == 0 &&
+           runtime_has(runtime_here(), FEATURE_REQUEST_KINDS);
+}
+
 bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask) {
-    return external_get(ask, EXTERNAL_IS_READ) ||
-           (!call_has_ended(task) &&
-            tasks_method_reads(tasks_external_schema(runtime_here(), task, ask),
-                               external_label(ask).position));
+    if (external_get(ask, EXTERNAL_IS_READ))
+        return true;
+    if (records_kind(task, ask) ||
+        call_has_ended(task)) /* the version of an ended call may be gone */
+        return false;
+
+    const struct external_method found = tasks_external_method(runtime_here(), task, ask);
+    return found.method != NULL &&
+           tasks_method_reads(found.schema, (uint32_t)(found.method - found.schema->outside));
 }
 
 /* Whether the arena has room to decode a response, and to encode it again. */
@@ -134,7 +134,7 @@ static void settle_attachments(struct maroon_task *task, const struct maroon_out
 static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
                         struct answer answer) {
     struct runtime *runtime = runtime_here();
-    const struct schema_method *method = outside_method(task, ask);
+    const struct schema_method *method = tasks_external_method(runtime, task, ask).method;
     char error[SCHEMA_ERROR_BYTES], text[REASON_STORED_BYTES];
     bool fits = answer.code != MRN_CODE_OK || method == NULL || fit(method, &answer, error);
     if (!fits && !tasks_is_legacy(runtime) && !tasks_external_reads(task, ask)) {
@@ -452,7 +452,7 @@ static void check_response(const struct maroon_outside *ask, struct answer answe
     if (!fits_attachments(ask, answer))
         module_stop_reason(REASON_ATTACHMENT, NULL, "%s", TASKS_COPIES_TOO_LARGE_TEXT);
     struct mrn_context *context = module_current->context;
-    const struct schema_method *method = outside_method(&task, ask);
+    const struct schema_method *method = tasks_external_method(runtime_here(), &task, ask).method;
     uint64_t used_bytes = context->arena_used_bytes;
     if (method == NULL || fit(method, &answer, error)) {
         runtime_arena_release(context, used_bytes); /* keep_answer needs it again */

@@ -162,13 +162,30 @@ uint32_t tasks_compensation_code(const struct runtime *runtime, const struct mar
     return (uint32_t)pin.code;
 }
 
-const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
-                                           const struct maroon_outside *ask) {
-    struct method_entry method;
+/* Level 10 takes the version of the call's next step. That is the active one if the call has ended in its first step. */
+static const struct schema *version_of_request(struct runtime *runtime,
+                                               const struct maroon_task *task,
+                                               const struct maroon_outside *ask) {
+    struct method_entry next;
     struct pin pin;
     if (tasks_pin_read(runtime, external_label(ask), &pin) && pin.code != 0)
         return runtime->deployment->codes[pin.code - 1];
-    return tasks_method(runtime, task, &method) ? method.application->schema : NULL;
+    if (runtime_has(runtime, FEATURE_REQUEST_KINDS))
+        return tasks_schema_of(runtime, task);
+    return tasks_method(runtime, task, &next) ? next.application->schema : NULL;
+}
+
+struct external_method tasks_external_method(struct runtime *runtime,
+                                             const struct maroon_task *task,
+                                             const struct maroon_outside *ask) {
+    const struct schema *schema = version_of_request(runtime, task, ask);
+    const uint32_t position = external_label(ask).position;
+    if (schema == NULL)
+        return (struct external_method){0};
+    if (runtime_has(runtime, FEATURE_REQUEST_KINDS))
+        return (struct external_method){schema, tasks_external_named(runtime, schema, ask)};
+    return (struct external_method){
+        schema, position < schema->outside_count ? &schema->outside[position] : NULL};
 }
 
 /* ---- timeouts of inherited calls ---- */

@@ -106,11 +106,21 @@ void tasks_pin_move(struct request_label label, uint32_t code);
 /* Lets go of the version once the request cannot be sent again. */
 void tasks_pin_release(const struct maroon_outside *ask);
 
-/* Returns the schema in which the label of `ask` has its position; NULL: it is gone. */
-const struct schema *tasks_external_schema(struct runtime *runtime, const struct maroon_task *task,
-                                           const struct maroon_outside *ask);
+struct external_method {
+    const struct schema *schema;
+    const struct schema_method *method; /* NULL: it is gone */
+};
+/* Finds the method of an open request of a call that has not ended, in the version that made the request. */
+struct external_method tasks_external_method(struct runtime *runtime,
+                                             const struct maroon_task *task,
+                                             const struct maroon_outside *ask);
 
 /* ---- external_calls.c and children.c ---- */
+
+/* Returns the method of `schema` that has the stored name of the request's method, or NULL. */
+const struct schema_method *tasks_external_named(const struct runtime *runtime,
+                                                 const struct schema *schema,
+                                                 const struct maroon_outside *ask);
 
 /* These two give up the received calls below the place `expired`, and renumber the others from `next` on,
  * those below `expired` last. They return the next free place. */

@@ -355,21 +355,27 @@ static const struct row_application *enter_answered(uint32_t place,
     return application;
 }
 
-/* Returns the method of an external call in the running version, or NULL if that version lacks it. */
-static const struct schema_method *method_of(const struct schema *schema,
-                                             const struct maroon_outside *ask) {
-    if (!external_label(ask).is_pinned)
-        return &schema->outside[external_label(ask).position];
-
+const struct schema_method *tasks_external_named(const struct runtime *runtime,
+                                                 const struct schema *schema,
+                                                 const struct maroon_outside *ask) {
     char service[RUNTIME_OUTSIDE_NAME_BYTES];
     assert(ask->names_bytes <= sizeof service);
-    pieces_read(runtime_here(), ask->text, PIECE_ASK, 0, service, ask->names_bytes);
+    pieces_read(runtime, ask->text, PIECE_ASK, 0, service, ask->names_bytes);
     const char *name = service + strlen(service) + 1;
     for (uint32_t i = 0; i < schema->outside_count; i++)
         if (strcmp(schema->outside[i].name, name) == 0 &&
             strcmp(schema->outside[i].service, service) == 0)
             return &schema->outside[i];
     return NULL;
+}
+
+/* Returns the method of an external call in the running version, or NULL if that version lacks it. A call pins its
+ * requests before it changes its version, so the running version has made any request without a pin. */
+static const struct schema_method *method_of(const struct schema *schema,
+                                             const struct maroon_outside *ask) {
+    const struct request_label label = external_label(ask);
+    return label.is_pinned ? tasks_external_named(runtime_here(), schema, ask)
+                           : &schema->outside[label.position];
 }
 
 static const struct schema_message *response_of(const struct schema *schema,
