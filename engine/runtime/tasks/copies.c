@@ -89,19 +89,33 @@ static void handle_stale_delete(const struct row_table *table, const char *cause
     report_step_warning(module_current->runtime, text);
 }
 
-/* These two return false if they know no read of the row. */
-static bool check_own_read(struct bytes history, const struct row_table *table, const void *key) {
-    struct history_entry last;
-    if (!find_entry(history, table, key, 0, &last))
+/* Whether the call has read the row since it last deleted it. Level 10 takes every access for a read. */
+static bool has_read(struct bytes history, const struct row_table *table, const void *row) {
+    struct history_entry entry;
+    struct bytes key;
+    bool is_read = false;
+    if (!runtime_has(module_current->runtime, FEATURE_BLIND_DELETES))
+        return true;
+    if (!history_key(table, row, module_scratch(HISTORY_MAX_BYTES), &key))
         return false;
 
-    if (is_stale(&last, stored_change(table, key)) &&
-        !differs_invisibly(history, table, key, last.change))
-        handle_stale_delete(table, "changed or deleted after this call read it; read the row again "
-                                   "after the wait");
-    return true;
+    while (history_next(&history, &entry))
+        if (entry.kind != HISTORY_SAVE && !history_is_skipped(&entry) &&
+            history_is_about_row(&entry, table, key))
+            is_read = entry.kind != HISTORY_DELETE;
+    return is_read;
 }
 
+/* `last` is the call's last access of the row. */
+static void check_own_read(struct bytes history, const struct row_table *table, const void *key,
+                           const struct history_entry *last) {
+    if (is_stale(last, stored_change(table, key)) &&
+        !differs_invisibly(history, table, key, last->change))
+        handle_stale_delete(table, "changed or deleted after this call read it; read the row again "
+                                   "after the wait");
+}
+
+/* Returns false if it knows no read of the row. */
 static bool check_earlier_read(struct task_step *step, const struct row_table *table,
                                const void *key) {
     const struct runtime *runtime = module_current->runtime;
@@ -143,7 +157,15 @@ static bool check_unseen_row(struct task_step *step, const struct row_table *tab
         return !exists;
 
     const struct bytes history = history_read(module_current->runtime, &step->task);
-    return check_own_read(history, table, key) || !exists || check_earlier_read(step, table, key) ||
+    struct history_entry last;
+    const bool has_entry = find_entry(history, table, key, 0, &last);
+    if (has_entry && has_read(history, table, key)) {
+        check_own_read(history, table, key, &last);
+        return true;
+    }
+
+    /* If the call has deleted or created the row, any earlier read was of another row with this key. */
+    return !exists || (!has_entry && check_earlier_read(step, table, key)) ||
            !depends_on_other_reads(&step->task, history);
 }
 

@@ -17,7 +17,7 @@
 /* Returns the change number of `row`, or the stored one if all writes since this copy are invisible. */
 uint64_t copies_change_of(const struct row_table *table, const void *row);
 
-/* Precedes a delete. Warns if the call has last seen the row before a wait, and the row has changed or vanished.
+/* Precedes a delete. Warns if the call has read the row, and the row has changed or vanished during a later wait.
  * Only (maroon.strict) stops the call, because a method may check the result of the delete, or may not care.
  * The reads of its ancestors and before its checkpoints count too (seen_rows.h). If another method may have read the
  * row, and that read is unknown, it only warns: stopping would pause every unconditional expiry and cleanup. */

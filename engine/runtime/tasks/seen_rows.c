@@ -7,7 +7,8 @@
 #include "runtime/tasks/children.h"
 
 #define KEPT_MIN 13               /* these fit into one piece */
-#define CHANGE_DELETED UINT64_MAX /* by the call, so its reads were of another row with this key */
+#define CHANGE_UNREAD \
+    UINT64_MAX /* the call has deleted or created the row, and not read it since */
 
 struct kept_row {
     uint64_t hash, change;
@@ -71,6 +72,23 @@ static uint64_t hash_recorded_key(const struct row_table *table, struct bytes ro
     return hash;
 }
 
+static const struct seen_row *find(const struct seen_row *rows, uint32_t count, uint64_t hash) {
+    for (uint32_t i = 0; i < count; i++)
+        if (rows[i].hash == hash)
+            return &rows[i];
+    return NULL;
+}
+
+/* `before` has the preceding entries of the same history, the newest first. Level 10 takes a save for a read. */
+static bool is_unread(const struct history_entry *entry, uint64_t hash,
+                      const struct seen_row *before, uint32_t before_count) {
+    if (entry->kind != HISTORY_SAVE || !runtime_has(module_current->runtime, FEATURE_BLIND_DELETES))
+        return entry->kind == HISTORY_DELETE;
+
+    const struct seen_row *previous = find(before, before_count, hash);
+    return previous != NULL ? previous->change == CHANGE_UNREAD : entry->argument == 0;
+}
+
 /* Appends the rows of a history, the newest first. Returns false, and appends none, if they have no room. */
 static bool add_history(struct seen_rows *seen, const struct row_application *version,
                         uint64_t call, struct bytes history) {
@@ -84,9 +102,11 @@ static bool add_history(struct seen_rows *seen, const struct row_application *ve
             continue;
         if (at == seen->earlier_count)
             return false;
+
+        const uint64_t hash = hash_recorded_key(table, entry.output);
+        const bool is_blind = is_unread(&entry, hash, seen->earlier + at, SEEN_ROWS_MAX - at);
         seen->earlier[--at] =
-            (struct seen_row){hash_recorded_key(table, entry.output),
-                              entry.kind == HISTORY_DELETE ? CHANGE_DELETED : entry.change, call};
+            (struct seen_row){hash, is_blind ? CHANGE_UNREAD : entry.change, call};
     }
 
     while (at < SEEN_ROWS_MAX)
@@ -135,13 +155,6 @@ static void load_earlier(struct seen_rows *seen, struct maroon_task task) {
     add_kept(seen, &task);
 }
 
-static const struct seen_row *find(const struct seen_row *rows, uint32_t count, uint64_t hash) {
-    for (uint32_t i = 0; i < count; i++)
-        if (rows[i].hash == hash)
-            return &rows[i];
-    return NULL;
-}
-
 bool seen_rows_find_earlier(struct task_step *step, const struct row_table *table, const void *row,
                             uint64_t *ret_change, uint64_t *ret_call) {
     struct seen_rows *seen = &step->seen;
@@ -154,7 +167,7 @@ bool seen_rows_find_earlier(struct task_step *step, const struct row_table *tabl
 
     const struct seen_row *found =
         find(seen->earlier, seen->earlier_count, hash_recorded_key(table, key));
-    if (found == NULL || found->change == CHANGE_DELETED)
+    if (found == NULL || found->change == CHANGE_UNREAD)
         return false;
     *ret_change = found->change;
     *ret_call = found->call;
