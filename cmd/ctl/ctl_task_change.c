@@ -13,6 +13,7 @@
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
 #include "transcode/plan.h"
@@ -156,7 +157,8 @@ struct move_check {
     const struct ctl_options *options;
     json_t *methods; /* the names that have been checked */
     bool refused;
-    uint64_t count; /* of the calls that wait or are paused */
+    uint64_t count;         /* of the calls that wait or are paused */
+    uint64_t current_count; /* of those, the calls that run in the active version */
 };
 
 /* 0: the application has no active version, or no node answered. */
@@ -222,6 +224,9 @@ static bool check_move(void *user, const json_t *page, const json_t *call) {
         return true;
 
     check->count++;
+    check->current_count += !strcmp(stage, "waiting") &&
+                            !strcmp(ctl_said(call, "repair"), "current") &&
+                            ctl_number(call, "steps") > 0;
     if (!ctl_number(call, "version") || json_object_get(check->methods, ctl_said(call, "method")))
         return true;
     (void)json_object_set_new(check->methods, ctl_said(call, "method"), json_true());
@@ -253,6 +258,14 @@ static bool can_move_ids(const struct ctl_options *options, const uint64_t *ids,
     return finish_move_check(&check);
 }
 
+static bool skips_current_calls(const struct ctl_options *options) {
+    json_t *status = ctl_task_ask(options, "/v1/status", true);
+    const bool skips = level_has((uint32_t)ctl_number(status, "level"), FEATURE_NARROW_MOVES);
+    json_decref(status);
+    return skips;
+}
+
+/* *ret_count: the calls that should move. */
 static bool can_move_many(const struct ctl_options *options, const char *method, const char *query,
                           uint64_t *ret_count) {
     struct move_check check = {.options = options, .methods = ctl_must(json_object())};
@@ -260,7 +273,19 @@ static bool can_move_many(const struct ctl_options *options, const char *method,
         .query = query, .method = method, .loud = true, .visit = check_move, .user = &check};
     if (ctl_task_walk(options, &walk) != CTL_WALKED_ALL)
         check.refused = true;
+
     *ret_count = check.count;
+    if (check.current_count > 0 && skips_current_calls(options)) {
+        printf("left alone in the active version: %" PRIu64 "\n", check.current_count);
+        *ret_count -= check.current_count;
+    } else if (check.current_count > 0) {
+        fprintf(stderr,
+                "maroonctl: warning: below cluster level 11, this also restarts calls that run in "
+                "the active "
+                "version (%" PRIu64 "), and repeats their work; name the other calls by id, or run "
+                                    "maroonctl upgrade first\n",
+                check.current_count);
+    }
     return finish_move_check(&check);
 }
 

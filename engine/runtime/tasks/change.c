@@ -101,8 +101,18 @@ static bool can_restart(struct runtime *runtime, const struct maroon_task *task,
     return rehearsal.obstacle[0] == '\0';
 }
 
+/* A restart would repeat the work of such a call in the same code. */
+static bool runs_in_active_version(const struct runtime *runtime, const struct maroon_task *task) {
+    return !call_is_paused(task) &&
+           (task->code == 0 ||
+            runtime_code_record(runtime, task->code - 1)->status == RUNTIME_CODE_ACTIVE);
+}
+
 /* Below level 10, a move also ends an operator's pause. */
 static bool move(struct runtime *runtime, struct maroon_task *task, bool named, uint64_t *work) {
+    if (!named && runs_in_active_version(runtime, task) &&
+        runtime_has(runtime, FEATURE_NARROW_MOVES))
+        return false;
     if (tasks_is_ending(task) || !may_move(runtime, task, named) ||
         !can_restart(runtime, task, named, work))
         return false;
