@@ -22,6 +22,7 @@
 #define LOG_GAP_NS UINT64_C(10000000000) /* between two failed requests of a service in the log */
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
+#define TOLERATED_LEAD_SHARE 100 /* logical time may be ahead by this fraction of retry-for-s */
 #define WAIT_FOR_DEFAULT_S 3600 /* with (maroon.semantics) = 2 */
 
 static void attempt(void *context);
@@ -86,20 +87,74 @@ static uint64_t seconds_between(uint64_t since_us, uint64_t now_us) {
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
 }
 
-/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. */
+static uint64_t age_by_own_clock_s(const struct outside_call *call) {
+    const Maroon__V1__Ask *ask = call->ask;
+    return seconds_between(ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us,
+                           clock_read_us(CLOCK_REALTIME));
+}
+
+/* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. Our own
+ * counts too if a gateway has found the cluster's clock ahead, because that one then misses outages. */
 static void update_age(struct outside_call *call) {
+    const Maroon__V1__Ask *ask = call->ask;
     const uint64_t now_us =
         call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
     call->state.age_s = seconds_between(outside_first_attempt_us(call), now_us);
-    call->state.waited_s = seconds_between(call->ask->begun_us, now_us);
+    call->state.waited_s = seconds_between(ask->begun_us, now_us);
+
+    const bool was_ahead = ask->first_claimed_us != 0 && ask->first_claimed_us < ask->begun_us;
+    if (was_ahead && age_by_own_clock_s(call) > call->state.age_s)
+        call->state.age_s = age_by_own_clock_s(call);
 }
 
 /* The cluster's clock may lag after an outage, during which the service's keys expire anyway. Our own may
  * be the wrong one, so it only delays a retry. */
 static bool is_expired_by_own_clock(const struct outside_call *call) {
     struct judge_call state = call->state;
-    state.age_s = seconds_between(outside_first_attempt_us(call), clock_read_us(CLOCK_REALTIME));
+    state.age_s = age_by_own_clock_s(call);
     return judge_before(&state, &call->policy) != JUDGE_SEND;
+}
+
+/* If logical time is ahead, both clocks would find the call too young after an outage. A small lead is not worth a
+ * commit, and a read or a request without a key has no age limit. */
+static bool needs_own_clock_stored(const struct outside_call *call) {
+    const uint64_t lead_s =
+        seconds_between(clock_read_us(CLOCK_REALTIME), call->ask->first_claimed_us);
+    return lead_s > call->policy.retry_for_s / TOLERATED_LEAD_SHARE && !call->state.reads &&
+           !call->state.keyless && level_has(call->ask->level, FEATURE_FIRST_ATTEMPTS);
+}
+
+static void on_clock_stored(void *context, const struct mrn_gateway_answer *a) {
+    struct outside_call *call = context;
+    call->question = NULL;
+    Maroon__V1__ClaimResponse *response =
+        a->error || a->code ? NULL
+                            : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
+    if (!response) {
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, attempt, call);
+        return;
+    }
+
+    const bool is_lease_lost = response->n_over > 0;
+    maroon__v1__claim_response__free_unpacked(response, NULL);
+    if (is_lease_lost) {
+        outside_call_end(call);
+        return;
+    }
+    call->ask->first_claimed_us = clock_read_us(CLOCK_REALTIME);
+    attempt(call);
+}
+
+/* The request is sent only once the time is stored, because this gateway may not survive the attempt. */
+static void store_own_clock(struct outside_call *call) {
+    Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
+    request.gateway = call->of->number;
+    request.held = &call->id;
+    request.n_held = 1;
+    request.clock_us = clock_read_us(CLOCK_REALTIME);
+    call->question = nodes_call(call->of->nodes, "Claim", &request, on_clock_stored, call);
+    if (!call->question)
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, attempt, call);
 }
 
 /* ---- after an attempt ---- */
@@ -547,6 +602,8 @@ static void attempt(void *context) {
     else if (is_expired_by_own_clock(call))
         leave(call, "the call is older than retry-for-s by the gateway's clock, but not by the "
                     "cluster's; check the gateway's clock and maroonctl clock show");
+    else if (needs_own_clock_stored(call))
+        store_own_clock(call);
     else if (!join_pace(call))
         outside_call_give_back(call);
     else if (outage_legacy_delay_ms(call))

@@ -186,9 +186,11 @@ static inline uint64_t outside_now_ms(const struct outside *o) {
     return loop_now_ns(o->loop) / OUTSIDE_NS_PER_MS;
 }
 
-/* Returns the logical time from which the service may have seen the call's key. */
+/* Returns the logical time from which the service may have seen the call's key. A first claim that precedes the
+ * call has the time of a gateway's clock. */
 static inline uint64_t outside_first_attempt_us(const struct outside_call *call) {
-    return call->ask->first_claimed_us ? call->ask->first_claimed_us : call->ask->begun_us;
+    const Maroon__V1__Ask *ask = call->ask;
+    return ask->first_claimed_us > ask->begun_us ? ask->first_claimed_us : ask->begun_us;
 }
 
 /* ---- attempts.c ---- */

@@ -158,12 +158,20 @@ bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]) {
 
 /* ---- Claim ---- */
 
+/* Logical time that is ahead does not advance during an outage, so it cannot tell the age of a key alone. */
+static void note_clock(const struct maroon_claim_request *request, struct maroon_outside *ask) {
+    if (request->clock_us != 0 && request->clock_us < ask->claimed_us &&
+        runtime_has(runtime_here(), FEATURE_FIRST_ATTEMPTS))
+        ask->claimed_us = request->clock_us;
+}
+
 static void renew(const struct maroon_claim_request *request,
                   struct maroon_claim_response *response) {
     for (uint32_t i = 0; i < request->held_count; i++) {
         struct maroon_outside ask;
         if (maroon_outside_get(request->held[i], &ask) && external_is_open(&ask) &&
             ask.gateway == request->gateway) {
+            note_clock(request, &ask);
             external_renew(&ask);
         } else {
             response->over[response->over_count++] = request->held[i];

@@ -63,7 +63,8 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
     if (response->held)
         response->lease_us = 0;
     if (tasks_external_is_restored(runtime, ask) || (ask->taken > 0 && ask->claimed_us == 0))
-        response->first_claimed_us = ask->begun_us; /* not recorded: assume the earliest */
+        response->first_claimed_us =
+            tasks_earliest_attempt_us(runtime, ask); /* it is not recorded */
     else if (ask->taken > 0)
         response->first_claimed_us = ask->claimed_us;
 }

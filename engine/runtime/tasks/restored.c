@@ -117,9 +117,16 @@ bool tasks_external_is_restored(const struct runtime *runtime, const struct maro
                                   : ask->cluster != tasks_cluster(runtime);
 }
 
+uint64_t tasks_earliest_attempt_us(const struct runtime *runtime,
+                                   const struct maroon_outside *ask) {
+    const bool has_earlier_clock = ask->claimed_us != 0 && ask->claimed_us < ask->begun_us &&
+                                   runtime_has(runtime, FEATURE_FIRST_ATTEMPTS);
+    return has_earlier_clock ? ask->claimed_us : ask->begun_us;
+}
+
 void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask) {
     external_set_era(ask, tasks_era(runtime));
-    ask->claimed_us = ask->begun_us;
+    ask->claimed_us = tasks_earliest_attempt_us(runtime, ask);
 }
 
 bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask) {

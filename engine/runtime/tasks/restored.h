@@ -62,6 +62,8 @@ bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct mar
 void tasks_origin_store(struct maroon_task *task, uint64_t origin);
 void tasks_origin_delete(struct maroon_task *task);
 
+/* For a request whose first claim may be lost: returns its creation, or the earlier time of a gateway's clock. */
+uint64_t tasks_earliest_attempt_us(const struct runtime *runtime, const struct maroon_outside *ask);
 /* Moves a held request from before the restore into this era. It stays in doubt, and as old as it is. */
 void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask);
 /* Records the era of a new request. Returns whether the request must be held once it is stored. */
