@@ -8,11 +8,12 @@ import unittest
 from offers import TASKS
 from repairs import MOVE, REPAIR, name_id
 from runtime import Runtime, decode, items
-from world import OK, PAUSE, PLAYS, RESUME, SECOND
+from world import OK, PAUSE, PLAYS, RESUME, RETRY, SECOND
 
 HOUR = 3600 * SECOND
 BLOCKED = 10  # the field of TaskLine
 ANSWERED = 1  # enum Outcome
+READS, DELETES, INSERTS, IN_CHILD = 1, 2, 4, 8  # the flags of Clear
 
 
 class Changes(unittest.TestCase):
@@ -50,6 +51,13 @@ class Changes(unittest.TestCase):
     def deploy(self):
         self.runtime.command("deploy", 2)
 
+    def answer(self):
+        """Answers the only open request."""
+        claim = self.runtime.submit(TASKS, "Claim", {1: 7, 2: 100, 4: [name_id("plays.v1.Mailer")], 5: 1})
+        request, = items(self.epoch(1000)[claim])
+        self.runtime.submit(TASKS, "Answer", {1: request[1], 2: 7, 3: ANSWERED})
+        self.epoch(1000)
+
     def prunes(self):
         return self.runtime.command("prune")[0][1] == OK
 
@@ -79,6 +87,14 @@ class Changes(unittest.TestCase):
         self.begin("Count", 1)
         self.change(RESUME, run[1])
         self.assertEqual([call[BLOCKED] for call in self.calls()], [1])
+
+    def test_move_by_filter_skips_active_version(self):
+        self.begin("Hold", 1)
+        self.deploy()
+        running, paused = self.begin("Hold", 2), self.begin("Hold", 3)
+        self.assertEqual([self.change(PAUSE, paused), self.change(MOVE, 0), self.change(RESUME, paused)], [1, 2, 1])
+        self.assertEqual([self.count(counter) for counter in (1, 2, 3)], [2, 1, 2])
+        self.assertEqual([self.change(MOVE, 0), self.change(MOVE, running), self.count(2)], [0, 1, 2])
 
     def test_move_skips_call_that_cannot_restart(self):
         kept, _, late, _ = (self.begin("Order", 1 + flags, flags) for flags in range(4))
@@ -156,10 +172,8 @@ class Changes(unittest.TestCase):
     def check_late_waits(self, counts):
         for event in range(3):
             self.begin("Late", 10 * event, event)
-        claim = self.runtime.submit(TASKS, "Claim", {1: 7, 2: 100, 4: [name_id("plays.v1.Mailer")], 5: 1})
-        request, = items(self.epoch(1000)[claim])
-        self.runtime.submit(TASKS, "Answer", {1: request[1], 2: 7, 3: ANSWERED})
-        for after_us in (1000, HOUR, SECOND):
+        self.answer()
+        for after_us in (HOUR, SECOND):
             self.epoch(after_us)
         self.assertEqual(([self.count(10 * event) for event in range(3)], self.calls()), (counts, []))
 
@@ -180,6 +194,56 @@ class Changes(unittest.TestCase):
         self.epoch(HOUR)
         self.assertEqual((self.count(1), self.calls()), (2, []))
         self.assertTrue(self.prunes())
+
+    def check_cleanup_follows_write(self, level):
+        """Version 2 has a read at the position of the write."""
+        self.runtime.command("create", level)
+        self.begin("Start", 1)
+        call = decode(self.response)[2]
+        self.deploy()
+        for following in range(level + 1, 12):
+            self.runtime.command("raise", following)
+            self.epoch()
+        self.change(RETRY, call)
+        self.assertEqual(self.count(1), 0, "the cleanup waits for the write")
+        self.answer()
+        self.epoch()
+        self.assertEqual((self.count(1), self.calls()), (1, []))
+
+    def test_cleanup_follows_write_across_deployment(self):
+        self.check_cleanup_follows_write(11)
+
+    def test_cleanup_follows_write_of_level_10(self):
+        self.check_cleanup_follows_write(10)
+
+    def test_retry_frees_cleanup_that_level_10_has_stranded(self):
+        self.runtime.command("create", 10)
+        self.begin("Start", 1)
+        call = decode(self.response)[2]
+        self.deploy()
+        self.answer()
+        self.epoch(HOUR)
+        self.assertEqual(self.count(1), 0)
+        self.change(RETRY, call)
+        self.assertEqual((self.count(1), self.calls()), (1, []))
+
+    def is_delete_paused(self, flags):
+        """Another transaction writes the row while the call sleeps."""
+        self.setUp()
+        self.begin("Clear", 1, flags)
+        self.begin("Count", 1)
+        self.epoch(HOUR)
+        self.epoch()
+        self.assertEqual(bool(self.calls()), self.count(1) == 1)
+        return any(call[BLOCKED] for call in self.calls())
+
+    def test_delete_of_unread_row_passes(self):
+        for flags in (0, DELETES, INSERTS, DELETES | INSERTS, READS | DELETES, READS | DELETES | INSERTS):
+            self.assertEqual([self.is_delete_paused(flags | child) for child in (0, IN_CHILD)], [False, False], flags)
+
+    def test_delete_of_stale_row_pauses(self):
+        for flags in (READS, READS | INSERTS):
+            self.assertEqual([self.is_delete_paused(flags | child) for child in (0, IN_CHILD)], [True, True], flags)
 
     def test_removed_cleanup_keeps_version(self):
         self.check_cleanup(True)

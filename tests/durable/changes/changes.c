@@ -86,6 +86,45 @@ enum mrn_code plays_notify(struct mrn_task *task, const struct plays_counter *re
     return MRN_CODE_OK;
 }
 
+enum mrn_code plays_start(const struct plays_counter *request, struct plays_counter *response) {
+    response->value = plays_launch_begin(request);
+    return MRN_CODE_OK;
+}
+
+enum mrn_code plays_launch(struct mrn_task *task, const struct plays_counter *request,
+                           struct plays_counter *response) {
+    (void)response;
+    plays_count_on_end(task, request);
+    (void)mailer_send_ask(task, request);
+    return MRN_CODE_OK;
+}
+
+enum {
+    CLEAR_READS = 1,
+    CLEAR_DELETES = 2,
+    CLEAR_INSERTS = 4,
+    CLEAR_IN_CHILD = 8
+}; /* flags in `value` */
+
+/* Accesses its counter as the flags say, in their order. A minute later, it or its child deletes the counter. */
+enum mrn_code plays_clear(struct mrn_task *task, const struct plays_counter *request,
+                          struct plays_counter *response) {
+    struct plays_counter counter = {.id = request->id};
+    if (request->value & CLEAR_READS)
+        (void)plays_counter_get(request->id, response);
+    if (request->value & CLEAR_DELETES)
+        (void)plays_counter_delete(request->id);
+    if (request->value & CLEAR_INSERTS) {
+        plays_counter_insert(&counter);
+        plays_counter_save(&counter);
+    }
+
+    mrn_sleep(task, MINUTE);
+    if (request->value & CLEAR_IN_CHILD)
+        return plays_drop_answer(task, plays_drop_ask(task, request), response);
+    return plays_drop(request, response);
+}
+
 /* Sleeps for `value` seconds, and waits a minute for a change of its counter or the next one. Adds 100 to the
  * one that has changed, or on a timeout 10 to its first copy. */
 enum mrn_code plays_await(struct mrn_task *task, const struct plays_counter *request,

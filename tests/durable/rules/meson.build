@@ -9,7 +9,7 @@ rules_set_c = custom_target('rules_set_c', input: rules_set, output: 'rules_set.
 rules_app = custom_target('rules_maroon', input: 'app/rules.proto', output: ['rules.h', 'rules_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/app', '@INPUT@'])
 rules_modules = []
-foreach dialect, level : {'c': '10', 'c9': '9'}
+foreach dialect, level : {'c': '11', 'c9': '9'}
   foreach version : ['1', '2']
     rules_modules += custom_target('rules_' + dialect + '_' + version, input: ['app/rules.c', rules_app[1]],
       output: dialect + '_' + version + '.wasm', build_by_default: true,
@@ -50,7 +50,8 @@ executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_so
   c_args: '-DMAROON_MUTANTS', include_directories: runtime_inc, build_by_default: false, kwargs: rules_program)
 
 foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000'],
-    'rules_restores': ['--restores', '--only-c', '--seeds', '200'], 'rules_moves': ['--moves', '--seeds', '100']}
+    'rules_restores': ['--restores', '--only-c', '--seeds', '200'], 'rules_moves': ['--moves', '--seeds', '100'],
+    'rules_cleanup_after_deployment': ['--moves', '--first', '687975431', '--seeds', '1']}
   test('durable_' + name, python, args: [files('run.py'), meson.project_build_root(), words], suite: 'sim', timeout: 600,
     env: cluster_environment, depends: [rules_model, rules_modules])
 endforeach

@@ -5,7 +5,7 @@
 
 #ifndef VERSION /* for the linter */
 #    define VERSION 1
-#    define LEVEL 10
+#    define LEVEL 11
 #endif
 #define MILLISECOND (MRN_SECOND / 1000)
 #define STRIDE 16
