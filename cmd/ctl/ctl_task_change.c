@@ -283,7 +283,7 @@ static bool can_move_many(const struct ctl_options *options, const char *method,
                 "maroonctl: warning: below cluster level 11, this also restarts calls that run in "
                 "the active "
                 "version (%" PRIu64 "), and repeats their work; name the other calls by id, or run "
-                                    "maroonctl upgrade first\n",
+                "maroonctl upgrade first\n",
                 check.current_count);
     }
     return finish_move_check(&check);

@@ -22,9 +22,9 @@ struct repair {
     const struct ctl_options *options;
     struct ctl_options one_node; /* for the dry run */
     bool by_id;
-    json_t *first;  /* of the calls to repair */
-    json_t *groups; /* ctl_dry_run.h */
-    json_t *ids;    /* of those calls, as strings */
+    json_t *first;                     /* of the calls to repair */
+    json_t *groups;                    /* ctl_dry_run.h */
+    json_t *ids;                       /* of those calls, as strings */
     bool has_misread;                  /* nodes refuse a filter that selects such a call */
     uint64_t count, restarts, skipped; /* the first includes the second */
     bool has_operator_pause;

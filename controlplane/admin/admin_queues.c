@@ -7,6 +7,7 @@
 
 #define ALARM_PERCENT 80
 #define ALARM_AGE_S 900
+#define ALARM_UNLIMITED_CALLS 10000
 
 /* Returns false after the last queue. */
 static bool read_name(const struct mailbox_status *status, uint32_t index,
@@ -64,4 +65,7 @@ void admin_queues_alarms(const struct mailbox_status *status, struct alarms *ala
     const uint64_t age_s = find_highest(status, MAILBOX_OLDEST_S, name);
     if (age_s >= ALARM_AGE_S)
         ALARM_RAISE(alarms, queue_stalled, name, age_s / 60);
+    const uint64_t queued = find_highest(status, MAILBOX_QUEUED_UNLIMITED, name);
+    if (queued >= ALARM_UNLIMITED_CALLS)
+        ALARM_RAISE(alarms, queue_unlimited, name, queued);
 }

@@ -100,6 +100,7 @@ static void publish_queue(const struct stored_queue *queue, struct mailbox_queue
     atomic_store(&page->figures[MAILBOX_RUNNING], queue->running);
     atomic_store(&page->figures[MAILBOX_OLDEST_S], queue->oldest_us / 1000000);
     atomic_store(&page->figures[MAILBOX_BACKLOG_PERCENT], queue->percent);
+    atomic_store(&page->figures[MAILBOX_QUEUED_UNLIMITED], queue->queued_unlimited);
     mailbox_text_store(page->method, queue->method, sizeof queue->method);
 }
 
@@ -112,6 +113,7 @@ static void publish_queues(const struct runtime *runtime, struct mailbox_status 
         memcpy(rest.method, "other", sizeof "other");
         rest.queued += queue.queued;
         rest.running += queue.running;
+        rest.queued_unlimited += queue.queued_unlimited;
         rest.oldest_us = queue.oldest_us > rest.oldest_us ? queue.oldest_us : rest.oldest_us;
         rest.percent = queue.percent > rest.percent ? queue.percent : rest.percent;
     }

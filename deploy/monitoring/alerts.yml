@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: A queue's backlog is 80% full, and a full one refuses calls
           runbook: docs/how-to/queue-calls.md#watch-a-queue
+      - alert: MaroonQueueUnlimited
+        expr: maroon_alarm{alarm="queue_unlimited"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue without a total_backlog has 10,000 calls, and can fill the state
+          runbook: docs/how-to/queue-calls.md#limit-a-queue-with-many-keys
       - alert: MaroonQueueStalled
         expr: maroon_alarm{alarm="queue_stalled"} == 1
         for: 1m

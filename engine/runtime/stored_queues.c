@@ -67,6 +67,7 @@ bool stored_queue_next(const struct runtime *runtime, uint32_t *position,
     *ret_queue = describe(runtime, &queue, &fullest);
     ret_queue->queued = queue.queued;
     ret_queue->running = queue.running;
+    ret_queue->queued_unlimited = ret_queue->total_backlog == 0 ? queue.queued : 0;
     ret_queue->oldest_us = oldest_us(runtime, QUEUE_CALL_BY_METHOD, queue.method);
     if (percent_of(queue.queued, queue.total_backlog) > ret_queue->percent)
         ret_queue->percent = percent_of(queue.queued, queue.total_backlog);

@@ -19,8 +19,9 @@ struct stored_queue {
     char method[STORED_QUEUE_NAME_BYTES];
     char key[STORED_QUEUE_KEY_BYTES]; /* for a whole queue, the key with the most queued calls */
     uint64_t queued, running;
-    uint64_t oldest_us; /* the service time for which the first call has been in line */
-    uint32_t percent;   /* of the backlog, or of total_backlog if that is closer to full */
+    uint64_t queued_unlimited; /* for a whole queue: `queued`, or 0 if it has a total_backlog */
+    uint64_t oldest_us;        /* the service time for which the first call has been in line */
+    uint32_t percent;          /* of the backlog, or of total_backlog if that is closer to full */
     /* The limits; 0: none. */
     uint32_t concurrency, backlog, total_backlog;
     uint64_t interval_us;

@@ -23,7 +23,7 @@
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
 #define TOLERATED_LEAD_SHARE 100 /* logical time may be ahead by this fraction of retry-for-s */
-#define WAIT_FOR_DEFAULT_S 3600 /* with (maroon.semantics) = 2 */
+#define WAIT_FOR_DEFAULT_S 3600  /* with (maroon.semantics) = 2 */
 
 static void attempt(void *context);
 

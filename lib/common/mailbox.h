@@ -364,6 +364,7 @@ enum mailbox_queue_figure {
     MAILBOX_RUNNING,
     MAILBOX_OLDEST_S,
     MAILBOX_BACKLOG_PERCENT,
+    MAILBOX_QUEUED_UNLIMITED, /* MAILBOX_QUEUED, or 0 if the queue has a total_backlog */
     MAILBOX_QUEUE_FIGURES
 };
 struct mailbox_queue {

@@ -6,7 +6,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 
-#define KEPT_MIN 13               /* these fit into one piece */
+#define KEPT_MIN 13 /* these fit into one piece */
 #define CHANGE_UNREAD \
     UINT64_MAX /* the call has deleted or created the row, and not read it since */
 

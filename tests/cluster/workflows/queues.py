@@ -178,6 +178,20 @@ class Queues(SharedCluster):
         assert self.sql("select * from maroon_queues") == []
         self.setUp()
 
+    def test_many_keys_without_a_total_limit_raise_an_alarm(self):
+        def is_alarmed():
+            return any(alarm.startswith(f"a queue without a total limit can fill the state: {SERVICE}/Send") for alarm in self.solo.alarms())
+
+        assert self.deploy(SEND.replace("backlog: 4", ""))[0]
+        for _ in range(5):
+            self.call("Spread", count=3 * 676).expect(200)
+        self.expect_counts("Send", 676, 14 * 676)
+        assert not is_alarmed()
+        self.call("Spread", count=676).expect(200)
+        wait_until(is_alarmed, PATIENCE_S, "the alarm is raised")
+        assert self.deploy(SEND.replace("backlog: 4", "total_backlog: 100000"))[0]
+        wait_until(lambda: not is_alarmed(), PATIENCE_S, "the alarm ends")
+
     def test_new_limits_reach_many_keys(self):
         self.call("Spread", count=3 * 676).expect(200)
         self.expect_counts("Send", 676, 2 * 676)
