@@ -1,4 +1,6 @@
 """Data that released builds stored, in tests/released."""
+import hashlib
+import json
 import tarfile
 
 from . import cluster as c
@@ -17,6 +19,11 @@ def check(address, expected):
     repeat = expected["repeat"]
     assert bank("Deposit", repeat["request"], headers={"idempotency-key": repeat["key"]}) == repeat["answer"]
     assert bank("Total", {})["total"] == expected["total"], "the repeat changed nothing"
+
+
+def digest(value):
+    """As the files expected.json record long results."""
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def unpack(sample, to):
