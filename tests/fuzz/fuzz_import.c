@@ -25,7 +25,18 @@ static void on_message(void *user, bool is_error, const char *text) {
         abort();
 }
 
+static void on_advice(void *user, const char *text) {
+    (void)user;
+    if (!text_is_utf8(text, strlen(text)) || strpbrk(text, "\x1b\r"))
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static const char *const QUERIES[] = {
+        NULL, NULL, "select * from file",
+        "select line id, to_integer(id, 2, ',', '$') delta, to_real(id) weight, to_timestamp(id, "
+        "'dmy', 'UTC', 2000) seen, "
+        "to_timestamp(id, 'days-1900') name from file"};
     static const char *const HEADERS[] = {"",
                                           "id,seen\n1,",
                                           "id;unit_price;delta\r\n1;",
@@ -44,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         .decimal = "\0.,"[data[0] >> 3 & 3],
         .times.form = data[0] & 32 ? TIMESTAMP_DMY : TIMESTAMP_ANY,
         .times.zone = {data[0] & 64 ? TIMESTAMP_ZONE_NAMED : TIMESTAMP_ZONE_UNKNOWN, 0, "CET"},
+        .query = QUERIES[size % 4],
         .ignore = data[0] & 128 ? "3,x" : NULL,
         .exponents = data[0] & 128};
     struct import_table table = import_fixture_table(0);
@@ -51,8 +63,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): the text ends with the allocation */
     memcpy(file + 1, header, header_bytes);
     memcpy(file + 1 + header_bytes, data + 1, size - 1);
-    (void)import_file_read(&table, &rules, file + 1, header_bytes + size - 1,
-                           &(struct import_sink){on_row, on_message, &table});
+    (void)import_file_read(
+        &table, &rules, file + 1, header_bytes + size - 1,
+        &(struct import_sink){on_row, on_message, &table, size % 16 == 0 ? on_advice : NULL});
     free(file);
     return 0;
 }

@@ -12,7 +12,6 @@
 #define QUERIES_SHOWN_MAX 4
 #define QUERIES_TRIED_MAX 16
 #define READINGS_SHOWN_MAX 12 /* besides those in the queries */
-#define PAIRING_ROWS 200      /* that decide whether a column could be a field of another name */
 
 /* A field of the table. */
 struct slot {
@@ -30,6 +29,8 @@ struct advice {
     size_t slot_count;
     struct slot **order;           /* in which the slots choose their columns */
     bool *is_taken;                /* for each column */
+    enum import_scope scope;       /* of the queries */
+    uint64_t header_line;          /* that they need as a flag, or 0 */
     uint32_t tried, failed, shown; /* queries */
     struct buffer text;
 };
@@ -46,7 +47,7 @@ static bool *taken(const struct advice *advice, const struct import_column *colu
     return &advice->is_taken[column - advice->trials.source.header.columns];
 }
 
-/* ---- columns that have the name of a field ---- */
+/* ---- the line, and columns that have the name of a field ---- */
 
 static void add_namesake(struct slot *slot) {
     char name[IMPORT_SQL_NAME_BYTES];
@@ -55,6 +56,20 @@ static void add_namesake(struct slot *slot) {
              import_sql_name(slot->namesake->sql_name, name));
     buffer_add(&slot->readings, &reading, sizeof reading);
     slot->chosen = reading_at(slot, 0);
+}
+
+static void add_line(const struct advice *advice, struct slot *slot) {
+    struct import_reading reading = {0};
+    if (slot->kind != IMPORT_KIND_INTEGER && slot->kind != IMPORT_KIND_STRING)
+        return;
+    const char *line = import_source_find(&advice->trials.source, "line") ? "rowid" : "line";
+    snprintf(reading.expression, sizeof reading.expression, "%s", line);
+    snprintf(reading.assumption, sizeof reading.assumption,
+             "the number of the line, so each line is a new row. Another file for this table needs "
+             "other "
+             "numbers, such as %s + 1000000",
+             line);
+    buffer_add(&slot->readings, &reading, sizeof reading);
 }
 
 static void write_query(const struct advice *advice, struct buffer *sql) {
@@ -82,7 +97,7 @@ static bool read_namesakes(struct advice *advice) {
             *taken(advice, advice->slots[i].namesake) = true;
         }
     write_query(advice, &sql);
-    (void)import_trials_run(&advice->trials, buffer_text(&sql), true, is_refused);
+    (void)import_trials_run(&advice->trials, buffer_text(&sql), IMPORT_SCOPE_ALL, true, is_refused);
 
     const bool *next = is_refused;
     for (struct slot *slot = advice->slots; slot < advice->slots + advice->slot_count; slot++) {
@@ -90,6 +105,10 @@ static bool read_namesakes(struct advice *advice) {
             slot->readings.length_bytes = 0;
             import_readings_find(&advice->trials, slot->namesake, slot->field, false,
                                  &slot->readings);
+            /* The file's own ids may not be numbers at all, such as "ch_3Nx". */
+            if (reading_count(slot) == 0 && slot->is_key && slot->kind == IMPORT_KIND_INTEGER &&
+                !import_readings_has_integer(&advice->trials, slot->namesake))
+                add_line(advice, slot);
             is_complete = reading_count(slot) > 0;
         }
         next += slot->namesake ? 1 : 0;
@@ -120,41 +139,17 @@ static bool share_word(const char *column, const char *field) {
     return false;
 }
 
-static void add_line(const struct advice *advice, struct slot *slot) {
-    struct import_reading reading = {0};
-    if (slot->kind != IMPORT_KIND_INTEGER && slot->kind != IMPORT_KIND_STRING)
-        return;
-    const char *line = import_source_find(&advice->trials.source, "line") ? "rowid" : "line";
-    snprintf(reading.expression, sizeof reading.expression, "%s", line);
-    snprintf(reading.assumption, sizeof reading.assumption,
-             "the number of the line, so each line is a new row. Another file for this table needs "
-             "other "
-             "numbers, such as %s + 1000000",
-             line);
-    buffer_add(&slot->readings, &reading, sizeof reading);
-}
-
 /* Adds the readings of the free columns whose names are similar to the field's, or else of the others.
  * Marks in `ret_fits` the columns that have one. */
 static void pair(struct advice *advice, struct slot *slot, bool is_similar, bool *ret_fits) {
-    struct import_source *source = &advice->trials.source;
-    const uint64_t rows_max = source->rows_max;
+    const struct import_source *source = &advice->trials.source;
     for (size_t i = 0; i < source->header.column_count; i++) {
         const struct import_column *column = &source->header.columns[i];
         const size_t before_bytes = slot->readings.length_bytes;
         if (advice->is_taken[i] || column->ignored ||
             share_word(column->sql_name, slot->field->name) != is_similar)
             continue;
-        source->rows_max = rows_max > 0 ? rows_max : PAIRING_ROWS;
-        source->rows_read = 0;
         import_readings_find(&advice->trials, column, slot->field, true, &slot->readings);
-        source->rows_max = rows_max;
-        /* Later rows may rule out a reading, or tell two readings apart. */
-        if (slot->readings.length_bytes > before_bytes && slot->kind != IMPORT_KIND_STRING &&
-            source->rows_read == PAIRING_ROWS) {
-            slot->readings.length_bytes = before_bytes;
-            import_readings_find(&advice->trials, column, slot->field, true, &slot->readings);
-        }
         ret_fits[i] |= slot->readings.length_bytes > before_bytes;
     }
 }
@@ -224,10 +219,11 @@ static void add_assumption(struct buffer *out, const struct slot *slot,
     buffer_printf(out, "%s\n", reading->assumption);
 }
 
-static void show_query(struct advice *advice, const char *sql, uint64_t header_line) {
+static void show_query(struct advice *advice, const char *sql) {
     const struct import_header *header = &advice->trials.source.header;
     struct buffer *out = &advice->text;
-    char dropped[IMPORT_PROBLEM_BYTES] = "";
+    const uint64_t header_line = advice->header_line;
+    char dropped[IMPORT_PROBLEM_BYTES] = "", unset[IMPORT_PROBLEM_BYTES] = "";
     buffer_add_text(out, "\n  ");
     if (header_line > 0)
         buffer_printf(out, "--header-line %" PRIu64 " ", header_line);
@@ -242,6 +238,8 @@ static void show_query(struct advice *advice, const char *sql, uint64_t header_l
         if (slot->chosen) {
             slot->chosen->is_shown = true;
             add_assumption(out, slot, slot->chosen);
+        } else {
+            import_list_append(unset, slot->field->name);
         }
     }
     if (header->line > 0 && (header_line > 0 || !has_namesake))
@@ -252,6 +250,8 @@ static void show_query(struct advice *advice, const char *sql, uint64_t header_l
             import_list_append(dropped, header->columns[i].name);
     if (*dropped)
         buffer_printf(out, "    not imported: %s\n", dropped);
+    if (*unset)
+        buffer_printf(out, "    fields that get their defaults: %s\n", unset);
     advice->shown++;
 }
 
@@ -277,15 +277,15 @@ static bool reads_column(const struct advice *advice) {
 
 /* Tries each combination of readings in which no column serves two fields.
  * NOLINTNEXTLINE(misc-no-recursion): once for each field */
-static void combine(struct advice *advice, size_t position, uint64_t header_line) {
+static void combine(struct advice *advice, size_t position) {
     if (position == advice->slot_count) {
         struct buffer sql = {0};
         write_query(advice, &sql);
         advice->tried++;
-        if (!import_trials_run(&advice->trials, buffer_text(&sql), false, NULL))
+        if (!import_trials_run(&advice->trials, buffer_text(&sql), advice->scope, false, NULL))
             advice->failed++;
         else if (converts(advice) && reads_column(advice))
-            show_query(advice, buffer_text(&sql), header_line);
+            show_query(advice, buffer_text(&sql));
         buffer_free(&sql);
         return;
     }
@@ -296,19 +296,21 @@ static void combine(struct advice *advice, size_t position, uint64_t header_line
         const struct import_column *column = reading_at(slot, i)->column;
         if (advice->tried == QUERIES_TRIED_MAX || advice->shown == QUERIES_SHOWN_MAX)
             return;
-        if (column && *taken(advice, column))
+        /* Where some errors are allowed, almost any column would pass as the key. */
+        const bool is_doubtful_key = slot->is_key && i > 0 && advice->scope == IMPORT_SCOPE_MOST;
+        if (is_doubtful_key || (column && *taken(advice, column)))
             continue;
         has_choice = true;
         slot->chosen = reading_at(slot, i);
         if (column)
             *taken(advice, column) = true;
-        combine(advice, position + 1, header_line);
+        combine(advice, position + 1);
         if (column)
             *taken(advice, column) = false;
     }
     slot->chosen = NULL;
     if (!has_choice)
-        combine(advice, position + 1, header_line);
+        combine(advice, position + 1);
 }
 
 static void show_other_readings(struct advice *advice) {
@@ -322,40 +324,48 @@ static void show_other_readings(struct advice *advice) {
             if (count == 0)
                 buffer_add_text(&advice->text, "\n  These result columns also fit the file:\n");
             if (count < READINGS_SHOWN_MAX)
-                buffer_printf(&advice->text, "    %s AS %s%s%s\n", reading->expression,
+                buffer_printf(&advice->text, "    %s AS %s%s%s%s\n", reading->expression,
                               import_sql_name(slot->field->name, field),
-                              *reading->assumption ? ", where " : "", reading->assumption);
+                              *reading->assumption ? ", where " : "", reading->assumption,
+                              reading->has_errors ? "; some cells don't fit" : "");
             count++;
         }
     if (count > READINGS_SHOWN_MAX)
         buffer_printf(&advice->text, "    and %" PRIu32 " more\n", count - READINGS_SHOWN_MAX);
 }
 
-/* Searches with the rows up to source.rows_max. */
-static void search(struct advice *advice, uint64_t header_line) {
-    memset(advice->is_taken, 0,
-           advice->trials.source.header.column_count * sizeof *advice->is_taken);
-    for (size_t i = 0; i < advice->slot_count; i++) {
-        advice->slots[i].readings.length_bytes = 0;
-        advice->slots[i].chosen = NULL;
-    }
+static void try_queries(struct advice *advice, enum import_scope scope) {
+    advice->scope = scope;
+    advice->tried = advice->failed = 0;
+    combine(advice, 0);
+}
+
+/* The key's column may have valid values that are not unique. */
+static void try_line_as_key(struct advice *advice) {
+    struct slot *key = advice->slots;
+    while (!key->is_key)
+        key++;
+    if (advice->trials.reader.table->schema->key_count > 1 || reading_count(key) == 0 ||
+        !reading_at(key, 0)->column || reading_at(key, 0)->has_errors)
+        return;
+    struct buffer readings = key->readings;
+    key->readings = (struct buffer){0};
+    add_line(advice, key);
+    try_queries(advice, IMPORT_SCOPE_ALL);
+    buffer_free(&key->readings);
+    key->readings = readings;
+}
+
+static void search(struct advice *advice) {
     if (!read_namesakes(advice))
         return;
     read_others(advice);
-    advice->tried = advice->failed = 0;
-    combine(advice, 0, header_line);
-
-    /* The key's column may have valid values that are not unique. */
-    const bool may_replace_key =
-        advice->failed == advice->tried && advice->trials.reader.table->schema->key_count == 1;
-    for (struct slot *slot = advice->slots; slot < advice->slots + advice->slot_count; slot++)
-        if (may_replace_key && slot->is_key && reading_count(slot) > 0 &&
-            reading_at(slot, 0)->column) {
-            slot->readings.length_bytes = 0;
-            add_line(advice, slot);
-            advice->tried = 0;
-            combine(advice, 0, header_line);
-        }
+    try_queries(advice, IMPORT_SCOPE_ALL);
+    if (advice->failed == advice->tried)
+        try_line_as_key(advice);
+    /* If some lines are wrong in any reading, a query for the others helps to find them. */
+    if (advice->shown == 0)
+        try_queries(advice, IMPORT_SCOPE_MOST);
     if (advice->shown > 0)
         show_other_readings(advice);
 }
@@ -364,6 +374,7 @@ static void search(struct advice *advice, uint64_t header_line) {
 
 static void add_to_digest(void *user, const struct import_row *row) {
     struct import_trials *trials = user;
+    trials->rows++;
     for (uint32_t i = 0; i <= row->length_bytes; i++) /* FNV-1a, with a mark after each row */
         trials->digest = (trials->digest ^ (i < row->length_bytes ? row->bytes[i] : 256U)) *
                          UINT64_C(0x100000001b3);
@@ -403,19 +414,13 @@ static void make_slots(struct advice *advice) {
     }
 }
 
-static void advise(struct advice *advice, const struct import_sink *sink, uint64_t header_line) {
-    /* If some lines are wrong in any reading, a query for the first rows helps to find them. */
-    static const uint64_t ROWS[] = {0, 20, 1};
-    struct import_source *source = &advice->trials.source;
+static void advise(struct advice *advice, const struct import_sink *sink) {
     struct buffer message = {0};
     make_slots(advice);
-    advice->trials.db = import_query_open(source);
-    for (size_t i = 0; i < sizeof ROWS / sizeof *ROWS && advice->shown == 0; i++) {
-        source->rows_max = ROWS[i];
-        search(advice, header_line);
-    }
-    if (source->rows_max > 0)
-        buffer_add_text(&message, "a query can convert the start of this file, and will then name "
+    advice->trials.db = import_query_open(&advice->trials.source);
+    search(advice);
+    if (advice->scope == IMPORT_SCOPE_MOST)
+        buffer_add_text(&message, "a query can convert a part of this file, and will then name "
                                   "the lines that need a correction. ");
     else
         buffer_add_text(&message, "a query can convert this file. ");
@@ -447,15 +452,14 @@ void import_advice_give(const struct import_reader *refused, bool is_json) {
     trials->reader.keys = NULL;
     trials->reader.encoded = trials->reader.tallies = (struct buffer){0};
 
-    uint64_t header_line = 0;
     bool is_open = open_source(trials, is_json);
     if (!is_open && trials->source.header.line > 1) { /* the lines above it look like rows */
-        header_line = trials->rules.header_line = trials->source.header.line;
+        advice.header_line = trials->rules.header_line = trials->source.header.line;
         import_source_close(&trials->source);
         is_open = open_source(trials, is_json);
     }
     if (is_open)
-        advise(&advice, refused->sink, header_line);
+        advise(&advice, refused->sink);
     import_source_close(&trials->source);
     free(trials->reader.keys);
     free(trials->reader.encoded.bytes);

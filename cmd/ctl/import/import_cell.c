@@ -248,8 +248,10 @@ bool import_cell_trim(struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYTE
                            (end - start > 1 && !strncmp(end - 2, "\xc2\xa0", 2))))
         end -= end[-1] == '\xa0' ? 2 : 1;
     const size_t length_bytes = (size_t)(end - start);
-    if (length_bytes >= IMPORT_NUMBER_BYTES - 2 || memchr(start, '\0', length_bytes))
-        return import_cell_refuse(cell, "is too long for this field, or contains a zero byte");
+    if (length_bytes >= IMPORT_NUMBER_BYTES - 2 || memchr(start, '\0', length_bytes)) {
+        (void)import_cell_refuse(cell, "is too long for this field, or contains a zero byte");
+        return false;
+    }
     memmove(ret_text, start, length_bytes);
     ret_text[length_bytes] = '\0';
     return true;

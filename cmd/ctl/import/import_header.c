@@ -462,7 +462,8 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
     }
     if (found.score == 0) {
         import_error(reader, 0,
-                     "none of the first lines is a header; name the columns with --columns, or "
+                     "none of the first lines is a header that names a field; name the columns "
+                     "with --columns, or "
                      "check --delimiter and --encoding. The fields are %s",
                      field_names(reader->table, list));
         return false;

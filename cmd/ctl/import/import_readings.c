@@ -10,6 +10,8 @@
 #include "ctl/ctl.h"
 
 #define TRIALS_MAX 20000 /* bounds the search in a file with hundreds of unknown columns */
+#define FIRST_ROWS 200
+#define FIRST_ERRORS_MAX 20
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define WORD_BYTES CAPITALS "abcdefghijklmnopqrstuvwxyz_0123456789"
 #define SAMPLE_BYTES 80
@@ -21,7 +23,8 @@ struct search {
     char name[IMPORT_SQL_NAME_BYTES], field[IMPORT_SQL_NAME_BYTES]; /* in SQL */
     struct buffer *readings;
     size_t first_bytes; /* where this column's readings start */
-    bool is_number_for_time;
+    enum import_scope scope;
+    bool is_renamed, is_number_for_time;
 };
 
 const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]) {
@@ -38,30 +41,40 @@ const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]
 
 /* ---- trials ---- */
 
-bool import_trials_run(struct import_trials *trials, const char *sql, bool is_partial,
-                       bool *ret_refused) {
+bool import_trials_run(struct import_trials *trials, const char *sql, enum import_scope scope,
+                       bool is_partial, bool *ret_refused) {
     struct import_reader *reader = &trials->reader;
     if (is_partial && trials->count >= TRIALS_MAX)
         return false;
     trials->count++;
-    trials->digest = 0;
-    trials->source.is_hasty = !ret_refused;
+    trials->rows = trials->digest = 0;
+    trials->source.rows_max = scope == IMPORT_SCOPE_MOST ? FIRST_ROWS : 0;
+    trials->source.errors_max = scope == IMPORT_SCOPE_MOST ? FIRST_ERRORS_MAX : 0;
+    if (ret_refused)
+        trials->source.errors_max = UINT64_MAX;
     free(reader->keys);
     reader->keys = NULL;
     reader->key_count = reader->key_capacity = reader->tallies.length_bytes = reader->errors = 0;
     reader->is_partial = is_partial;
     import_query_run(&trials->source, trials->db, sql, ret_refused);
     import_json_check_bytes(reader);
-    return reader->errors == 0;
+    /* One wrong row may have an error in each column. */
+    const bool has_enough = trials->rows > 0 && (!is_partial || trials->rows >= reader->errors);
+    return reader->errors == 0 ||
+           (scope == IMPORT_SCOPE_MOST && has_enough && reader->errors <= FIRST_ERRORS_MAX);
 }
 
-/* Evaluates the expression in the first row whose cell matches a GLOB pattern. False: there is none. */
-static bool sample(const struct search *search, const char *expression, const char *pattern,
-                   char ret_text[SAMPLE_BYTES]) {
+/* Finds the first row whose cell matches a GLOB pattern, and for which `condition` is not NULL. Evaluates
+ * the expression there. Returns false if there is no such row. */
+static bool evaluate(const struct search *search, const char *expression, const char *pattern,
+                     const char *condition, char ret_text[SAMPLE_BYTES]) {
+    struct import_source *source = &search->trials->source;
     sqlite3_stmt *statement = NULL;
-    char *sql = ctl_must(sqlite3_mprintf("SELECT %s FROM file WHERE coalesce(%s, '') GLOB %Q",
-                                         expression, search->name, pattern));
-    search->trials->reader.errors = 0;
+    char *sql = ctl_must(
+        sqlite3_mprintf("SELECT %s FROM file WHERE coalesce(%s, '') GLOB %Q AND (%s) IS NOT NULL",
+                        expression, search->name, pattern, condition));
+    source->rows_max = search->scope == IMPORT_SCOPE_MOST ? FIRST_ROWS : 0;
+    source->errors_max = UINT64_MAX;
     const bool is_found =
         sqlite3_prepare_v2(search->trials->db, sql, -1, &statement, NULL) == SQLITE_OK &&
         sqlite3_step(statement) == SQLITE_ROW;
@@ -72,6 +85,10 @@ static bool sample(const struct search *search, const char *expression, const ch
     return is_found;
 }
 
+static bool sample(const struct search *search, const char *pattern, char ret_cell[SAMPLE_BYTES]) {
+    return evaluate(search, search->name, pattern, search->name, ret_cell);
+}
+
 /* Writes, for example, `"27.50" is 2750 (2 decimal places)`. */
 static void describe(const struct search *search, const char *details,
                      struct import_reading *reading) {
@@ -79,16 +96,20 @@ static void describe(const struct search *search, const char *details,
                                            "*[^ ]*"}; /* the most telling first */
     char cell[SAMPLE_BYTES] = "", value[SAMPLE_BYTES] = "", quoted[IMPORT_QUOTED_BYTES];
     for (size_t i = 0; i < sizeof PATTERNS / sizeof *PATTERNS && !*cell; i++)
-        if (sample(search, search->name, PATTERNS[i], cell))
-            (void)sample(search, reading->expression, PATTERNS[i], value);
+        if (evaluate(search, search->name, PATTERNS[i], reading->expression, cell))
+            (void)evaluate(search, reading->expression, PATTERNS[i], reading->expression, value);
     char *zeros = strstr(value, ".000000000Z");
     if (zeros)
         memcpy(zeros, "Z", 2);
-    snprintf(reading->assumption, sizeof reading->assumption, "%s is %s (%.400s)",
-             import_quote(cell, strlen(cell), quoted), text_clean_string(value), details);
+    /* A file may have its debits in one column, and its credits in another. */
+    char ignored[SAMPLE_BYTES];
+    const bool has_gaps = search->is_renamed && evaluate(search, "1", "", "1", ignored);
+    snprintf(reading->assumption, sizeof reading->assumption, "%s is %s (%.400s)%s",
+             import_quote(cell, strlen(cell), quoted), text_clean_string(value), details,
+             has_gaps ? "; some cells are empty, and give the field's default" : "");
 }
 
-/* Returns whether the expression converts every cell. Keeps it, unless an earlier one gives the same
+/* Returns whether the expression converts the cells in the search's scope. Keeps it, unless an earlier one gives the same
  * values. `format` is for sqlite3_mprintf. `details` is NULL for the column itself. */
 static bool attempt(const struct search *search, const char *details, const char *format, ...) {
     struct import_reading reading = {.column = search->column};
@@ -99,17 +120,23 @@ static bool attempt(const struct search *search, const char *details, const char
     va_end(arguments);
 
     /* A number is a time in any unit, but is a recent time in at most one. */
-    char *sql = search->is_number_for_time
-                    ? sqlite3_mprintf("SELECT iif(%s NOT BETWEEN '1980' AND '2100' AND %s <> '0', "
-                                      "'no', %s) AS %s FROM file",
-                                      expression, search->name, expression, search->field)
-                    : sqlite3_mprintf("SELECT %s AS %s FROM file", expression, search->field);
-    const bool works = import_trials_run(search->trials, ctl_must(sql), true, NULL);
+    char *value =
+        search->is_number_for_time
+            ? sqlite3_mprintf("iif(%s NOT BETWEEN '1980' AND '2100' AND %s <> '0', 'no', %s)",
+                              expression, search->name, expression)
+            : sqlite3_mprintf("%s", expression);
+    /* Empty cells fit almost any field, so they must not make a majority. */
+    char *sql =
+        sqlite3_mprintf("SELECT %s AS %s FROM file WHERE %d OR file.%s <> ''", ctl_must(value),
+                        search->field, search->scope == IMPORT_SCOPE_ALL, search->name);
+    const bool works = import_trials_run(search->trials, ctl_must(sql), search->scope, true, NULL);
+    sqlite3_free(value);
     sqlite3_free(sql);
     if (!works)
         return false;
 
     reading.digest = search->trials->digest;
+    reading.has_errors = search->trials->reader.errors > 0;
     for (size_t at = search->first_bytes; at < search->readings->length_bytes; at += sizeof reading)
         if (((const struct import_reading *)(void *)(search->readings->bytes + at))->digest ==
             reading.digest)
@@ -150,7 +177,7 @@ static void attempt_form(const struct search *search, const char *form, const ch
 static void find_times(struct search *search) {
     const enum timestamp_form order = search->trials->rules.times.form;
     char text[SAMPLE_BYTES];
-    (void)sample(search, search->name, "*[1-9]*", text);
+    (void)sample(search, "*[1-9]*", text);
     struct timestamp time;
     search->is_number_for_time =
         timestamp_read(text, &(struct timestamp_rules){0}, &time) == TIMESTAMP_IS_NUMBER;
@@ -190,8 +217,7 @@ static void find_unit(const struct search *search, char ret_unit[UNIT_BYTES]) {
                                           "\xe2\x88\x92"};
     char text[SAMPLE_BYTES];
     size_t length_bytes = 0;
-    (void)sample(search, search->name,
-                 "*[^0-9 +().,'\xc2\xa0\xe2\x80\xaf\xe2\x80\x99\xe2\x88\x92-]*", text);
+    (void)sample(search, "*[^0-9 +().,'\xc2\xa0\xe2\x80\xaf\xe2\x80\x99\xe2\x88\x92-]*", text);
     for (const char *at = text; *at && length_bytes < UNIT_BYTES - 1;) {
         size_t skipped = strspn(at, "0123456789");
         for (size_t i = 0; i < sizeof NEUTRAL / sizeof *NEUTRAL && skipped == 0; i++)
@@ -226,7 +252,7 @@ static void attempt_separator(const struct search *search, bool is_integer, char
 
     /* "$27.00" may be meant as 27 or as 2700, although it is a whole number. */
     const char pattern[] = {'*', separator, '*', '\0'};
-    const bool may_be_scaled = *unit || sample(search, search->name, pattern, text);
+    const bool may_be_scaled = *unit || sample(search, pattern, text);
     for (size_t i = 0; may_be_scaled && i < sizeof PLACES / sizeof *PLACES; i++) {
         snprintf(details, sizeof details, "%s; the field counts units of 0.%0*d", words, PLACES[i],
                  1);
@@ -243,8 +269,35 @@ static void find_numbers(const struct search *search, bool is_integer) {
     find_unit(search, unit);
     if (given != ',')
         attempt_separator(search, is_integer, '.', unit);
-    if (given == ',' || (given != '.' && sample(search, search->name, "*[.,]*", text)))
+    if (given == ',' || (given != '.' && sample(search, "*[.,]*", text)))
         attempt_separator(search, is_integer, ',', unit);
+}
+
+/* ---- a column ---- */
+
+/* Replaces the column's readings. Returns false if it has none. */
+static bool find_in_scope(struct search *search, enum import_kind kind, enum import_scope scope) {
+    char text[SAMPLE_BYTES];
+    search->scope = scope;
+    search->is_number_for_time = false;
+    search->readings->length_bytes = search->first_bytes;
+    if (search->is_renamed && !sample(search, "*[^ ]*", text)) /* an empty column fits any field */
+        return false;
+
+    /* Under another name, "27.00" may be in another unit, so the query has to say which. */
+    const bool may_be_scaled =
+        search->is_renamed && kind == IMPORT_KIND_INTEGER && sample(search, "*.*", text);
+    if (!may_be_scaled && attempt(search, NULL, "%s", search->name))
+        return true;
+    if (kind == IMPORT_KIND_TIMESTAMP)
+        find_times(search);
+    else if (kind == IMPORT_KIND_INTEGER || kind == IMPORT_KIND_REAL)
+        find_numbers(search, kind == IMPORT_KIND_INTEGER);
+    else if (kind == IMPORT_KIND_BOOL)
+        (void)attempt(search, "Y is true, and N is false",
+                      "CASE upper(%s) WHEN 'Y' THEN 'true' WHEN 'N' THEN 'false' ELSE %s END",
+                      search->name, search->name);
+    return search->readings->length_bytes > search->first_bytes;
 }
 
 void import_readings_find(struct import_trials *trials, const struct import_column *column,
@@ -253,23 +306,28 @@ void import_readings_find(struct import_trials *trials, const struct import_colu
     struct search search = {.trials = trials,
                             .column = column,
                             .readings = readings,
-                            .first_bytes = readings->length_bytes};
+                            .first_bytes = readings->length_bytes,
+                            .is_renamed = is_renamed};
     const enum import_kind kind = import_field_kind(field);
-    char text[SAMPLE_BYTES];
     (void)import_sql_name(column->sql_name, search.name);
     (void)import_sql_name(field->name, search.field);
-    if (is_renamed && !sample(&search, "1", "*[^ ]*", text)) /* an empty column fits any field */
+    /* Most pairs of a column and a field fail in the first rows, and text has only one reading. */
+    if (is_renamed &&
+        (!find_in_scope(&search, kind, IMPORT_SCOPE_MOST) || kind == IMPORT_KIND_STRING))
+        return;
+    if (find_in_scope(&search, kind, IMPORT_SCOPE_ALL))
         return;
 
-    /* Under another name, "27.00" may also be in another unit. */
-    if (attempt(&search, NULL, "%s", search.name) && !(is_renamed && kind == IMPORT_KIND_INTEGER))
-        return;
-    if (kind == IMPORT_KIND_TIMESTAMP)
-        find_times(&search);
-    else if (kind == IMPORT_KIND_INTEGER || kind == IMPORT_KIND_REAL)
-        find_numbers(&search, kind == IMPORT_KIND_INTEGER);
-    else if (kind == IMPORT_KIND_BOOL)
-        (void)attempt(&search, "Y is true, and N is false",
-                      "CASE upper(%s) WHEN 'Y' THEN 'true' WHEN 'N' THEN 'false' ELSE %s END",
-                      search.name, search.name);
+    (void)find_in_scope(&search, kind, IMPORT_SCOPE_MOST);
+    for (size_t at = search.first_bytes; at < readings->length_bytes;
+         at += sizeof(struct import_reading))
+        ((struct import_reading *)(void *)(readings->bytes + at))->has_errors = true;
+}
+
+bool import_readings_has_integer(struct import_trials *trials, const struct import_column *column) {
+    struct search search = {.trials = trials, .scope = IMPORT_SCOPE_MOST};
+    char condition[IMPORT_EXPRESSION_BYTES], text[SAMPLE_BYTES];
+    snprintf(condition, sizeof condition, "nullif(%s GLOB '*[^0-9]*', 1)",
+             import_sql_name(column->sql_name, search.name));
+    return evaluate(&search, "1", "?*", condition, text);
 }

@@ -1,7 +1,6 @@
 /* import_readings: finds the SQL expressions that convert a column to a field, by trying them on the file.
  *
- * Trials print nothing and write nothing. Each reads the file up to its first error, or up to
- * source.rows_max. */
+ * Trials print nothing and write nothing. */
 #ifndef MAROON_CTL_IMPORT_READINGS_H
 #define MAROON_CTL_IMPORT_READINGS_H
 
@@ -16,8 +15,13 @@ struct import_trials {
     struct import_sink sink;
     struct import_source source;
     sqlite3 *db;
-    uint64_t digest; /* of the rows of the last trial */
+    uint64_t rows, digest; /* of the valid rows of the last trial */
     uint32_t count;
+};
+
+enum import_scope {
+    IMPORT_SCOPE_ALL, /* every row must be valid */
+    IMPORT_SCOPE_MOST /* most of the first rows */
 };
 
 struct import_reading {
@@ -25,18 +29,22 @@ struct import_reading {
     char expression[IMPORT_EXPRESSION_BYTES];
     char assumption[IMPORT_MESSAGE_BYTES]; /* empty if the column is read as it is */
     uint64_t digest;
+    bool has_errors; /* it converts only most of the first cells */
     bool is_shown;
 };
 
 /* Whether the query gives valid rows. If `is_partial`, they may lack fields and repeat keys. With
  * `ret_refused`, as for import_query_run, it reads on after an error. */
-bool import_trials_run(struct import_trials *trials, const char *sql, bool is_partial,
-                       bool *ret_refused);
+bool import_trials_run(struct import_trials *trials, const char *sql, enum import_scope scope,
+                       bool is_partial, bool *ret_refused);
 
-/* Appends a struct import_reading for each distinct way to read the column. */
+/* Appends a struct import_reading for each distinct way to read the whole column, or else most of it. */
 void import_readings_find(struct import_trials *trials, const struct import_column *column,
                           const ProtobufCFieldDescriptor *field, bool is_renamed,
                           struct buffer *readings);
+
+/* Whether any of the first cells of the column has only digits. */
+bool import_readings_has_integer(struct import_trials *trials, const struct import_column *column);
 
 /* Quotes a name if SQL needs that. Returns `buffer`. */
 const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]);

@@ -294,7 +294,7 @@ static int scan_next(sqlite3_vtab_cursor *cursor) {
     struct import_source *source = scan->source;
     struct import_reader *reader = source->reader;
     clear_row(scan);
-    if ((source->is_hasty && reader->errors > 0) ||
+    if (reader->errors > source->errors_max ||
         (source->rows_max > 0 && scan->rows == source->rows_max))
         return SQLITE_OK;
 
@@ -390,8 +390,10 @@ size_t import_source_find(const struct import_source *source, const char *name) 
 
 bool import_source_open(struct import_reader *reader, bool is_json,
                         struct import_source *ret_source) {
-    *ret_source =
-        (struct import_source){.reader = reader, .is_json = is_json, .format = IMPORT_FORMAT_JSONL};
+    *ret_source = (struct import_source){.reader = reader,
+                                         .is_json = is_json,
+                                         .format = IMPORT_FORMAT_JSONL,
+                                         .errors_max = UINT64_MAX};
     if (!(is_json ? find_members(ret_source) : import_header_read(reader, &ret_source->header)))
         return false;
     if (ret_source->header.column_count > COLUMNS_MAX) {

@@ -31,7 +31,7 @@ struct import_source {
     struct import_scan *scans; /* that are open, the oldest first */
     uint64_t rows_max;         /* at which each scan ends; 0: no limit */
     uint64_t rows_read;        /* by the longest scan */
-    bool is_hasty;             /* scans end at the first error */
+    uint64_t errors_max;       /* scans end after more errors */
 };
 
 /* Reads the header. Returns false after reporting errors. Close the source in either case. */

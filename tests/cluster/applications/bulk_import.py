@@ -166,6 +166,9 @@ def suggested_query(solo):
     load(solo, text, "2 inserted", *flags, table="stock.Payment")
     load(solo, text + "2/21/24,Pay,$1.15\n", "1 inserted, 0 replaced, 2 unchanged", *flags, table="stock.Payment")
     load(solo, text.replace("Tea", "Rice"), "line 2: the table has a different row", *flags, table="stock.Payment", status=1)
+    every = ("--query", "select * from file", "--ignore-columns", "x")
+    load(solo, "id,x\n9,a\n", "1 would be inserted", "--check", *every, table="stock.Payment")
+    load(solo, "id,x\n2,a\n", "pass --reset-missing", "--replace", *every, table="stock.Payment", status=1)
     rows = maroonctl.run("sql", "--format", "csv", "select * from stock_payment where id > 2 order by id", admin=solo.admin).stdout
     assert rows.splitlines()[1:] == ["3,2024-02-20T00:00:00Z,-1999,Tea", "4,2024-02-21T00:00:00Z,115,Pay"], rows
 

@@ -78,6 +78,10 @@ def check_refusals(site, start_s, moment):
 
     assert "the oldest dump is of" in refusal("--to-time", utc(start_s - 3600))
     assert "is not a time" in refusal("--to-time", "yesterday", status=2)
+    assert "not a valid date" in refusal("--to-time", "2024-02-30 12:00", status=2)
+    early = start_s - 3600
+    for text in (utc(early) + " UTC", utc(early).replace(" ", "T") + ".250000Z", utc(early + 3600) + "+01:00", f"{int(early)}000000"):
+        assert "the oldest dump is of" in refusal("--to-time", text)
     assert "in the future" in refusal("--to-time", utc(moment + 86400), status=2)
     assert "either --to-time or --to-epoch" in refusal("--to-time", utc(moment), "--to-epoch", 1, status=2)
     base, middle, newest = dumps.listed(dumps.files_in(site.store))

@@ -26,6 +26,11 @@ def write(time, pattern):
     return time.strftime(pattern.replace("%Y", f"{time.year:04}"))
 
 
+def matches(wanted, got):
+    """`wanted` is a time, or a part of a problem."""
+    return wanted in got if got[0].isalpha() else got == wanted
+
+
 class Timestamps(unittest.TestCase):
     def setUp(self):
         self.random = random.Random(SEED)
@@ -39,8 +44,7 @@ class Timestamps(unittest.TestCase):
         output = subprocess.run([PROGRAM], input="".join(line + "\n" for line, _ in cases), text=True, capture_output=True, check=True)
         results = output.stdout.splitlines()
         self.assertEqual(len(results), len(cases))
-        wrong = [(line, wanted, got) for (line, wanted), got in zip(cases, results)
-                 if not (got[0] in "-0123456789" and got == wanted or wanted[:1] not in tuple("-0123456789") and got[0].isalpha() and wanted in got)]
+        wrong = [(line, wanted, got) for (line, wanted), got in zip(cases, results) if not matches(wanted, got)]
         self.assertEqual(wrong[:5], [], f"seed {SEED}")
 
     def test_what_maroon_prints(self):

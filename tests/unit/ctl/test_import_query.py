@@ -49,7 +49,8 @@ class Queries(Import):
     def test_select_star_changes_nothing(self):
         for text, *flags in (
                 ["Title\r\n\r\nID;Name;code;data;;\r\n1;\"a\r\nb\";\"\";'AAAA;;\r\n;;;\r\n2;'=1+1;;AQ==\r\n3;'1.2E+17;'#N/A;\r\n"],
-                ["id,name,note,sizes,address\n'18446744073709551615,''007,\" \",\"[1,2]\",\"{\"\"zip\"\":5}\"\n2,'t Hooft,NULL,,", "--null", "NULL"],
+                ["id,name,note,sizes,address\n'18446744073709551615,''007,\" \",\"[1,2]\",\"{\"\"zip\"\":5}\"\n2,'t Hooft,NULL,,", "--null",
+                 "NULL"],
                 ["id;unit_price;seen\n1.000;1.234,5;3.4.2024\n", "--decimal", "comma", "--date-order", "dmy", "--time-zone", "Europe/Oslo"],
                 ["1\t\\N\t\t'007\\n\n", "--format", "postgres-text", "--columns", "id,code,note,name"],
                 ["id,name\n1,é\n".encode("utf-16")],
@@ -59,8 +60,10 @@ class Queries(Import):
 
     def test_ambiguous_cells_stay_refused(self):
         for text, wanted in (("id;unit_price\n1;1.234", "--decimal"), ("id,name\n1,\\N", "--null"), ("id,name\n1,#REF!", "error value"),
-                             ("id,name\n1,1.23457E+17", "--exponents"), ('"id","code"\n"1",""', "--quoted-empty"), ("id,data\n1,cafe", "--bytes"),
-                             ("id,\n1,x", "without a name"), (b"id,name\n1,caf\xe9", "--encoding"), ("id,name\n,x", "key"), ("name\nx", "key field id"),
+                             ("id,name\n1,1.23457E+17", "--exponents"), ('"id","code"\n"1",""', "--quoted-empty"),
+                             ("id,data\n1,cafe", "--bytes"),
+                             ("id,\n1,x", "without a name"), (b"id,name\n1,caf\xe9", "--encoding"), ("id,name\n,x", "key"),
+                             ("name\nx", "key field id"),
                              ("id,name\n1,a\nid,name\n", "line 3: the header is repeated"), ('id,name\n1,"a', "never closed"),
                              ('{"id":1}\n{"id":', "line 2: each line must be one JSON object"), ("id,other\n1,2", "is not a field")):
             self.assertIn(wanted, self.refusal(text, "--query", "select * from file", table="Item"))
@@ -73,62 +76,78 @@ class Queries(Import):
             for value in cents:
                 digits = format(Decimal(abs(value)).scaleb(-2), generator.choice((",f", "f")))
                 digits = digits.translate(str.maketrans(".,", ",.")) if separator == "," else digits
-                forms = ("-{u}{d}", "{u}-{d}", "({u}{d})", "{u} ({d})", "{d}- {u}", "−{d}\u00a0{u}") if value < 0 else ("{u}{d}", "+{d} {u}", " {d}")
+                forms = ("-{u}{d}", "{u}-{d}", "({u}{d})", "{u} ({d})", "{d}- {u}", "−{d}\u00a0{u}") if value < 0 else ("{u}{d}",
+                                                                                                                        "+{d} {u}", " {d}")
                 cells.append(generator.choice(forms).format(u=unit, d=digits))
             query = f"select line as id, to_integer(amount, 2, '{separator}', '{unit}') as cents from file"
             self.assertEqual(self.column("cents", "n;amount\n" + "".join(f"1;{cell}\n" for cell in cells), query), list(map(str, cents)))
         self.assertEqual(self.column("id", "n\n184467440737095516.15", "select to_integer(n, 2) as id from file"), [str(2**64 - 1)])
-        self.assertEqual(self.column("cents", '{"n":90071992547409.93}', "select 1 as id, to_integer(n, 2, ',') as cents from file"), [str(2**53 + 1)])
+        self.assertEqual(self.column("cents", '{"n":90071992547409.93}', "select 1 as id, to_integer(n, 2, ',') as cents from file"),
+                         [str(2**53 + 1)])
         self.assertEqual(self.column("unitPrice", "n;m\n1,125 €;", "select 1 id, to_real(n, null, '€') unit_price from file",
                                      "--decimal", "comma", table="Item"), [1.125])
 
     def test_functions_refuse_what_they_cannot_read(self):
         for expression, cells in {
-                "to_integer(x, 2, '.', '$') as cents": ("abc", "1.999", "1$2", "$$1", "€1", "--1", "-(1)", "1-2", "1,23", "1e3", "5 DR", "$", "-", "9" * 19),
+                "to_integer(x, 2, '.', '$') as cents": ("abc", "1.999", "1$2", "$$1", "€1", "--1", "-(1)", "1-2", "1,23", "1e3", "5 DR",
+                                                        "$", "-", "9" * 19),
                 "to_integer(x) as cents": ("1,234", "1.000", "0x10"), "to_real(x) as unit_price": ("1.234", "1e999", "nan"),
                 "to_timestamp(x, 'mdy', 'UTC', 2000) as seen": ("2/30/24", "20/2/24", "2/20/24 x", "2/20/4", "2/20/24 24:00"),
                 "to_timestamp(x, 'mdy', 'UTC') as seen": ("2/20/24",), "to_timestamp(x) as seen": ("2024-02-20", "1708387200"),
                 "to_timestamp(x, 'unix-s') as seen": ("1708387200000", "1e9"),
                 "to_timestamp(x, 'dmy', 'Europe/Oslo') as seen": ("31.03.2024 02:30",)}.items():
-            errors = self.refusal("n;x\n" + "".join(f"1;{cell}\n" for cell in cells), "--query", f"select line as id, {expression} from file",
+            errors = self.refusal("n;x\n" + "".join(f"1;{cell}\n" for cell in cells), "--query",
+                                  f"select line as id, {expression} from file",
                                   table="Payment" if "cents" in expression else "Item")
             self.assertEqual(re.findall(r"error: line (\d+): to_", errors), [str(2 + i) for i in range(len(cells))], errors)
 
     def test_sqlites_wrong_values_are_refused(self):
         for expression, wanted in {
-                "cast(x as integer)": "CAST", "cast(to_real(y) * 100 as int)": "CAST", "x * 100": "computes with text", "-x": "computes with text",
+                "cast(x as integer)": "CAST", "cast(to_real(y) * 100 as int)": "CAST", "x * 100": "computes with text",
+                "-x": "computes with text",
                 "replace(x, '$', '') + 0": "computes with text", "coalesce(x, 0) - 1": "computes with text", "abs(x)": "computes with text",
-                "(select z + 0 from (select trim(x) as z))": "computes with text", "iif(x > 100, 1, 0)": "compares text", "sum(x)": "takes no text",
-                "iif(x between 1 and 5, 1, 0)": "compares text", "to_real(y) * 100": "floating-point", "to_integer(to_real(y) * 100)": "rounded",
-                "to_integer(y, 2) * 9223372036854775807": "floating-point", "unixepoch(x)": "to_timestamp", "date('2024-02-30')": "to_timestamp",
-                "random()": "repeatable", "printf('%d', x)": "exact", "total(x)": "exact", '"z"': "no such column: z. The table `file` has the columns [x], [y]",
-                "to_integer(y, -1)": "decimal places", "to_timestamp(y, 'x')": "the form", "to_timestamp(y, 'dmy', 'Mars')": "the zone"}.items():
-            self.assertIn(wanted, self.refusal('x,y\n"1,234",19.99', "--query", f"select 1 as id, {expression} as cents from file"), expression)
+                "(select z + 0 from (select trim(x) as z))": "computes with text", "iif(x > 100, 1, 0)": "compares text",
+                "sum(x)": "takes no text",
+                "iif(x between 1 and 5, 1, 0)": "compares text", "to_real(y) * 100": "floating-point",
+                "to_integer(to_real(y) * 100)": "rounded",
+                "to_integer(y, 2) * 9223372036854775807": "floating-point", "unixepoch(x)": "to_timestamp",
+                "date('2024-02-30')": "to_timestamp",
+                "random()": "repeatable", "printf('%d', x)": "exact", "total(x)": "exact",
+                '"z"': "no such column: z. The table `file` has the columns [x], [y]",
+                "to_integer(y, -1)": "decimal places", "to_timestamp(y, 'x')": "the form",
+                "to_timestamp(y, 'dmy', 'Mars')": "the zone"}.items():
+            self.assertIn(wanted, self.refusal('x,y\n"1,234",19.99', "--query", f"select 1 as id, {expression} as cents from file"),
+                          expression)
 
     def test_correct_queries_run(self):
         text = "who,debit,credit,day\na,1.50,,2024-01-02\nb,,2.25,2024-01-01\na,,10,2024-01-03\n"
         net = "coalesce(to_integer(credit, 2), 0) - coalesce(to_integer(debit, 2), 0)"
         for query, wanted in {
                 f"select line id, {net} cents from file;": {2: -150, 3: 225, 4: 1000},
-                f"select line id, {net} cents from file where debit is null and line > 3 and who = 'a' and length(day) = 10 -- why": {4: 1000},
+                f"select line id, {net} cents from file where debit is null and line > 3 and who = 'a' and length(day) = 10 -- why":
+                {4: 1000},
                 f"select line id, abs({net}) * 2 cents from file where cents between 1 and 500 order by line limit 1 offset 1": {3: 450},
-                "select line id, case when debit is null then to_integer(credit, 2) else -to_integer(debit, 2) end + 1 cents from file": {2: -149, 3: 226, 4: 1001},
+                "select line id, case when debit is null then to_integer(credit, 2) else -to_integer(debit, 2) end + 1 cents from file":
+                {2: -149, 3: 226, 4: 1001},
                 f"select min(line) id, sum({net}) cents, min(rowid) rowid from file group by who having count(*) > 1": {2: 850},
                 f"select line id, sum({net}) over (order by day rows 1 preceding) cents, line from file": {3: 225, 2: 75, 4: 850},
                 f"select row_number() over () id, {net} cents, line from file": {2: -150, 3: 225, 4: 1000},
-                f"with t as (select line, who, {net} n from file) select line id, n cents from t where who in ('b', 'c') or n < 0": {2: -150, 3: 225},
+                f"with t as (select line, who, {net} n from file) select line id, n cents from t where who in ('b', 'c') or n < 0":
+                {2: -150, 3: 225},
                 "select a.line id, b.line cents from file a cross join file b on a.who = b.who and a.line < b.line": {2: 4},
                 "select line id, 1 cents from file where to_timestamp(day, 'ymd', 'UTC') >= '2024-01-03'": {4: 1},
                 "select line * 10 + key id, value + 1 cents from file, json_each('[7]') where who like 'b%'": {3: 8}}.items():
             with self.subTest(query):
                 self.assertEqual({row["@"]: int(row["cents"]) for row in self.rows(text, "--query", query)}, wanted)
         self.assertEqual(self.column("data", "x\n1", "select 1 id, x'cafe' data from file", table="Item"), ["yv4="])
-        self.assertEqual(self.column("memo", "line,a,A,,rowid\nx,1,2,3,4", "select rowid id, line || a || column3 || column4 || column5 memo from file"), ["x1234"])
+        self.assertEqual(self.column("memo", "line,a,A,,rowid\nx,1,2,3,4",
+                                     "select rowid id, line || a || column3 || column4 || column5 memo from file"), ["x1234"])
 
     def test_a_query_only_reads(self):
         for query in ("attach 'new.db' as other", "vacuum into 'new.db'", "create table t(a)", "delete from file", "pragma temp_store", "",
                       "select id from file; attach 'new.db' as other", "select load_extension('x') as id from file", "explain select 1",
-                      "select 1 as id from pragma_database_list", "with recursive t(id) as (select 1 union all select id + 1 from t) select id from t"):
+                      "select 1 as id from pragma_database_list",
+                      "with recursive t(id) as (select 1 union all select id + 1 from t) select id from t"):
             self.assertIn("error: --query: ", self.refusal("id\n1", "--query", query), query)
 
     def test_errors_name_their_lines(self):
@@ -150,7 +169,8 @@ class Suggestions(Import):
                 for line in self.message.split("\n") if line.startswith("  --")]
 
     def test_times(self):
-        for cell in ("2/20/24", "20.02.2024", "2024-02-20", "1708387200", "1708387200000", "1708387200000000", "1708387200000000000", "45342", "20240220"):
+        for cell in ("2/20/24", "20.02.2024", "2024-02-20", "1708387200", "1708387200000", "1708387200000000", "1708387200000000000",
+                     "45342", "20240220"):
             self.assertEqual(self.readings("booked", f"id,booked\n1,{cell}\n2,\n"), [[(FEBRUARY,), (None,)]], self.message)
             self.assertIn(f'booked: "{cell}" is {FEBRUARY} (', self.message)
         self.assertEqual(self.readings("booked", "id,booked\n1,2/20/24 1:00", "--time-zone", "Europe/Oslo"), [[(FEBRUARY,)]])
@@ -177,8 +197,22 @@ class Suggestions(Import):
     def test_renamed_columns(self):
         text = "Account,12345,,Checking\n\nPosting Date,Description,Amount\n2/20/24,Tea,-$4.50\n2/20/24,Tea,-$4.50\n"
         self.assertEqual(self.readings("id booked cents memo", text), [[(line, FEBRUARY, "-450", "Tea") for line in "45"]], self.message)
-        self.assertEqual(self.readings("id cents", "Payment ID,Amount,Balance\n7,1.50,9.25\n"), [[("7", "150")], [("7", "925")]], self.message)
+        self.assertEqual(self.readings("id cents", "Payment ID,Amount,Balance\n7,1.50,9.25\n"), [[("7", "150")], [("7", "925")]],
+                         self.message)
         self.assertIn('not imported: "Balance"', self.message)
+
+    def test_other_ids_and_split_amounts(self):
+        self.assertEqual(self.readings("id cents", "id,Amount\nch_1,4.00\n"), [[("2", "400")], [("2", "4")]], self.message)
+        self.assertEqual(self.readings("cents", "Debit,Credit\n4.50,\n,1.25\n"), [[("450",), ("0",)], [("0",), ("125",)]], self.message)
+        self.assertEqual(self.message.count("some cells are empty"), 2)
+
+    def test_a_wrong_cell_does_not_drop_its_column(self):
+        for rows, line in (("2/19/24,Pay,n/a\n2/20/24,Tea,4.50\n", 2), ("2/20/24,Tea,4.50\nTotal,,4.50\n", 3),
+                           ("2/20/24,Tea,4.50\nTotal\n", 3)):
+            text = "Date,Text,Amount\n" + rows
+            [query] = re.findall(r"  --query.*", self.refusal(text))
+            self.assertRegex(query, r"to_timestamp\(Date.*to_integer\(Amount, 2.*Text AS memo")
+            self.assertEqual(re.findall(r"error: line (\d+)", self.refusal(text, pasted=query)), [str(line)])
 
     def test_names_are_quoted(self):
         for name in ("it's", 'a "b"', "$(touch x)", "`touch x`", "a\\", "wow! it's", "a]b\"", "order", "%s", "é €", "\x1b[2J", "x); --"):
@@ -189,7 +223,7 @@ class Suggestions(Import):
     def test_a_wrong_line_is_not_hidden(self):
         text = "id,booked\n1,2/20/24\n2,2/30/24\n"
         message = self.refusal(text)
-        self.assertIn("the start of this file", message)
+        self.assertIn("a part of this file", message)
         self.assertIn("line 3: to_timestamp()", self.refusal(text, pasted=re.search(r"  --query.*", message)[0]))
         for text in ("id,cents\n1,5\n2,abc\n", "1,tea,milk\n2,rice,beans\n", "id,cents\n1,five\n"):
             self.assertNotIn("--query", self.refusal(text))
