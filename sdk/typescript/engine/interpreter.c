@@ -12,21 +12,25 @@
 static struct { const uint8_t *cur_pc; } sf[1];
 static const uint8_t pc[1];
 
-/* In the same way, Date.parse calls parse_other_date with its string `s`. */
-#define js_date_parse_otherstring(first, ...) DATE_##first, __VA_ARGS__)
-#define DATE_const parse_prepared_date(const
-#define DATE_buf parse_other_date(s
-static int parse_other_date(JSValueConst string, int *fields, int *is_local);
+static JSValue js_Date_parse(JSContext *ctx, JSValueConst this_value, int argc,
+                             JSValueConst *argv) {
+    struct qjs_string units;
+    const JSValue text = JS_ToString(ctx, argv[0]);
+    (void)this_value, (void)argc;
+    if (JS_IsException(text))
+        return text;
+    qjs_string_of(text, &units);
+    const double time_ms = dates_parse_ms(&units);
+    JS_FreeValue(ctx, text);
+    return JS_NewFloat64(ctx, time_ms);
+}
+
+/* In the same way, QuickJS's function of that name is renamed, so that its callers get the one above. */
+#define js_Date_parse(first, ...) DATE_##first, __VA_ARGS__)
+#define DATE_JSContext unused_date_parse(JSContext
+#define DATE_ctx js_Date_parse(ctx
 
 #include <quickjs.c> /* NOLINT(bugprone-suspicious-include): its structures are private */
-
-static int parse_other_date(JSValueConst string, int *fields, int *is_local) {
-    struct qjs_string units;
-    char text[DATE_TEXT_BYTES];
-    qjs_string_of(string, &units);
-    return dates_prepare(&units, text) &&
-           parse_prepared_date((const uint8_t *)text, fields, is_local);
-}
 
 /* How many atoms and shapes a call can add before a table of the image has to move. A moved table would
  * become part of every waiting call. */

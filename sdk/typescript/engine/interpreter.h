@@ -128,9 +128,7 @@ int qjs_apply_source_map(JSContext *ctx, JSValueConst script, qjs_source_map *ma
  * of garbage collection. */
 int qjs_freeze(JSContext *ctx);
 
-#define DATE_TEXT_BYTES 136
-
-/* In dates.c. Returns the text for QuickJS's parser, or false if the date is invalid. */
-bool dates_prepare(const struct qjs_string *string, char ret_text[DATE_TEXT_BYTES]);
+/* In dates.c. Returns the time since 1970, or NaN if the text is not a date. */
+double dates_parse_ms(const struct qjs_string *text);
 
 #endif

@@ -45,7 +45,7 @@ export function keepDigitsInJson(keys: DateKeys): void {
   function Precise(...values: unknown[]): Date | string {
     if (new.target === undefined) return Standard();
     const date: Date = Reflect.construct(Standard, values, new.target);
-    const digits = typeof values[0] === "string" && EXTRA_DIGITS.exec(values[0])?.[1];
+    const digits = typeof values[0] === "string" && EXTRA_DIGITS.exec(values[0].slice(values[0].indexOf(":")))?.[1];
     return digits ? withExtraNs(keys, date, Number(digits.padEnd(6, "0"))) : date;
   }
   Object.defineProperties(Precise, Object.getOwnPropertyDescriptors(Standard));
