@@ -9,6 +9,7 @@ HAN, SINGLE, LIST, CONTRACTION = range(4)
 PAGE_SIZE = 256
 PAGE_COUNT = 0x110000 // PAGE_SIZE
 COMMON_TERTIARY = 2
+PAGE_OF_RUNS = 1 << 31
 
 
 def han_ranks(path: Path) -> dict[int, int]:
@@ -37,6 +38,13 @@ def elements_of(text: str, ranks: dict[int, int]) -> list[int]:
     return elements
 
 
+def runs_of(page: int, ranks: dict[int, int]) -> list[int]:
+    """Ideographs are encoded roughly in the order of their ranks, so a page of runs is short."""
+    page_ranks = [ranks.get(page * PAGE_SIZE + low, 0) for low in range(PAGE_SIZE)]
+    expected = [-1] + [rank + 1 if rank else 0 for rank in page_ranks]
+    return [rank << 15 | low for low, rank in enumerate(page_ranks) if rank != expected[low]][::-1]
+
+
 def build(directory: Path) -> list[int]:
     ranks = han_ranks(directory / "FractionalUCA.txt")
     slots = {point: han_element(rank, COMMON_TERTIARY) for point, rank in ranks.items() if point <= 0xFFFF}
@@ -63,6 +71,10 @@ def build(directory: Path) -> list[int]:
     for page in sorted({point // PAGE_SIZE for point in slots}):
         words[page] = len(words)
         words += [slots.get(page * PAGE_SIZE + low, 0) for low in range(PAGE_SIZE)]
+    for page in sorted({point // PAGE_SIZE for point in ranks if point > 0xFFFF}):
+        assert words[page] == 0
+        words[page] = PAGE_OF_RUNS | len(words)
+        words += runs_of(page, ranks)
     return words
 
 

@@ -2,7 +2,10 @@
  *
  * The table from ../collation.py is a JavaScript string, so that only modules which need it carry it. It
  * consists of 32-bit words. The first ones locate the pages, which have a slot for each of 256 code points.
- * A slot is 0 if the table lacks the code point. Otherwise its lowest two bits give its kind. */
+ * A slot is 0 if the table lacks the code point. Otherwise its lowest two bits give its kind.
+ *
+ * The many ideographs beyond U+FFFF have shorter pages, which list runs of consecutive ranks, the last one
+ * first. A run is rank << 15 | the low byte of its first code point. The rank 0 marks a gap. */
 #include <stdlib.h>
 
 #include <cutils.h> /* for libunicode.h */
@@ -17,10 +20,12 @@ enum slot_kind {
     SLOT_CONTRACTION /* position << 2, of triples: two more code points or 0, and a slot */
 };
 
+#define PAGE_OF_RUNS UINT32_C(0x80000000) /* in the word that locates it */
 #define COMMON_SECONDARY 0x20
 #define COMMON_TERTIARY 2
+#define TANGUT_PRIMARY UINT32_C(0xfb000000) /* also for Nushu */
+#define KHITAN_PRIMARY UINT32_C(0xfb200000)
 #define HAN_PRIMARY UINT32_C(0xfb400000)
-#define RARE_HAN_PRIMARY UINT32_C(0xfb500000) /* the table has no ranks beyond U+FFFF */
 #define UNASSIGNED_PRIMARY UINT32_C(0xfbc00000)
 
 struct cursor {
@@ -50,9 +55,29 @@ static uint32_t read_point(const struct cursor *cursor, uint32_t *at) {
     return 0x10000 + ((unit & 0x3ff) << 10 | (units[(*at)++] & 0x3ff));
 }
 
+static uint32_t slot_in_runs(const uint32_t *run, uint32_t low_byte) {
+    while ((*run & 0xff) > low_byte)
+        run++;
+    const uint32_t first_rank = *run >> 15, rank = first_rank + low_byte - (*run & 0xff);
+    return first_rank != 0 ? rank << 15 | COMMON_TERTIARY << 2 | SLOT_HAN : 0;
+}
+
 static uint32_t slot_of(const uint32_t *table, uint32_t point) {
     const uint32_t page = table[point >> 8];
+    if (page >= PAGE_OF_RUNS)
+        return slot_in_runs(&table[page - PAGE_OF_RUNS], point & 0xff);
     return page != 0 ? table[page + (point & 0xff)] : 0;
+}
+
+/* The weight of a code point that the table lacks. Three historic scripts come before the ideographs. */
+static uint32_t implicit_primary(uint32_t point) {
+    const bool is_tangut =
+        (point >= 0x17000 && point <= 0x18aff) || (point >= 0x18d00 && point <= 0x18d8f);
+    const bool is_nushu = point >= 0x1b170 && point <= 0x1b2ff;
+    const bool is_khitan = point >= 0x18b00 && point <= 0x18cff;
+    return point + (is_tangut || is_nushu ? TANGUT_PRIMARY
+                    : is_khitan           ? KHITAN_PRIMARY
+                                          : UNASSIGNED_PRIMARY);
 }
 
 /* The table has composed characters, so only separate accents and Hangul need decomposing. */
@@ -135,8 +160,7 @@ static uint32_t next_weight(struct cursor *cursor, uint32_t level) {
         }
         uint32_t slot = slot_of(cursor->table, point);
         if (slot == 0)
-            return common_weight(
-                level, point + (point >> 17 == 1 ? RARE_HAN_PRIMARY : UNASSIGNED_PRIMARY));
+            return common_weight(level, implicit_primary(point));
         if ((slot & 3) == SLOT_CONTRACTION)
             slot = contract(cursor, &cursor->table[slot >> 2]);
         if ((slot & 3) == SLOT_LIST) {
@@ -158,7 +182,7 @@ static void skip_prefix(struct cursor *a, struct cursor *b) {
     a->at = b->at = at - (at > 0);
 }
 
-static JSValue compare(const struct cursor cursors[2], uint32_t level_count) {
+static int32_t compare(const struct cursor cursors[2], uint32_t level_count) {
     for (uint32_t level = 0; level < level_count; level++) {
         struct cursor a = cursors[0], b = cursors[1];
         uint32_t first, second;
@@ -166,17 +190,10 @@ static JSValue compare(const struct cursor cursors[2], uint32_t level_count) {
             first = next_weight(&a, level);
             second = next_weight(&b, level);
         } while (first == second && first != 0);
-        if (first == second)
-            continue;
-
-        const uint32_t low = first < second ? first : second, high = first ^ second ^ low;
-        if (low >= HAN_PRIMARY && high >= RARE_HAN_PRIMARY && high < UNASSIGNED_PRIMARY)
-            return JS_ThrowRangeError(
-                ctx, "localeCompare: the order of the rare ideograph U+%X is not supported",
-                (unsigned)(high - RARE_HAN_PRIMARY));
-        return JS_NewInt32(ctx, first < second ? -1 : 1);
+        if (first != second)
+            return first < second ? -1 : 1;
     }
-    return JS_NewInt32(ctx, 0);
+    return 0;
 }
 
 static JSValue native_collate(NATIVE_PARAMETERS) {
@@ -195,7 +212,7 @@ static JSValue native_collate(NATIVE_PARAMETERS) {
         }
         if (!cursors[0].string.wide && !cursors[1].string.wide && !cursors[0].is_numeric)
             skip_prefix(&cursors[0], &cursors[1]);
-        result = compare(cursors, (uint32_t)JS_VALUE_GET_INT(argv[3]));
+        result = JS_NewInt32(ctx, compare(cursors, (uint32_t)JS_VALUE_GET_INT(argv[3])));
         free(cursors[0].normalized);
         free(cursors[1].normalized);
     }
