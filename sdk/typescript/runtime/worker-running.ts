@@ -12,8 +12,7 @@ export interface Attempt {
   timeoutMs: number;
   /** Aborts when the gateway stops waiting. */
   signal: AbortSignal;
-  /** After `giveUp`, retries no longer wait for this attempt, but still don't start until it has ended. */
-  start(giveUp: () => void): Promise<Result>;
+  start(): Promise<Result>;
   /** The attempt has outlived its timeout by ten minutes. */
   onOverdue(): void;
 }
@@ -36,7 +35,7 @@ export class RunningAttempts {
       onOverdue();
     }, timeoutMs + OVERDUE_MS);
 
-    const result = await start(() => share(undefined)).catch((error: unknown): Result => ({ outcome: "unknown", error }));
+    const result = await start().catch((error: unknown): Result => ({ outcome: "unknown", error }));
     timers.clearTimeout(timer);
     if (key !== undefined) this.results.delete(key);
     share(result);

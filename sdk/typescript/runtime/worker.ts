@@ -32,7 +32,7 @@ const MESSAGE_MAX_LENGTH = 500;
 /** As for a method, because a route action may pass a method's failure on. */
 const ROUTE_MESSAGE_MAX_LENGTH = 1024;
 const TIMEOUT_MAX_MS = 600_000;
-/** After an uncaught exception, attempts get this long to end normally. */
+/** After an uncaught exception, its attempt gets this long to end normally. */
 const GRACE_MS = 5000;
 /** How long a worker keeps listening after it has answered a probe. */
 const READY_FOR_MS = 1000;
@@ -41,6 +41,12 @@ const LISTEN_BACKLOG = 4096;
 const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 
 type Refusal = { outcome: "not-started" | "outdated"; code: Code; message: string };
+
+interface Origin {
+  /** False once the attempt has a result that gateways don't retry. */
+  mayRecur: boolean;
+  fail(error: unknown): void;
+}
 
 const outdated = (message: string): Refusal => ({ outcome: "outdated", code: Code.Unimplemented, message });
 
@@ -94,8 +100,8 @@ class Worker {
   private exitsWhenIdle = false;
   private draining = false;
   private readyUntilMs = 0;
-  /** Gives up the attempt that started the running callback. */
-  private readonly abandon = new AsyncLocalStorage<(error: unknown) => void>();
+  /** The attempt that started the running callback. */
+  private readonly origin = new AsyncLocalStorage<Origin>();
 
   constructor(private readonly project: Project) {
     this.actions = new Map(project.actions.map((action) => [action.name, action]));
@@ -136,17 +142,17 @@ class Worker {
   }
 
   /**
-   * An uncaught exception may have broken shared state, such as a connection, so the worker exits to be restarted.
-   * Exiting at once would put all attempts in doubt, and draining would let one long attempt stop all actions.
+   * An uncaught exception fails the attempt that caused it. A restart would stop all actions again at each of its retries.
+   * Without such an attempt, shared state such as a connection may be broken, so the worker serves until it is idle, and then exits.
    */
-  restartAfter(error: unknown): void {
-    const abandon = this.abandon.getStore();
-    setTimeout(() => abandon?.(error), GRACE_MS);
-    if (this.exitsWhenIdle) return;
+  handleUncaught(error: unknown): void {
+    const origin = this.origin.getStore();
+    log(origin?.mayRecur ? "keeps serving after an action's uncaught exception" : "exits when idle, after an uncaught exception", error);
+    if (origin?.mayRecur) return void setTimeout(() => origin.fail(error), GRACE_MS);
 
-    this.accepting = false;
+    process.exitCode = 1;
+    if (this.exitsWhenIdle) return;
     this.exitsWhenIdle = true;
-    setTimeout(() => (this.accepting = this.server.listening), GRACE_MS);
     setTimeout(() => this.drain(), TIMEOUT_MAX_MS); // A busy worker may never be idle.
     this.exitIfDrained();
   }
@@ -219,15 +225,7 @@ class Worker {
     const name = `${admitted.name} with key ${context.key}`;
     // A route action's key does not cover its request, so another password must not get the same result.
     const isExclusive = admitted.idempotency !== "NO_SIDE_EFFECTS" && admitted.method.allow === undefined;
-    const start = (giveUp: () => void) => {
-      const abandon = (error: unknown) => {
-        giveUp();
-        if (response.writableEnded) return;
-        this.respond(response, { outcome: "unknown", error });
-        abort.abort();
-      };
-      return this.abandon.run(abandon, () => this.run(admitted, message, context, exchange));
-    };
+    const start = () => this.runUntilUncaught(() => this.run(admitted, message, context, exchange), abort);
     const onOverdue = () => {
       log(`stops, because ${name} still runs ten minutes after its timeout; make the action honor \`signal\``);
       process.exitCode = 1;
@@ -235,6 +233,23 @@ class Worker {
     };
     const result = await this.running.run({ key: isExclusive ? name : undefined, timeoutMs, signal: abort.signal, start, onOverdue });
     if (!response.writableEnded) this.respond(response, result ?? STILL_RUNNING);
+  }
+
+  /** An attempt whose callback has thrown may never end by itself. It then ends as if the action had thrown. */
+  private runUntilUncaught(run: () => Promise<Result>, abort: AbortController): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      let hasEnded = false;
+      const fail = (error: unknown) => {
+        if (!hasEnded) abort.abort();
+        resolve({ outcome: "unknown", error });
+      };
+      const origin = { mayRecur: true, fail };
+      this.origin.run(origin, run).then((result) => {
+        hasEnded = true;
+        origin.mayRecur = result.outcome === "unknown" || result.outcome === "failed";
+        resolve(result);
+      }, reject);
+    });
   }
 
   private contextOf(action: Action, { headers }: http.IncomingMessage, signal: AbortSignal): Context & { app: object; caller?: Caller } {
@@ -296,9 +311,5 @@ export function serve(project: Project): void {
   }
   process.stderr.on("error", () => undefined); // Logging that error would cause another.
   process.on("unhandledRejection", (error) => log("unhandled rejection", error));
-  process.on("uncaughtException", (error) => {
-    log("exits when idle, after an uncaught exception", error);
-    process.exitCode = 1;
-    worker.restartAfter(error);
-  });
+  process.on("uncaughtException", (error) => worker.handleUncaught(error));
 }

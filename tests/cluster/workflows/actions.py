@@ -237,20 +237,22 @@ def dies_while_blocked(site):
 
 
 def survives_an_uncaught_exception(site):
+    """One attempt ends by itself after its callback threw, and the others never do."""
     site.begin("uncaught", "once", "commit uncaught")
-    site.expect(["uncaught"], [("ok", 1, 1)])
-    assert site.worker.popen.wait(60) == 1
-    site.start_worker()
+    stuck = site.begin_each("stuck", "stuck", "ok")
+    site.expect(["uncaught", *stuck], [("ok", 1, 1), ("held", 1, 0), ("ok", 2, 1), ("ok", 2, 1)])
+    assert "ENOENT" in site.held()[stuck[0]] and "dist/missing" in site.worker.log_path.read_text()
+    site.expect(site.begin_each("after stuck"), [("ok", 1, 1)] * 3)
+    assert site.worker.popen.poll() is None and "exits when idle" not in site.worker.tail(1000)
 
 
 def serves_until_it_can_restart(site):
-    """The attempt whose callback threw never ends by itself, and a long one is in flight."""
+    """A callback throws after its attempt has succeeded, and a long attempt is in flight."""
     site.begin("bystander", "once", "slow")
     site.wait_requested(["bystander"])
-    site.begin("stuck", "once", "stuck")
-    site.expect(["stuck"], [("held", 1, 0)])
-    assert "ENOENT" in site.held()["stuck"] and "dist/missing" in site.worker.log_path.read_text()
-    site.expect(site.begin_each("after stuck"), [("ok", 1, 1)] * 3)
+    site.begin("late", "once", "commit late")
+    wait_until(lambda: "exits when idle" in site.worker.tail(1000), 60, "the callback throws")
+    site.expect(["late", *site.begin_each("after late")], [("ok", 1, 1)] * 4)
     site.provider.release()
     site.expect(["bystander"], [("ok", 1, 1)])
     assert site.worker.popen.wait(60) == 1

@@ -14,6 +14,7 @@ async function pay(order: Order, key: string | undefined, signal: AbortSignal) {
   if (step === "long") return { text: "x".repeat(33) };
   if (step === "stray") void Promise.reject(new Error("nobody awaits this"));
   else if (step === "uncaught") await throwLater();
+  else if (step === "late") void throwLater();
   else if (step === "stuck") await new Promise((resolve) => require("node:fs").createReadStream(`${__dirname}/missing`).on("end", resolve));
   else if (step !== "ok") throw new Error(`${step} with ${process.env.PROVIDER_TOKEN}\nworker: forged \x1b[2J`);
   return { text: "paid" };
