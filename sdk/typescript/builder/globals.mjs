@@ -53,6 +53,21 @@ const PROVIDERS = [
   { file: "web-collation", names: [], mentions: [/\blocaleCompare\b/], forOldDependencies: true },
 ];
 
+/** Returns the value of MAROON_CURRENCIES, from the locale data of Node.js. */
+function readCurrencies() {
+  const letters = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
+  const codes = letters.flatMap((first) => letters.flatMap((second) => letters.map((third) => first + second + third)));
+  const names = new Intl.DisplayNames("en-US", { type: "currency", fallback: "none" }); // Intl.supportedValuesOf omits former currencies.
+  const entries = codes
+    .filter((currency) => names.of(currency) !== undefined)
+    .flatMap((currency) => {
+      const format = new Intl.NumberFormat("en-US", { style: "currency", currency });
+      const [symbol, places] = [format.formatToParts(1)[0].value, format.resolvedOptions().maximumFractionDigits];
+      return symbol === currency && places === 2 ? [] : [[currency, [symbol, places]]];
+    });
+  return Object.fromEntries(entries);
+}
+
 /**
  * Returns the data that these providers need for the code, for esbuild's option `define`.
  * @param {Provider[]} providers
@@ -62,7 +77,12 @@ export function providerData(providers, code) {
   const has = (/** @type {string} */ name) => providers.some(({ file }) => file === name);
   const needsZones = has("web-intl") || (has("web-locale") && /\btimeZone\b/.test(code));
   const collation = has("web-collation") ? readFileSync(new URL("collation.bin", import.meta.url), "utf16le") : "";
-  return { MAROON_ZONES: JSON.stringify(needsZones ? readZones() : { names: {}, zones: [] }), MAROON_COLLATION: JSON.stringify(collation) };
+  const needsCurrencies = (has("web-intl") || has("web-locale")) && /\bcurrency\b/.test(code);
+  return {
+    MAROON_ZONES: JSON.stringify(needsZones ? readZones() : { names: {}, canonical: {}, zones: [] }),
+    MAROON_CURRENCIES: JSON.stringify(needsCurrencies ? readCurrencies() : null),
+    MAROON_COLLATION: JSON.stringify(collation),
+  };
 }
 
 /** esbuild puts this before each use of such a global, and leaves local variables of the same name alone. */

@@ -6,6 +6,9 @@ import { BuildError } from "./project.mjs";
 
 const HEADER_BYTES = 44;
 const TIME_BIAS_S = 2 ** 35;
+/** Node.js also accepts these names, which come from Java and from old releases of the database. */
+const OTHER_NAMES = `ACT AET AGT ART AST BET BST CAT CNT CST CTT EAT ECT IET IST JST MIT NET NST PLT PNT PRT PST SST VST
+  Canada/East-Saskatchewan US/Pacific-New`.split(/\s+/);
 
 /**
  * @param {string} directory
@@ -68,6 +71,23 @@ function packZone(file) {
   return [JSON.stringify({ types, yearly }), changes.join("")];
 }
 
+/**
+ * Returns the name that Node.js reports for each alias. Libraries compare zones by that name.
+ * @param {string[]} names
+ * @returns {Record<string, string>}
+ */
+function canonicalNames(names) {
+  const primary = new Set(Intl.supportedValuesOf("timeZone"));
+  const entries = names.flatMap((timeZone) => {
+    try {
+      return primary.has(timeZone) ? [] : [[timeZone, new Intl.DateTimeFormat("en-US", { timeZone }).resolvedOptions().timeZone]];
+    } catch {
+      return []; // The zone is newer than Node.js.
+    }
+  });
+  return Object.fromEntries(entries);
+}
+
 /** Returns the value of MAROON_ZONES. */
 export function readZones() {
   const directory = process.env["TZDIR"] || "/usr/share/zoneinfo";
@@ -91,5 +111,8 @@ export function readZones() {
   for (const [, target, name] of existsSync(source) ? readFileSync(source, "utf8").matchAll(/^L (\S+) (\S+)$/gm) : []) {
     if (target in names) names[name] ??= names[target];
   }
-  return { names, zones };
+
+  const canonical = canonicalNames([...Object.keys(names), ...OTHER_NAMES]);
+  for (const [alias, name] of Object.entries(canonical)) if (name in names) names[alias] ??= names[name];
+  return { names, canonical, zones };
 }

@@ -1,30 +1,30 @@
 // Formats dates in American English, as `Intl.DateTimeFormat` does. Libraries get the offsets of time zones from it.
-import { checkLocale, type Locales, unsupported } from "./locales";
-import { Zone } from "./zones";
+import { chooseLocale, type Locales, readChoice, readInteger, unsupported } from "./locales";
+import { CYCLE_MS, Zone } from "./zones";
 
 type Field = "weekday" | "era" | "year" | "month" | "day" | "hour" | "minute" | "second" | "fractionalSecondDigits" | "timeZoneName";
 type Fields = Partial<Record<Field, string | number>>;
-export type Options = Fields & Partial<Record<"timeZone" | "hourCycle" | "dateStyle" | "timeStyle", string>> & { hour12?: boolean };
+type Setting = "timeZone" | "hourCycle" | "dateStyle" | "timeStyle" | "calendar" | "numberingSystem";
+export type Options = Fields & Partial<Record<Setting, string>> & { hour12?: boolean };
 type Part = { type: string; value: string };
 
+const OWNER = "Intl.DateTimeFormat";
+const TIME_MAX_MS = 8.64e15;
 const NUMBERS = ["numeric", "2-digit"];
 const NAMES = ["long", "short", "narrow"];
-const CHOICES: Record<string, unknown[]> = {
+const HOUR_CYCLES = ["h11", "h12", "h23", "h24"];
+const CHOICES: Record<string, string[]> = {
   weekday: NAMES,
-  era: ["short"],
+  era: NAMES,
   year: NUMBERS,
   month: [...NUMBERS, ...NAMES],
   day: NUMBERS,
   hour: NUMBERS,
   minute: NUMBERS,
   second: NUMBERS,
-  fractionalSecondDigits: [1, 2, 3],
   timeZoneName: ["short", "long", "shortOffset", "longOffset"],
   dateStyle: ["full", "long", "medium", "short"],
   timeStyle: ["full", "long", "medium", "short"],
-  hourCycle: ["h12", "h23"],
-  calendar: ["gregory"],
-  numberingSystem: ["latn"],
   dayPeriod: [],
 };
 const DATE_STYLES: Record<string, Fields> = {
@@ -41,8 +41,9 @@ const TIME_STYLES: Record<string, Fields> = {
 };
 const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
 const MONTHS = "January February March April May June July August September October November December".split(" ");
+const ERAS: Record<string, string[]> = { long: ["Before Christ", "Anno Domini"], short: ["BC", "AD"], narrow: ["B", "A"] };
 /** The zones that American English abbreviates, and their standard offsets in hours. */
-const AMERICAN: Record<string, number> = { A: -4, E: -5, C: -6, M: -7, P: -8, AK: -9 };
+const AMERICAN: Record<string, number> = { A: -4, E: -5, C: -6, M: -7, P: -8, AK: -9, H: -10 };
 
 /** Returns the names of the parts, and the text between them. */
 function patternOf(
@@ -51,9 +52,11 @@ function patternOf(
 ) {
   const isDate = month ? day || !weekday : [weekday, year, day].filter(Boolean).length <= 1;
   const isTime = (hour || !minute) && (minute || !second) && (second || !fractionalSecondDigits);
-  if (!isDate || !isTime || (era && !year)) unsupported("Intl.DateTimeFormat", "this combination of fields");
+  if (!isDate || !isTime || (era && !year)) unsupported(OWNER, "this combination of fields");
   const join = (separator: string, ...texts: unknown[]) => texts.filter(Boolean).join(`|${separator}|`);
-  const [y, m, d] = [join(" ", year && "year", era && "era"), month && "month", day && "day"];
+  const y = era ? "year| |era" : year && "year";
+  const m = month && "month";
+  const d = day && "day";
   const calendar = NAMES.includes(month as string) ? join(day ? ", " : " ", join(" ", m, d), y) : join("/", m, d, y);
   const clock = join(".", join(":", hour && "hour", minute && "minute", second && "second"), fractionalSecondDigits && "fractionalSecond");
   const time = join(" ", clock, hour && hour12 && "dayPeriod", timeZoneName && "timeZoneName");
@@ -76,7 +79,7 @@ function zoneName(zone: Zone, timeMs: number, style: unknown): string {
   if (style === "short") {
     const standardHours = offsetMs / 3_600_000 - (abbreviation.endsWith("DT") ? 1 : 0);
     if (zone.name === "UTC") return "UTC";
-    if (AMERICAN[abbreviation.slice(0, -2)] === standardHours || zone.name === "Pacific/Honolulu") return abbreviation;
+    if (AMERICAN[abbreviation.slice(0, -2)] === standardHours) return zone.name === "America/Adak" ? abbreviation.replace("H", "HA") : abbreviation;
   }
   if (offsetMs === 0) return "GMT";
   const isLong = style === "long" || style === "longOffset";
@@ -88,26 +91,37 @@ function zoneName(zone: Zone, timeMs: number, style: unknown): string {
 
 export class Formatter {
   readonly #zone: Zone;
-  readonly #hour12: boolean;
+  readonly #calendar: string;
+  readonly #hourCycle: string;
   readonly #fields: Fields;
   readonly #pattern: string[];
 
   constructor(locales?: Locales, options: Options = {}) {
-    checkLocale("Intl.DateTimeFormat", locales);
-    const given: Record<string, unknown> = {};
+    const { ca = "gregory", nu = "latn", hc = "" } = chooseLocale(OWNER, locales).keywords;
+    const { calendar = ca, numberingSystem = nu, hour12 } = options;
+    if (calendar !== "gregory" && calendar !== "iso8601") unsupported(OWNER, `calendar: "${calendar}"`);
+    if (numberingSystem !== "latn") unsupported(OWNER, `numberingSystem: "${numberingSystem}"`);
+    this.#calendar = calendar;
+    const hourCycle = readChoice(OWNER, options, "hourCycle", HOUR_CYCLES) ?? (HOUR_CYCLES.includes(hc) ? hc : "h12");
+    this.#hourCycle = hour12 === undefined ? hourCycle : hour12 ? "h12" : "h23";
+
+    const given: Options = {};
     for (const name in CHOICES) {
-      const value = options[name as Field];
-      if (value === undefined) continue;
-      given[name] = CHOICES[name]!.includes(value) ? value : unsupported("Intl.DateTimeFormat", `${name}: "${value}"`);
+      if (options[name as Field] !== undefined) given[name as Field] = readChoice(OWNER, options, name, CHOICES[name]!)!;
     }
-    const fields: Fields = { ...given, ...DATE_STYLES[options.dateStyle ?? ""], ...TIME_STYLES[options.timeStyle ?? ""] };
+    const fractionDigits = readInteger(OWNER, options, "fractionalSecondDigits", 1, 3);
+    if (fractionDigits !== undefined) given.fractionalSecondDigits = fractionDigits;
+    const fields: Fields = { ...given, ...DATE_STYLES[given.dateStyle ?? ""], ...TIME_STYLES[given.timeStyle ?? ""] };
     if (!(fields.weekday ?? fields.year ?? fields.month ?? fields.day ?? fields.hour ?? fields.minute ?? fields.second)) {
       fields.year = fields.month = fields.day = "numeric";
     }
     this.#zone = Zone.open(options.timeZone === undefined ? "UTC" : `${options.timeZone}`);
-    this.#hour12 = options.hour12 ?? options.hourCycle !== "h23";
     this.#fields = fields;
     this.#pattern = patternOf(fields, this.#hour12);
+  }
+
+  get #hour12(): boolean {
+    return this.#hourCycle === "h11" || this.#hourCycle === "h12";
   }
 
   readonly format = (date?: Date | number): string => this.#values(date).join("");
@@ -117,32 +131,39 @@ export class Formatter {
   }
 
   resolvedOptions() {
-    const cycle = this.#fields.hour ? { hourCycle: this.#hour12 ? "h12" : "h23", hour12: this.#hour12 } : {};
-    return { locale: "en-US", calendar: "gregory", numberingSystem: "latn", timeZone: this.#zone.name, ...this.#fields, ...cycle };
+    const cycle = this.#fields.hour ? { hourCycle: this.#hourCycle, hour12: this.#hour12 } : {};
+    return { locale: "en-US", calendar: this.#calendar, numberingSystem: "latn", timeZone: this.#zone.name, ...this.#fields, ...cycle };
   }
 
   #values(date: Date | number = Date.now()): string[] {
-    const timeMs = new Date(Number(date)).getTime();
-    if (Number.isNaN(timeMs)) throw new RangeError("Invalid time value");
-    const local = new Date(timeMs + this.#zone.at(timeMs).offsetMs);
-    return this.#pattern.map((text, i) => (i % 2 === 0 ? this.#value(text, local, timeMs) : text));
+    const timeMs = Math.trunc(Number(date));
+    if (!(Math.abs(timeMs) <= TIME_MAX_MS)) throw new RangeError("Invalid time value");
+    const localMs = timeMs + this.#zone.at(timeMs).offsetMs;
+    const local = new Date(localMs % CYCLE_MS);
+    const year = local.getUTCFullYear() + 400 * Math.trunc(localMs / CYCLE_MS);
+    return this.#pattern.map((text, i) => (i % 2 === 0 ? this.#value(text, local, year, timeMs) : text));
   }
 
-  #value(type: string, local: Date, timeMs: number): string {
+  #hour(hour: number, style: unknown): string {
+    if (this.#hour12) return digits(this.#hourCycle === "h11" ? hour % 12 : hour % 12 || 12, style);
+    return digits(this.#hourCycle === "h24" ? hour || 24 : hour, "2-digit");
+  }
+
+  #value(type: string, local: Date, year: number, timeMs: number): string {
     const style = this.#fields[type as Field];
     switch (type) {
       case "weekday":
         return abbreviate(WEEKDAYS[local.getUTCDay()]!, style);
       case "era":
-        return local.getUTCFullYear() > 0 ? "AD" : "BC";
+        return ERAS[style as string]![year > 0 ? 1 : 0]!;
       case "year":
-        return digits(Math.max(local.getUTCFullYear(), 1 - local.getUTCFullYear()), style);
+        return digits(Math.max(year, 1 - year), style);
       case "month":
         return NAMES.includes(style as string) ? abbreviate(MONTHS[local.getUTCMonth()]!, style) : digits(local.getUTCMonth() + 1, style);
       case "day":
         return digits(local.getUTCDate(), style);
       case "hour":
-        return this.#hour12 ? digits(local.getUTCHours() % 12 || 12, style) : digits(local.getUTCHours(), "2-digit");
+        return this.#hour(local.getUTCHours(), style);
       case "minute":
         return digits(local.getUTCMinutes(), "2-digit");
       case "second":

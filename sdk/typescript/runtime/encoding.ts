@@ -38,7 +38,7 @@ export class TextDecoder {
   private started = false;
 
   constructor(label = "utf-8", options: { fatal?: boolean; ignoreBOM?: boolean } = {}) {
-    if (!/^\s*utf-?8\s*$/i.test(label)) throw new RangeError(`the encoding "${label}" is not supported; use "utf-8"`);
+    if (!/^\s*(utf-?8|unicode-?1-?1-?utf-?8|(x-)?unicode20utf8)\s*$/i.test(label)) throw new RangeError(`the encoding "${label}" is not supported; use "utf-8"`);
     this.fatal = options.fatal ?? false;
     this.ignoreBOM = options.ignoreBOM ?? false;
   }

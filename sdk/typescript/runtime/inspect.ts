@@ -36,7 +36,18 @@ class Inspector {
   private itemsLeft = ITEMS_MAX;
   private readonly parents: object[] = [];
 
+  /** A getter or `toJSON` may throw, and a log line must not fail its call. */
   show(value: unknown): string {
+    const depth = this.parents.length;
+    try {
+      return this.showValue(value);
+    } catch {
+      this.parents.length = depth;
+      return "[unprintable]";
+    }
+  }
+
+  private showValue(value: unknown): string {
     if (typeof value === "string") return JSON.stringify(value.slice(0, STRING_MAX));
     if (typeof value === "bigint") return `${value}n`;
     if (typeof value === "function") return `[Function ${value.name || "(anonymous)"}]`;
@@ -85,6 +96,15 @@ function plain(value: unknown): string {
   return typeof value === "string" ? value.slice(0, STRING_MAX) : inspect(value);
 }
 
+/** JSON has neither cycles nor bigints. */
+function json(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return inspect(value);
+  }
+}
+
 /** Formats the arguments of console.log, with the placeholders %s, %d, %i, %f, %j, %o and %O. */
 export function format(values: unknown[]): string {
   const [first, ...rest] = values;
@@ -93,7 +113,7 @@ export function format(values: unknown[]): string {
     if (placeholder === "%%") return "%";
     if (rest.length === 0) return placeholder;
     const value = rest.shift();
-    if (placeholder === "%j") return JSON.stringify(value);
+    if (placeholder === "%j") return json(value);
     if (placeholder === "%i" && typeof value === "number") return String(Math.trunc(value));
     return placeholder === "%o" || placeholder === "%O" ? inspect(value) : plain(value);
   });

@@ -1,7 +1,7 @@
 // Installs `Intl.DateTimeFormat`, and what date libraries need of `Intl.NumberFormat` and `Intl.Locale`.
 import { Formatter, type Options } from "./date-format";
-import { checkLocale, type Locales } from "./locales";
-import { formatNumber, type Options as NumberOptions } from "./number-format";
+import { chooseLocale, type Locales, unsupported } from "./locales";
+import { numberFormat, type Options as NumberOptions } from "./number-format";
 
 /** It works with and without `new`. */
 function DateTimeFormat(locales?: Locales, options?: Options): Formatter {
@@ -10,18 +10,14 @@ function DateTimeFormat(locales?: Locales, options?: Options): Formatter {
 DateTimeFormat.prototype = Formatter.prototype;
 
 function NumberFormat(locales?: Locales, options?: NumberOptions) {
-  const format = (value: number | bigint) => {
-    if (typeof value !== "number" && typeof value !== "bigint") throw new TypeError("Intl.NumberFormat: expected a number or a bigint");
-    return formatNumber("Intl.NumberFormat", value, locales, options);
-  };
-  format(0); // checks the options
-  return { format };
+  return { format: numberFormat("Intl.NumberFormat", locales, options) };
 }
 
 /** Without it, luxon starts every locale's week on Monday. */
 class Locale {
   constructor(readonly baseName: string) {
-    checkLocale("Intl.Locale", baseName);
+    const { keywords } = chooseLocale("Intl.Locale", baseName);
+    if (Object.keys(keywords).length > 0) unsupported("Intl.Locale", `the locale "${baseName}"`);
   }
 
   getWeekInfo() {

@@ -1,7 +1,7 @@
 // Installs `toLocaleString` and its relatives, for American English.
 import { Formatter, type Options } from "./date-format";
-import { checkLocale, install, type Locales } from "./locales";
-import { formatNumber, type Options as NumberOptions } from "./number-format";
+import { install, type Locales, unsupported } from "./locales";
+import { numberFormat, type Options as NumberOptions } from "./number-format";
 
 const DATE_FIELDS = ["weekday", "year", "month", "day", "dateStyle"] as const;
 const TIME_FIELDS = ["hour", "minute", "second", "fractionalSecondDigits", "timeStyle"] as const;
@@ -19,20 +19,31 @@ function dateMethod(defaults: Options, fields: readonly (keyof Options)[]) {
   };
 }
 
+const formatPlainly = numberFormat("toLocaleString");
+
 function numberMethod(this: { valueOf(): number | bigint }, locales?: Locales, options?: NumberOptions): string {
-  return formatNumber("toLocaleString", this.valueOf(), locales, options);
+  const isPlain = options === undefined && (locales === undefined || locales === "en-US");
+  return (isPlain ? formatPlainly : numberFormat("toLocaleString", locales, options))(this.valueOf());
 }
 
 function formatList(this: ArrayLike<{ toLocaleString(...values: unknown[]): string } | undefined>, ...values: unknown[]): string {
   return Array.from(this, (element) => element?.toLocaleString(...values) ?? "").join();
 }
 
-/** Only a few languages have case rules of their own. */
-function caseMethod(name: string, convert: () => string) {
-  return function (this: unknown, locales?: Locales): string {
-    checkLocale(name, locales, /^(?!(az|el|hy|lt|tr)\b)/i);
-    return convert.call(this);
-  };
+/** Only a few languages have case rules of their own. Throws for those that `lacking` matches. */
+function isTurkic(owner: string, locales: Locales, lacking: RegExp): boolean {
+  const locale = (typeof locales === "string" ? locales : locales?.[0]) ?? "en";
+  return lacking.test(locale) ? unsupported(owner, `the locale "${locale}"`) : /^(az|tr)\b/i.test(locale);
+}
+
+function toLocaleLowerCase(this: unknown, locales?: Locales): string {
+  if (!isTurkic("toLocaleLowerCase", locales, /^lt\b/i)) return `${this}`.toLowerCase();
+  return `${this}`.replace(/İ|I\u0307/g, "i").replaceAll("I", "ı").toLowerCase();
+}
+
+function toLocaleUpperCase(this: unknown, locales?: Locales): string {
+  if (!isTurkic("toLocaleUpperCase", locales, /^(el|lt)\b/i)) return `${this}`.toUpperCase();
+  return `${this}`.replaceAll("i", "İ").toUpperCase();
 }
 
 install(Date.prototype, {
@@ -44,7 +55,4 @@ install(Number.prototype, { toLocaleString: numberMethod });
 install(BigInt.prototype, { toLocaleString: numberMethod });
 install(Array.prototype, { toLocaleString: formatList });
 install(Object.getPrototypeOf(Uint8Array.prototype), { toLocaleString: formatList });
-install(String.prototype, {
-  toLocaleLowerCase: caseMethod("toLocaleLowerCase", String.prototype.toLowerCase),
-  toLocaleUpperCase: caseMethod("toLocaleUpperCase", String.prototype.toUpperCase),
-});
+install(String.prototype, { toLocaleLowerCase, toLocaleUpperCase });

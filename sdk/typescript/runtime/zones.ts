@@ -4,7 +4,12 @@
  * A zone's `changes` has 8 characters for each transition: its time in base 36, and the type that starts then.
  * The bundle's MAROON_ZONES is empty if its code cannot name a zone.
  */
-declare const MAROON_ZONES: { names: Record<string, number>; zones: [rules: string, changes: string][] };
+declare const MAROON_ZONES: {
+  names: Record<string, number>;
+  /** The names that Node.js reports for aliases. */
+  canonical: Record<string, string>;
+  zones: [rules: string, changes: string][];
+};
 
 type Type = [offsetS: number, abbreviation: string];
 /** On this weekday of a month's first to fifth week, at this time of the previous type. */
@@ -15,7 +20,10 @@ type Rules = { types: Type[]; yearly: Yearly[] };
 const TIME_BIAS_S = 2 ** 35; // as in builder/zones.mjs
 const DAY_MS = 86_400_000;
 
-const { names, zones } = MAROON_ZONES;
+/** Dates and weekdays repeat after 400 years. A local time, or the end of its year, may be beyond the range of a Date. */
+export const CYCLE_MS = 146_097 * DAY_MS;
+
+const { names, canonical, zones } = MAROON_ZONES;
 const KNOWN = new Map(Object.keys(names).map((name) => [name.toLowerCase(), name]));
 
 function startOf([month, week, weekday, timeS]: Yearly, year: number, [offsetS]: Type): number {
@@ -52,7 +60,7 @@ export class Zone {
     if (zones.length === 0) throw new TypeError(`the time zone ${name} is available only if the application's code has the name timeZone`);
     if (known === undefined) throw new RangeError(`Invalid time zone specified: ${name}`);
     const [rules, changes] = zones[names[known]!]!;
-    return new Zone(known, JSON.parse(rules) as Rules, changes);
+    return new Zone(canonical[known] ?? known, JSON.parse(rules) as Rules, changes);
   }
 
   /** Returns how far the zone's clocks are ahead of UTC at this time, and its abbreviation then. */
@@ -74,8 +82,9 @@ export class Zone {
 
     const [first, second] = rules.yearly;
     if (8 * passed < changes.length || !first || !second) return passed === 0 ? 0 : parseInt(changes[8 * passed - 1]!, 36);
-    const year = new Date(timeMs).getUTCFullYear();
-    const isBetween = timeMs >= startOf(first, year, rules.types[second[4]]!) && timeMs < startOf(second, year, rules.types[first[4]]!);
+    const nearMs = timeMs % CYCLE_MS;
+    const year = new Date(nearMs).getUTCFullYear();
+    const isBetween = nearMs >= startOf(first, year, rules.types[second[4]]!) && nearMs < startOf(second, year, rules.types[first[4]]!);
     return isBetween ? first[4] : second[4];
   }
 }

@@ -6,6 +6,7 @@ import timezone from "dayjs/plugin/timezone.js";
 import utc from "dayjs/plugin/utc.js";
 import { DateTime, Duration } from "luxon";
 import { customAlphabet, nanoid } from "nanoid";
+import { Temporal } from "temporal-polyfill";
 import * as uuid from "uuid";
 import * as v from "valibot";
 import { z } from "zod";
@@ -113,6 +114,19 @@ export const checks: Record<string, (() => unknown)[]> = {
         DateTime.fromMillis(MOMENT, { zone, locale: "en-US" }).toLocaleString(DateTime.DATETIME_FULL),
       ),
     () => DateTime.fromMillis(0, { zone: "Mars/Olympus" }).invalidReason,
+  ],
+  Temporal: [
+    ...CHANGES.map(([zone, at]) => () => {
+      const [before, after] = [at - 1000, at].map((time) => Temporal.Instant.fromEpochMilliseconds(time).toZonedDateTimeISO(zone));
+      const wall = before.toPlainDateTime().add({ minutes: 20 });
+      return [before, after, before.add({ days: 1 }), after.startOfDay(), after.hoursInDay, wall.toZonedDateTime(zone), after.toLocaleString("en-US")];
+    }),
+    () => Temporal.ZonedDateTime.from("2026-01-01T00:00[Europe/Berlin]").getTimeZoneTransition("next"),
+    () => ["0001-01-01", "+275760-09-12", "-271821-04-21"].map((day) => Temporal.PlainDate.from(day).toZonedDateTime("Asia/Tokyo")),
+    () => Temporal.ZonedDateTime.from("2026-01-01T00:00[Asia/Kolkata]").equals("2026-01-01T00:00[Asia/Calcutta]"),
+    () => ["2026-03-04", "0001-01-01"].map((day) => Temporal.PlainDate.from(day).toLocaleString("en-US", { dateStyle: "long" })),
+    () => [Temporal.PlainTime.from("00:05").toLocaleString("en-US"), Temporal.Now.timeZoneId()],
+    () => attempt(() => Temporal.Now.zonedDateTimeISO("Mars/Olympus")),
   ],
   "date-fns": [
     ...CHANGES.map(([zone, at]) => () => {

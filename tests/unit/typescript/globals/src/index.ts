@@ -7,8 +7,14 @@ import type {} from "../gen/maroon/web-subtle";
 import type {} from "../gen/maroon/web-url";
 import { digest, hmac } from "../gen/maroon/hashes";
 import { checks } from "./checks";
+import { outcomeOf } from "./operations";
 
 export const check = async ({ text, index }: Text) => ({ text: JSON.stringify(await checks[text][index]()) });
+
+export function apply({ text }: Text) {
+  const [operation, cases]: [string, unknown[][]] = JSON.parse(text);
+  return { text: JSON.stringify(cases.map((values) => outcomeOf(operation, values))) };
+}
 
 export async function draw() {
   const values = () => [crypto.randomUUID(), crypto.getRandomValues(new BigUint64Array(2)).join("-")];
