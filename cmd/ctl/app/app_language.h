@@ -23,6 +23,9 @@ struct app_language {
      * in which `*` also matches a slash. `ignored` must cover all that a build writes, and also applies to
      * directories ("target"). Hidden files and node_modules are always ignored. */
     const char *const *watched, *const *ignored;
+    /* Files in which `build_quickly` or its checks list further inputs, a path on each line. These
+     * inputs are watched wherever they are. NULL-terminated, or NULL. */
+    const char *const *input_lists;
     /* Whether the last build depended on such a file. NULL: it may depend on all of them. */
     bool (*is_input)(const char *directory, const char *name);
 

@@ -13,6 +13,7 @@
 #define TARGET "wasm32-unknown-unknown"
 #define GENERATED "src/generated"
 #define OUTPUT "target/maroon-output" /* what a step printed for this program */
+#define INPUTS "target/maroon-inputs"
 
 /* Puts first on $PATH a toolchain that has the target. The first cargo on $PATH is often rustup's, while
  * the target came with the distribution's. deploy/rust.sh searches in the same way. Scripts run in the
@@ -50,12 +51,33 @@
     "-Ctarget-feature=+bulk-memory,+mutable-globals,+nontrapping-fptoint "                     \
     "-Clink-arg=--initial-memory=67108864 -Clink-arg=--export=__stack_pointer "                \
     "-Clink-arg=--export=__heap_base >" OUTPUT OR_NAME_TOOLCHAIN
+
+/* Lists the sources that cargo has recorded, and the manifests above them. A build that fails records
+ * none, so the list then has all sources of the local packages. */
+#define LIST_INPUTS_AT_EXIT                                                               \
+    "sources() {\n"                                                                       \
+    "  sed 's/\\\\ /\\t/g; s/^[^ ]* //' \"$CARGO_TARGET_DIR\"/" TARGET                    \
+    "/release/*.d | tr ' \\t' '\\n '\n"                                                   \
+    "  [ \"$1\" = 0 ] || cargo tree --offline --prefix none --target " TARGET " |\n"      \
+    "    sed -n 's|^[^/]*(\\(/[^)]*\\)).*|\\1|p' | sort -u | while read -r package; do\n" \
+    "      find \"$package\" -name target -prune -o -name '*.rs' -print\n"                \
+    "    done\n"                                                                          \
+    "}\n"                                                                                 \
+    "list_inputs() {\n"                                                                   \
+    "  sources $? 2>/dev/null |\n"                                                        \
+    "    grep -vF -e \"$(pwd -P)/" GENERATED "/\" -e \"$CARGO_TARGET_DIR/\" |\n"          \
+    "    awk '{ print; while (sub(\"/[^/]*$\", \"\")) print $0 \"/Cargo.toml\" }' |\n"    \
+    "    sort -u >" INPUTS "\n"                                                           \
+    "}\n"                                                                                 \
+    "trap list_inputs EXIT\n"
+
 static const char BUILD[] = CHOOSE_TOOLCHAIN BUILD_MODULE;
 /* For `app dev` and tests: an incremental build, whatever the project's release profile says. */
-static const char BUILD_QUICKLY[] = CHOOSE_TOOLCHAIN
-    "export CARGO_TARGET_DIR=\"${CARGO_TARGET_DIR:-target}/maroon-dev\" "
-    "CARGO_PROFILE_RELEASE_LTO=off "
-    "CARGO_PROFILE_RELEASE_INCREMENTAL=true CARGO_PROFILE_RELEASE_CODEGEN_UNITS=256\n" BUILD_MODULE;
+static const char BUILD_QUICKLY[] =
+    CHOOSE_TOOLCHAIN "export CARGO_TARGET_DIR=\"${CARGO_TARGET_DIR:-target}/maroon-dev\" "
+                     "CARGO_PROFILE_RELEASE_LTO=off "
+                     "CARGO_PROFILE_RELEASE_INCREMENTAL=true "
+                     "CARGO_PROFILE_RELEASE_CODEGEN_UNITS=256\n" LIST_INPUTS_AT_EXIT BUILD_MODULE;
 static const char LIST_TESTS[] =
     CHOOSE_TOOLCHAIN "cargo test --quiet -- --list --format=terse >" OUTPUT OR_NAME_TOOLCHAIN;
 static const char RUN_TESTS[] = CHOOSE_TOOLCHAIN "exec cargo test -- \"$@\"";
@@ -171,6 +193,7 @@ const struct app_language app_language_rust = {
         "unsafe unsized use vec virtual where while yield",
     .watched = (const char *const[]){"*.rs", "*.proto", "*.toml", NULL},
     .ignored = (const char *const[]){"target", GENERATED, NULL},
+    .input_lists = (const char *const[]){INPUTS, NULL},
     .generated = GENERATED,
     .build = build,
     .build_quickly = build_quickly,

@@ -15,6 +15,7 @@
 #define BUILT "build/module.wasm"
 #define INPUTS "build/inputs.txt" /* exists only after a build has succeeded */
 #define CHECKED_INPUTS "build/checked-inputs.txt"
+#define OTHER_INPUTS "build/other-inputs.txt" /* the worker's packages, or the causes of errors */
 
 static const char INSTALL[] =
     "install the package maroon-typescript, or run `make typescript` in a checkout of maroon";
@@ -100,7 +101,8 @@ static bool is_listed(const char *directory, const char *list, const char *name,
 static bool is_input(const char *directory, const char *name) {
     return !fnmatch("@(*.proto|.env|package.json|tsconfig*.json)", name, FNM_EXTMATCH) ||
            is_listed(directory, INPUTS, name, true) ||
-           is_listed(directory, CHECKED_INPUTS, name, false);
+           is_listed(directory, CHECKED_INPUTS, name, false) ||
+           is_listed(directory, OTHER_INPUTS, name, false);
 }
 
 /* ---- the language ---- */
@@ -133,6 +135,7 @@ const struct app_language app_language_typescript = {
         "yield",
     .watched = WATCHED,
     .ignored = IGNORED,
+    .input_lists = (const char *const[]){INPUTS, CHECKED_INPUTS, OTHER_INPUTS, NULL},
     .is_input = is_input,
     .generated = "gen",
     .build = build,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -23,11 +24,12 @@
 struct app_watch {
     const char *directory;
     const struct app_language *language;
-    json_t *inputs;    /* named by the Makefile, included or imported */
+    json_t *inputs;    /* listed by a build, named by the Makefile, included or imported */
     json_t *outputs;   /* written by a recipe, so not watched */
     json_t *built;     /* the status of each file when the last build started */
     json_t *previous;  /* the same at the previous scan */
     json_t *rewritten; /* the content hash of each file that changed during a build */
+    struct timespec build_start; /* by the clock that stamps files */
     uint64_t next_scan_ms;
 };
 
@@ -152,9 +154,8 @@ static void add_references(struct app_watch *watch, const char *path, json_t *se
     free(text);
 }
 
-static void find_inputs(struct app_watch *watch) {
+static void read_makefile(struct app_watch *watch, json_t *search_path) {
     static const char *const ENDINGS[] = {".so", ".wasm"};
-    json_t *search_path = ctl_must(json_object()), *seen = ctl_must(json_object());
     json_object_clear(watch->inputs);
     json_object_clear(watch->outputs);
     for (size_t i = 0; i < sizeof ENDINGS / sizeof *ENDINGS; i++) {
@@ -167,10 +168,37 @@ static void find_inputs(struct app_watch *watch) {
         read_commands(plan.commands, watch->inputs, search_path);
         app_make_plan_free(&plan);
     }
+}
+
+/* Adds the schema, and the search path with which app_generate runs protoc. */
+static void add_schema(struct app_watch *watch, json_t *search_path) {
+    const char *options = getenv("APP_PROTOC");
+    char *command = ctl_must(strdup(options ? options : ""));
+    read_commands(command, watch->inputs, search_path);
+    add(search_path, ".", ".");
+    free(command);
+
+    glob_t files;
+    (void)app_glob(watch->directory, "*.proto", &files);
+    for (size_t i = 0; i < files.gl_pathc; i++)
+        add(watch->inputs, ".", strrchr(files.gl_pathv[i], '/') + 1);
+    globfree(&files);
+}
+
+static void find_inputs(struct app_watch *watch) {
+    json_t *search_path = ctl_must(json_object()), *seen = ctl_must(json_object());
+    const bool is_c = watch->language == &app_language_c;
+    if (is_c)
+        read_makefile(watch, search_path);
+    else
+        add_schema(watch, search_path);
+
     /* jansson iterates in insertion order, so this loop also visits the files that it adds. */
     for (void *at = json_object_iter(watch->inputs); at;
-         at = json_object_iter_next(watch->inputs, at))
-        add_references(watch, json_object_iter_key(at), search_path, seen);
+         at = json_object_iter_next(watch->inputs, at)) {
+        if (is_c || ends_with(json_object_iter_key(at), ".proto"))
+            add_references(watch, json_object_iter_key(at), search_path, seen);
+    }
     json_decref(search_path);
     json_decref(seen);
 }
@@ -226,6 +254,40 @@ static json_t *scan(const struct app_watch *watch) {
     return statuses;
 }
 
+static bool is_older_than_build(const struct app_watch *watch, const char *name) {
+    struct stat file;
+    char *path = join(watch->directory, name);
+    const bool exists = stat(path, &file) == 0;
+    free(path);
+    const struct timespec *start = &watch->build_start;
+    if (!exists || file.st_ctim.tv_sec > start->tv_sec)
+        return false;
+    return file.st_ctim.tv_sec < start->tv_sec || file.st_ctim.tv_nsec < start->tv_nsec;
+}
+
+/* A build names its inputs only after it has read them. A new input that was saved since the build
+ * started gets no status, and so causes another build. Earlier inputs stay, because a build that fails
+ * may list only some. */
+static void read_input_lists(struct app_watch *watch) {
+    char *name = NULL;
+    size_t capacity = 0;
+    for (const char *const *list = watch->language->input_lists; list && *list; list++) {
+        struct stat status;
+        FILE *file = open_input(watch, *list, &status);
+        while (file && getline(&name, &capacity, file) > 0) {
+            name[strcspn(name, "\n")] = '\0';
+            if (json_object_get(watch->inputs, name))
+                continue;
+            add(watch->inputs, ".", name);
+            if (!json_object_get(watch->built, name) && is_older_than_build(watch, name))
+                record_status(watch, name, watch->built);
+        }
+        if (file)
+            (void)fclose(file);
+    }
+    free(name);
+}
+
 static json_t *content_hash(const struct app_watch *watch, const char *name) {
     struct stat status;
     crypto_generichash_state state;
@@ -268,8 +330,8 @@ void app_watch_before_build(struct app_watch *watch) {
      * status counts for files that were already known, and such a save causes another build. */
     json_t *earlier = scan(watch), *status;
     const char *name;
-    if (watch->language == &app_language_c)
-        find_inputs(watch);
+    (void)clock_gettime(CLOCK_REALTIME_COARSE, &watch->build_start);
+    find_inputs(watch);
     json_decref(watch->built);
     watch->built = scan(watch);
     json_object_foreach(earlier, name, status) {
@@ -282,6 +344,7 @@ void app_watch_before_build(struct app_watch *watch) {
 /* A file that changed during the build was either saved by the author or is an undeclared output. It
  * counts as an output once two builds have left it with the same content. */
 void app_watch_after_build(struct app_watch *watch) {
+    read_input_lists(watch);
     json_t *now = scan(watch), *status, *rewritten = ctl_must(json_object());
     const char *name;
     json_object_foreach(now, name, status) {
@@ -317,6 +380,7 @@ bool app_watch_changed(struct app_watch *watch) {
     uint64_t start_ms = clock_now_ms();
     if (start_ms < watch->next_scan_ms)
         return false;
+    read_input_lists(watch); /* checks in the background add to them */
     json_t *now = scan(watch);
     bool changed =
         inputs_differ(watch, now, watch->built) && !inputs_differ(watch, now, watch->previous);

@@ -1,10 +1,10 @@
 /* app_watch: detects changes to the files that an application is built from.
  *
  * It watches the source files in and below the application's directory, unless the language knows that
- * the build does not read them. For C it also watches the files
- * that the Makefile names, and everything that those include or import, wherever it is, even if it does
- * not exist yet. It polls file status, so it works with editors that save by renaming, with symbolic
- * links, on shared file systems, and when a file is replaced by an older one.
+ * the build does not read them. It also watches the files that the build lists or that a Makefile names,
+ * and everything that C and .proto files include or import, wherever it is, even if it does not exist
+ * yet. It polls file status, so it works with editors that save by renaming, with symbolic links, on
+ * shared file systems, and when a file is replaced by an older one.
  *
  * Threads: one. Ownership: the caller's, until app_watch_close. Errors: exits when out of memory. */
 #ifndef MAROON_CTL_APP_WATCH_H

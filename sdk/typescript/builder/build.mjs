@@ -5,14 +5,14 @@
 //   node build.mjs quick OUTPUT.wasm   builds them without checking the types
 //   node build.mjs test PATTERN        checks the types of the tests, and runs them
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { bundle } from "./bundle.mjs";
 import { createModule } from "./image.mjs";
 import { BuildError, bundled, installPackages, readManifest, writeList } from "./project.mjs";
 import { runTests } from "./test.mjs";
 import { checkTypes } from "./types.mjs";
-import { bundleWorker, writeWorker } from "./worker.mjs";
+import { bundleWorker, listLinkedSources, writeWorker } from "./worker.mjs";
 
 /** @param {string} output */
 async function writeModule(output) {
@@ -52,6 +52,17 @@ function explain(error) {
 }
 
 /**
+ * Returns the file that an error names, and those that would satisfy an import that it lacks.
+ * @param {string} error
+ */
+function filesOf(error) {
+  const [, file, missing] = /^([^:\n]+):\d+:(?:.*Could not resolve "(\.[^"]*)")?/.exec(error) ?? [];
+  if (missing === undefined) return file === undefined ? [] : [file];
+  const stem = resolve(dirname(file), missing.replace(/\.js$/, ""));
+  return [file, ...["", ".ts", ".js", "/index.ts", "/index.js"].map((ending) => stem + ending)];
+}
+
+/**
  * @param {string | undefined} command
  * @param {string} argument
  */
@@ -61,6 +72,9 @@ async function run(command, argument) {
   const types = command === "build" ? checkTypes("tsconfig.json", readManifest()) : Promise.resolve();
   const worker = bundleWorker(readManifest());
   const errors = await errorsOf([writeModule(argument), worker, types]);
+  if (command === "quick") {
+    writeList("build/other-inputs.txt", errors.length > 0 ? [...bundled, ...errors.flatMap(filesOf)] : await listLinkedSources(readManifest()));
+  }
   if (errors.length > 0) throw new BuildError(errors.map(explain));
   const code = await worker;
   if (code !== undefined) writeWorker(code);

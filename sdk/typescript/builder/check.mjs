@@ -32,6 +32,11 @@ let previous;
  */
 const missingFiles = new Set();
 /**
+ * tsconfig.json, and the files that it extends.
+ * @type {Set<string>}
+ */
+const configFiles = new Set();
+/**
  * The version of each file that the last check has read.
  * @type {Map<string, string>}
  */
@@ -106,7 +111,11 @@ function check() {
   /** @type {Report} */
   const report = { lines: [], failed: false, files: [] };
   const onUnRecoverableConfigFileDiagnostic = add.bind(undefined, report);
-  const parsed = ts.getParsedCommandLineOfConfigFile(resolve(config), { noEmit: true }, { ...ts.sys, onUnRecoverableConfigFileDiagnostic });
+  const readFile = (/** @type {string} */ name) => {
+    configFiles.add(name);
+    return ts.sys.readFile(name);
+  };
+  const parsed = ts.getParsedCommandLineOfConfigFile(resolve(config), { noEmit: true }, { ...ts.sys, readFile, onUnRecoverableConfigFileDiagnostic });
   if (parsed === undefined) return report;
 
   const { fileNames, options, projectReferences, errors } = parsed;
@@ -136,7 +145,7 @@ function checkCurrentFiles() {
 if (isFollowing) {
   process.stdin.on("data", () => {
     const { lines, failed, files } = checkCurrentFiles();
-    writeList("build/checked-inputs.txt", [...files, ...missingFiles]);
+    writeList("build/checked-inputs.txt", [...files, ...missingFiles, ...configFiles]);
     if (failed) lines.push("the code has type errors, which `maroonctl app build` will refuse");
     if (lines.length > 0) console.error(formatErrors(lines, readManifest()).join("\n"));
   });

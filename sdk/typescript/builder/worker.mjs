@@ -62,6 +62,31 @@ export async function bundleWorker(manifest) {
 }
 
 /**
+ * Returns the sources of the actions, including those of linked packages, such as a workspace's. The worker loads these packages
+ * when it starts, so `app dev` must restart it after a change.
+ * @param {import("./project.mjs").Manifest} manifest
+ */
+export async function listLinkedSources(manifest) {
+  if (manifest.actions.length === 0) return [];
+  /** @type {import("esbuild").Plugin} */
+  const skipInstalled = {
+    name: "maroon-linked",
+    setup(build) {
+      build.onResolve({ filter: /^[^./]/ }, async ({ path, kind, resolveDir, pluginData }) => {
+        if (pluginData === skipInstalled.name) return undefined;
+        const found = await build.resolve(path, { kind, resolveDir, pluginData: skipInstalled.name });
+        return found.errors.length > 0 || found.path.includes("node_modules/") ? { external: true } : undefined;
+      });
+    },
+  };
+  const options = { entryPoints: [`./${ACTIONS}`], bundle: true, write: false, plugins: [skipInstalled] };
+  const result = await loadEsbuild()
+    .build({ ...options, platform: "node", format: "esm", metafile: true, logLevel: "silent" })
+    .catch((failure) => /** @type {import("esbuild").BuildFailure} */ (failure));
+  return "metafile" in result ? Object.keys(result.metafile.inputs) : result.errors.flatMap(({ location }) => location?.file ?? []);
+}
+
+/**
  * Replaces the file in one step, because a worker may be starting.
  * @param {string} code
  */
