@@ -7,6 +7,7 @@
  * The many ideographs beyond U+FFFF have shorter pages, which list runs of consecutive ranks, the last one
  * first. A run is rank << 15 | the low byte of its first code point. The rank 0 marks a gap. */
 #include <stdlib.h>
+#include <string.h>
 
 #include <cutils.h> /* for libunicode.h */
 #include <libunicode.h>
@@ -80,15 +81,56 @@ static uint32_t implicit_primary(uint32_t point) {
                                           : UNASSIGNED_PRIMARY);
 }
 
+static bool is_accent(uint32_t slot) {
+    return (slot & 3) == SLOT_SINGLE && slot >> 16 == 0 && slot >> 7 != 0;
+}
+
 /* The table has composed characters, so only separate accents and Hangul need decomposing. */
 static bool needs_normalizing(const struct cursor *cursor) {
     for (uint32_t at = 0; cursor->string.wide && at < cursor->string.count;) {
         const uint32_t point = read_point(cursor, &at), slot = slot_of(cursor->table, point);
-        const bool is_accent = (slot & 3) == SLOT_SINGLE && slot >> 16 == 0 && slot >> 7 != 0;
-        if (is_accent || (point >= 0xac00 && point <= 0xd7a3))
+        if (is_accent(slot) || (point >= 0xac00 && point <= 0xd7a3))
             return true;
     }
     return false;
+}
+
+/* Whether normalization moves `other` before `mark`, because its combining class is lower. */
+static bool moves_before(uint32_t other, uint32_t mark) {
+    const uint32_t pair[] = {mark, other};
+    uint32_t *sorted;
+    if (unicode_normalize(&sorted, pair, COUNT(pair), UNICODE_NFD, NULL, NULL) < 0)
+        abort();
+    const bool has_moved = sorted[0] != mark;
+    free(sorted);
+    return has_moved;
+}
+
+static bool has_pair(const uint32_t *entry, uint32_t second) {
+    while (entry[0] != 0 && (entry[0] != second || entry[1] != 0))
+        entry += 3;
+    return entry[0] != 0;
+}
+
+/* A letter also contracts with a mark that follows other marks, as an Arabic hamza follows a vowel sign.
+ * Moves such a mark next to the letter, which is points[0]. */
+static void gather_contraction(const uint32_t *table, uint32_t *points, uint32_t count) {
+    const uint32_t slot = slot_of(table, points[0]);
+    if ((slot & 3) != SLOT_CONTRACTION)
+        return;
+    uint32_t at = 1;
+    for (; at < count && !has_pair(&table[slot >> 2], points[at]); at++)
+        if (!is_accent(slot_of(table, points[at])))
+            return;
+    if (at == count)
+        return;
+
+    const uint32_t mark = points[at];
+    for (uint32_t between = 1; between < at; between++)
+        if (!moves_before(points[between], mark))
+            return;
+    memmove(&points[2], &points[1], (at - 1) * sizeof *points);
+    points[1] = mark;
 }
 
 static void normalize(struct cursor *cursor) {
@@ -100,6 +142,8 @@ static void normalize(struct cursor *cursor) {
         (count = unicode_normalize(&normalized, points, count, UNICODE_NFD, NULL, NULL)) < 0)
         abort();
     free(points);
+    for (int i = 0; i + 2 < count; i++)
+        gather_contraction(cursor->table, &normalized[i], (uint32_t)(count - i));
     cursor->normalized = normalized;
     cursor->string.count = (uint32_t)count;
 }
