@@ -6,6 +6,7 @@ import { chooseAbis, fallbackSection, withAbis } from "./abis.mjs";
 import { BuildError } from "./project.mjs";
 import { customSection, leb128, SECTION, section, splitSections } from "./sections.mjs";
 import { MAPPING_LENGTH } from "./source-map.mjs";
+import { FrozenUses } from "./top-level.mjs";
 
 /** A new segment takes about 10 bytes, and work when a node loads the module. */
 const GAP_BYTES = 64;
@@ -31,15 +32,27 @@ function convertText(memory, [conversion, from, fromCount, to, toCount]) {
 
 /** The functions of engine/image.c, in one instance of the engine. */
 class Engine {
-  /** @param {WebAssembly.Module} module */
-  constructor(module) {
+  /** How often it has read the time or a random number. */
+  frozenCount = 0;
+
+  /**
+   * @param {WebAssembly.Module} module
+   * @param {(name: import("./top-level.mjs").FrozenImport) => void} [onFrozen] for a second run, whose log is dropped
+   */
+  constructor(module, onFrozen) {
     let seed = 0n;
+    const frozen = (/** @type {import("./top-level.mjs").FrozenImport} */ name, /** @type {bigint} */ value) => {
+      this.frozenCount++;
+      onFrozen?.(name);
+      return value;
+    };
     /** @type {Record<string, Function>} */
     const available = {
-      mrn_call_time_us: () => 0n,
-      mrn_call_random: () => (seed = BigInt.asIntN(64, seed * 6364136223846793005n + 1442695040888963407n)),
-      mrn_call_log: (/** @type {number} */ _, /** @type {number} */ at, /** @type {number} */ length) =>
-        console.error(this.memory.toString("utf8", at, at + length)),
+      mrn_call_time_us: () => frozen("mrn_call_time_us", 0n),
+      mrn_call_random: () => frozen("mrn_call_random", (seed = BigInt.asIntN(64, seed * 6364136223846793005n + 1442695040888963407n))),
+      mrn_call_log: (/** @type {number} */ _, /** @type {number} */ at, /** @type {number} */ length) => {
+        if (onFrozen === undefined) console.error(this.memory.toString("utf8", at, at + length));
+      },
       mrn_text_convert: (/** @type {number[]} */ ...parameters) => convertText(this.memory, parameters),
     };
     const imports = WebAssembly.Module.imports(module).map(({ name }) => [
@@ -86,6 +99,25 @@ class Engine {
     if (failed) throw new BuildError([describeException(bytes.toString(), map)]);
     return bytes;
   }
+
+  /** Returns the stack of the top level, while that calls an import. */
+  trace() {
+    const [, at, length] = new Uint32Array(this.memory.buffer, this.exports.image_trace(), 3);
+    return this.memory.toString("utf8", at, at + length);
+  }
+}
+
+/**
+ * @param {string} text an exception and its stack
+ * @param {import("./source-map.mjs").SourceMap} map
+ */
+function readStack(text, map) {
+  const lines = text
+    .replace(/\bbundle:(\d+):(\d+)/g, (_, line, column) => map.locate(Number(line), Number(column)) ?? SDK_NAME)
+    .split("\n")
+    .filter((line) => line !== "" && !/^ {4}at .*\((native\)|maroon-sdk|gen\/)/.test(line));
+  const locations = lines.flatMap((line) => /^ {4}at (?:.*\()?([^()]+:\d+:\d+)\)?$/.exec(line)?.[1] ?? []);
+  return { lines, locations };
 }
 
 /**
@@ -93,12 +125,29 @@ class Engine {
  * @param {import("./source-map.mjs").SourceMap} map
  */
 function describeException(text, map) {
-  const lines = text
-    .replace(/\bbundle:(\d+):(\d+)/g, (_, line, column) => map.locate(Number(line), Number(column)) ?? SDK_NAME)
-    .split("\n")
-    .filter((line) => line !== "" && !/^ {4}at .*\((native\)|maroon-sdk|gen\/)/.test(line));
-  const locations = lines.flatMap((line) => /^ {4}at (?:.*\()?([^()]+:\d+:\d+)\)?$/.exec(line)?.[1] ?? []);
+  const { lines, locations } = readStack(text, map);
   return `${locations.find((location) => !location.includes("node_modules/")) ?? "maroonctl"}: error: ${lines.join("\n")}`;
+}
+
+/**
+ * Runs the top level again to find the lines that read the time or random numbers. Traces would leave garbage in the image.
+ * @param {WebAssembly.Module} module
+ * @param {Buffer} bytecode
+ * @param {import("./source-map.mjs").SourceMap} map
+ * @param {number} setupCount the reads of QuickJS itself, which come first
+ */
+function warnOfFrozenValues(module, bytecode, map, setupCount) {
+  const uses = new FrozenUses();
+  /** @type {Engine} */
+  const tracer = new Engine(module, (name) => {
+    if (tracer.frozenCount > setupCount) uses.add(name, () => tracer.trace());
+  });
+  try {
+    tracer.run(map, "image_load", tracer.put(bytecode), bytecode.length);
+  } catch (error) {
+    if (!(error instanceof BuildError)) throw error; // The traces may have filled the heap.
+  }
+  for (const warning of uses.warnings((stack) => readStack(stack, map).locations)) console.error(warning);
 }
 
 /**
@@ -140,6 +189,7 @@ export function createModule(engine, { code, map }, { schema, semantics }) {
   const { __stack_pointer: stackTop, __heap_base: heapBase, image_arena_end: arenaEnd } = loader.exports;
   if (arenaEnd() !== heapBase.value) throw new Error("the engine was linked with data above its arena");
   const arena = loader.run(map, "image_load", loader.put(bytecode), bytecode.length);
+  if (loader.frozenCount > compiler.frozenCount) warnOfFrozenValues(module, bytecode, map, compiler.frozenCount);
 
   const { header, sections } = splitSections(engine);
   const kept = sections.filter(({ id }) => ![SECTION.custom, SECTION.data, SECTION.dataCount].includes(id));

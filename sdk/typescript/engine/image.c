@@ -102,6 +102,13 @@ const struct outcome *EXPORT(image_load)(uint8_t *bytecode, uint32_t length_byte
     return &outcome;
 }
 
+/* Returns the stack of the running top level, as that of an exception. The builder calls it from an
+ * import, and then discards the instance. */
+const struct outcome *EXPORT(image_trace)(void) {
+    JS_ThrowTypeError(ctx, "trace");
+    return report_exception();
+}
+
 /* The builder checks that no other data lies above the arena. */
 void *EXPORT(image_arena_end)(void) {
     return heap_arena + HEAP_ARENA_BYTES;

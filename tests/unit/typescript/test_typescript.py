@@ -409,6 +409,26 @@ class Errors(Case):
         self.assertIn("building 1n\n", output)
         self.assert_lines(output, r"src/index.ts:4:\d+: error: TypeError: rows.count cannot be used at the top level")
 
+    def test_time_and_random_numbers_at_the_top_level(self):
+        schema = "option (maroon.semantics) = 2; message M { double n = 1; } service App { rpc Add(M) returns (M); }"
+        project = self.project(schema, """import { stamp } from "seeded";
+            const latest = new Date(), fixed = new Date(0);
+            const draws = Array.from({ length: 100_000 }, () => Math.random());
+            const started = stamp();
+            const today = new Intl.DateTimeFormat().format();
+            console.log("building", today);
+            export const add = () => ({ n: Date.now() + Math.random() + +latest + +fixed + draws[0]! + started });""")
+        (package := project / "node_modules/seeded").mkdir(parents=True)
+        (package / "index.js").write_text("let seed = Date.now();\nexport const stamp = () => seed + Date.now();")
+        (package / "index.d.ts").write_text("export function stamp(): number;")
+        output = self.check(project, CTL, "app", "build")
+        self.assertEqual(output.count("building"), 1)
+        self.assert_lines(output, r"node_modules/seeded/index.js:1:\d+: warning: the top level reads the time",
+                          r"src/index.ts:2:\d+: warning: the top level reads the time, .*; do this inside a method",
+                          r"src/index.ts:3:\d+: warning: the top level calls Math.random",
+                          r"src/index.ts:4:\d+: warning: the top level reads the time, .* \(in node_modules/seeded/index.js:2:",
+                          r"src/index.ts:5:\d+: warning: the top level reads the time")
+
     def test_all_errors_of_the_schema_in_one_run(self):
         project = self.project("""message A { message B {} B b = 1; A_B other = 2; }
             message A_B {}
