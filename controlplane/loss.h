@@ -28,7 +28,8 @@ struct loss_epoch {
 
 struct loss {
     void (*wake)(enum loss_step step); /* must not block; LOSS_RESTART is valid at any time */
-    uint64_t attempt;                  /* random; 0: none */
+    uint64_t attempt;                  /* 0: none */
+    bool is_accepted; /* by POST /v1/accept-loss; only the control thread uses it */
     _Atomic enum loss_step requested, completed;
 
     /* The input of restore. */

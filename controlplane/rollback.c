@@ -151,7 +151,10 @@ static bool update(struct rollback *rollback) {
     tell_replica(rollback);
 
     mailbox_facts_read(mailbox_status(rollback->mailbox), &facts);
-    rollback->verdict = status.diverged ? ROLLBACK_DIVERGED : judge(rollback, &facts);
+    /* Nodes that have stopped to accept a loss choose a history by each other's last verdicts. */
+    const bool has_stopped = rollback->config->loss && rollback->config->loss->attempt;
+    if (!has_stopped)
+        rollback->verdict = status.diverged ? ROLLBACK_DIVERGED : judge(rollback, &facts);
 
     const bool may_load = (status.latest_known || rollback->has_had_leader) &&
                           is_vouched(rollback, &facts) && rollback->verdict != ROLLBACK_DIVERGED;

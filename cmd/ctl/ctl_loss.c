@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "controlplane/arbiter/arbiter.h"
+#include "controlplane/loss_survey.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_commands.h"
@@ -17,54 +18,13 @@
 #define POLL_US 50000
 #define QUERY_BYTES 256
 
-struct node {
-    const char *address;
-    const json_t *status; /* from before the attempt */
-    uint64_t index;
-    uint64_t last_term, last_seq;    /* the term is 0 until the node has stopped */
-    uint64_t process, configuration; /* as of its last step */
-};
-
 struct attempt {
     const struct ctl_options *options;
     uint64_t id;
-    struct node nodes[WIRE_NODES_MAX]; /* those that respond */
-    uint32_t count;
-    uint64_t dump_seq; /* of the newest dump; 0: none */
-    struct node *best, *source;
-    bool uses_dump;
+    struct loss_survey survey; /* its statuses are from before the attempt */
 };
 
-static bool has_text(const json_t *object, const char *name, const char *text) {
-    return strcmp(ctl_text(object, name), text) == 0;
-}
-
-static const json_t *dump_of(const struct node *node) {
-    return json_object_get(node->status, "newestDump");
-}
-
 /* ---- the state of the cluster ---- */
-
-static void add_node(struct attempt *attempt, const char *address, const json_t *status) {
-    const struct node node = {.address = address,
-                              .status = status,
-                              .index = ctl_number(status, "node"),
-                              .last_seq = ctl_number(status, "acknowledgedSeq")};
-    for (uint32_t i = 0; i < attempt->count; i++)
-        if (attempt->nodes[i].index == node.index)
-            return;
-    if (attempt->count < WIRE_NODES_MAX)
-        attempt->nodes[attempt->count++] = node;
-    if (ctl_number(dump_of(&node), "seq") > attempt->dump_seq)
-        attempt->dump_seq = ctl_number(dump_of(&node), "seq");
-}
-
-static bool any_dump_is(const struct attempt *attempt, const char *state) {
-    bool is_found = false;
-    for (uint32_t i = 0; i < attempt->count; i++)
-        is_found |= has_text(dump_of(&attempt->nodes[i]), "state", state);
-    return is_found;
-}
 
 /* Gives the nodes time to compare their logs with a dump that none of them reaches. */
 static void survey(struct attempt *attempt, json_t *statuses[CTL_NODES_MAX]) {
@@ -72,12 +32,11 @@ static void survey(struct attempt *attempt, json_t *statuses[CTL_NODES_MAX]) {
     const uint64_t until_ms = clock_now_ms() + COMPARE_WAIT_MS;
     for (;; (void)sleep(1)) {
         (void)ctl_statuses(options, statuses);
-        attempt->count = 0;
+        attempt->survey = (struct loss_survey){0};
         for (int i = 0; i < options->node_count; i++)
             if (statuses[i])
-                add_node(attempt, options->nodes[i], statuses[i]);
-        if (!any_dump_is(attempt, "checking") || any_dump_is(attempt, "reached") ||
-            clock_now_ms() >= until_ms)
+                loss_survey_add(&attempt->survey, options->nodes[i], statuses[i]);
+        if (!loss_survey_is_early(&attempt->survey) || clock_now_ms() >= until_ms)
             return;
         ctl_statuses_free(statuses);
     }
@@ -91,99 +50,44 @@ static bool refuse(const char *why) {
 /* Prints what each node lacks. Returns whether the command applies, and can succeed. */
 static bool show_damage(const struct attempt *attempt, json_t *statuses[CTL_NODES_MAX]) {
     const struct ctl_options *options = attempt->options;
-    bool is_damaged = false, is_serving = false, has_old_node = false;
     for (int i = 0; i < options->node_count; i++) {
         const char *damage = json_string_value(json_object_get(statuses[i], "damage"));
         if (!statuses[i])
             printf("%s does not respond; it may have what the others lack\n", options->nodes[i]);
         else if (damage)
             printf("node %s: %s\n", ctl_text(statuses[i], "node"), damage);
-        is_damaged |= damage != NULL;
-        is_serving |= !damage && has_text(statuses[i], "role", "leader");
-        has_old_node |= statuses[i] && !json_object_get(statuses[i], "loss");
     }
     ctl_member_print_missing(statuses);
 
-    if (!any_dump_is(attempt, "diverged") && (!is_damaged || is_serving))
-        return refuse(is_damaged
-                          ? "the cluster has a leader, from which damaged nodes repair themselves"
-                          : "no node that responds waits for lost data. If a quorum of disks is "
-                            "lost, see docs/how-to/runbooks.md#all-nodes-are-lost");
-    if (has_old_node)
-        return refuse("a node runs an older release, which would reuse the keys and ids of lost "
-                      "calls. Restart it with this release");
-    return attempt->count >= ctl_number(attempt->nodes[0].status, "quorum") ||
-           refuse(
-               "fewer nodes respond than a quorum. Start the others, or use `maroonctl restore`");
+    const char *refusal = loss_survey_refusal(&attempt->survey);
+    return !refusal || refuse(refusal);
 }
 
 /* ---- the choice of a history ---- */
 
-/* A quarantined node has the right log, but the wrong state. */
-static struct node *find_best_log(struct attempt *attempt) {
-    struct node *best = NULL;
-    for (struct node *node = attempt->nodes; node < attempt->nodes + attempt->count; node++)
-        if (!has_text(node->status, "role", "quarantined") &&
-            (!best || node->last_term > best->last_term ||
-             (node->last_term == best->last_term && node->last_seq > best->last_seq)))
-            best = node;
-    return best;
-}
-
-/* Finds a node that has seen the dump in the store. With `continues`, the dump must also be known to
- * continue a log that is as good as the best. */
-static struct node *find_dump(struct attempt *attempt, bool continues) {
-    for (struct node *node = attempt->nodes; node < attempt->nodes + attempt->count; node++)
-        if (attempt->dump_seq &&
-            ctl_number(json_object_get(node->status, "dumps"), "latestSeq") == attempt->dump_seq &&
-            (!continues || (has_text(dump_of(node), "state", "ahead") &&
-                            node->last_seq == attempt->best->last_seq)))
-            return node;
-    return NULL;
-}
-
-/* Returns NULL, or why there is no source. */
-static const char *choose(struct attempt *attempt) {
-    const char *choice = attempt->options->continue_from;
-    attempt->best = find_best_log(attempt);
-    if (!attempt->best)
-        return "every node is quarantined. Use `maroonctl restore`";
-    attempt->uses_dump =
-        choice ? strcmp(choice, "dump") == 0 : attempt->dump_seq > attempt->best->last_seq;
-    attempt->source = attempt->uses_dump ? find_dump(attempt, !choice) : attempt->best;
-
-    if (!choice && any_dump_is(attempt, "diverged"))
-        return "the log and the dump are different histories. Choose one with `--continue-from "
-               "log` or `--continue-from dump`";
-    if (attempt->source)
-        return NULL;
-    return choice ? "no node can read the newest dump"
-                  : "the nodes cannot tell whether the dump continues the log. Repair their access "
-                    "to the object store, or choose with `--continue-from log` or `--continue-from "
-                    "dump`";
-}
-
 static bool show_choice(struct attempt *attempt) {
-    const char *refusal = choose(attempt);
-    const struct node *best = attempt->best;
+    const char *refusal = loss_survey_choose(&attempt->survey, attempt->options->continue_from);
+    const struct loss_node *best = attempt->survey.best;
     if (best)
         printf("log:  node %" PRIu64 " reaches epoch %" PRIu64 "; its committed epoch %s has the "
                "hash %.16s\n",
                best->index, best->last_seq, ctl_text(best->status, "commitSeq"),
                ctl_text(best->status, "commitHash"));
-    for (uint32_t i = 0; i < attempt->count && attempt->dump_seq; i++)
-        if (ctl_number(dump_of(&attempt->nodes[i]), "seq") == attempt->dump_seq) {
+    for (uint32_t i = 0; i < attempt->survey.count && attempt->survey.dump_seq; i++) {
+        const json_t *dump = json_object_get(attempt->survey.nodes[i].status, "newestDump");
+        if (ctl_number(dump, "seq") == attempt->survey.dump_seq) {
             printf("dump: the newest is of epoch %" PRIu64 ", with the hash %.16s\n",
-                   attempt->dump_seq, ctl_text(dump_of(&attempt->nodes[i]), "epochHash"));
+                   attempt->survey.dump_seq, ctl_text(dump, "epochHash"));
             break;
         }
+    }
     if (refusal || !best)
         return refuse(refusal);
     printf("The cluster would continue after epoch %" PRIu64
            " of the %s, with a new cluster id and "
            "paused durable calls. A node that does not respond cannot rejoin with its data.\n",
-           attempt->uses_dump ? attempt->dump_seq : best->last_seq,
-           attempt->uses_dump ? "dump" : "log");
+           attempt->survey.uses_dump ? attempt->survey.dump_seq : best->last_seq,
+           attempt->survey.uses_dump ? "dump" : "log");
     return true;
 }
 
@@ -191,20 +95,21 @@ static bool show_choice(struct attempt *attempt) {
 
 struct step {
     const struct attempt *attempt;
-    struct node *node;
+    struct loss_node *node;
     const char *name;
 };
 
-static bool is_restored(const struct node *node, const json_t *status) {
+static bool is_restored(const struct loss_node *node, const json_t *status) {
     return status && ctl_number(status, "clusterId") != ctl_number(node->status, "clusterId");
 }
 
 static enum ctl_admin_state judge_step(const struct step *step, const json_t *status) {
     const json_t *loss = json_object_get(status, "loss");
-    struct node *node = step->node;
+    struct loss_node *node = step->node;
     if (is_restored(node, status) && strcmp(step->name, "install") == 0)
         return CTL_ADMIN_DONE;
-    if (ctl_number(loss, "attempt") != step->attempt->id || !has_text(loss, "step", step->name))
+    if (ctl_number(loss, "attempt") != step->attempt->id ||
+        !loss_status_has(loss, "step", step->name))
         return CTL_ADMIN_SEND;
     if (!json_is_true(json_object_get(loss, "done")))
         return CTL_ADMIN_WAIT;
@@ -213,10 +118,7 @@ static enum ctl_admin_state judge_step(const struct step *step, const json_t *st
                 json_string_value(json_object_get(loss, "error")));
         return CTL_ADMIN_FAILED;
     }
-    node->last_term = ctl_number(loss, "lastTerm");
-    node->last_seq = ctl_number(loss, "lastSeq");
-    node->configuration = ctl_number(loss, "configurationId");
-    node->process = ctl_number(status, "processToken");
+    loss_node_note_step(node, status);
     return CTL_ADMIN_DONE;
 }
 
@@ -237,16 +139,16 @@ static void make_path(const struct attempt *attempt, const char *step, const cha
 }
 
 /* Sends a step without waiting for it. */
-static void send_step(const struct attempt *attempt, const struct node *except, const char *step,
-                      const char *query) {
+static void send_step(const struct attempt *attempt, const struct loss_node *except,
+                      const char *step, const char *query) {
     char path[2 * QUERY_BYTES];
     make_path(attempt, step, query, path);
-    for (uint32_t i = 0; i < attempt->count; i++)
-        if (&attempt->nodes[i] != except)
-            (void)ctl_admin_post(attempt->nodes[i].address, path, NULL, 0);
+    for (uint32_t i = 0; i < attempt->survey.count; i++)
+        if (&attempt->survey.nodes[i] != except)
+            (void)ctl_admin_post(attempt->survey.nodes[i].address, path, NULL, 0);
 }
 
-static bool run_step(const struct attempt *attempt, struct node *node, const char *name,
+static bool run_step(const struct attempt *attempt, struct loss_node *node, const char *name,
                      const char *query) {
     char path[2 * QUERY_BYTES];
     struct step step = {attempt, node, name};
@@ -260,37 +162,37 @@ static bool run_step(const struct attempt *attempt, struct node *node, const cha
                                                      .advice = "a node does not respond"});
 }
 
-static bool run_everywhere(struct attempt *attempt, const struct node *except, const char *step,
-                           const char *query) {
+static bool run_everywhere(struct attempt *attempt, const struct loss_node *except,
+                           const char *step, const char *query) {
     send_step(attempt, except, step, query);
-    for (uint32_t i = 0; i < attempt->count; i++)
-        if (&attempt->nodes[i] != except && !run_step(attempt, &attempt->nodes[i], step, query))
+    for (uint32_t i = 0; i < attempt->survey.count; i++)
+        if (&attempt->survey.nodes[i] != except &&
+            !run_step(attempt, &attempt->survey.nodes[i], step, query))
             return false;
     return true;
 }
 
 /* The logs are final only after the nodes have stopped, so the choice is made again then. */
 static bool prepare(struct attempt *attempt) {
-    const bool announced_dump = attempt->uses_dump;
+    const bool announced_dump = attempt->survey.uses_dump;
     char query[QUERY_BYTES];
     printf("stopping the nodes\n");
     if (!run_everywhere(attempt, NULL, "stop", ""))
         return false;
-    if (choose(attempt) || attempt->uses_dump != announced_dump) {
+    if (loss_survey_choose(&attempt->survey, attempt->options->continue_from) ||
+        attempt->survey.uses_dump != announced_dump) {
         fprintf(stderr, "maroonctl: the logs have changed meanwhile; if this repeats, choose a "
                         "history with --continue-from\n");
         return false;
     }
 
-    struct node *source = attempt->source;
-    int length =
-        snprintf(query, sizeof query,
-                 "&dump=%" PRIu64 "&processes=", attempt->uses_dump ? attempt->dump_seq : 0);
-    for (uint32_t i = 0; i < attempt->count; i++)
-        length += snprintf(query + length, sizeof query - (size_t)length, "%s%" PRIu64,
-                           i ? "," : "", attempt->nodes[i].process);
+    struct loss_node *source = attempt->survey.source;
+    const uint64_t dump_seq = attempt->survey.uses_dump ? attempt->survey.dump_seq : 0;
+    char processes[LOSS_PROCESSES_BYTES];
+    loss_survey_processes(&attempt->survey, processes);
+    snprintf(query, sizeof query, "&dump=%" PRIu64 "&processes=%s", dump_seq, processes);
     printf("restoring epoch %" PRIu64 " on node %" PRIu64 "\n",
-           attempt->uses_dump ? attempt->dump_seq : source->last_seq, source->index);
+           dump_seq ? dump_seq : source->last_seq, source->index);
     if (!run_step(attempt, source, "restore", query))
         return false;
 
@@ -302,9 +204,9 @@ static bool prepare(struct attempt *attempt) {
 static bool await_service(const struct attempt *attempt) {
     const uint64_t until_ms = clock_now_ms() + 1000 * ctl_wait_s(attempt->options, WAIT_S);
     uint64_t cluster_id = 0;
-    for (uint32_t i = 0; i < attempt->count;) {
-        json_t *status = ctl_http_json(attempt->nodes[i].address, "/v1/status");
-        const bool serves = is_restored(&attempt->nodes[i], status) &&
+    for (uint32_t i = 0; i < attempt->survey.count;) {
+        json_t *status = ctl_http_json(attempt->survey.nodes[i].address, "/v1/status");
+        const bool serves = is_restored(&attempt->survey.nodes[i], status) &&
                             json_is_true(json_object_get(status, "ready")) &&
                             ctl_number(status, "publishedSeq");
         cluster_id = ctl_number(status, "clusterId");
@@ -317,7 +219,7 @@ static bool await_service(const struct attempt *attempt) {
             fprintf(stderr,
                     "maroonctl: the cluster is restored, but node %" PRIu64
                     " does not serve yet; see its log, and start it if it has stopped\n",
-                    attempt->nodes[i].index);
+                    attempt->survey.nodes[i].index);
             return false;
         }
     }
@@ -331,7 +233,8 @@ static bool await_service(const struct attempt *attempt) {
 /* A restart completes an attempt that was installed, and undoes any other. */
 static bool restore(struct attempt *attempt) {
     const bool is_prepared = prepare(attempt);
-    const bool is_installed = is_prepared && run_step(attempt, attempt->source, "install", "");
+    const bool is_installed =
+        is_prepared && run_step(attempt, attempt->survey.source, "install", "");
     send_step(attempt, NULL, "restart", "");
     if (is_installed)
         return await_service(attempt);
@@ -346,8 +249,8 @@ static bool restore(struct attempt *attempt) {
 /* Returns whether an earlier attempt was in the way. */
 static bool end_earlier_attempt(const struct attempt *attempt) {
     bool is_stopped = false;
-    for (uint32_t i = 0; i < attempt->count; i++)
-        is_stopped |= json_is_object(json_object_get(attempt->nodes[i].status, "loss"));
+    for (uint32_t i = 0; i < attempt->survey.count; i++)
+        is_stopped |= json_is_object(json_object_get(attempt->survey.nodes[i].status, "loss"));
     if (!is_stopped)
         return false;
     printf("An earlier accept-loss has stopped the nodes, and has not finished.\n");

@@ -16,6 +16,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
 #include "controlplane/admin/admin_listener.h"
+#include "controlplane/admin/admin_loss_legacy.h"
 #include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_routes.h"
@@ -437,6 +438,7 @@ void admin_stop(struct admin *admin) {
     admin->stopping = true;
     admin_waiting_look(admin, true);
     admin_members_stop(admin);
+    admin_loss_legacy_stop(admin);
     admin_readers_stop(admin->setup.readers);
     admin_archive_stop(admin->archive);
     admin->archive = NULL;

@@ -9,6 +9,7 @@
 
 #include "common/decimal.h"
 #include "common/log.h"
+#include "controlplane/loss_survey.h"
 #include "controlplane/membership.h"
 #include "controlplane/rollback.h"
 #include "runtime/snapshot/chain.h"
@@ -40,7 +41,7 @@ static bool has_completed(const struct loss *loss, enum loss_step step) {
 static const char *read_processes(const struct admin_setup *setup, const char *list) {
     const struct arbiter_member *registered = arbiter_members(setup->arbiter);
     struct arbiter_member *nodes = setup->config->loss->nodes;
-    char tokens[WIRE_NODES_MAX * 24], *rest = tokens;
+    char tokens[LOSS_PROCESSES_BYTES], *rest = tokens;
     snprintf(tokens, sizeof tokens, "%s", list ? list : "");
     memset(nodes, 0, WIRE_NODES_MAX * sizeof *nodes);
     for (const char *text; (text = strsep(&rest, ","));) {
@@ -56,30 +57,32 @@ static const char *read_processes(const struct admin_setup *setup, const char *l
     return nodes[setup->config->node_index].incarnation ? NULL : "`processes` lacks this node";
 }
 
-static const char *read_restore(const struct admin_setup *setup, struct admin_request *request) {
+static const char *read_restore(const struct admin_setup *setup,
+                                const struct loss_request *request) {
     struct loss *loss = setup->config->loss;
-    const uint64_t dump_seq = number(request, "dump");
+    const uint64_t dump_seq = request->dump_seq;
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     loss->members = membership_newest(setup->arbiter, &facts);
     loss->dump = dump_seq ? setup->rollback->dump : (struct loss_epoch){0};
     if (loss->dump.seq != dump_seq)
         return "this node knows another dump as the newest";
-    return read_processes(setup, admin_request_argument(request, "processes"));
+    return read_processes(setup, request->processes);
 }
 
-static const char *read_fetch(const struct admin_setup *setup, struct admin_request *request) {
+static const char *read_fetch(const struct admin_setup *setup, const struct loss_request *request) {
     struct loss *loss = setup->config->loss;
-    const uint64_t from = number(request, "from");
+    const uint64_t from = request->from;
     if (from >= WIRE_NODES_MAX || !arbiter_members(setup->arbiter)[from].admin[0])
         return "the source has registered no admin address";
     memcpy(loss->source, arbiter_members(setup->arbiter)[from].admin, sizeof loss->source);
-    loss->configuration_id = number(request, "configuration");
+    loss->configuration_id = request->configuration_id;
     return NULL;
 }
 
-static const char *begin(const struct admin_setup *setup, struct admin_request *request,
-                         enum loss_step step, uint64_t attempt) {
+const char *admin_loss_begin(const struct admin_setup *setup, const struct loss_request *request) {
+    const enum loss_step step = request->step;
+    const uint64_t attempt = request->attempt;
     struct loss *loss = setup->config->loss;
     if (!loss || !setup->config->durable)
         return "this node has no journal; use `maroonctl restore`";
@@ -111,12 +114,16 @@ static const char *begin(const struct admin_setup *setup, struct admin_request *
 }
 
 enum MHD_Result admin_loss_step(struct admin *admin, struct admin_request *request) {
-    const enum loss_step step = step_of(request);
-    const uint64_t attempt = number(request, "attempt");
-    if (step == LOSS_NONE || !attempt)
+    const struct loss_request asked = {.step = step_of(request),
+                                       .attempt = number(request, "attempt"),
+                                       .dump_seq = number(request, "dump"),
+                                       .processes = admin_request_argument(request, "processes"),
+                                       .from = number(request, "from"),
+                                       .configuration_id = number(request, "configuration")};
+    if (asked.step == LOSS_NONE || !asked.attempt)
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "step or attempt is invalid; use `maroonctl accept-loss`");
-    const char *refusal = begin(&admin->setup, request, step, attempt);
+    const char *refusal = admin_loss_begin(&admin->setup, &asked);
     return admin_reply_message(request->connection, refusal ? MHD_HTTP_CONFLICT : MHD_HTTP_ACCEPTED,
                                refusal ? refusal : "requested; see loss in /v1/status");
 }

@@ -14,6 +14,18 @@
 #define MAROON_ADMIN_LOSS_H
 
 #include "controlplane/admin/admin_request.h"
+#include "controlplane/loss.h"
+
+struct loss_request {
+    enum loss_step step;
+    uint64_t attempt;
+    uint64_t dump_seq;               /* of restore */
+    const char *processes;           /* of restore */
+    uint64_t from, configuration_id; /* of fetch */
+};
+
+/* Starts a step on this node. Returns NULL, or the reason for a refusal. */
+const char *admin_loss_begin(const struct admin_setup *setup, const struct loss_request *request);
 
 enum MHD_Result admin_loss_step(struct admin *admin, struct admin_request *request);
 enum MHD_Result admin_loss_state(struct admin *admin, struct admin_request *request);

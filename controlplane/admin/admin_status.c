@@ -285,6 +285,8 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "damage", admin_damage_json(&facts));
     set(root, "newestDump", admin_damage_dump_json(setup));
     set(root, "loss", admin_loss_json(setup));
+    set(root, "lossAccepted",
+        json_boolean(setup->config->loss && setup->config->loss->is_accepted));
     set(root, "durableCalls", calls_json(page));
     set(root, "usage", admin_usage_json(setup));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);

@@ -5,7 +5,7 @@ import json
 import shutil
 import sys
 
-from lib import apps, damage, http, loss, maroonctl, mock, scenario
+from lib import apps, damage, loss, maroonctl, mock, scenario
 from lib import cluster as c
 from lib.process import wait_until
 
@@ -43,9 +43,8 @@ def flipped_bit(site, shelf):
     site.gateway.kill()
     site.start()
     site.wait_alarm("under repair")
-    assert http.request(site.admins[0], "/v1/accept-loss", "POST").status == 409, "an older maroonctl would keep the cluster id"
 
-    site.accept()
+    site.accept_by_requests()
     assert site.status()["durableCalls"]["paused"]
     sent, shelf.is_busy = len(shelf.keys["open"]), False
     site.gateway.start()
