@@ -33,7 +33,8 @@ def numbers(signed_32, signed_64, unsigned_32, unsigned_64, real):
             + fixed(11, "f", real) + fixed(12, "d", real))
 
 
-SAMPLES = [numbers(100, 100, 100, 100, 0.5), numbers(-2**31, -2**63, 1, 1, -0.0), numbers(2**31 - 1, 2**63 - 1, 2**32 - 1, 2**64 - 1, float("inf"))]
+SAMPLES = [numbers(100, 100, 100, 100, 0.5), numbers(-2**31, -2**63, 1, 1, -0.0),
+           numbers(2**31 - 1, 2**63 - 1, 2**32 - 1, 2**64 - 1, float("inf"))]
 
 
 def account(number, sample):

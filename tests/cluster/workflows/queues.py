@@ -180,7 +180,8 @@ class Queues(SharedCluster):
 
     def test_many_keys_without_a_total_limit_raise_an_alarm(self):
         def is_alarmed():
-            return any(alarm.startswith(f"a queue without a total limit can fill the state: {SERVICE}/Send") for alarm in self.solo.alarms())
+            start = f"a queue without a total limit can fill the state: {SERVICE}/Send"
+            return any(alarm.startswith(start) for alarm in self.solo.alarms())
 
         assert self.deploy(SEND.replace("backlog: 4", ""))[0]
         for _ in range(5):
