@@ -288,10 +288,15 @@ static void *scan_at(struct code_run *run, const struct schema_index *index, uin
     return machine_write(run, at, scan_bytes(index));
 }
 
+static inline void pay_for_scan(struct code_run *run) {
+    const struct wasm_machine *machine = run->machine;
+    machine_pay(run, machine->scan_fuel);
+}
+
 static void scan_begin(RUN, uint32_t table, uint32_t index, uint32_t given, uint32_t fixed,
                        uint32_t flags, uint32_t row, uint32_t ret_scan) {
     (void)room;
-    machine_pay(run, WASM_READ_FUEL);
+    pay_for_scan(run);
     void *scan = scan_at(run, index_at(run, table, index), ret_scan);
     check_aligned(run, given == 0 ? 0 : row, table_at(run, table)->align_bytes);
     const void *like = given == 0 ? NULL : machine_read(run, row, table_at(run, table)->row_bytes);
@@ -316,7 +321,7 @@ __attribute__((noinline)) static uint32_t scan_skip(struct code_run *run, struct
 static uint32_t scan_next(RUN, uint32_t scan, uint32_t ret_row) {
     struct mrn_scan head;
     (void)room;
-    machine_pay(run, WASM_READ_FUEL);
+    pay_for_scan(run);
     memcpy(&head, machine_read(run, scan, sizeof head), sizeof head);
     void *whole = scan_at(run, index_at(run, head.table, head.index), scan);
     if ((head.flags & MRN_SCAN_SKIP) && module_scans_skip())

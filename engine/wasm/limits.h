@@ -25,6 +25,7 @@
 #define WASM_READ_FUEL 200
 #define WASM_WRITE_FUEL 1000
 #define WASM_FACT_FUEL 20
+#define WASM_CHEAP_SCAN_FUEL 80    /* replaces WASM_READ_FUEL in some scans (work.h) */
 #define WASM_SKIP_FUEL 4           /* per row that a scan passes without reading it */
 #define WASM_LOG_FUEL 200          /* a log line, plus one unit for each byte that fits in it */
 #define WASM_SPAN_FUEL 10          /* to allocate a span; its bytes cost as in memory.copy */

@@ -75,10 +75,11 @@ struct wasm_machine {
     uint64_t spent;               /* plus `fuel`, less run->fuel: the fuel that the call has used */
     /* For work.h: */
     uint32_t abi;
-    uint32_t logged; /* the fuel of this step's log lines */
-    bool collecting; /* this step has used MRN_WAIT_COLLECT */
-    bool adjustable; /* the runtime gave `fuel` */
-    bool locates;    /* the module implements MRN_METHOD_LOCATE */
+    uint32_t logged;    /* the fuel of this step's log lines */
+    uint32_t scan_fuel; /* to begin a scan, or to read its next row */
+    bool collecting;    /* this step has used MRN_WAIT_COLLECT */
+    bool adjustable;    /* the runtime gave `fuel` */
+    bool locates;       /* the module implements MRN_METHOD_LOCATE */
     struct shared_code code;
     struct machine_locating locating;
     void (*imports[WASM_IMPORTS_MAX])(void); /* owns run->imports */

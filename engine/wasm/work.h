@@ -14,6 +14,7 @@
 /* Provided by the runtime (runtime/exec/module.h). */
 uint32_t module_work_limit(void);
 void module_near_work_limit(uint64_t used, uint32_t limit);
+bool module_has_cheap_scans(uint32_t abi);
 bool module_has_large_failures(void); /* runtime/exec/failure_body.h */
 
 /* Gives a step its full fuel. */
@@ -28,6 +29,8 @@ static inline void work_begin(struct wasm_machine *machine) {
     const uint32_t limit = machine->abi >= 2 ? module_work_limit() : 0;
     machine->adjustable = limit != 0;
     machine->fuel = limit != 0 ? limit : machine->limits.fuel;
+    machine->scan_fuel =
+        module_has_cheap_scans(machine->abi) ? WASM_CHEAP_SCAN_FUEL : WASM_READ_FUEL;
     machine->spent = 0;
     work_begin_step(machine);
 }

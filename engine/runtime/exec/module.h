@@ -143,6 +143,8 @@ const struct schema_message *module_task_response(uint32_t place);
 
 /* Whether mrn_scan_next obeys MRN_SCAN_SKIP, so that an engine can check the request. */
 bool module_scans_skip(void);
+/* Whether the scans of the running call pay the lower price (wasm/limits.h). */
+bool module_has_cheap_scans(uint32_t abi);
 
 /* ---- scan.c, for the histories of durable calls ---- */
 

@@ -279,6 +279,13 @@ __attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
     return there;
 }
 
+/* The SDKs spend fuel on following the rows that a durable call moves (maroon/scan_moves.h). The lower price
+ * makes up for that. ABI 1 charges for this code even in a call that skips it. */
+bool module_has_cheap_scans(uint32_t abi) {
+    const struct module_call *call = module_current;
+    return (abi == 1 || call->method->durable) && runtime_has(call->runtime, FEATURE_ABI_5);
+}
+
 /* ---- skipping ---- */
 
 bool module_scans_skip(void) {

@@ -96,6 +96,11 @@ void mrn_scan_begin(uint32_t table, uint32_t index, uint32_t given, uint32_t fix
     *(struct mrn_scan *)ret_scan = (struct mrn_scan){table, index, fixed, flags};
 }
 
+bool module_has_cheap_scans(uint32_t abi) {
+    (void)abi;
+    return false;
+}
+
 bool module_scans_skip(void) {
     return true;
 }
