@@ -13,7 +13,7 @@
 
 #include <stdbool.h>
 
-#include <maroon/module.h>
+#include <maroon/scan_positions.h>
 
 #ifdef MRN_ABI_1 /* from the generated header; such a call may keep only 16 KiB */
 #    define MRN_MOVES_MAX_BYTES 4000
@@ -29,9 +29,6 @@
 #define MRN_MOVES_TOO_MANY                                                                      \
     ": the call has moved too many rows ahead of this scan to skip them all; scan by the key, " \
     "or by fields that the call does not change"
-
-/* Keeps a function's scratch memory out of the frames that a waiting call saves. */
-#define MRN_OUT_OF_LINE __attribute__((noinline, unused)) static
 
 struct mrn_index_layout {
     uint32_t part_count, words;
@@ -55,11 +52,14 @@ struct mrn_moves {
     uint32_t row_count, ring_capacity;
     struct mrn_moved_row *rows;
     uint64_t *ring;
+    uint64_t *last_key; /* these two follow from the layout, and spare each row the arithmetic */
+    uint64_t scan_bytes;
     uint64_t *pending_change; /* the change number that the write in progress sets, or NULL */
     uint64_t scan_id;
     uint64_t left_count; /* all keys that were ever put in the ring */
     /* The change numbers of the first row that left the range and of the first lost row, or 0. */
     uint64_t left_change, lost_change;
+    uint64_t moved_change; /* no row with a lower change number is in the set, or lost */
     /* A copy of the scan. Its position follows, then the nearest position of a lost row, and then the key of
      * the row that the scan returned last. */
     struct mrn_scan scan;
@@ -81,7 +81,7 @@ static inline uint32_t mrn_moves_key_words(const struct mrn_index_layout *layout
 }
 
 static inline size_t mrn_moves_scan_bytes(const struct mrn_index_layout *layout) {
-    return sizeof(struct mrn_scan) + layout->words * sizeof(uint64_t);
+    return mrn_scan_bytes(layout->words);
 }
 
 static inline size_t mrn_moves_bytes(const struct mrn_index_layout *layout) {
@@ -99,14 +99,6 @@ static inline uint64_t *mrn_moves_position(struct mrn_moves *moves) {
 
 static inline uint64_t *mrn_moves_nearest_lost(struct mrn_moves *moves) {
     return mrn_moves_position(moves) + moves->layout.words;
-}
-
-static inline uint64_t *mrn_moves_last_key(struct mrn_moves *moves) {
-    return mrn_moves_nearest_lost(moves) + moves->layout.words;
-}
-
-static inline const uint64_t *mrn_scan_position(const void *scan) {
-    return (const uint64_t *)scan + sizeof(struct mrn_scan) / sizeof(uint64_t);
 }
 
 static inline uint64_t mrn_word_at(const void *bytes, size_t offset) {
@@ -135,10 +127,7 @@ static inline bool mrn_moves_has_key(const struct mrn_moves *moves, const void *
 /* Returns a negative number if the scan reaches `a` before `b`, and 0 if they are equal. */
 static inline int mrn_moves_compare(const struct mrn_moves *moves, const uint64_t *a,
                                     const uint64_t *b) {
-    for (uint32_t i = 0; i < moves->layout.words; i++)
-        if (a[i] != b[i])
-            return (a[i] < b[i]) == !(moves->scan.flags & MRN_SCAN_DOWN) ? -1 : 1;
-    return 0;
+    return mrn_scan_compare(&moves->scan, moves->layout.words, a, b);
 }
 
 /* Whether a position has the values that the scan fixes. Its words are big-endian. */
@@ -157,8 +146,8 @@ static inline bool mrn_moves_has_prefix(struct mrn_moves *moves, const uint64_t 
 enum mrn_moves_place { MRN_MOVES_NOWHERE, MRN_MOVES_BEHIND, MRN_MOVES_AHEAD, MRN_MOVES_OUTSIDE };
 
 /* `position` is NULL for a row that does not exist. */
-static inline enum mrn_moves_place mrn_moves_place(struct mrn_moves *moves,
-                                                   const uint64_t *position) {
+MRN_OUT_OF_LINE enum mrn_moves_place mrn_moves_place(struct mrn_moves *moves,
+                                                     const uint64_t *position) {
     if (position == NULL)
         return MRN_MOVES_NOWHERE;
     if (!mrn_moves_has_prefix(moves, position))
@@ -228,7 +217,8 @@ MRN_OUT_OF_LINE void mrn_moves_remove(struct mrn_moves *moves, struct mrn_moved_
     __builtin_memmove(node + 1, *link + 1, moves->layout.key_bytes);
     mrn_moves_free(*link, mrn_moves_node_bytes(moves));
     *link = NULL;
-    moves->row_count--;
+    if (--moves->row_count == 0 && moves->lost_change == 0)
+        moves->moved_change = UINT64_MAX;
 }
 
 /* ---- the ring of keys ---- */
@@ -292,6 +282,9 @@ static inline struct mrn_moves *mrn_moves_open(struct mrn_moves **list, const vo
     moves->next = *list;
     moves->owner = scan;
     moves->layout = *layout;
+    moves->last_key = mrn_moves_nearest_lost(moves) + layout->words;
+    moves->scan_bytes = mrn_moves_scan_bytes(layout);
+    moves->moved_change = UINT64_MAX;
     return *list = moves;
 }
 
@@ -307,14 +300,22 @@ MRN_OUT_OF_LINE void mrn_moves_close(struct mrn_moves **list, struct mrn_moves *
     mrn_moves_free(moves, mrn_moves_bytes(&moves->layout));
 }
 
-/* Records the scan's new position, and the row that it returns unless that is NULL. */
-static inline void mrn_moves_advance(struct mrn_moves *moves, const void *scan, const void *row) {
+/* Records the scan's new position, and the key of the row that it returns. */
+static inline void mrn_moves_advance_by(struct mrn_moves *moves, const void *scan, const void *key,
+                                        uint32_t key_bytes) {
     __builtin_memcpy((char *)moves + offsetof(struct mrn_moves, scan), scan,
-                     mrn_moves_scan_bytes(&moves->layout));
-    if (row != NULL) {
-        __builtin_memcpy(mrn_moves_last_key(moves), row, moves->layout.key_bytes);
-        moves->has_last_key = true;
-    }
+                     (size_t)moves->scan_bytes);
+    __builtin_memcpy(moves->last_key, key, key_bytes);
+    moves->has_last_key = true;
+}
+
+/* The same with a row, which is NULL if the scan returns none. */
+static inline void mrn_moves_advance(struct mrn_moves *moves, const void *scan, const void *row) {
+    if (row != NULL)
+        mrn_moves_advance_by(moves, scan, row, moves->layout.key_bytes);
+    else
+        __builtin_memcpy((char *)moves + offsetof(struct mrn_moves, scan), scan,
+                         (size_t)moves->scan_bytes);
 }
 
 /* Whether the scan must pass each row to mrn_moves_judge. `moves` may be NULL. */
@@ -327,6 +328,9 @@ enum mrn_moves_verdict { MRN_MOVES_RETURN, MRN_MOVES_SKIP, MRN_MOVES_STOP };
 /* Decides on the row that `scan` has just read. That may also be a copy of the owner that looks ahead. */
 static inline enum mrn_moves_verdict mrn_moves_judge(struct mrn_moves *moves, const void *scan,
                                                      const void *row) {
+    if (mrn_word_at(row, moves->layout.change_offset) < moves->moved_change)
+        return MRN_MOVES_RETURN;
+
     struct mrn_moved_row **link = mrn_moves_find(moves, row);
     if (*link != NULL) {
         if (scan == moves->owner)
@@ -362,7 +366,7 @@ MRN_OUT_OF_LINE void mrn_moves_note_ahead(struct mrn_moves *moves, const void *s
     /* The current row counts wherever it is: it may have been deleted, or moved by another call. */
     const bool was_passed =
         place == MRN_MOVES_BEHIND ||
-        (moves->has_last_key && mrn_moves_has_key(moves, stored, mrn_moves_last_key(moves))) ||
+        (moves->has_last_key && mrn_moves_has_key(moves, stored, moves->last_key)) ||
         (may_have_left && mrn_moves_ring_has(moves, stored));
 
     bool is_lost;
@@ -373,9 +377,14 @@ MRN_OUT_OF_LINE void mrn_moves_note_ahead(struct mrn_moves *moves, const void *s
                   mrn_moves_is_since(moves, stored, moves->lost_change);
     else
         is_lost = from != NULL && mrn_moves_may_be_lost(moves, stored, from);
-    if (!is_lost)
+    if (!is_lost) {
+        if (was_passed && moves->moved_change == UINT64_MAX)
+            moves->pending_change = &moves->moved_change;
         return;
+    }
 
+    if (moves->moved_change == UINT64_MAX)
+        moves->moved_change = 0;
     if (moves->lost_change == 0)
         moves->pending_change = &moves->lost_change;
     if (moves->lost_change == 0 || mrn_moves_compare(moves, to, mrn_moves_nearest_lost(moves)) < 0)
@@ -410,7 +419,7 @@ MRN_OUT_OF_LINE void mrn_moves_note(struct mrn_moves *moves, const void *key, co
 
 MRN_OUT_OF_LINE uint32_t mrn_moves_write_noted(struct mrn_moves *list, uint32_t table, void *row,
                                                enum mrn_write kind) {
-    uint64_t room[2 + 64]; /* for a scan of the widest index */
+    uint64_t room[2 + MRN_POSITION_MAX_WORDS]; /* for a scan of the widest index */
     uint32_t located_index = UINT32_MAX;
     for (struct mrn_moves *moves = list; moves != NULL; moves = moves->next) {
         if (moves->scan.table != table)
@@ -420,7 +429,9 @@ MRN_OUT_OF_LINE uint32_t mrn_moves_write_noted(struct mrn_moves *list, uint32_t 
         located_index = moves->scan.index;
 
         const uint64_t *to = kind != MRN_WRITE_DELETE ? mrn_scan_position(room) : NULL;
-        const enum mrn_moves_place place = mrn_moves_place(moves, to);
+        const bool stays =
+            to != NULL && mrn_moves_compare(moves, to, mrn_moves_position(moves)) == 0;
+        const enum mrn_moves_place place = stays ? MRN_MOVES_BEHIND : mrn_moves_place(moves, to);
         if (place == MRN_MOVES_AHEAD || (place == MRN_MOVES_OUTSIDE && kind == MRN_WRITE_SAVE) ||
             moves->rows != NULL)
             mrn_moves_note(moves, row, to, place);

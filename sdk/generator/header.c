@@ -221,8 +221,9 @@ void plugin_header(struct plugin_text *text, const char *base) {
     plugin_take(&text->functions, macro, "the header's include guard");
     fprintf(text->out,
             "/* Made from %s by protoc-gen-maroon: changes here are lost. */\n"
-            "#ifndef %s_MAROON_H\n#define %s_MAROON_H\n\n%s#include <maroon/app.h>\n\n",
+            "#ifndef %s_MAROON_H\n#define %s_MAROON_H\n\n%s#include <maroon/app.h>\n",
             schema->file, guard, guard, schema->semantics < 2 ? "#define MRN_SEMANTICS_1\n" : "");
+    fputs("#include <maroon/pages.h>\n\n", text->out);
     if (plugin_tracks_moves(schema, NULL))
         fprintf(text->out, "%s#include <maroon/scans.h>\n\n",
                 schema->abi < 2 ? "#define MRN_ABI_1\n" : "");

@@ -187,6 +187,13 @@ void plugin_write_waits(struct plugin_text *text);
 bool plugin_waits(const struct schema *schema);
 /* Whether a durable method could move a row of this table ahead of a scan. NULL: of any table. */
 bool plugin_tracks_moves(const struct schema *schema, const struct schema_table *table);
+/* Identifies the meaning of an index's positions, for page tokens. It is the same in all languages. */
+uint32_t plugin_index_signature(const struct schema_table *table, const struct schema_index *index);
+/* Whether the part with this number is a string or bytes that orders a scan in C and Rust. */
+bool plugin_takes_prefix(const struct schema_table *table, const struct schema_index *index,
+                         uint32_t number);
+/* Whether a scan that fixes so many parts is ordered by a field that can be unset. */
+bool plugin_may_be_first_page(const struct schema_index *index, uint32_t fixed);
 void plugin_main_source(struct plugin_text *text, const char *base, const uint8_t *set,
                         size_t set_bytes);
 

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include <maroon/scan_positions.h>
+
 #include "schema/app_config.h"
 
 struct rows {
@@ -26,8 +28,46 @@ bool plugin_tracks_moves(const struct schema *schema, const struct schema_table 
     return can_move && plugin_waits(schema);
 }
 
+uint32_t plugin_index_signature(const struct schema_table *table,
+                                const struct schema_index *index) {
+    const char *const names[] = {table->message->name, index->name != NULL ? index->name : ""};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < 2; i++)
+        for (size_t k = 0; k <= strlen(names[i]); k++)
+            hash = mrn_token_mix(hash, (uint8_t)names[i][k]);
+
+    for (uint32_t i = 0; i < index->part_count; i++) {
+        const struct schema_part *part = &index->parts[i];
+        hash = mrn_token_mix(hash, part->field->number);
+        hash = mrn_token_mix(hash, part->field->kind);
+        hash = mrn_token_mix(hash, part->bytes);
+        hash = mrn_token_mix(hash, part->optional);
+    }
+    return (uint32_t)hash;
+}
+
+bool plugin_takes_prefix(const struct schema_table *table, const struct schema_index *index,
+                         uint32_t number) {
+    const enum schema_kind kind = index->parts[number].field->kind;
+    const bool orders_a_scan = index == table->by_key || number + 1 == index->named_count;
+    return orders_a_scan && (kind == SCHEMA_TEXT || kind == SCHEMA_BYTES);
+}
+
+bool plugin_may_be_first_page(const struct schema_index *index, uint32_t fixed) {
+    return fixed + 1 < index->part_count && index->parts[fixed].optional;
+}
+
 static bool is_tracked(const struct rows *r) {
     return plugin_tracks_moves(r->text->schema, r->table);
+}
+
+/* Whether its scans may have a prefix, and so an end. ABI 1 would charge every row for the check. */
+static bool has_ends(const struct rows *r) {
+    bool has_text = false;
+    for (uint32_t i = 0; i < r->table->index_count; i++)
+        for (uint32_t p = 0; p < r->table->indexes[i].part_count; p++)
+            has_text |= plugin_takes_prefix(r->table, &r->table->indexes[i], p);
+    return has_text && r->text->schema->abi >= 2;
 }
 
 /* Begins a function `NAME_word`, up to its parameters. */
@@ -144,6 +184,7 @@ struct scan {
     int given, fixed; /* parts: those that the index names, less so many, or ALL */
 };
 #define ALL INT32_MAX
+#define BEFORE "MRN_SCAN_DOWN | MRN_SCAN_BEHIND"
 
 /* From which row a scan begins, and which way it goes. */
 static const struct scan SCANS[] = {
@@ -151,12 +192,32 @@ static const struct scan SCANS[] = {
     {"_down", "Rows in descending order", "MRN_SCAN_DOWN", -1, -1},
     {"_from", "Ascending, from these values on", "0", 0, -1},
     {"_down_from", "Descending, from these values on", "MRN_SCAN_DOWN", 0, -1},
-    {"_after", "Ascending, behind this row: the next page", "MRN_SCAN_BEHIND", ALL, -1},
-    {"_before", "Descending, before this row", "MRN_SCAN_DOWN | MRN_SCAN_BEHIND", ALL, -1},
+    {"_after", "Ascending, behind this row", "MRN_SCAN_BEHIND", ALL, -1},
+    {"_before", "Descending, before this row", BEFORE, ALL, -1},
 };
 
 static uint32_t parts_of(const struct schema_index *index, uint32_t named_count, int count) {
     return count == ALL ? index->part_count : named_count - (uint32_t)-count;
+}
+
+/* A client asks for the first page without a position, so `_before` gets an unset field and a key of zeros. Unless
+ * a row is there, that limits nothing. */
+static void write_first_page(const struct rows *r, uint32_t number, uint32_t fixed) {
+    const struct schema_index *index = &r->table->indexes[number];
+    FILE *out = r->text->out;
+    fprintf(out, "    uint32_t mrn_given = %u;\n    if (!has_%s", index->part_count,
+            index->parts[fixed].field->name);
+    for (uint32_t i = fixed + 1; i < index->part_count; i++) {
+        const struct schema_field *field = index->parts[i].field;
+        fprintf(out, " && %s%s%s == 0", field->kind == SCHEMA_TEXT ? "*" : "", field->name,
+                field->kind == SCHEMA_BYTES ? "_bytes" : "");
+    }
+    fprintf(out,
+            ") {\n        struct %s mrn_row;\n"
+            "        mrn_scan_begin(%u, %u, mrn_given, %u, MRN_SCAN_DOWN, &mrn_like, &mrn_scan);\n"
+            "        if (mrn_scan_next(&mrn_scan, &mrn_row) == 0)\n            mrn_given = %u;\n"
+            "    }\n",
+            r->name, r->number, number, fixed, fixed);
 }
 
 /* Fills `mrn_like` with what was given. */
@@ -169,8 +230,14 @@ static void scan_begin(const struct rows *r, uint32_t number, uint32_t given, ui
         fprintf(out, "    struct %s mrn_like;\n", r->name);
     for (uint32_t i = 0; i < given; i++)
         assign(r, "mrn_like.", index->parts[i].field);
-    fprintf(out, "    mrn_scan_begin(%u, %u, %u, %u, %s, %s, &mrn_scan);\n", r->number, number,
-            given, fixed, flags, given > 0 ? "&mrn_like" : "NULL");
+
+    char count[16];
+    snprintf(count, sizeof count, "%u", given);
+    const bool may_be_first = strcmp(flags, BEFORE) == 0 && plugin_may_be_first_page(index, fixed);
+    if (may_be_first)
+        write_first_page(r, number, fixed);
+    fprintf(out, "    mrn_scan_begin(%u, %u, %s, %u, %s, %s, &mrn_scan);\n", r->number, number,
+            may_be_first ? "mrn_given" : count, fixed, flags, given > 0 ? "&mrn_like" : "NULL");
 }
 
 static void scan_parameters(const struct rows *r, const struct schema_index *index,
@@ -197,6 +264,8 @@ static void scan_functions(const struct rows *r, uint32_t number, const char *na
         scan_begin(r, number, given, fixed, scan->flags);
         if (is_tracked(r))
             fputs("    mrn_scan.id = 0;\n", out);
+        if (has_ends(r))
+            fputs("    mrn_scan.mrn_end.kind = mrn_scan.mrn_end.prefix_hash = 0;\n", out);
         fputs("    return mrn_scan;\n}\n\n", out);
     }
 }
@@ -275,29 +344,134 @@ static void write_indexes(const struct rows *r) {
     fputs("};\n\n", out);
 }
 
+static void write_durable_next(const struct rows *r) {
+    uint32_t fixed_indexes = 0;
+    for (uint32_t i = 0; i < r->table->index_count; i++)
+        fixed_indexes |= (uint32_t)r->table->indexes[i].lasting << i;
+    fprintf(
+        r->text->out,
+        "MRN_OUT_OF_LINE uint32_t mrn_next_durable_%s(struct %s_scan *scan, void *ret_row) {\n"
+        "    return mrn_scans_next(&scan->scan, &scan->id, mrn_indexes_%s, %u, ret_row);\n}\n\n",
+        r->name, r->name, r->name, fixed_indexes);
+}
+
+static void write_next(const struct rows *r) {
+    FILE *out = r->text->out;
+    begin(r,
+          "The next row of a scan; false at its end, the row is then zeros. Rows may change "
+          "meanwhile.",
+          "bool ", "next");
+    fprintf(out, "struct %s_scan *scan, struct %s *ret_row) {\n", r->name, r->name);
+    if (has_ends(r))
+        fputs("    if (scan->mrn_end.kind != MRN_END_NONE)\n", out);
+    if (has_ends(r) && is_tracked(r))
+        fprintf(out,
+                "        return mrn_scans_next_within(&scan->scan, &scan->mrn_end, &scan->id, "
+                "mrn_indexes_%s, ret_row);\n",
+                r->name);
+    else if (has_ends(r))
+        fprintf(out,
+                "        return mrn_scan_next_within(&scan->scan, &scan->mrn_end, "
+                "mrn_shapes_%s[scan->scan.index].words, ret_row, sizeof *ret_row);\n",
+                r->name);
+    if (is_tracked(r))
+        fprintf(out,
+                "    return (mrn_scans()->is_durable ? mrn_next_durable_%s(scan, ret_row) : "
+                "mrn_scan_next(scan, ret_row)) != 0;\n}\n\n",
+                r->name);
+    else
+        fputs("    return mrn_scan_next(scan, ret_row) != 0;\n}\n\n", out);
+}
+
+/* ---- what the macros of maroon/pages.h call ---- */
+
+static void write_shapes(const struct rows *r) {
+    FILE *out = r->text->out;
+    fprintf(out, "static const struct mrn_index_shape mrn_shapes_%s[] = {\n", r->name);
+    for (uint32_t i = 0; i < r->table->index_count; i++) {
+        const struct schema_index *index = &r->table->indexes[i];
+        fprintf(out, "    {%uU, %u, %u},\n", plugin_index_signature(r->table, index), index->words,
+                index->part_count);
+    }
+    fputs("};\n\n", out);
+}
+
+/* A scan that has jumped is a new one for maroon/scans.h. */
+static const char *renewal(const struct rows *r) {
+    return is_tracked(r) ? "    scan->id = 0;\n" : "";
+}
+
+static void write_prefix(const struct rows *r) {
+    FILE *out = r->text->out;
+    fprintf(out,
+            "static inline void mrn_scan_prefix_%s(struct %s_scan *scan, struct mrn_string prefix) "
+            "{\n    struct mrn_text_part part;\n   ",
+            r->name, r->name);
+    for (uint32_t i = 0; i < r->table->index_count; i++)
+        for (uint32_t p = 0; p < r->table->indexes[i].part_count; p++) {
+            const struct schema_part *part = &r->table->indexes[i].parts[p];
+            if (plugin_takes_prefix(r->table, &r->table->indexes[i], p))
+                fprintf(out,
+                        " if (scan->scan.index == %u && scan->scan.fixed_bytes == %u)\n"
+                        "        part = (struct mrn_text_part){%u, %u, %d, %d};\n    else",
+                        i, part->at_bytes, p, part->field->max_bytes, part->optional,
+                        part->field->kind == SCHEMA_BYTES);
+        }
+    fprintf(
+        out,
+        "\n        mrn_call_stop(MRN_CODE_INTERNAL, \"%s: a prefix needs a scan that is ordered "
+        "by a string or bytes\");\n"
+        "    mrn_prefix_apply(&scan->scan, &scan->mrn_end, mrn_shapes_%s[scan->scan.index].words, "
+        "&part, prefix.data, prefix.length_bytes);\n%s}\n\n",
+        r->name, r->name, renewal(r));
+}
+
+static const char *release_of(const struct rows *r) {
+    return r->table->message->spans ? "MRN_RELEASE_SPANS" : "NULL";
+}
+
+static void write_pages(const struct rows *r) {
+    FILE *out = r->text->out;
+    const char *name = r->name, *end = has_ends(r) ? "&scan->mrn_end" : "NULL";
+    fprintf(
+        out,
+        "static inline void mrn_page_start_%s(struct %s_scan *scan, struct mrn_string token) {\n"
+        "    mrn_pages_start(&scan->scan, %s, mrn_shapes_%s[scan->scan.index], token, "
+        "MRN_CODE_INVALID_ARGUMENT%s);\n%s}\n\n",
+        name, name, end, name, r->text->schema->semantics >= 2 ? " | MRN_DELIBERATE" : "",
+        renewal(r));
+    fprintf(
+        out,
+        "static inline struct mrn_string mrn_page_token_%s(const struct %s_scan *scan) {\n"
+        "    return mrn_pages_token(&scan->scan, %s, mrn_shapes_%s[scan->scan.index], %u, %s);\n"
+        "}\n\n",
+        name, name, end, name, r->table->message->bytes, release_of(r));
+    if (has_ends(r))
+        write_prefix(r);
+}
+
+/* ---- tables ---- */
+
 static void scans(const struct rows *r) {
     FILE *out = r->text->out;
     uint32_t words = 0;
     for (uint32_t i = 0; i < r->table->index_count; i++)
         if (r->table->indexes[i].words > words)
             words = r->table->indexes[i].words;
-    fprintf(out,
-            "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n%s};\n\n",
+    fprintf(out, "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n%s",
             r->name, words, is_tracked(r) ? "    uint64_t id;\n" : "");
-    if (is_tracked(r))
+    if (has_ends(r))
+        fprintf(out, "    struct mrn_scan_end mrn_end;\n    uint64_t mrn_end_position[%u];\n",
+                words);
+    fputs("};\n\n", out);
+
+    write_shapes(r);
+    if (is_tracked(r)) {
         write_indexes(r);
-    begin(r,
-          "The next row of a scan; false at its end, the row is then zeros. Rows may change "
-          "meanwhile.",
-          "bool ", "next");
-    fprintf(out, "struct %s_scan *scan, struct %s *ret_row) {\n", r->name, r->name);
-    if (is_tracked(r))
-        fprintf(out,
-                "    return mrn_scans_next(&scan->scan, &scan->id, mrn_indexes_%s, "
-                "ret_row);\n}\n\n",
-                r->name);
-    else
-        fputs("    return mrn_scan_next(scan, ret_row) != 0;\n}\n\n", out);
+        write_durable_next(r);
+    }
+    write_next(r);
+    write_pages(r);
     for (uint32_t i = 0; i < r->table->index_count; i++)
         if (check_index_name(r, i))
             by_index(r, i);
@@ -366,14 +540,22 @@ static void skip_body(const struct rows *r, bool counts) {
     const char *scan = counts ? "scan." : "scan->", *count = counts ? "UINT64_MAX" : "count";
     fprintf(out, "struct %s_scan %s) {\n    struct %s row;\n", r->name,
             counts ? "scan" : "*scan, uint64_t count", r->name);
-    if (is_tracked(r))
+    if (is_tracked(r)) {
+        fprintf(out, "    return mrn_scans_skip(&%sscan, ", scan);
+        if (has_ends(r))
+            fprintf(out, "%smrn_end.kind != MRN_END_NONE ? &%smrn_end : ", scan, scan);
+        fprintf(out, "NULL, &%sid, mrn_indexes_%s, %s, &row, %s);\n}\n\n", scan, r->name, count,
+                counts ? "true" : "false");
+        return;
+    }
+    if (has_ends(r))
         fprintf(out,
-                "    return mrn_scans_skip(&%sscan, %sid, mrn_indexes_%s, %s, &row, "
-                "%s);\n}\n\n",
-                scan, scan, r->name, count, counts ? "true" : "false");
-    else
-        fprintf(out, "    return mrn_skip_rows(&%sscan, %s, &row, %s);\n}\n\n", scan, count,
-                r->table->message->spans ? "MRN_RELEASE_SPANS" : "NULL");
+                "    if (%smrn_end.kind != MRN_END_NONE)\n"
+                "        return mrn_skip_rows_within(&%sscan, &%smrn_end, "
+                "mrn_shapes_%s[%sscan.index].words, %s, sizeof row, %s);\n",
+                scan, scan, scan, r->name, scan, count, release_of(r));
+    fprintf(out, "    return mrn_skip_rows(&%sscan, %s, &row, %s);\n}\n\n", scan, count,
+            release_of(r));
 }
 
 void plugin_skips(struct plugin_text *text, uint32_t table) {

@@ -24,6 +24,11 @@ static const char *parameter_type(struct rust *rust, const struct schema_field *
     return field->has_offset != SCHEMA_NOWHERE ? rust_format(rust, "Option<%s>", type) : type;
 }
 
+static const char *argument_name(struct rust *rust, const struct schema_field *field) {
+    const char *name = rust_snake(rust, field->name);
+    return strcmp(name, "at") == 0 ? "at_" : name; /* `at` is the closure's parameter */
+}
+
 /* The first `count` fields of the index, or of the key if it is NULL. */
 static struct arguments arguments_of(const struct table_writer *w, const struct schema_index *index,
                                      uint32_t count) {
@@ -31,9 +36,7 @@ static struct arguments arguments_of(const struct table_writer *w, const struct 
     struct arguments made = {"", "", ""};
     for (uint32_t i = 0; i < count; i++) {
         const struct schema_field *field = index != NULL ? index->parts[i].field : w->table->key[i];
-        const char *name = rust_snake(rust, field->name), *comma = i > 0 ? ", " : "";
-        if (strcmp(name, "at") == 0) /* the closure's parameter */
-            name = "at_";
+        const char *name = argument_name(rust, field), *comma = i > 0 ? ", " : "";
         bool is_reference = field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES;
         const char *value = rust_format(rust, "%s%s", is_reference ? "" : "&", name);
         made.parameters = rust_format(rust, "%s%s%s: %s", made.parameters, comma, name,
@@ -112,9 +115,8 @@ static const struct scan {
     {"", "", FIXED, FIXED},
     {"_from", " The scan starts at this", NEXT, FIXED},
     {"_up_to", " The scan ends with this", FIXED, NEXT},
-    {"_after", " The scan starts after this row: the next page.", BEYOND_ROW, FIXED},
-    {"_before", " The scan ends before this row: with `rev()`, the previous page.", FIXED,
-     BEYOND_ROW},
+    {"_after", " The scan starts after this row.", BEYOND_ROW, FIXED},
+    {"_before", " The scan ends before this row.", FIXED, BEYOND_ROW},
 };
 
 static uint32_t part_count(const struct schema_index *index, uint32_t fixed, enum extent extent) {
@@ -153,6 +155,41 @@ static const char *scan_comment(struct rust *rust, const struct schema_index *in
     return rust_format(rust, "%s %s.", text, part_names(rust, index, fixed, fixed + 1));
 }
 
+/* Whether the arguments behind the first `fixed` are what a request has that leaves them out. */
+static const char *defaults_test(struct rust *rust, const struct schema_index *index,
+                                 uint32_t fixed) {
+    const char *test = "";
+    for (uint32_t i = fixed; i < index->part_count; i++) {
+        const struct schema_field *field = index->parts[i].field;
+        const char *name = argument_name(rust, field), *term;
+        if (field->has_offset != SCHEMA_NOWHERE)
+            term = rust_format(rust, "%s.is_none()", name);
+        else if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES)
+            term = rust_format(rust, "%s.is_empty()", name);
+        else if (field->kind == SCHEMA_BOOL)
+            term = rust_format(rust, "!%s", name);
+        else
+            term = rust_format(rust, field->kind == SCHEMA_ENUM ? "i32::from(%s) == 0" : "%s == 0",
+                               name);
+        test = rust_format(rust, "%s%s%s", test, i > fixed ? " && " : "", term);
+    }
+    return test;
+}
+
+static const char *scan_body(const struct table_writer *w, uint32_t position, uint32_t fixed,
+                             const struct scan *scan, const char *closure) {
+    struct rust *rust = w->rust;
+    const struct schema_index *index = &w->table->indexes[position];
+    if (scan->upper == BEYOND_ROW && plugin_may_be_first_page(index, fixed))
+        return rust_format(rust, "unsafe { maroon::Scan::before(%u, [%u, %u], %s, %s) }", position,
+                           fixed, index->part_count, defaults_test(rust, index, fixed), closure);
+    return rust_format(rust,
+                       "let bounds_ = [%s, %s];\n"
+                       "        unsafe { maroon::Scan::new(%u, %u, bounds_, %s) }",
+                       bound(rust, index, fixed, scan->lower),
+                       bound(rust, index, fixed, scan->upper), position, fixed, closure);
+}
+
 /* The scans of the rows that share the first `fixed` parts of an index. */
 static void write_scans(struct table_writer *w, uint32_t position, const char *name,
                         uint32_t fixed) {
@@ -165,12 +202,7 @@ static void write_scans(struct table_writer *w, uint32_t position, const char *n
         write_function(w, scan_comment(rust, index, fixed, scan),
                        rust_format(rust, "%s%s", name, scan->suffix), given.parameters,
                        rust_format(rust, "maroon::Scan<Self, %u>", index->words),
-                       rust_format(rust,
-                                   "let bounds_ = [%s, %s];\n"
-                                   "        unsafe { maroon::Scan::new(%u, %u, bounds_, %s) }",
-                                   bound(rust, index, fixed, scan->lower),
-                                   bound(rust, index, fixed, scan->upper), position, fixed,
-                                   given.closure));
+                       scan_body(w, position, fixed, scan, given.closure));
     }
 }
 
@@ -230,6 +262,32 @@ static const char *movable_indexes(struct rust *rust, const struct schema_table 
     return list;
 }
 
+/* The elements of Row::SHAPES. */
+static const char *index_shapes(struct rust *rust, const struct schema_table *table) {
+    const char *list = "";
+    for (uint32_t i = 0; i < table->index_count; i++) {
+        const struct schema_index *index = &table->indexes[i];
+        const char *texts = "";
+        for (uint32_t p = 0; p < index->part_count; p++) {
+            const struct schema_part *part = &index->parts[p];
+            if (plugin_takes_prefix(table, index, p))
+                texts = rust_format(rust,
+                                    "%sinternal::TextPart { number: %u, offset: %u, max_bytes: %u, "
+                                    "is_optional: %s, is_bytes: %s }, ",
+                                    texts, p, part->at_bytes, part->field->max_bytes,
+                                    part->optional ? "true" : "false",
+                                    part->field->kind == SCHEMA_BYTES ? "true" : "false");
+        }
+        list = rust_format(rust,
+                           "%s\n        internal::Shape { name: \"%s::%s\", signature: %u, "
+                           "part_count: %u, texts: &[%s] },",
+                           list, rust_message_type(rust, table->message),
+                           index->name != NULL ? rust_snake(rust, index->name) : "",
+                           plugin_index_signature(table, index), index->part_count, texts);
+    }
+    return list;
+}
+
 void rust_write_table(struct rust *rust, uint32_t position) {
     struct table_writer w = {.rust = rust, .table = &rust->schema->tables[position]};
     const char *type = rust_message_type(rust, w.table->message);
@@ -237,11 +295,12 @@ void rust_write_table(struct rust *rust, uint32_t position) {
         rust,
         "impl internal::Row for %s {\n    const TABLE: u32 = %u;\n"
         "    const CHANGE_OFFSET: usize = %u;\n    const KEY_BYTES: usize = %u;\n"
-        "    const INDEXES: &'static [Option<internal::Index>] = &[%s];\n\n"
+        "    const INDEXES: &'static [Option<internal::Index>] = &[%s];\n"
+        "    const SHAPES: &'static [internal::Shape] = &[%s];\n\n"
         "    fn change(&mut self) -> &mut maroon::Change {\n        &mut self._change\n    }\n"
         "}\n\n",
         type, position, w.table->message->change_offset, w.table->key_bytes,
-        movable_indexes(rust, w.table));
+        movable_indexes(rust, w.table), index_shapes(rust, w.table));
     if (w.table == schema_config(rust->schema)) {
         rust_print(
             rust,

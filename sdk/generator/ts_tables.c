@@ -94,7 +94,8 @@ static void write_table(struct ts *ts, uint32_t position) {
     ts_print(ts, "export const %s = $createTable(%u, %u, [", name, position, table->key_count);
     for (uint32_t i = 0; i < table->index_count; i++) {
         const struct schema_index *index = &table->indexes[i];
-        ts_print(ts, "%s[\"%s\"", i > 0 ? ", " : "", ts_index_name(ts, index));
+        ts_print(ts, "%s[\"%s\", %u", i > 0 ? ", " : "", ts_index_name(ts, index),
+                 plugin_index_signature(table, index));
         if (index->unique)
             ts_print(ts, ", [%s]",
                      list_fields(ts, first_parts(ts, index, index->named_count), AS_STRINGS));

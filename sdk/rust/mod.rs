@@ -6,6 +6,7 @@
 mod call;
 mod caller;
 pub mod cookie;
+pub mod ext;
 mod field;
 #[doc(hidden)]
 pub mod flat;
@@ -42,6 +43,7 @@ pub struct App;
 #[doc(hidden)]
 pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
+    pub use super::ext::{Shape, TextPart};
     pub use super::moves::Index;
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};

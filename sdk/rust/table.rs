@@ -9,6 +9,7 @@ use std::iter::FusedIterator;
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 
+use super::ext::Shape;
 use super::flat::{self, Message};
 use super::moves::{self, Index, Moves};
 use super::sys;
@@ -44,6 +45,7 @@ pub trait Row: Message {
     const KEY_BYTES: usize;
     /// `None` for an index of key fields. Empty if all are, or if no method is durable.
     const INDEXES: &'static [Option<Index>];
+    const SHAPES: &'static [Shape];
     fn change(&mut self) -> &mut Change;
 }
 
@@ -125,10 +127,11 @@ pub enum Bound {
 /// A `struct mrn_scan` and its position, which is a key of the index.
 #[derive(Clone)]
 #[repr(C)]
-struct Cursor<const WORDS: usize> {
-    head: [u32; 3],
-    flags: u32,
-    position: [u64; WORDS],
+pub(super) struct Cursor<const WORDS: usize> {
+    /// The table, the index and the number of fixed bytes.
+    pub head: [u32; 3],
+    pub flags: u32,
+    pub position: [u64; WORDS],
 }
 
 impl<const WORDS: usize> Cursor<WORDS> {
@@ -153,8 +156,10 @@ struct Skip<Flat, const WORDS: usize> {
 #[must_use = "a scan reads nothing until it is iterated"]
 pub struct Scan<R, const WORDS: usize> {
     /// The lower and the upper end of what remains.
-    ends: [Cursor<WORDS>; 2],
-    finished: bool,
+    pub(super) ends: [Cursor<WORDS>; 2],
+    pub(super) finished: bool,
+    /// Is added to the index's signature in page tokens.
+    pub(super) prefix_hash: u32,
     /// In a durable call, from its first row until it has finished.
     moves: Option<Moves>,
     rows: PhantomData<R>,
@@ -184,7 +189,23 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
             cursor
         };
         let ends = [open(bounds[0], 0), open(bounds[1], sys::SCAN_DOWN)];
-        Scan { ends, finished: false, moves: None, rows: PhantomData }
+        Scan { ends, finished: false, prefix_hash: 0, moves: None, rows: PhantomData }
+    }
+
+    /// The rows before a position of `given` parts. A client asks for the first page without a
+    /// position, which then `has_only_defaults`. Unless a row is there, that limits nothing.
+    #[doc(hidden)]
+    pub unsafe fn before(
+        index: u32,
+        [fixed, given]: [u32; 2],
+        has_only_defaults: bool,
+        fill: impl FnOnce(*mut u8) + Copy,
+    ) -> Self {
+        let up_to = |upper| Self::new(index, fixed, [Bound::Included(fixed), upper], fill);
+        if has_only_defaults && up_to(Bound::Included(given)).pass(true, 1) == 0 {
+            return up_to(Bound::Included(fixed));
+        }
+        up_to(Bound::Excluded(given))
     }
 
     fn is_past_end(&self, down: bool) -> bool {
@@ -197,7 +218,7 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
 
     /// Passes over up to `count` rows, and returns their number.
     #[inline(never)]
-    fn pass(&mut self, down: bool, count: usize) -> usize {
+    pub(super) fn pass(&mut self, down: bool, count: usize) -> usize {
         if moves::is_needed::<R>() && matches!(&self.moves, Some(moves) if !moves.is_empty()) {
             return (0..count).take_while(|_| self.advance(down).is_some()).count();
         }
@@ -239,7 +260,7 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
     }
 
     #[inline(never)]
-    fn advance(&mut self, down: bool) -> Option<R> {
+    pub(super) fn advance(&mut self, down: bool) -> Option<R> {
         if self.finished {
             return None;
         }

@@ -68,7 +68,7 @@ install_file "$cache/libmd/COPYING" LICENSE.libmd
 install_file "$cache/cldr/copyright" LICENSE.cldr
 
 stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here/collation.py" "$here"/../../include/maroon/caller.h \
-    "$here"/../../include/maroon/module.h "$here"/../../include/maroon/scan_moves.h; } | digest)
+    "$here"/../../include/maroon/module.h "$here"/../../include/maroon/scan_*.h; } | digest)
 if [ ! -f "$out/engine.wasm" ] || [ "$(cat "$out/engine.stamp" 2>/dev/null)" != "$stamp" ]; then
     python3 "$here/collation.py" "$cache/cldr" >"$out/collation.bin.$$"
     mv "$out/collation.bin.$$" "$out/collation.bin"

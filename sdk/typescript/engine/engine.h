@@ -12,7 +12,7 @@
 #include "layout.h"
 
 /* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
-#define ENGINE_VERSION 6
+#define ENGINE_VERSION 7
 
 #define SDK_NAME "maroon-sdk" /* the file of generated code, which errors leave out */
 

@@ -4,6 +4,7 @@
 
 #include <maroon/code.h>
 
+#include "bounds.h"
 #include "engine.h"
 #include "moves.h"
 
@@ -129,7 +130,7 @@ __attribute__((noinline)) static bool check_is_current(int position, const char 
     call_stop(MRN_CODE_ABORTED);
 }
 
-static bool is_default(const struct field *field, const char *from) {
+bool rows_is_default(const struct field *field, const char *from) {
     const void *at = from + field->offset;
     switch (field->kind) {
     case KIND_BOOL:
@@ -161,7 +162,7 @@ static bool check_not_erased(const struct message *message, JSValueConst object,
     bool kept = true;
     for (uint32_t i = 0; kept && i < message->field_count; i++) {
         const struct field *field = &message->fields[i];
-        if (is_default(field, stored))
+        if (rows_is_default(field, stored))
             continue;
         JSValue value = JS_GetProperty(ctx, object, field->name);
         kept = !JS_IsException(value);

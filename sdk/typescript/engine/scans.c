@@ -4,23 +4,20 @@
 
 #include <maroon/code.h>
 
+#include "bounds.h"
 #include "engine.h"
 #include "moves.h"
-
-struct scan {
-    struct mrn_scan head;
-    uint64_t position[]; /* words that compare as the index's fields do */
-};
+#include "text.h"
 
 struct cursor {
     const struct table *table;
     uint32_t table_position, index_position, words;
     uint32_t fixed;     /* the number of leading fields that all rows share */
     uint32_t direction; /* MRN_SCAN_DOWN or 0 */
-    bool end_excluded;
     bool tracks_moves;
-    uint64_t remaining;      /* of its limit; 0 once it has reached its end */
-    struct scan *scan, *end; /* `end` may be NULL */
+    uint64_t remaining; /* of its limit; 0 once it has reached its end */
+    struct mrn_scan *scan;
+    struct mrn_scan_end *end;
     struct mrn_moves *moves; /* if it tracks them: from its first row until its last */
     /* A copy only looks ahead, and uses the moves of its original. Otherwise these are itself and undefined. */
     const struct cursor *original;
@@ -40,6 +37,7 @@ enum {
     END_EXCLUDED,
     OFFSET,
     LIMIT,
+    PREFIX,
     ARGUMENT_COUNT
 };
 
@@ -50,56 +48,8 @@ static const struct index *index_of(const struct cursor *cursor) {
     return &cursor->table->indexes[cursor->index_position];
 }
 
-static bool refuse_gap(const struct cursor *cursor, const struct field *missing) {
-    const char *name = JS_AtomToCString(ctx, missing->name);
-    JS_ThrowTypeError(ctx, "%s.%s: %s is missing, and comes before the other fields in the index",
-                      cursor->table->name, index_of(cursor)->name, name != NULL ? name : "");
-    JS_FreeCString(ctx, name);
-    return false;
-}
-
-enum role { ROLE_WHERE, ROLE_LOWER, ROLE_UPPER };
-
-/* Whether an undefined field stands for the rows in which it is unset. Otherwise it limits nothing. Those
- * rows sort first, so an upper bound means them only if it is a row itself. */
-static bool means_unset(JSValueConst object, const struct field *field, enum role role) {
-    if (role != ROLE_WHERE && field->has_offset == NOWHERE)
-        return false;
-    if (role != ROLE_WHERE && JS_HasProperty(ctx, object, engine.change) > 0)
-        return true;
-    return role != ROLE_UPPER &&
-           (JS_HasProperty(ctx, object, field->name) > 0 || decode_declares(object, field->name));
-}
-
-/* Copies the index's fields from number *count on, as far as the object has them, and advances *count. */
-static bool encode_parts(const struct cursor *cursor, JSValueConst object, enum role role,
-                         char *row, uint32_t *count) {
-    const struct index *index = index_of(cursor);
-    const struct field *missing = NULL;
-    if (!JS_IsObject(object)) {
-        JS_ThrowTypeError(ctx, "%s.%s: expected an object with fields of the index",
-                          cursor->table->name, index->name);
-        return false;
-    }
-    for (uint32_t i = *count; i < index->part_count; i++) {
-        const struct field *field = index->parts[i];
-        JSValue value = JS_GetProperty(ctx, object, field->name);
-        if (JS_IsUndefined(value) && !means_unset(object, field, role)) {
-            missing = missing == NULL && field->has_offset == NOWHERE ? field : missing;
-            continue;
-        }
-        bool encoded = !JS_IsException(value) && (missing == NULL || refuse_gap(cursor, missing)) &&
-                       encode_field(cursor->table->row, field, value, row);
-        JS_FreeValue(ctx, value);
-        if (!encoded)
-            return false;
-        *count = i + 1;
-    }
-    return true;
-}
-
 static void begin(const struct cursor *cursor, uint32_t given, uint32_t flags, const char *row,
-                  struct scan *ret_scan) {
+                  struct mrn_scan *ret_scan) {
     mrn_scan_begin(cursor->table_position, cursor->index_position, given, cursor->fixed, flags, row,
                    ret_scan);
 }
@@ -127,77 +77,90 @@ static bool can_exclude(const struct cursor *cursor, uint32_t given) {
     return given > cursor->fixed || given == index_of(cursor)->part_count;
 }
 
+static enum role role_of(bool is_upper, bool is_excluded) {
+    if (is_upper)
+        return is_excluded ? ROLE_BEFORE : ROLE_TO;
+    return is_excluded ? ROLE_AFTER : ROLE_FROM;
+}
+
 static bool open_cursor(struct cursor *cursor, JSValueConst *argv) {
     const bool down = cursor->direction == MRN_SCAN_DOWN;
     const struct message *message = cursor->table->row;
-    char *start = memset(STACK_STRUCT(message), 0, message->bytes);
-    if (!JS_IsUndefined(argv[WHERE]) &&
-        !encode_parts(cursor, argv[WHERE], ROLE_WHERE, start, &cursor->fixed))
+    struct bound start = {cursor->table_position, cursor->index_position, 0,
+                          memset(STACK_STRUCT(message), 0, message->bytes)};
+    if (!JS_IsUndefined(argv[WHERE]) && !bounds_encode(&start, argv[WHERE], ROLE_WHERE))
         return false;
-    uint32_t given = cursor->fixed;
+    cursor->fixed = start.given;
+
     if (!JS_IsUndefined(argv[END])) {
-        char *end = memcpy(STACK_STRUCT(message), start, message->bytes);
-        if (!encode_parts(cursor, argv[END], down ? ROLE_LOWER : ROLE_UPPER, end, &given))
+        struct bound end = start;
+        end.row = memcpy(STACK_STRUCT(message), start.row, message->bytes);
+        bool is_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]);
+        if (!bounds_encode(&end, argv[END], role_of(!down, is_excluded)))
             return false;
-        cursor->end_excluded &= can_exclude(cursor, given);
+        is_excluded &= can_exclude(cursor, end.given);
+        cursor->end->kind = is_excluded ? MRN_END_EXCLUDED : MRN_END_INCLUDED;
         /* A scan fills the fields that are not given with the values that come first in its direction. */
-        cursor->end = (struct scan *)(cursor->scan->position + cursor->words);
-        begin(cursor, given, cursor->direction ^ (cursor->end_excluded ? 0 : MRN_SCAN_DOWN), end,
-              cursor->end);
-        given = cursor->fixed;
+        begin(cursor, end.given, cursor->direction ^ (is_excluded ? 0 : MRN_SCAN_DOWN), end.row,
+              &cursor->end->scan);
     }
-    if (!JS_IsUndefined(argv[START]) &&
-        !encode_parts(cursor, argv[START], down ? ROLE_UPPER : ROLE_LOWER, start, &given))
+
+    const bool has_start = !JS_IsUndefined(argv[START]);
+    const bool is_excluded = has_start && JS_ToBool(ctx, argv[START_EXCLUDED]);
+    if (has_start && !bounds_encode(&start, argv[START], role_of(down, is_excluded)))
         return false;
-    if (!JS_IsUndefined(argv[START]) && JS_ToBool(ctx, argv[START_EXCLUDED]) &&
-        can_exclude(cursor, given))
-        begin_beyond(cursor, given, start);
+    if (is_excluded && can_exclude(cursor, start.given))
+        begin_beyond(cursor, start.given, start.row);
     else
-        begin(cursor, given, cursor->direction, start, cursor->scan);
+        begin(cursor, start.given, cursor->direction, start.row, cursor->scan);
     return true;
 }
 
-static size_t scan_bytes(uint32_t words) {
-    return sizeof(struct scan) + words * sizeof(uint64_t);
+__attribute__((noinline)) static bool apply_prefix(struct cursor *cursor, JSValueConst prefix) {
+    const struct index *index = index_of(cursor);
+    const struct field *field =
+        cursor->fixed < index->part_count ? index->parts[cursor->fixed] : NULL;
+    const bool is_bytes = qjs_class_of(prefix) == QJS_BYTES;
+    if (field == NULL || field->kind != (is_bytes ? KIND_INLINE_BYTES : KIND_INLINE_STRING) ||
+        !(is_bytes || JS_IsString(prefix))) {
+        JS_ThrowTypeError(ctx,
+                          "%s.%s: startsWith and the next field of the index must both be strings, "
+                          "or both be bytes",
+                          cursor->table->name, index->name);
+        return false;
+    }
+
+    /* One unit more than the bound is enough to match no row. */
+    uint32_t length_bytes;
+    uint8_t *text = is_bytes ? NULL : text_to_utf8(prefix, field->limit + 2, &length_bytes);
+    if (!is_bytes && text == NULL)
+        return false;
+    const uint8_t *bytes = is_bytes ? qjs_bytes_of(prefix, &length_bytes) : text;
+    const struct mrn_text_part part = {cursor->fixed, field->limit, field->has_offset != NOWHERE,
+                                       is_bytes};
+    mrn_prefix_apply(cursor->scan, cursor->end, cursor->words, &part, (const char *)bytes,
+                     length_bytes);
+    js_free(ctx, text);
+    return true;
 }
 
 static size_t cursor_bytes(uint32_t words) {
-    return sizeof(struct cursor) + 2 * scan_bytes(words);
+    return sizeof(struct cursor) + offsetof(struct mrn_scan_end, scan) + 2 * mrn_scan_bytes(words);
 }
 
-static bool is_past_end(const struct cursor *cursor) {
-    if (cursor->end == NULL)
-        return false;
-    for (uint32_t i = 0; i < cursor->words; i++)
-        if (cursor->scan->position[i] != cursor->end->position[i])
-            return (cursor->scan->position[i] < cursor->end->position[i]) ==
-                   (cursor->direction == MRN_SCAN_DOWN);
-    return cursor->end_excluded;
+static void point_to_storage(struct cursor *cursor) {
+    cursor->scan = (struct mrn_scan *)cursor->storage;
+    cursor->end = (struct mrn_scan_end *)((char *)cursor->storage + mrn_scan_bytes(cursor->words));
+}
+
+static void (*release_of(const struct cursor *cursor))(const void *) {
+    return cursor->table->row->spans ? mrn_call_release : NULL;
 }
 
 /* Passes over up to `count` rows, and returns their number. */
 static uint64_t skip(const struct cursor *cursor, uint64_t count) {
-    const struct message *message = cursor->table->row;
-    struct mrn_skip *request = __builtin_alloca_with_align(
-        sizeof *request + scan_bytes(cursor->words) + message->bytes, 64);
-    uint64_t left = count;
-    uint32_t *flags = &cursor->scan->head.flags;
-    while (left > 0 && !(*flags & MRN_SCAN_SKIP)) {
-        *request = (struct mrn_skip){left, MRN_END_NONE};
-        if (cursor->end != NULL) {
-            request->end = cursor->end_excluded ? MRN_END_EXCLUDED : MRN_END_INCLUDED;
-            memcpy(request + 1, cursor->end, scan_bytes(cursor->words));
-        }
-        void *mark = scratch_begin(message);
-        *flags |= MRN_SCAN_SKIP;
-        const uint32_t passed = mrn_scan_next(cursor->scan, request);
-        scratch_end(mark);
-        if (is_past_end(cursor))
-            break;
-        left -= passed;
-    }
-    *flags &= ~(uint32_t)MRN_SCAN_SKIP;
-    return count - left;
+    return mrn_skip_rows_within(cursor->scan, cursor->end, cursor->words, count,
+                                cursor->table->row->bytes, release_of(cursor));
 }
 
 /* The SDK has checked that the value is a number from 0 on. */
@@ -240,12 +203,14 @@ static JSValue native_scan(NATIVE_PARAMETERS) {
                               .index_position = index_position,
                               .words = index->words,
                               .direction = JS_ToBool(ctx, argv[REVERSE]) ? MRN_SCAN_DOWN : 0,
-                              .end_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]),
                               .tracks_moves = engine.method->durable && can_move_rows(table, index),
-                              .scan = (struct scan *)cursor->storage,
                               .original = cursor,
                               .original_object = JS_UNDEFINED};
-    if (!open_cursor(cursor, argv)) {
+    point_to_storage(cursor);
+    cursor->end->kind = MRN_END_NONE;
+    cursor->end->prefix_hash = 0;
+    if (!open_cursor(cursor, argv) ||
+        (!JS_IsUndefined(argv[PREFIX]) && !apply_prefix(cursor, argv[PREFIX]))) {
         js_free(ctx, cursor);
         return JS_EXCEPTION;
     }
@@ -261,9 +226,7 @@ static JSValue native_copy(NATIVE_PARAMETERS) {
     if (copy == NULL)
         return JS_EXCEPTION;
     memcpy(copy, cursor, cursor_bytes(cursor->words));
-    copy->scan = (struct scan *)copy->storage;
-    if (copy->end != NULL)
-        copy->end = (struct scan *)(copy->scan->position + copy->words);
+    point_to_storage(copy);
     copy->tracks_moves = false;
     copy->moves = NULL;
 
@@ -303,8 +266,9 @@ static void open_moves(struct cursor *cursor) {
         call_stop(MRN_CODE_RESOURCE_EXHAUSTED);
     }
 
-    cursor->moves->end = cursor->end != NULL ? cursor->end->position : NULL;
-    cursor->moves->is_end_excluded = cursor->end_excluded;
+    if (cursor->end->kind != MRN_END_NONE)
+        cursor->moves->end = mrn_scan_position(&cursor->end->scan);
+    cursor->moves->is_end_excluded = cursor->end->kind == MRN_END_EXCLUDED;
 }
 
 static void close_moves(struct cursor *cursor) {
@@ -328,7 +292,8 @@ __attribute__((noinline)) static void track_moves(struct cursor *cursor, const c
 /* The cursor must have rows remaining. `mark` is from scratch_begin. */
 __attribute__((always_inline)) static inline bool advance(struct cursor *cursor, const void *mark,
                                                           char *ret_row) {
-    while (mrn_scan_next(cursor->scan, ret_row) != 0 && !is_past_end(cursor)) {
+    while (mrn_scan_next(cursor->scan, ret_row) != 0 &&
+           !mrn_scan_is_past(cursor->scan, cursor->end, cursor->words)) {
         if (!mrn_moves_any(cursor->original->moves) || !was_moved(cursor, ret_row)) {
             cursor->remaining--;
             return true;
@@ -394,6 +359,41 @@ static JSValue native_count(NATIVE_PARAMETERS) {
     return JS_NewInt64(ctx, (int64_t)count);
 }
 
+/* ---- pages ---- */
+
+static struct mrn_index_shape shape_of(const struct cursor *cursor, JSValueConst signature) {
+    return (struct mrn_index_shape){(uint32_t)row_count_of(signature) + cursor->end->prefix_hash,
+                                    cursor->words, index_of(cursor)->part_count};
+}
+
+static JSValue native_start_page(NATIVE_PARAMETERS) {
+    struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    uint32_t length_bytes;
+    uint8_t *token =
+        cursor != NULL ? text_to_utf8(argv[2], MRN_PAGE_TOKEN_MAX_BYTES + 2, &length_bytes) : NULL;
+    if (token == NULL)
+        return JS_EXCEPTION;
+
+    const bool is_valid =
+        mrn_token_apply(cursor->scan, shape_of(cursor, argv[1]), (const char *)token, length_bytes);
+    js_free(ctx, token);
+    return JS_NewBool(ctx, is_valid);
+}
+
+static JSValue native_page_token(NATIVE_PARAMETERS) {
+    const struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    if (cursor == NULL)
+        return JS_EXCEPTION;
+
+    char text[MRN_PAGE_TOKEN_MAX_BYTES];
+    const uint32_t length_bytes =
+        mrn_token_of_rest(cursor->scan, cursor->end, shape_of(cursor, argv[1]),
+                          cursor->table->row->bytes, release_of(cursor), text);
+    return JS_NewStringLen(ctx, text, length_bytes);
+}
+
+/* ---- the class ---- */
+
 static void free_cursor(JSRuntime *runtime, JSValue object) {
     struct cursor *cursor = JS_GetOpaque(object, cursor_class);
     close_moves(cursor);
@@ -415,4 +415,6 @@ void scans_define(JSValueConst native) {
     engine_define(native, "next", native_next, 1, 0);
     engine_define(native, "rest", native_rest, 1, 0);
     engine_define(native, "count", native_count, 1, 0);
+    engine_define(native, "startPage", native_start_page, 3, 0);
+    engine_define(native, "pageToken", native_page_token, 2, 0);
 }

@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 6;
+const ENGINE_VERSION = 7;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };
@@ -67,7 +67,12 @@ interface Native {
     endExcluded: boolean,
     offset: number,
     limit: number,
+    prefix: string | Uint8Array | undefined,
   ): Cursor;
+  /** Moves the cursor to the page of a token, and returns whether that is valid. `signature` is the index's. */
+  startPage(cursor: Cursor, signature: number, token: string): boolean;
+  /** Returns the token for the remaining rows, or "" if there are none. */
+  pageToken(cursor: Cursor, signature: number): string;
   copy(cursor: Cursor): Cursor;
   next(cursor: Cursor): object | undefined;
   /** These two return the remaining rows or their number, and leave the cursor at its end. */

@@ -1,5 +1,5 @@
 // Tables and indexes. The methods by key are the engine's own functions, with no JavaScript in between.
-import type { Init } from "./common";
+import { Code, Failure, type Init } from "./common";
 import { type Cursor, native } from "./native";
 
 export interface Table<Row, KeyField extends keyof Row, Key extends unknown[]> {
@@ -35,6 +35,8 @@ export interface ScanOptions<Position> {
   to?: Position | undefined;
   /** The upper bound, excluded. */
   before?: Position | undefined;
+  /** Only the rows whose next field after those of `where` starts with this. */
+  startsWith?: string | Uint8Array | undefined;
   /** Start at the upper bound. */
   reverse?: boolean | undefined;
   /** The number of rows to pass over at the start, without reading them. */
@@ -47,6 +49,11 @@ export interface ScanOptions<Position> {
 export interface Scan<Row> extends IterableIterator<Row> {
   /** Returns the remaining rows. */
   toArray(): Row[];
+  /**
+   * Returns up to `size` rows, and the token of the next page, which is empty after the last row. The empty token is the
+   * first page. A token that is not from such a scan, or a size below 1, throws a `Failure` with `Code.InvalidArgument`.
+   */
+  page(size: number, pageToken?: string): { rows: Row[]; nextPageToken: string };
   /** Returns the first of the remaining rows, and does not advance the scan. */
   first(): Row | undefined;
   /** Returns the number of remaining rows, and does not advance the scan. It reads them only after `map` or `filter`. */
@@ -74,6 +81,26 @@ abstract class BaseScan<Row> implements Scan<Row> {
 
   /** Returns an independent scan of the remaining rows. */
   abstract copy(): BaseScan<Row>;
+
+  /** Returns the scan that reads the table. */
+  abstract origin(): RowScan;
+
+  page(size: number, pageToken = ""): { rows: Row[]; nextPageToken: string } {
+    if (typeof size !== "number" || typeof pageToken !== "string") throw new TypeError("page takes a number and a string");
+    if (!(size >= 1)) throw new Failure(Code.InvalidArgument, "the page size must be at least 1");
+    const { cursor, signature } = this.origin();
+    if (!native.startPage(cursor, signature, pageToken)) {
+      throw new Failure(Code.InvalidArgument, "the page token is invalid, or belongs to another list");
+    }
+
+    const rows: Row[] = [];
+    while (rows.length + 1 <= size) {
+      const step = this.next();
+      if (step.done) break;
+      rows.push(step.value);
+    }
+    return { rows, nextPageToken: native.pageToken(cursor, signature) };
+  }
 
   first(): Row | undefined {
     return this.copy().next().value;
@@ -115,6 +142,10 @@ class DerivedScan<Row, Result> extends BaseScan<Result> {
     return new DerivedScan(this.source.copy(), this.convert, this.index);
   }
 
+  origin(): RowScan {
+    return this.source.origin();
+  }
+
   next(): IteratorResult<Result, undefined> {
     for (;;) {
       const step = this.source.next();
@@ -126,12 +157,19 @@ class DerivedScan<Row, Result> extends BaseScan<Result> {
 }
 
 class RowScan extends BaseScan<object> {
-  constructor(private readonly cursor: Cursor) {
+  constructor(
+    readonly cursor: Cursor,
+    readonly signature: number,
+  ) {
     super();
   }
 
   copy(): RowScan {
-    return new RowScan(native.copy(this.cursor));
+    return new RowScan(native.copy(this.cursor), this.signature);
+  }
+
+  origin(): this {
+    return this;
   }
 
   next(): IteratorResult<object, undefined> {
@@ -156,19 +194,19 @@ function refuseCount(option: string, value: unknown): never {
   throw new RangeError(`a scan's ${option} must be a number from 0 on, and is ${value}`);
 }
 
-function scan(table: number, index: number, where: object | undefined, options: ScanOptions<object> = {}): RowScan {
-  const { from, after, to, before, reverse, offset = 0, limit = Infinity } = options;
+function scan(table: number, index: number, signature: number, where: object | undefined, options: ScanOptions<object> = {}): RowScan {
+  const { from, after, to, before, startsWith, reverse, offset = 0, limit = Infinity } = options;
   if ((from && after) || (to && before)) throw new TypeError("a scan takes either from or after, and either to or before");
   if (typeof offset !== "number" || !(offset >= 0)) refuseCount("offset", offset);
   if (typeof limit !== "number" || !(limit >= 0)) refuseCount("limit", limit);
   const cursor = reverse
-    ? native.scan(table, index, where, true, to ?? before, !to, from ?? after, !from, offset, limit)
-    : native.scan(table, index, where, false, from ?? after, !from, to ?? before, !to, offset, limit);
-  return new RowScan(cursor);
+    ? native.scan(table, index, where, true, to ?? before, !to, from ?? after, !from, offset, limit, startsWith)
+    : native.scan(table, index, where, false, from ?? after, !from, to ?? before, !to, offset, limit, startsWith);
+  return new RowScan(cursor, signature);
 }
 
-function createIndex(table: number, index: number, uniqueFields: string[] | undefined): object {
-  const open = (where?: object, options?: ScanOptions<object>) => scan(table, index, where, options);
+function createIndex(table: number, index: number, signature: number, uniqueFields: string[] | undefined): object {
+  const open = (where?: object, options?: ScanOptions<object>) => scan(table, index, signature, where, options);
   if (uniqueFields === undefined) return open;
   open.get = (...values: unknown[]) => {
     const where: Record<string, unknown> = {};
@@ -176,7 +214,7 @@ function createIndex(table: number, index: number, uniqueFields: string[] | unde
       if (values[i] === undefined) return undefined;
       where[uniqueFields[i]!] = values[i];
     }
-    return native.next(native.scan(table, index, where, false, undefined, false, undefined, false, 0, 1));
+    return native.next(native.scan(table, index, where, false, undefined, false, undefined, false, 0, 1, undefined));
   };
   return open;
 }
@@ -214,12 +252,17 @@ async function* watch(table: AnyTable, key: unknown[]) {
   }
 }
 
-/** `indexes` has the name of each index and, if it is unique, its fields. */
-export function createTable(position: number, keyCount: number, indexes: [name: string, uniqueFields?: string[]][]): unknown {
+/** `indexes` has the name and signature of each index and, if it is unique, its fields. */
+export function createTable(
+  position: number,
+  keyCount: number,
+  indexes: [name: string, signature: number, uniqueFields?: string[]][],
+): unknown {
   const table = native.table(position) as AnyTable;
   native.addChanged(table, position);
   table.until = (...args) =>
     until(table, args.slice(0, keyCount), args[keyCount] as (row: object) => boolean, args[keyCount + 1] as number | undefined) as never;
   table.watch = (...key) => watch(table, key);
-  return Object.assign(table, Object.fromEntries(indexes.map(([name, fields], i) => [name, createIndex(position, i, fields)])));
+  const scans = indexes.map(([name, signature, fields], i) => [name, createIndex(position, i, signature, fields)] as const);
+  return Object.assign(table, Object.fromEntries(scans));
 }
