@@ -18,9 +18,10 @@ enum mrn_code messenger_send(const struct messenger_message *request,
 /* A watch of this method runs it again whenever a message is added to the room. */
 enum mrn_code messenger_recent(const struct messenger_recent_request *request,
                                struct messenger_messages *response) {
-    struct messenger_message_scan scan = messenger_message_in_room_before(
-        request->room, request->before ? request->before : UINT64_MAX);
+    struct messenger_message_scan scan = messenger_message_in_room_down(request->room);
+    mrn_page_start(messenger_message, &scan, request->page_token);
     response->messages_count = mrn_list(response->messages, messenger_message_next, &scan);
+    mrn_copy(response->next_page_token, mrn_page_token(messenger_message, &scan));
     return MRN_CODE_OK;
 }
 

@@ -24,7 +24,7 @@ MRN_TEST(recent_messages_come_last_first_and_in_pages) {
     mrn_call_ok(messenger_recent, &request, &got);
     mrn_check_equal(got.messages_count, 20);
     mrn_check_equal(got.messages[0].number, 25);
-    request.before = got.messages[19].number;
+    strcpy(request.page_token, got.next_page_token);
     mrn_call_ok(messenger_recent, &request, &got);
     mrn_check_equal(got.messages_count, 5);
     mrn_check_equal(got.messages[0].number, 5);

@@ -90,7 +90,9 @@ enum mrn_code shop_release(const struct shop_order_key *request, struct shop_ord
 
 enum mrn_code shop_orders(const struct shop_orders_request *request,
                           struct shop_orders_response *response) {
-    struct shop_order_scan scan = shop_order_by_customer_after(request->customer, request->after);
+    struct shop_order_scan scan = shop_order_by_customer(request->customer);
+    mrn_page_start(shop_order, &scan, request->page_token);
     response->orders_count = mrn_list(response->orders, shop_order_next, &scan);
+    mrn_copy(response->next_page_token, mrn_page_token(shop_order, &scan));
     return MRN_CODE_OK;
 }

@@ -50,10 +50,11 @@ MRN_TEST(orders_come_by_pages) {
         mrn_call_ok(shop_buy, &request, &order);
     mrn_call_ok(shop_orders, &page, &orders);
     mrn_check_equal(orders.orders_count, MRN_COUNT(orders.orders));
-    page.after = orders.orders[orders.orders_count - 1].id;
+    strcpy(page.page_token, orders.next_page_token);
     mrn_call_ok(shop_orders, &page, &orders);
     mrn_check_equal(orders.orders_count, 1);
     mrn_check_equal(orders.orders[0].id, order.id);
+    mrn_check(orders.next_page_token[0] == '\0');
 }
 
 /* ---- checkout waits for the customer, then for the money ---- */

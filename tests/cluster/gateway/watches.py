@@ -331,10 +331,10 @@ class Watches(SharedCluster):
         service = "messenger.v1.Messenger"
         self.deploy_messenger()
         with self.watch(f"/{service}/WatchRecent", {"room": "tea"}) as room:
-            assert room.next() == {"messages": []}
+            assert room.next() == {"messages": [], "nextPageToken": ""}
             for name in ("coffee", "tea"):
                 sent = self.solo.call(service, "Send", {"room": name, "from": "ann", "text": "Hello"}).json()
-            assert room.next() == self.solo.call(service, "Next", {"room": "tea"}).json() == {"messages": [sent]}
+            assert room.next() == self.solo.call(service, "Next", {"room": "tea"}).json() == {"messages": [sent], "nextPageToken": ""}
 
     def test_removal(self):
         """Removing an application ends its watches, and only those."""

@@ -46,9 +46,10 @@ def start_with_payments(cluster):
 
 def orders(cluster, customer):
     """All pages, in the order of the index."""
-    found = []
-    while page := cluster.call(SHOP, "Orders", {"customer": customer, "after": found[-1]["id"] if found else 0})["orders"]:
-        found += page
+    found, token = [], None
+    while token != "":
+        page = cluster.call(SHOP, "Orders", {"customer": customer, "pageToken": token or ""})
+        found, token = found + page["orders"], page["nextPageToken"]
     return found
 
 

@@ -61,13 +61,12 @@ class Services(mock.Server):
 
 
 def stored_transcript(solo):
-    messages = []
-    while True:
-        answer = solo.call(SERVICE, "GetTranscript", {"conversation": "trip", "position": len(messages)})
+    messages, token = [], None
+    while token != "":
+        answer = solo.call(SERVICE, "GetTranscript", {"conversation": "trip", "pageToken": token or ""})
         assert answer.status == 200, answer
-        if not answer.json().get("messages"):
-            return without_defaults(messages)
-        messages += answer.json()["messages"]
+        messages, token = messages + answer.json()["messages"], answer.json()["nextPageToken"]
+    return without_defaults(messages)
 
 
 def run(cluster):

@@ -101,9 +101,10 @@ class Store(Solo):
         wait_passes(check, SECONDS, f"order {order} is {state}")
 
     def orders(self, user):
-        found = []
-        while page := self.get(f"/orders?after={found[-1]['id']}" if found else "/orders", user)["orders"]:
-            found += page
+        found, token = [], None
+        while token != "":
+            page = self.get(f"/orders?pageToken={token or ''}", user)
+            found, token = found + page["orders"], page["nextPageToken"]
         return found
 
     def audit(self):
@@ -139,7 +140,7 @@ def rules(store):
     refused(store.request("PUT", "/products/tea", None, tea), 401)
     refused(store.request("PUT", "/products/tea", "ann", tea), 403)
     assert store.request("PUT", "/products/tea", "sam", tea).status == 200
-    assert store.get("/products", None) == {"products": [{**tea, "sku": "tea", "stock": str(STOCK)}]}
+    assert store.get("/products", None) == {"products": [{**tea, "sku": "tea", "stock": str(STOCK)}], "nextPageToken": ""}
     refused(store.request("GET", "/orders"), 401)
     for token in (store.mock("/token", {"subject": "ann", "audience": "another"}), "dev:sam:staff"):
         refused(store.request("GET", "/orders", headers={"Authorization": f"Bearer {token}"}), 401)
@@ -156,7 +157,7 @@ def own_orders(store):
     path = f"/orders/{anns['id']}"
     assert store.get(path, "ann") == store.get(path, "sam") == anns
     refused(store.request("GET", path, "bob"), 404, f"no order {anns['id']}")
-    refused(store.request("GET", f"/orders?after={anns['id']}", "bob"), 404)
+    refused(store.request("GET", "/orders?pageToken=guessed", "bob"), 400)
     assert store.get(f"/v1/tx/{anns['id']}", "ann")["result"] == anns
     assert b"login:ann" not in store.request("GET", f"/v1/tx/{anns['id']}", "bob").body
     assert (store.orders("ann"), store.orders("bob"), store.orders("sam")) == ([anns], [bobs], [bobs, anns])

@@ -6,6 +6,7 @@ mod tests;
 
 use std::time::Duration;
 
+use generated::maroon::ext::ScanExt;
 use generated::maroon::{App, Code, Result, Status, Task};
 use generated::*;
 
@@ -76,8 +77,9 @@ impl Shop for App {
     }
 
     fn orders(request: OrdersRequest) -> Result<OrdersResponse> {
-        let orders = Order::by_customer_after(request.customer, request.after);
-        Ok(OrdersResponse { orders: orders.take(PAGE_SIZE).collect() })
+        let (orders, next_page_token) =
+            Order::by_customer(request.customer).page(PAGE_SIZE, &request.page_token)?;
+        Ok(OrdersResponse { orders, next_page_token })
     }
 
     /// Returns the items of an order to stock. It is idempotent, as a compensation must be.

@@ -42,10 +42,12 @@ fn orders_come_in_pages() -> Result<()> {
     let orders = (0..=PAGE_SIZE).map(|_| app.call(shop::BUY, &request));
     let mut orders = orders.collect::<Result<Vec<_>>>()?;
     orders.sort_by_key(|order| order.id);
-    let mut page = OrdersRequest { customer: request.customer, after: 0 };
-    assert_eq!(app.call(shop::ORDERS, &page)?.orders, orders[..PAGE_SIZE]);
-    page.after = orders[PAGE_SIZE - 1].id;
-    assert_eq!(app.call(shop::ORDERS, &page)?.orders, orders[PAGE_SIZE..]);
+    let page = |page_token| OrdersRequest { customer: request.customer, page_token };
+    let first = app.call(shop::ORDERS, &page(String::new()))?;
+    assert_eq!(first.orders, orders[..PAGE_SIZE]);
+    let second = app.call(shop::ORDERS, &page(first.next_page_token))?;
+    assert_eq!(second.orders, orders[PAGE_SIZE..]);
+    assert_eq!(second.next_page_token, "");
     Ok(())
 }
 

@@ -1,7 +1,6 @@
 import {
   actions,
   Code,
-  type Conversation,
   entries,
   Failure,
   type Init,
@@ -13,6 +12,7 @@ import {
   sleep,
   type ToolCall,
   type TranscriptRequest,
+  type TranscriptResponse,
 } from "../gen";
 
 const TURNS_MAX = 200;
@@ -47,9 +47,9 @@ export async function run({ conversation, prompt }: RunRequest): Promise<RunResp
   throw new Failure(Code.Aborted, `no answer after ${TURNS_MAX} turns`);
 }
 
-export function getTranscript({ conversation, position }: TranscriptRequest): Conversation {
-  const page = entries.byKey({ conversation }, { from: { position }, limit: 50 });
-  return { messages: page.map(({ message }) => message!).toArray() };
+export function getTranscript({ conversation, pageToken }: TranscriptRequest): TranscriptResponse {
+  const { rows, nextPageToken } = entries.byKey({ conversation }).page(50, pageToken);
+  return { messages: rows.map(({ message }) => message!), nextPageToken };
 }
 
 /** Runs a tool. An error is returned as text, so that the model can try something else. */

@@ -34,8 +34,9 @@ test("runs 200 turns and sends the whole conversation in each", async (t) => {
   });
 
   assert.deepEqual(await agent.run(request), { answer: thoughts(200), turns: 200 });
-  const { messages } = await agent.getTranscript({ conversation: "trip", position: 350 });
-  assert.deepEqual(messages.map(({ text }) => text), expected.slice(350));
+  const { nextPageToken } = await agent.getTranscript({ conversation: "trip" });
+  const { messages } = await agent.getTranscript({ conversation: "trip", pageToken: nextPageToken });
+  assert.deepEqual(messages.map(({ text }) => text), expected.slice(50, 100));
 });
 
 test("reports the results and errors of tools in the order of the calls", async (t) => {

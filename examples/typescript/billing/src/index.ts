@@ -60,8 +60,9 @@ export function getSubscription({ id }: SubscriptionKey): Subscription {
   return subscription;
 }
 
-export function listInvoices({ customer, before }: ListInvoicesRequest): ListInvoicesResponse {
-  return { invoices: invoices.byCustomer({ customer }, { reverse: true, before, limit: 100 }).toArray() };
+export function listInvoices({ customer, pageToken }: ListInvoicesRequest): ListInvoicesResponse {
+  const { rows, nextPageToken } = invoices.byCustomer({ customer }, { reverse: true }).page(100, pageToken);
+  return { invoices: rows, nextPageToken };
 }
 
 // Each of these three methods waits first, then acts, and ends with a checkpoint. So the call takes up new code

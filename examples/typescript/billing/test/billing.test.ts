@@ -15,8 +15,8 @@ test("charges every month for ten years, on the same day or the month's last", a
   assert.deepEqual(await payments.charge.requests(), []);
 
   await sandbox.skip(3650 * DAY_MS);
-  const newer = (await billing.listInvoices({ customer: "ada" })).invoices;
-  const older = (await billing.listInvoices({ customer: "ada", before: newer.at(-1) })).invoices;
+  const { invoices: newer, nextPageToken } = await billing.listInvoices({ customer: "ada" });
+  const older = (await billing.listInvoices({ customer: "ada", pageToken: nextPageToken })).invoices;
   assert.deepEqual([newer.length, older.length], [100, 20]);
   assert.ok([...newer, ...older].every(({ amount, receipt }) => amount === "9.99" && receipt === "ch_1"));
   assert.deepEqual(

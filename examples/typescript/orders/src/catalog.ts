@@ -4,8 +4,9 @@ import { Code, Failure, type Line, type ListProductsRequest, type ListProductsRe
 const PAGE_ROWS = 50;
 const QUANTITY_MAX = 1000;
 
-export function listProducts({ after }: ListProductsRequest): ListProductsResponse {
-  return { products: products.byKey({}, { after: { sku: after }, limit: PAGE_ROWS }).toArray() };
+export function listProducts({ pageToken }: ListProductsRequest): ListProductsResponse {
+  const { rows, nextPageToken } = products.byKey().page(PAGE_ROWS, pageToken);
+  return { products: rows, nextPageToken };
 }
 
 export function putProduct({ sku, name, cents, stock }: Product): Product {

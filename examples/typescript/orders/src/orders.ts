@@ -41,8 +41,9 @@ export function getOrder({ id }: OrderKey): Order {
   return order;
 }
 
-export function listOrders({ after }: ListOrdersRequest): ListOrdersResponse {
-  const page = { reverse: true, before: after ? getOrder({ id: after }) : undefined, limit: PAGE_ROWS };
-  const scan = caller().has("staff") ? orders.byCreated({}, page) : orders.byCustomer({ customer: caller().id }, page);
-  return { orders: scan.toArray() };
+export function listOrders({ pageToken }: ListOrdersRequest): ListOrdersResponse {
+  const newestFirst = { reverse: true };
+  const scan = caller().has("staff") ? orders.byCreated({}, newestFirst) : orders.byCustomer({ customer: caller().id }, newestFirst);
+  const { rows, nextPageToken } = scan.page(PAGE_ROWS, pageToken);
+  return { orders: rows, nextPageToken };
 }

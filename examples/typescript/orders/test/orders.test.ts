@@ -185,12 +185,10 @@ test("an order that cannot be filled reserves nothing", async (t) => {
 test("customers see their own orders, and staff see all", async (t) => {
   const { as, checkout } = await open(t);
   const [first, bobs, second] = [await checkout(), await checkout("login:bob"), await checkout()].map(({ id }) => id);
-  const list = async (after: bigint, id: string, ...roles: string[]) =>
-    (await (await as(id, ...roles)).listOrders({ after })).orders.map((order) => order.id);
-  assert.deepEqual(await list(0n, "login:ann"), [second, first]);
-  assert.deepEqual(await list(second, "login:ann"), [first]);
-  assert.deepEqual(await list(0n, "login:sam", "staff"), [second, bobs, first]);
-  assert.deepEqual(await list(second, "login:sam", "staff"), [bobs, first]);
+  const list = async (id: string, ...roles: string[]) => (await (await as(id, ...roles)).listOrders({})).orders.map((order) => order.id);
+  assert.deepEqual(await list("login:ann"), [second, first]);
+  assert.deepEqual(await list("login:sam", "staff"), [second, bobs, first]);
+  await assert.rejects((await as("login:ann")).listOrders({ pageToken: "guessed" }), { code: Code.InvalidArgument });
   await assert.rejects((await as("login:ann")).getOrder({ id: bobs }), { code: Code.NotFound, message: `no order ${bobs}` });
 });
 

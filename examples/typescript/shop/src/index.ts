@@ -54,6 +54,7 @@ export function release(key: OrderKey): Order {
 }
 
 /** The method Orders. Its function has the service's name in front, because `orders` is the table. */
-export function shopOrders({ customer, after }: OrdersRequest): OrdersResponse {
-  return { orders: orders.byCustomer({ customer }, { after: { id: after }, limit: 20 }).toArray() };
+export function shopOrders({ customer, pageToken }: OrdersRequest): OrdersResponse {
+  const { rows, nextPageToken } = orders.byCustomer({ customer }).page(20, pageToken);
+  return { orders: rows, nextPageToken };
 }

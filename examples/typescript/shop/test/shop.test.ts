@@ -29,10 +29,10 @@ test("orders come in pages of 20", async (t) => {
   const { shop, customer, tea } = await openShop(t);
   const ids: bigint[] = [];
   for (let i = 0; i < 25; i++) ids.push((await shop.buy(tea(1))).id);
-  const first = (await shop.orders({ customer })).orders;
-  const second = (await shop.orders({ customer, after: first[19].id })).orders;
-  assert.equal(first.length, 20);
-  assert.deepEqual(new Set([...first, ...second].map((order) => order.id)), new Set(ids));
+  const first = await shop.orders({ customer });
+  const second = await shop.orders({ customer, pageToken: first.nextPageToken });
+  assert.deepEqual([first.orders.length, second.nextPageToken], [20, ""]);
+  assert.deepEqual(new Set([...first.orders, ...second.orders].map((order) => order.id)), new Set(ids));
 });
 
 test("a checkout pays after ten seconds, even if the cluster crashes", async (t) => {

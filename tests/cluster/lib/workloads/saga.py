@@ -91,9 +91,10 @@ class Saga(Workload):
         return len(self.results) == len(self.sends) + len(self.checkouts)
 
     def orders(self):
-        found = []
-        while page := self.call(SHOP, "Orders", {"customer": self.customer, "after": found[-1]["id"] if found else 0}).get("orders"):
-            found += page
+        found, token = [], None
+        while token != "":
+            page = self.call(SHOP, "Orders", {"customer": self.customer, "pageToken": token or ""})
+            found, token = found + page.get("orders", []), page.get("nextPageToken", "")
         return {order["id"]: order for order in found}
 
     def audit(self):
