@@ -125,7 +125,8 @@ function findUses(code, map) {
       const location = map.locate(i + 1, column + 1) ?? "gen/";
       const name = global === "Intl" && next?.startsWith(".") ? global + next : global;
       const inDependency = location.includes("node_modules/");
-      if (test || (inDependency && property && !next)) testedOn.set(global, i);
+      const testsMember = name !== global && line.startsWith(`${next} ? `, column + text.length);
+      if (test || (inDependency && ((property && !next) || testsMember))) testedOn.set(global, i);
       const isGuarded = inDependency ? i - (testedOn.get(global) ?? -Infinity) < GUARDED_LINES : test;
       if (!isGuarded && !location.startsWith("gen/")) uses.push({ name, location });
       return `${test ?? ""}${property ? "globalThis." : ""}${global}`.padEnd(text.length);

@@ -1,6 +1,5 @@
 """`maroonctl app dev` follows the files outside the project that a build reads: dev_inputs.py ts|rust"""
 import json
-import os
 import sys
 from pathlib import Path
 
