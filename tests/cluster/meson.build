@@ -240,6 +240,8 @@ foreach name, scenario : {
   'agent_readme': ['tutorials/agent_readme.py', 600, []],
   'agent': ['workflows/agent.py', 900, []],
   'dev_typescript': ['applications/dev_typescript.py', 300, []],
+  'dev_inputs_ts': ['applications/dev_inputs.py', 900, ['ts']],
+  'dev_inputs_rust': ['applications/dev_inputs.py', 900, ['rust']],
   'typescript_tutorial': ['tutorials/typescript_tutorial.py', 600, []],
   'first_hour': ['tutorials/first_hour.py', 240, []],
   'first_workflow': ['tutorials/first_workflow.py', 600, []],
