@@ -11,6 +11,8 @@
 #include "ctl/import/import_query.h"
 
 #define REGISTERS_MAX 65536
+#define CURSORS_MAX 256
+#define COLUMNS_MAX 256 /* of a temporary table, that are followed */
 #define CONVERT "convert it with to_integer() or to_real() first"
 
 /* Functions, by their results. Those that are not listed depend on the time or on chance, read text as
@@ -35,12 +37,19 @@ struct instruction {
     int p1, p2, p3;
 };
 
+struct cursor {
+    bool reads_file;
+    uint8_t kinds[COLUMNS_MAX]; /* of a sorter or another temporary table */
+};
+
 struct flow {
     const struct import_source *source;
-    char table[64];                 /* P4 of the VOpen instructions of the file */
-    uint8_t kinds[REGISTERS_MAX];   /* of each register */
-    bool reads_file[REGISTERS_MAX]; /* for each cursor */
-    int tested; /* the register that the last instruction tested for NULL, or 0 */
+    char table[64];               /* P4 of the VOpen instructions of the file */
+    uint8_t kinds[REGISTERS_MAX]; /* of each register */
+    struct cursor cursors[CURSORS_MAX];
+    struct cursor record; /* the last one that was made */
+    int written;          /* the register that the last instruction wrote, or 0 */
+    int branched;         /* the register that a CASE or coalesce() is about to write again, or 0 */
 };
 
 /* `word` ends at a parenthesis. `list` has words with spaces between them. */
@@ -69,6 +78,7 @@ static enum kind kind_of(const struct flow *flow, int position) {
 
 static void set_kind(struct flow *flow, int position, enum kind kind) {
     flow->kinds[(unsigned)position % REGISTERS_MAX] = (uint8_t)kind;
+    flow->written = position;
 }
 
 static const char *find_problem(const struct flow *flow, const struct instruction *step) {
@@ -97,32 +107,56 @@ static enum kind result_kind(const struct flow *flow, const struct instruction *
     return is_in(step->p4, GIVE_ARGUMENTS) ? kind_of(flow, step->p2) : KIND_UNKNOWN;
 }
 
-static void follow(struct flow *flow, const struct instruction *step) {
-    bool *reads_file = &flow->reads_file[(unsigned)step->p1 % REGISTERS_MAX];
-    const bool is_cell = *reads_file && (size_t)step->p2 < flow->source->header.column_count;
-    /* coalesce(cell, 0) is still text. */
-    const bool is_default =
-        flow->tested == step->p2 && is_in(step->name, "Integer Int64 Real SCopy Copy");
-    flow->tested = is_in(step->name, "NotNull") ? step->p1 : 0;
+static struct cursor *cursor_at(struct flow *flow, int position) {
+    return &flow->cursors[(unsigned)position % CURSORS_MAX];
+}
+
+/* Sorts, groups and windows pass values through temporary tables. */
+static void follow_cursors(struct flow *flow, const struct instruction *step) {
+    if (is_in(step->name, "VOpen")) {
+        cursor_at(flow, step->p1)->reads_file = strcmp(step->p4, flow->table) == 0;
+    } else if (is_in(step->name, "MakeRecord")) {
+        for (int i = 0; i < COLUMNS_MAX; i++)
+            flow->record.kinds[i] =
+                (uint8_t)(i < step->p2 ? kind_of(flow, step->p1 + i) : KIND_UNKNOWN);
+    } else if (is_in(step->name, "SorterInsert IdxInsert Insert")) {
+        *cursor_at(flow, step->p1) = flow->record;
+    } else if (is_in(step->name, "SorterData")) {
+        *cursor_at(flow, step->p3) = *cursor_at(flow, step->p1);
+    } else if (is_in(step->name, "OpenDup")) {
+        *cursor_at(flow, step->p1) = *cursor_at(flow, step->p2);
+    }
+}
+
+static void follow_registers(struct flow *flow, const struct instruction *step) {
+    const struct cursor *cursor = cursor_at(flow, step->p1);
+    const bool is_cell = cursor->reads_file && (size_t)step->p2 < flow->source->header.column_count;
+    /* coalesce(cell, 0) is still text, and so is CASE ... THEN cell ELSE 0 END. */
+    const bool is_default = flow->branched == step->p2 && kind_of(flow, step->p2) == KIND_TEXT &&
+                            is_in(step->name, "Integer Int64 Real String8 Null SCopy Copy");
+    flow->branched = is_in(step->name, "NotNull Goto") ? flow->written : 0;
+    flow->written = 0;
     if (is_default)
         return;
-    if (is_in(step->name, "VOpen"))
-        *reads_file = strcmp(step->p4, flow->table) == 0;
-    else if (is_in(step->name, "VColumn"))
+
+    if (is_in(step->name, "VColumn"))
         set_kind(flow, step->p3, is_cell ? KIND_TEXT : KIND_UNKNOWN);
+    else if (is_in(step->name, "Column"))
+        set_kind(flow, step->p3,
+                 step->p2 < COLUMNS_MAX ? (enum kind)cursor->kinds[step->p2] : KIND_UNKNOWN);
     else if (is_in(step->name, "Function"))
         set_kind(flow, step->p3, result_kind(flow, step));
     else if (is_in(step->name, "Concat"))
         set_kind(flow, step->p3, KIND_TEXT);
     else if (is_in(step->name, "Add Subtract Multiply Divide Remainder"))
         set_kind(flow, step->p3, KIND_NUMBER);
-    else if (is_in(step->name,
-                   "Column AggValue MakeRecord And Or BitAnd BitOr ShiftLeft ShiftRight"))
+    else if (is_in(step->name, "AggValue MakeRecord And Or BitAnd BitOr ShiftLeft ShiftRight"))
         set_kind(flow, step->p3, KIND_UNKNOWN);
     else if (is_in(step->name, "Integer Int64 Real"))
         set_kind(flow, step->p2, KIND_NUMBER);
-    else if (is_in(step->name, "String8"))
-        set_kind(flow, step->p2, KIND_TEXT);
+    else if (is_in(step->name,
+                   "String8")) /* a window compares '' with numbers to check their type */
+        set_kind(flow, step->p2, *step->p4 ? KIND_TEXT : KIND_UNKNOWN);
     else if (is_in(step->name, "Null Blob Variable RowData Rowid IdxRowid NewRowid Sequence Not "
                                "BitNot IsTrue ZeroOrNull"))
         set_kind(flow, step->p2, KIND_UNKNOWN);
@@ -167,7 +201,8 @@ const char *import_strict_query(const struct import_source *source, sqlite3 *db,
         while (!problem && sqlite3_step(program) == SQLITE_ROW) {
             const struct instruction step = read_instruction(program);
             problem = pass == 1 ? find_problem(flow, &step) : NULL;
-            follow(flow, &step);
+            follow_cursors(flow, &step);
+            follow_registers(flow, &step);
         }
     }
     (void)sqlite3_finalize(program);

@@ -76,8 +76,8 @@ class Queries(Import):
             for value in cents:
                 digits = format(Decimal(abs(value)).scaleb(-2), generator.choice((",f", "f")))
                 digits = digits.translate(str.maketrans(".,", ",.")) if separator == "," else digits
-                forms = ("-{u}{d}", "{u}-{d}", "({u}{d})", "{u} ({d})", "{d}- {u}", "−{d}\u00a0{u}") if value < 0 else ("{u}{d}",
-                                                                                                                        "+{d} {u}", " {d}")
+                negative = ("-{u}{d}", "{u}-{d}", "({u}{d})", "{u} ({d})", "{d}- {u}", "−{d}\u00a0{u}")
+                forms = negative if value < 0 else ("{u}{d}", "+{d} {u}", " {d}")
                 cells.append(generator.choice(forms).format(u=unit, d=digits))
             query = f"select line as id, to_integer(amount, 2, '{separator}', '{unit}') as cents from file"
             self.assertEqual(self.column("cents", "n;amount\n" + "".join(f"1;{cell}\n" for cell in cells), query), list(map(str, cents)))
@@ -119,6 +119,15 @@ class Queries(Import):
             self.assertIn(wanted, self.refusal('x,y\n"1,234",19.99', "--query", f"select 1 as id, {expression} as cents from file"),
                           expression)
 
+    def test_text_is_followed_through_a_query(self):
+        for query in ("select min(line) id, sum(x * 100) cents, min(line) line from file group by y",
+                      "select line id, sum(x * 100) over (order by y) cents, line from file",
+                      "select id, x * 100 cents, id line from (select line id, x from file order by y limit 5)",
+                      "with t as materialized (select line, x from file) select line id, x + 1 cents, line from t",
+                      "select 1 id, case when y <> '' then x end * 100 cents from file",
+                      "select 1 id, iif(y <> '', x, 0) * 100 cents from file"):
+            self.assertIn("computes with text", self.refusal("x,y\n$19.99,a", "--query", query), query)
+
     def test_correct_queries_run(self):
         text = "who,debit,credit,day\na,1.50,,2024-01-02\nb,,2.25,2024-01-01\na,,10,2024-01-03\n"
         net = "coalesce(to_integer(credit, 2), 0) - coalesce(to_integer(debit, 2), 0)"
@@ -134,6 +143,16 @@ class Queries(Import):
                 f"select row_number() over () id, {net} cents, line from file": {2: -150, 3: 225, 4: 1000},
                 f"with t as (select line, who, {net} n from file) select line id, n cents from t where who in ('b', 'c') or n < 0":
                 {2: -150, 3: 225},
+                f"select line id, n + lag(n, 1, 0) over (partition by who order by day) cents, line "
+                f"from (select *, line, {net} n from file)": {2: -150, 4: 850, 3: 225},
+                "select line id, rank() over (order by who, day desc) * count(*) over (partition by who) cents, line from file":
+                {4: 2, 2: 4, 3: 3},
+                "select line id, sum(line) over (order by line range between 1 preceding and 1 following) cents, line from file":
+                {2: 5, 3: 9, 4: 7},
+                "select line id, 1 cents from file where who in (select who from file group by who having count(*) = 1)": {3: 1},
+                "select line id, (select count(*) from file b where b.day <= a.day) + 1 cents from file a": {2: 3, 3: 2, 4: 4},
+                "select line id, 1 cents, line from file where who = 'b' union select line, 2, line from file where line < 3":
+                {2: 2, 3: 1},
                 "select a.line id, b.line cents from file a cross join file b on a.who = b.who and a.line < b.line": {2: 4},
                 "select line id, 1 cents from file where to_timestamp(day, 'ymd', 'UTC') >= '2024-01-03'": {4: 1},
                 "select line * 10 + key id, value + 1 cents from file, json_each('[7]') where who like 'b%'": {3: 8}}.items():
