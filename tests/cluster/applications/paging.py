@@ -20,8 +20,8 @@ from lib.solo import Solo
 Row = dict[str, Any]
 
 SOURCE = c.ROOT / "tests/cluster/apps/paging"
-SOURCES = {"c": ("paging.c", "pages.c"), "rust": ("lib.rs", "src/lib.rs"), "ts": ("index.ts", "src/index.ts")}
-SERVICE = "pages.v1.Pages"
+SOURCES = {"c": ("paging.c", "paging.c"), "rust": ("lib.rs", "src/lib.rs"), "ts": ("index.ts", "src/index.ts")}
+SERVICE = "paging.v1.Paging"
 PATIENCE_S = 300
 START_NS = 1_772_616_600 * 10**9
 MS = 10**6  # in nanoseconds
@@ -29,7 +29,7 @@ LETTERS = ["a", "b", "é", "\uffff", "😀", "\U0010ffff"]
 PREFIXES = [text.encode() for text in ("", "a", "ab", "a😀", "\U0010ffff", "q", "a\0", "a" * 100, "a" * 159, "a" * 160)]
 CODE_PREFIXES = [b"", b"\0", b"\0\0", b"\1\0", b"\xff", b"\xff\xff\xff", b"\0" * 10]
 FIELDS = {"KEY": "id", "TIME": "created", "NAME": "name", "CODE": "code", "SCORE": "score", "SCORE_FROM": "score", "WORD": "text"}
-KNOWN_TOKEN = "D7HDYQEAAAAAAAAAAAAAAAABB4DRV-45B6JR"  # The format is the same in all languages, and must not change between releases.
+KNOWN_TOKEN = "D7HDYQEAAAAAAAAAAAAAAAABB4DRouFLJfiF"  # The format is the same in all languages, and must not change between releases.
 
 
 def to_json(row: Row) -> Row:
@@ -54,7 +54,7 @@ def forge(owner: int, down: bool, rest: bytes) -> str:
             value = (value ^ other) * 0x9e3779b97f4a7c15 % 2**64
             value ^= value >> 32
         return value
-    signature = mix(0, *b"pages.v1.Item\0by_name\0", 2, 2, 4, 0, 4, 6, 101, 1, 1, 5, 8, 0) % 2**32  # number, kind, bytes, optional
+    signature = mix(0, *b"paging.v1.Item\0by_name\0", 2, 2, 4, 0, 4, 6, 101, 1, 1, 5, 8, 0) % 2**32  # number, kind, bytes, optional
     body = b""
     for word in struct.unpack(">15Q", bytes(4) + rest):
         low_first = word.to_bytes(8, "little")
@@ -63,7 +63,7 @@ def forge(owner: int, down: bool, rest: bytes) -> str:
     return base64.urlsafe_b64encode(body + check.to_bytes(8, "little")[:6]).decode().rstrip("=")
 
 
-class Pages(SharedCluster):
+class Paging(SharedCluster):
     language: str
     solo: Solo
     random: random.Random
@@ -73,13 +73,13 @@ class Pages(SharedCluster):
 
     @classmethod
     def build(cls, version: str) -> str:
-        folder = cls.cluster.workdir / "pages"
+        folder = cls.cluster.workdir / "paging"
         if not folder.exists():
-            maroonctl.run("app", "new", "pages", "--lang", cls.language, cwd=folder.parent)
+            maroonctl.run("app", "new", "paging", "--lang", cls.language, cwd=folder.parent)
             shutil.rmtree(folder / "test", ignore_errors=True)
             shutil.copy(SOURCE / SOURCES[cls.language][0], folder / SOURCES[cls.language][1])
         other = "new" if version == "old" else "old"
-        (folder / "pages.proto").write_text(re.sub(f".*// {other}\n", "", (SOURCE / "paging.proto").read_text()))
+        (folder / "paging.proto").write_text(re.sub(f".*// {other}\n", "", (SOURCE / "paging.proto").read_text()))
         return str(shutil.copy(maroonctl.run("app", "build", folder).stdout.strip(), folder.parent / f"{version}.wasm"))
 
     @classmethod
@@ -116,7 +116,9 @@ class Pages(SharedCluster):
     def put(cls, *items: Row, deleted: tuple[int, ...] = ()) -> None:
         answer = cls.call("Put", {"items": [to_json(item) for item in items], "deleted": deleted})
         assert answer.status == 200, answer
-        cls.items = {number: item for number, item in {**cls.items, **{item["id"]: item for item in items}}.items() if number not in deleted}
+        cls.items.update((item["id"], item) for item in items)
+        for number in deleted:
+            del cls.items[number]
 
     def model(self, query: Row) -> list[Row]:
         order, field, down = query["order"], FIELDS[query["order"]], query.get("down", False)
@@ -247,8 +249,10 @@ class Pages(SharedCluster):
                              [order[:at], order[:at + 1], order[at:], order[at + 1:]])
         self.assertEqual([limit(option, createdMs=first_ms + 2) for option in ("before", "to", "from")], [order[:5], order[:8], order[5:]])
         self.assertEqual(limit("before", createdMs=first_ms + 2, id=0), order[:5])
-        self.assertEqual([limit("to", name="a\uffff"), limit("before", name="a\uffff"), limit("before", name="b\uffff")], [[0, 1], [0, 1], [0, 1, 2]])
-        self.assertEqual([limit("to", score=0.5), limit("to", score=2**31), limit("to", name="a" * 101)], ["internal", "internal", "invalid_argument"])
+        self.assertEqual([limit("to", name="a\uffff"), limit("before", name="a\uffff"), limit("before", name="b\uffff")],
+                         [[0, 1], [0, 1], [0, 1, 2]])
+        self.assertEqual([limit("to", score=0.5), limit("to", score=2**31), limit("to", name="a" * 101)],
+                         ["internal", "internal", "invalid_argument"])
 
         self.put(deleted=(3003, 3007))
         self.assertEqual(limit("before", createdMs=first_ms + 1, id=3003), [0, 1, 2])
@@ -290,4 +294,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "rust":
         rust.need_toolchain()
     os.environ["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"
-    Pages.main(sys.argv[1], root=False)
+    Paging.main(sys.argv[1], root=False)

@@ -16,7 +16,7 @@ fn read<S: ScanExt + Clone>(mut scan: S, query: &Query, id: fn(&S::Item) -> u64)
     Ok(Page { ids: rows.iter().map(id).collect(), next_page_token, count })
 }
 
-impl Pages for App {
+impl Paging for App {
     fn put(request: Change) -> Result<Page> {
         request.items.into_iter().for_each(|mut item| item.overwrite());
         request.words.into_iter().for_each(|mut word| word.overwrite());
