@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,7 +27,6 @@
 #define COMMAND "recreate-key-file"
 #define SCRATCH_FOLDER "recreate"
 #define POLL_US 20000
-#define NICENESS 10
 
 /* The child's own arguments, which precede the node's. */
 enum argument {
@@ -78,7 +76,6 @@ static void yield_to_node(void) {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)prctl(PR_SET_NAME, "key-recreate");
     (void)close_range(STDERR_FILENO + 1, UINT_MAX, 0); /* DPDK's are inherited */
-    (void)setpriority(PRIO_PROCESS, 0, NICENESS);
     const int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd >= 0) {
         (void)!write(fd, "1000", 4);
@@ -120,7 +117,7 @@ static pid_t start_child(const struct key_sources *sources, const struct key_fil
                          const char *directory) {
     char digits[KEY_FILE_TEXT_BYTES], cluster_id[24];
     const char **arguments =
-        calloc((size_t)(ARGUMENT_COUNT + node_argument_count), sizeof *arguments);
+        calloc((size_t)node_argument_count + ARGUMENT_COUNT, sizeof *arguments);
     if (arguments == NULL)
         return -1;
     key_file_name_text(name, digits);

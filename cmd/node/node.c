@@ -79,6 +79,7 @@ struct node {
     struct stage *stage;
     pthread_t stage_thread;
     struct notify notify;
+    struct start_timeout start_timeout;
     struct loss loss;
     struct loss_steps loss_steps;
     enum end end;
@@ -368,7 +369,9 @@ static int start_control(void *context) {
 /* A start that waits for a key file must serve the node's other files, because its peers may be waiting
  * too. The admin port also shows the alarm. */
 static void serve_early(void *context) {
-    (void)start_control(context);
+    struct node *node = context;
+    node->start_timeout.is_unlimited = true;
+    (void)start_control(node);
 }
 
 static int prepare_key_sources(void *context) {
@@ -397,10 +400,9 @@ static int open_dataplane(void *context) {
                                 .on_start_waits = serve_early,
                                 .context = node};
     setup.applications = applications_list(&setup.application_count);
-    struct start_timeout timeout;
-    start_timeout_begin(&timeout);
+    start_timeout_begin(&node->start_timeout);
     int error = stage_open(&setup, &node->stage, text);
-    start_timeout_end(&timeout);
+    start_timeout_end(&node->start_timeout);
     if (error == MRN_ERR_CLOSED)
         return error;
     if (error)

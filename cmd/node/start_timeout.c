@@ -27,13 +27,15 @@ static void *watch(void *context) {
         if (sem_clockwait(&timeout->stop, CLOCK_MONOTONIC, &until) == 0)
             return NULL;
         const struct work now = work_so_far();
-        if (now.cpu_us - before.cpu_us >= BUSY_US || now.blocks != before.blocks)
+        if (now.cpu_us - before.cpu_us >= BUSY_US || now.blocks != before.blocks ||
+            timeout->is_unlimited)
             notify_extend_timeout(&timeout->notify, EXTENSION_US);
         before = now;
     }
 }
 
 void start_timeout_begin(struct start_timeout *ret_timeout) {
+    ret_timeout->is_unlimited = false;
     notify_open(&ret_timeout->notify);
     (void)sem_init(&ret_timeout->stop, 0, 0);
     ret_timeout->is_running = ret_timeout->notify.fd >= 0 &&

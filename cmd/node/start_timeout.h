@@ -2,6 +2,7 @@
  *
  * Fetching or loading a snapshot and replaying the journal either use the disk or keep a core busy. After each
  * second in which the process did one of these, a thread asks for another 60 s (EXTEND_TIMEOUT_USEC).
+ * A start that has had to wait for a key file has no limit: a restart would only repeat the repair.
  *
  * Threads: one calls both functions.
  * Errors: none. Without a service manager or a thread, nothing is sent. */
@@ -18,6 +19,7 @@ struct start_timeout {
     pthread_t thread;
     sem_t stop;
     bool is_running;
+    _Atomic bool is_unlimited; /* the caller sets it */
 };
 
 void start_timeout_begin(struct start_timeout *ret_timeout);

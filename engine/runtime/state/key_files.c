@@ -17,6 +17,7 @@
 
 #define LIVE UINT64_MAX
 #define REPAIR_INTERVAL_MS 10000
+#define REPAIR_REST_FACTOR 9 /* an attempt in the background may read the whole log */
 #define DELETE_INTERVAL_MS 1000
 #define THREAD_NICENESS 10
 #define STOP_POLL_MS 50
@@ -172,8 +173,8 @@ static void describe(const struct key_files *files, const struct key_file_name *
                                                     : mrn_error_text(error);
     key_file_path(files->directory, name, path);
     if (error == MRN_ERR_CORRUPT)
-        snprintf(ret_text, PROBLEM_BYTES, "key file %s: missing or damaged, and no copy exists",
-                 path);
+        snprintf(ret_text, PROBLEM_BYTES,
+                 "key file %s: missing or damaged, and no copy is available", path);
     else if (error == MRN_ERR_UNAVAILABLE)
         snprintf(
             ret_text, PROBLEM_BYTES,
@@ -634,7 +635,7 @@ static void *scrub(void *context) {
         if (now_ms >= repair_ms) {
             scrub_file(files, next_live(files, &damaged_position, true));
             repaired_ms = clock_now_ms();
-            repaired_ms += repaired_ms - now_ms; /* a repair may replay the log, so rest as long */
+            repaired_ms += REPAIR_REST_FACTOR * (repaired_ms - now_ms);
         } else if (now_ms >= scrub_ms) {
             scrub_file(files, next_live(files, &position, false));
             scrubbed_ms = now_ms;

@@ -27,13 +27,16 @@ class KeyDiskFull(SharedCluster):
         cls.client.add(30)
 
     def resize(self, indexes, is_full):
-        for disk in (self.disks[index] for index in indexes):
+        def remount(disk):
+            """Fails if a node has written more meanwhile."""
             size_bytes = shutil.disk_usage(disk).used if is_full else ROOMY_BYTES
-            wait_until(lambda at=disk, size=size_bytes: subprocess.run(
-                ["mount", "-o", f"remount,size={max(size, shutil.disk_usage(at).used)}", at], check=False).returncode == 0, 60, "the remount")
+            return subprocess.run(["mount", "-o", f"remount,size={size_bytes}", disk], check=False).returncode == 0
+        for index in indexes:
+            wait_until(lambda disk=self.disks[index]: remount(disk), 60, "the remount")
 
     def wait_stalled(self, index):
-        wait_until(lambda: self.cluster.status(index)["notReady"] == "waiting for a key file", 120, f"n{index} waits", alive=self.cluster.nodes)
+        wait_until(lambda: self.cluster.status(index)["notReady"] == "waiting for a key file", 120, f"n{index} waits",
+                   alive=self.cluster.nodes)
         self.assertTrue(has_alarm(self.cluster.admin(index), "the disk is full"))
 
     def assert_recovered(self):

@@ -1,8 +1,12 @@
 """A single node gets a damaged key file back from its backup or its journal."""
 import concurrent.futures
+import datetime
 import os
+import pathlib
+import re
 
 from lib import cluster as c
+from lib import http, maroonctl
 from lib.cases import SharedCluster
 from lib.key_files import LIMIT, SHORT_JOURNAL, Client, damage, has_alarm, key_files, truncate_journal
 from lib.local import free_port
@@ -53,7 +57,9 @@ class KeyRecreation(SharedCluster):
         self.open_node(**SHORT_JOURNAL)
         self.add_file()
         self.solo.ctl("dump", "now")
-        self.client.check()  # the replay needs the base's files for these retries
+        self.client.check()  # the replay needs the base's files for these retries, and a compiler for the next call
+        self.solo.deploy(self.cluster.build_application(pathlib.Path("examples/counter")))
+        http.call_until(http.has_result, self.solo.address, "counter.v1.Counter", "Add", {}).expect(200)
         path = self.add_file()
         self.solo.ctl("dump", "now")
         truncate_journal(self.solo.admin, self.solo.address)
@@ -87,10 +93,28 @@ class KeyRecreation(SharedCluster):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             retries = pool.submit(self.client.retry)
             try:
-                wait_until(lambda: has_alarm(self.solo.admin, "that may have a copy is unavailable"), 120, "the alarm", alive=[self.solo.node])
+                wait_until(lambda: has_alarm(self.solo.admin, "that may have a copy is unavailable"), 120, "the alarm",
+                           alive=[self.solo.node])
             finally:
                 away.rename(self.store)
             self.assertEqual(retries.result(), {})
+
+    def test_without_a_copy_the_node_stops_and_a_forced_restore_names_the_period(self):
+        self.open_node(has_store=False, **SHORT_JOURNAL)
+        began = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(minutes=1)
+        path = self.add_file()
+        truncate_journal(self.solo.admin, self.solo.address)
+        self.solo.node.stop()
+        path.unlink()
+        self.solo.node.start()
+        self.assertEqual(self.solo.node.popen.wait(120), 1)
+        self.assertIn(f"{path}: missing or damaged", self.solo.node.log_path.read_text())
+
+        output = maroonctl.run("restore", "--from-dir", self.folder.parent, "--force", "--applications", "bank,echo", "--yes",
+                               self.solo.workdir / "restored").stderr
+        period = re.search(r"from about (.+) to (.+) is damaged: .* may run twice", output).groups()
+        first, last = (datetime.datetime.fromisoformat(text.replace(" UTC", "+00:00")) for text in period)
+        self.assertTrue(began <= first <= last <= datetime.datetime.now(datetime.timezone.utc), output)
 
 
 if __name__ == "__main__":

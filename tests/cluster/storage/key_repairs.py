@@ -7,6 +7,7 @@ from lib import http
 from lib.cases import SharedCluster
 from lib.key_files import LIMIT, SHORT_JOURNAL, Client, damage, has_alarm, key_files, truncate_journal, with_file_faults
 from lib.process import wait_until
+from lib.reader import READER, Reader
 
 NODES = range(3)
 WAITING = "waiting for a key file"
@@ -118,6 +119,33 @@ class KeyRepairs(SharedCluster):
             self.assertEqual(retries.result(), {})
         self.assert_recovered()
 
+    def test_reader_keeps_its_checkpoint_until_a_node_has_its_missing_file(self):
+        reader = Reader(self.cluster)
+        self.addCleanup(reader.process.kill)
+        reader.wait_current()
+        reader.process.stop()
+        self.stop_all()
+        (reader.data_dir / "checkpoints/keys" / self.file(0).name).unlink()
+        reader.start(wait=False)
+        try:
+            wait_until(lambda: "cannot fetch the key files" in reader.process.log_path.read_text(), 60, "the reader waits",
+                       alive=[reader.process])
+        finally:
+            self.cluster.restart()
+        reader.wait_current()
+        self.assertEqual(reader.request("/metrics").body.count(b"maroon_reader_snapshots_total 0"), 1)
+
+    def test_reader_outlasts_a_failure_to_open_a_file(self):
+        reader = Reader(self.cluster, name="starved", environment=self.cluster._environment("starved"))
+        self.addCleanup(reader.process.kill)
+        reader.wait_current()
+        self.fault("starved", "open").touch()
+        self.client.send(next(iter(self.client.results)))  # more retries could outrun the short journal
+        wait_until(lambda: "Too many open files" in reader.process.log_path.read_text(), 60, "the reader fails", alive=[reader.process])
+        self.fault("starved", "open").unlink()
+        reader.wait_current()
+        self.assertEqual(reader.request("/metrics").body.count(b"maroon_reader_snapshots_total 1"), 1)
+
     def test_leader_with_a_full_journal_hands_over(self):
         old = self.cluster.leader()
         other = self.cluster.admin((old + 1) % 3)
@@ -134,4 +162,4 @@ class KeyRepairs(SharedCluster):
 
 
 if __name__ == "__main__":
-    KeyRepairs.main()
+    KeyRepairs.main(programs=(READER,))

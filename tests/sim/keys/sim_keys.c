@@ -332,7 +332,7 @@ static void open_node(void) {
                                             .spare_bytes = 1,
                                             .retry_ms = 1,
                                             .fetch = fetch,
-                                            .waiter = {on_wait, on_problem, is_stopping}};
+                                            .waiter = {on_wait, on_problem, is_stopping, NULL}};
     has_problem = false;
     check(!key_files_open(&config, &world.node_files), "no key files");
     key_files_set_patient(world.node_files, true);
@@ -401,11 +401,13 @@ static void advance_node(void) {
     peers = damages ? states[below(&world.random, sizeof states / sizeof *states)] : PEERS_EMPTY;
     is_told_to_stop = below(&world.random, 5) == 0;
     poll_count = 0;
-    if (damages && below(&world.random, 10) == 0)
+    const bool damages_now = damages && below(&world.random, 10) == 0;
+    if (damages_now)
         damage_a_file();
     read_cache_refuse_opens(below(&world.random, 20) == 0);
 
-    bool runs = (below(&world.random, 25) != 0 || restart_node()) && catch_up();
+    const bool restarts = below(&world.random, damages_now ? 2 : 25) == 0;
+    bool runs = (!restarts || restart_node()) && catch_up();
     if (runs && below(&world.random, 12) == 0) {
         save_node();
         runs = below(&world.random, 3) != 0 || (restart_node() && catch_up());

@@ -113,9 +113,23 @@ static void test_a_hung_call_is_not_covered(void **state) {
     assert_int_equal(standby_long_call_ns(&standby, now_ns()), 0);
 }
 
+static void test_a_waiting_call_is_never_hung(void **state) {
+    (void)state;
+    const uint64_t long_ago_ns = now_ns() - STANDBY_CALL_MAX_NS;
+    standby_lend(&standby);
+    standby_wait_begin(&standby);
+    atomic_store(&standby.call_ns, long_ago_ns);
+    assert_true(standby_long_call_ns(&standby, now_ns()) >= STANDBY_CALL_MAX_NS);
+    standby_wait_end(&standby);
+    assert_false(standby_is_waiting(&standby));
+    assert_true(atomic_load(&standby.call_ns) >= long_ago_ns + STANDBY_CALL_MAX_NS);
+    standby_reclaim(&standby);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_every_long_call_is_covered, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_hung_call_is_not_covered, start, stop)};
+        cmocka_unit_test_setup_teardown(test_a_hung_call_is_not_covered, start, stop),
+        cmocka_unit_test_setup_teardown(test_a_waiting_call_is_never_hung, start, stop)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
