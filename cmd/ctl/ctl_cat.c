@@ -23,6 +23,7 @@
 #include "proto/wire_orders.h"
 #include "proto/wire_trace.h"
 #include "runtime/names.h"
+#include "transcode/json_read.h"
 #include "transcode/transcode.h"
 
 struct cat {
@@ -271,13 +272,13 @@ static void print_call(struct cat *cat, const struct call *call,
     json_t *object = json_object();
     set_number(object, "id", result->id);
     (void)json_object_set_new(object, "method", json_string(name));
-    (void)json_object_set_new(object, "request", json_loads(request, JSON_DECODE_ANY, NULL));
+    (void)json_object_set_new(object, "request", json_read_plain(request));
     if (*key)
         (void)json_object_set_new(object, "idempotencyKey", json_string(key));
     if (*call->caller_id)
         (void)json_object_set_new(object, "caller", json_string(call->caller_id));
     (void)json_object_set_new(object, "code", json_string(mrn_code_text(result->code)));
-    json_t *parsed = json_loads(answer, JSON_DECODE_ANY, NULL);
+    json_t *parsed = json_read_plain(answer);
     (void)json_object_set_new(object, result->code ? "message" : "response",
                               parsed ? parsed : message_json(answer));
     (void)json_array_append_new(cat->transactions, object);

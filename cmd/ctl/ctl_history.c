@@ -12,6 +12,7 @@
 #include "ctl/ctl_task.h"
 #include "ctl/ctl_tls.h"
 #include "ctl/history/history.h"
+#include "transcode/json_read.h"
 
 #define PAGE_TIMEOUT_MS 30000
 
@@ -34,7 +35,7 @@ static void on_frame(void *user, const struct capture_frame *frame) {
         decoder_close(listing->decoder);
         listing->decoder = ctl_must(decoder_open(frame, NULL));
     } else if (frame->call == listing->id && decoder_write_event(listing->decoder, frame, &text)) {
-        json_t *event = ctl_must(json_loadb(text.text, text.length_bytes, JSON_ALLOW_NUL, NULL));
+        json_t *event = ctl_must(json_read_plain(buffer_text(&text)));
         if (listing->events.count == 0 && !ctl_events_is_start(event))
             printf("%s  the node's last snapshot; earlier steps are not kept\n",
                    ctl_task_time(history_span(listing->history)->base_time_us, time));
@@ -87,7 +88,7 @@ static json_t *fetch_page(const char *reader, uint64_t id, const char *cursor) {
     ctl_tls_expect_reader(true);
     long status = ctl_http_wait(reader, "GET", path, PAGE_TIMEOUT_MS, &body);
     ctl_tls_expect_reader(false);
-    json_t *page = body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
+    json_t *page = json_read_plain(body);
     free(body);
     if (status == 200 && json_is_array(json_object_get(page, "events")))
         return page;

@@ -12,6 +12,7 @@
 #include "ctl/ctl_history.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
+#include "transcode/json_read.h"
 
 #define SHOWN 100
 #define METHOD_BYTES 200
@@ -88,7 +89,7 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
         long status = ctl_http_wait(options->nodes[i], "GET", path, CTL_STALL_TIMEOUT_MS, &body);
-        json_t *answer = status == 200 && body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
+        json_t *answer = status == 200 ? json_read_plain(body) : NULL;
         if (!answer && loud)
             fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i],
                     body ? ctl_message(body) : "no answer");

@@ -7,6 +7,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_task.h"
+#include "transcode/json_read.h"
 
 #define SHOWN 100
 #define HOLD_PREFIX "unusable: " /* proto/tasks.proto */
@@ -29,7 +30,7 @@ static bool fetch(const struct ctl_options *options, uint64_t id, json_t **ret_e
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
         long status = ctl_http_wait(options->nodes[i], "GET", path, CTL_STALL_TIMEOUT_MS, &body);
-        *ret_external = status == 200 && body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
+        *ret_external = status == 200 ? json_read_plain(body) : NULL;
         free(body);
         if (*ret_external || status == 404)
             return true;

@@ -113,7 +113,7 @@ static bool describe(struct config *config, const struct question *answer) {
     const struct plan_type *type = plan_of(config->type)->types;
     char *text = NULL;
     (void)gateway_transcode_out(config->type, answer->answer, answer->answer_bytes, &text);
-    json_t *set = text ? json_loads(text, JSON_ALLOW_NUL, NULL) : NULL, *values = json_object();
+    json_t *set = json_read_plain(text), *values = json_object();
     for (unsigned i = 0; set && i < type->shape.n_fields; i++) {
         json_t *value = json_object_get(set, type->fields[i].json_name);
         if (type->shape.fields[i].id != SCHEMA_CONFIG_KEY_NUMBER)

@@ -19,6 +19,7 @@
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
 #include "schema/schema.h"
+#include "transcode/json_read.h"
 
 #define SERVICE "maroon.v1.Tasks"
 #define METHOD_BYTES 200
@@ -289,8 +290,7 @@ static json_t *asked_json(const struct admin_setup *setup, const struct question
     admin_number(root, "firstClaimedUs", ask->first_claimed_us);
     char *request = ask->held ? admin_requests_show(setup, ask) : NULL;
     if (request)
-        (void)json_object_set_new(root, "request",
-                                  json_loads(request, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL));
+        (void)json_object_set_new(root, "request", json_read_plain(request));
     free(request);
     maroon__v1__ask__free_unpacked(ask, NULL);
     return root;

@@ -10,6 +10,7 @@
 #include "schema/stored.h"
 #include "sql/json_integers.h"
 #include "transcode/camel.h"
+#include "transcode/json_read.h"
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
 
@@ -112,7 +113,8 @@ static const char *json_name(const ProtobufCFieldDescriptor *field, char room[SC
 static json_t *value_of_entry(const json_t *map, const json_t *entry) {
     const json_t *key = json_object_get(entry, "key");
     char *text = json_is_string(key) ? NULL : json_dumps(key, JSON_ENCODE_ANY);
-    json_t *value = json_object_get(map, text ? text : json_string_value(key));
+    json_t *value = text ? json_object_get(map, text)
+                         : json_object_getn(map, json_string_value(key), json_string_length(key));
     free(text);
     return value;
 }
@@ -143,38 +145,6 @@ static void add_hidden(const ProtobufCMessageDescriptor *stored, const json_t *f
         else if (kept && kept->type == PROTOBUF_C_TYPE_MESSAGE && field->type == kept->type)
             add_hidden(field->descriptor, value, kept->descriptor,
                        json_object_get(to, json_name(kept, room)));
-    }
-}
-
-/* Replaces an enum's number, or a list of numbers, by the names. Returns a new reference. */
-static json_t *enum_names(const ProtobufCEnumDescriptor *type,
-                          json_t *value) { /* NOLINT(misc-no-recursion) */
-    for (size_t i = 0; i < json_array_size(value); i++)
-        (void)json_array_set_new(value, i, enum_names(type, json_array_get(value, i)));
-    json_int_t number = json_integer_value(value);
-    const ProtobufCEnumValue *named = json_is_integer(value) && number == (int32_t)number
-                                          ? protobuf_c_enum_descriptor_get_value(type, (int)number)
-                                          : NULL;
-    return named ? json_string(named->name) : json_incref(value);
-}
-
-/* Names the enum values in the stored form of a message, or of a list of messages. */
-/* NOLINTNEXTLINE(misc-no-recursion): at most SCHEMA_DEPTH_MAX messages deep */
-static void name_enums(const ProtobufCMessageDescriptor *stored, json_t *message,
-                       const ProtobufCMessageDescriptor *active) {
-    for (size_t i = 0; i < json_array_size(message); i++)
-        name_enums(stored, json_array_get(message, i), active);
-    for (unsigned i = 0; json_is_object(message) && i < stored->n_fields; i++) {
-        char room[SCHEMA_NAME_BYTES];
-        const ProtobufCFieldDescriptor *field = &stored->fields[i];
-        const ProtobufCFieldDescriptor *kept =
-            protobuf_c_message_descriptor_get_field(active, field->id);
-        const char *name = json_name(field, room);
-        json_t *value = json_object_get(message, name);
-        if (value && kept && kept->type == PROTOBUF_C_TYPE_ENUM)
-            (void)json_object_set_new(message, name, enum_names(kept->descriptor, value));
-        else if (kept && kept->type == PROTOBUF_C_TYPE_MESSAGE && field->type == kept->type)
-            name_enums(field->descriptor, value, kept->descriptor);
     }
 }
 
@@ -309,27 +279,33 @@ static char *stored_form(struct row_json *printer, const struct table_type *type
     return transcode(type, number, encoded, length_bytes);
 }
 
+/* A version's type that can read any stored value. Its `message` is NULL if there is none. */
+static struct table_type wide_type_of(struct row_json *printer, const struct table_type *type) {
+    struct table_type wide = {0};
+    if (type->message == NULL || printer->stored.message == NULL || printer->wide_failed)
+        return wide;
+    wide.message = widen(&printer->wide, type->message, printer->stored.message);
+    printer->wide_failed = wide.message == NULL;
+    return wide;
+}
+
 char *row_json_row(struct row_json *printer, const void *row) {
     char *text = version_form(printer, &printer->active, row, ALL_FIELDS);
+    if (text == NULL) {
+        const struct table_type wide = wide_type_of(printer, &printer->active);
+        text = stored_form(printer, &wide, row, ALL_FIELDS);
+    }
     if (text != NULL && !printer->hides_fields)
         return text;
     char *stored_text = stored_form(printer, &printer->stored, row, ALL_FIELDS);
-    if (stored_text == NULL || printer->active.message == NULL)
+    if (stored_text == NULL || text == NULL)
         return text != NULL ? text : stored_text;
-    json_t *from = json_loads(stored_text, JSON_ALLOW_NUL, NULL);
-    json_t *to = text != NULL ? json_loads(text, JSON_ALLOW_NUL, NULL) : json_incref(from);
-    if (text != NULL)
-        add_hidden(printer->stored.message, from, printer->active.message, to);
-    else
-        name_enums(printer->stored.message, to, printer->active.message);
+    json_t *from = json_read_plain(stored_text);
+    json_t *to = json_read_plain(text);
+    add_hidden(printer->stored.message, from, printer->active.message, to);
     char *merged = from != NULL ? json_dumps(to, JSON_COMPACT) : NULL;
     json_decref(from);
     json_decref(to);
-    if (merged == NULL) { /* jansson refuses U+0000 in the key of a map */
-        merged = text != NULL ? text : stored_text;
-        free(text != NULL ? stored_text : NULL);
-        return merged;
-    }
     free(stored_text);
     free(text);
     return merged;
@@ -350,11 +326,9 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
     memcpy((uint8_t *)alone + start, (const uint8_t *)row + start, end - start);
     const struct table_type *type = declaring_type(printer, field);
     char *text = type != NULL ? version_form(printer, type, alone, field->number) : NULL;
-    struct table_type wide = {0};
-    if (text == NULL && type != NULL && type->message != NULL && printer->stored.message != NULL &&
-        !printer->wide_failed) {
-        wide.message = widen(&printer->wide, type->message, printer->stored.message);
-        printer->wide_failed = wide.message == NULL;
+    struct table_type wide;
+    if (text == NULL && type != NULL) {
+        wide = wide_type_of(printer, type);
         type = &wide;
         text = stored_form(printer, type, alone, field->number);
     }

@@ -2,7 +2,7 @@
  *
  * The stored schema has no type names, so enums and well-known types come from the active version.
  * Hidden fields are added under their stored names, such as "note#4". If a value is too wide for the
- * active version, the whole row has its stored form, with the names of enum values.
+ * active version, the row's integers have their stored types.
  *
  * Threads: one at a time, as the runtime.
  * Ownership: a printer is valid as long as its table (runtime/stored_rows.h). The caller frees texts.

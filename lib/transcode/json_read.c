@@ -1,5 +1,6 @@
 #include "transcode/json_read.h"
 
+#include <errno.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,6 +58,59 @@ json_t *json_read(const char *text, size_t bytes, char *ret_error, size_t room_b
     if (!json_tokens_read(&all, text, bytes, ret_error, room_bytes) &&
         !(tree = make_tree(all.tokens)))
         snprintf(ret_error, room_bytes, "no memory for the body");
+    json_tokens_free(&all);
+    return tree;
+}
+
+/* ---- ordinary trees ---- */
+
+static json_t *make_plain_number(const char *text) {
+    char *end;
+    errno = 0;
+    const long long integer = strtoll(text, &end, 10);
+    const bool is_integer = errno == 0 && *end == '\0' && strcmp(text, "-0") != 0;
+    return is_integer ? json_integer(integer) : json_real(strtod(text, NULL));
+}
+
+/* Takes the reference to `value`. */
+static bool set_member(json_t *object, const struct token *key, json_t *value) {
+    char *name = malloc(key->length_bytes + 1);
+    size_t name_bytes = 0;
+    for (const char *at = key->text; name && *at;)
+        name[name_bytes++] = token_key_next(&at);
+    const bool is_set = json_object_setn_new(object, name, name_bytes, value) == 0;
+    free(name);
+    return is_set;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): JSON_TOKENS_DEPTH_MAX */
+static json_t *make_plain_tree(struct token *value) {
+    if (value->kind == TOKEN_STRING)
+        return json_stringn(value->text, value->length_bytes);
+    if (value->kind == TOKEN_NUMBER)
+        return make_plain_number(value->text);
+    if (value->kind != TOKEN_ARRAY && value->kind != TOKEN_OBJECT)
+        return make_tree(value);
+
+    const bool is_object = value->kind == TOKEN_OBJECT;
+    json_t *tree = is_object ? json_object() : json_array();
+    for (struct token *at = value + 1; at < token_after(value); at = token_after(at + is_object)) {
+        const bool is_added = is_object ? set_member(tree, at, make_plain_tree(at + 1))
+                                        : json_array_append_new(tree, make_plain_tree(at)) == 0;
+        if (!is_added) {
+            json_decref(tree);
+            return NULL;
+        }
+    }
+    return tree;
+}
+
+json_t *json_read_plain(const char *text) {
+    struct json_tokens all;
+    if (!text)
+        return NULL;
+    const bool is_valid = json_tokens_parse(&all, text, strlen(text), JSON_TOKENS_DEPTH_MAX);
+    json_t *tree = is_valid ? make_plain_tree(all.tokens) : NULL;
     json_tokens_free(&all);
     return tree;
 }

@@ -22,6 +22,11 @@
  * `ret_error`. */
 json_t *json_read(const char *text, size_t bytes, char *ret_error, size_t room_bytes);
 
+/* Parses JSON that holds an application's values into an ordinary tree. Use it instead of json_loads, which refuses
+ * U+0000 in a key and a whole number beyond 64 bits, and reads -0 as 0. NULL: `text` is NULL or invalid, or there is
+ * no memory. */
+json_t *json_read_plain(const char *text);
+
 /* Returns the string's bytes, NUL-terminated, or NULL if the value is not a string. */
 const char *json_read_string(const json_t *value, size_t *ret_bytes);
 

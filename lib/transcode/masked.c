@@ -6,6 +6,7 @@
 #include "schema/descriptors.h"
 #include "schema/schema.h"
 #include "transcode/camel.h"
+#include "transcode/json_read.h"
 
 bool masked_may_be_secret(const json_t *value) {
     const char *text = json_string_value(value);
@@ -16,13 +17,13 @@ bool masked_may_be_secret(const json_t *value) {
 /* NOLINTNEXTLINE(misc-no-recursion): the transcoder limits the depth */
 bool masked_hide_members(json_t *json) {
     bool changed = false;
-    const char *name;
-    json_t *value;
     for (size_t i = 0; i < json_array_size(json); i++)
         changed |= masked_hide_members(json_array_get(json, i));
-    json_object_foreach(json, name, value) {
-        if (secrets_is_name(name) && masked_may_be_secret(value))
-            changed |= !json_object_set_new(json, name, json_string(SECRETS_HIDDEN));
+    for (void *at = json_object_iter(json); at; at = json_object_iter_next(json, at)) {
+        json_t *value = json_object_iter_value(at);
+        if (secrets_is_name_bytes(json_object_iter_key(at), json_object_iter_key_len(at)) &&
+            masked_may_be_secret(value))
+            changed |= !json_object_iter_set_new(json, at, json_string(SECRETS_HIDDEN));
         else
             changed |= masked_hide_members(value);
     }
@@ -47,7 +48,7 @@ static bool hide_fields(json_t *json, const ProtobufCMessageDescriptor *type) {
 }
 
 char *masked_json(const char *text, const ProtobufCMessageDescriptor *type) {
-    json_t *json = json_loads(text, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    json_t *json = json_read_plain(text);
     if (!json)
         return NULL;
     const bool has_secrets = hide_fields(json, type);

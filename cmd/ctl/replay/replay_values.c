@@ -8,6 +8,7 @@
 #include "ctl/ctl.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
+#include "transcode/json_read.h"
 #include "transcode/masked.h"
 #include "transcode/plan.h"
 #include "transcode/transcode.h"
@@ -211,8 +212,7 @@ static void write_change(struct buffer *out, size_t start, const char *name, jso
 }
 
 void replay_write_changes(struct buffer *out, const char *before, const char *after) {
-    json_t *old = json_loads(before, JSON_ALLOW_NUL, NULL),
-           *now = json_loads(after, JSON_ALLOW_NUL, NULL);
+    json_t *old = json_read_plain(before), *now = json_read_plain(after);
     const size_t start = out->length_bytes;
     const char *name;
     json_t *value;
