@@ -86,7 +86,9 @@ static bool visit_id(struct repair *repair, const char *word) {
         return false;
 
     const uint64_t id = ctl_number(call, "id");
-    const bool plays = !repair->options->at && ctl_number(call, "historyBytes") > 0;
+    const bool may_differ =
+        ctl_number(call, "historyBytes") > 0 || !strcmp(ctl_said(call, "repair"), "possible");
+    const bool plays = !repair->options->at && may_differ;
     snprintf(path, sizeof path, "/v1/tasks?after=%" PRIu64 "&single=1&ended=1&dry_run=1", id - 1);
     json_t *page = plays ? ctl_task_ask(&repair->one_node, path, true) : NULL;
     const json_t *tried = json_array_get(json_object_get(page, "tasks"), 0);

@@ -349,8 +349,12 @@ static void append_note(struct capture *capture, const struct step *step) {
         note.caller = received->caller;
         if (*note.caller)
             add_term(capture, note_term(NOTE_TERM_CALLER, note.caller, strlen(note.caller)));
+        /* Decoders have only the types of the active version, and only a stored call can run in another. */
         note.has_request =
             received->length_bytes <= sizeof received->bytes &&
+            !(capture->in_turn &&
+              stored_call_request_is_misread(capture->runtime, received->method, received->bytes,
+                                             received->length_bytes)) &&
             note_copy_request(received->method->request,
                               bytes_of(received->bytes, received->length_bytes), &capture->request,
                               has_values ? &capture->terms : NULL);
@@ -541,9 +545,16 @@ static void on_step(void *user, const struct runtime_step *step) {
     capture->turn.flags = 0;
 }
 
+static bool is_response_kept(const struct capture *capture, const struct runtime_result *result) {
+    if (result->length_bytes > CAPTURE_RESPONSE_MAX_BYTES)
+        return false;
+    return !result->ended || !stored_call_response_is_misread(capture->runtime, result->id,
+                                                              result->bytes, result->length_bytes);
+}
+
 static void defer_end(struct capture *capture, const struct runtime_result *result) {
     size_t payload_at = capture->payloads.length_bytes;
-    if (result->code != MRN_CODE_OK || result->length_bytes <= CAPTURE_RESPONSE_MAX_BYTES)
+    if (result->code != MRN_CODE_OK || is_response_kept(capture, result))
         append_message(capture, result->code, result->bytes, result->length_bytes);
     defer(capture, &capture->events,
           (struct capture_frame){.kind = CAPTURE_END,

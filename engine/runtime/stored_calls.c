@@ -11,6 +11,7 @@
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/history.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/upcalls.h"
 
@@ -384,4 +385,31 @@ const char *stored_call_problem(const struct stored_call_scan *scan,
     else if (problem != NULL)
         memcpy(ret_reason, d.reason, sizeof d.reason);
     return problem;
+}
+
+/* ---- messages of other versions ---- */
+
+bool stored_call_request_is_misread(const struct runtime *runtime,
+                                    const struct schema_method *method, const void *request,
+                                    size_t length_bytes) {
+    const struct schema_method *active =
+        tasks_method_of(runtime, 0, wire_name_id(method->service, strlen(method->service)),
+                        wire_name_id(method->name, strlen(method->name)));
+    return active != NULL && active != method &&
+           history_misread_field(method->request, active->request,
+                                 bytes_of(request, length_bytes)) != NULL;
+}
+
+bool stored_call_response_is_misread(const struct runtime *runtime, uint64_t id,
+                                     const void *response, size_t length_bytes) {
+    struct maroon_task task;
+    if (!tasks_read(runtime, id, &task))
+        return false;
+
+    const struct schema_method *own =
+        tasks_method_in(tasks_schema_of(runtime, &task), task.service, task.method);
+    const struct schema_method *active = tasks_method_of(runtime, 0, task.service, task.method);
+    return own != NULL && active != NULL && active != own &&
+           history_misread_field(own->response, active->response,
+                                 bytes_of(response, length_bytes)) != NULL;
 }

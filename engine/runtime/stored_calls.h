@@ -85,6 +85,16 @@ const struct schema_method *stored_call_request(const struct stored_call_scan *s
 const char *stored_call_problem(const struct stored_call_scan *scan,
                                 char ret_reason[STORED_CALL_TEXT_BYTES]);
 
+struct schema_method;
+
+/* Whether the active version would decode other values than the version that wrote the message: a request of
+ * `method`, or the response of the durable call that has just ended. */
+bool stored_call_request_is_misread(const struct runtime *runtime,
+                                    const struct schema_method *method, const void *request,
+                                    size_t length_bytes);
+bool stored_call_response_is_misread(const struct runtime *runtime, uint64_t id,
+                                     const void *response, size_t length_bytes);
+
 /* ---- external calls ---- */
 
 struct stored_external_call {

@@ -9,6 +9,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/queues.h"
 #include "runtime/tasks/seen_rows.h"
 
@@ -138,7 +139,9 @@ void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) 
 
         const struct schema_method *method =
             tasks_method_in(runtime->deployment->codes[code - 1], undo.service, undo.method);
-        const bool needs_pin = method == NULL || method->durable;
+        const bool needs_pin =
+            method == NULL || method->durable ||
+            misread_compensation(module_current->runtime, task, &undo, method) != NULL;
         struct request_label label = compensation_label(&undo);
         if (needs_pin == label.is_pinned)
             continue;

@@ -22,7 +22,8 @@
  * Such a call can change its version and its places, so each of its external calls and external
  * compensations has a *pin*: a piece with the number in its idempotency key, and the version that
  * describes its request. A pin counts as a call of that version, and so keeps it from being deleted.
- * From level 10 on, a compensation that is a method of the application has one while the call's version lacks it.
+ * From level 10 on, a compensation that is a method of the application has one while the call's version lacks it,
+ * or would misread its request (misread.h).
  *
  * Threads, determinism: as the runtime. Functions run within module_system or module_enter, unless
  * stated otherwise. */

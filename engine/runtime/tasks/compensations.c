@@ -15,6 +15,7 @@
 #include "runtime/tasks/destinations.h"
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
@@ -333,18 +334,21 @@ bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, 
 
 /* ---- running one compensation ---- */
 
-/* Uses the active version. If the method has been removed from it or has become durable, uses
- * the call's last version that had it. */
+/* Uses the active version. If the method has been removed from it, has become durable or would
+ * misread the request, uses the call's last version that could run it. */
 static enum mrn_code call(struct execution *execution, const struct compensating *u) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
     const struct method_entry *active =
         runtime_method_find(runtime, u->undo.service, u->undo.method);
+    const bool is_unusable =
+        active != NULL && active->schema != NULL &&
+        (active->schema->durable ||
+         misread_compensation(runtime, &u->task, &u->undo, active->schema) != NULL);
     struct maroon_task called = {.service = u->undo.service,
                                  .method = u->undo.method,
                                  .code = tasks_compensation_code(runtime, &u->task, &u->undo),
-                                 .steps = active != NULL && active->schema != NULL &&
-                                          active->schema->durable};
+                                 .steps = is_unusable};
     struct method_entry method;
     context->response_bytes = 0;
     if (!tasks_method(runtime, &called, &method))

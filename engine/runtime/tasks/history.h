@@ -161,6 +161,9 @@ const struct schema_field *history_recoded_field(const struct schema_message *ty
 const struct schema_field *history_misread_field(const struct schema_message *type,
                                                  const struct schema_message *other,
                                                  struct bytes bytes);
+/* Returns a field of `next`, at any depth, that `old` has with another encoding; or NULL. */
+const struct schema_field *history_recoded_type(const struct schema_message *old,
+                                                const struct schema_message *next);
 /* Returns a field of `next`, at any depth, that `old` lacks or has with another type; or NULL. */
 const struct schema_field *history_added_field(const struct schema_message *old,
                                                const struct schema_message *next);

@@ -290,8 +290,11 @@ static bool add_pair(struct type_pairs *pairs, const struct schema_message *old,
     return true;
 }
 
-const struct schema_field *history_added_field(const struct schema_message *old,
-                                               const struct schema_message *next) {
+/* `was` is the field of the same number in the old type, or NULL. */
+typedef bool type_test(const struct schema_field *was, const struct schema_field *field);
+
+static const struct schema_field *find_type(type_test *test, const struct schema_message *old,
+                                            const struct schema_message *next) {
     struct type_pairs pairs;
     pairs.count = 0;
     (void)add_pair(&pairs, old, next);
@@ -300,13 +303,36 @@ const struct schema_field *history_added_field(const struct schema_message *old,
             const struct schema_field *field = &pairs.list[i].next->fields[f];
             const struct schema_field *was = join_find(pairs.list[i].old, field->number);
             const struct schema_message *inner = value_of(field)->message;
-            if (was == NULL || value_of(was)->kind != value_of(field)->kind ||
-                value_of(was)->coding != value_of(field)->coding ||
-                (inner != NULL && (value_of(was)->message == NULL ||
-                                   !add_pair(&pairs, value_of(was)->message, inner))))
+            if (test(was, field))
+                return field;
+            if (was != NULL && inner != NULL &&
+                (value_of(was)->message == NULL ||
+                 !add_pair(&pairs, value_of(was)->message, inner)))
                 return field;
         }
     return NULL;
+}
+
+static bool is_added(const struct schema_field *was, const struct schema_field *field) {
+    return was == NULL || value_of(was)->kind != value_of(field)->kind ||
+           value_of(was)->coding != value_of(field)->coding;
+}
+
+static bool has_other_encoding(const struct schema_field *was, const struct schema_field *field) {
+    if (was == NULL)
+        return false;
+    const struct schema_field *from = value_of(was), *to = value_of(field);
+    return from->coding != to->coding || (from->coding == SCHEMA_FIXED && from->kind != to->kind);
+}
+
+const struct schema_field *history_added_field(const struct schema_message *old,
+                                               const struct schema_message *next) {
+    return find_type(is_added, old, next);
+}
+
+const struct schema_field *history_recoded_type(const struct schema_message *old,
+                                                const struct schema_message *next) {
+    return find_type(has_other_encoding, old, next);
 }
 
 /* Takes the first field of `in` if it has this number. */

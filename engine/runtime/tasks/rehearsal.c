@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/playback.h"
 
 struct attempt {
@@ -40,7 +41,7 @@ static enum mrn_code run(struct attempt *attempt, struct mrn_context *context, u
     return code;
 }
 
-/* It leaves out those that only an older version has, which may not be loaded. */
+/* It leaves out those that only an older version can run, which may not be loaded. */
 static bool compensate(struct attempt *attempt, struct mrn_context *context) {
     const struct maroon_task *task = attempt->task;
     for (uint32_t number = task->undos; number-- > 0 && attempt->result.work < PLAYBACK_WORK_MAX;) {
@@ -49,7 +50,8 @@ static bool compensate(struct attempt *attempt, struct mrn_context *context) {
         const struct method_entry *active =
             runtime_method_find(context->runtime, undo.service, undo.method);
         if (undo.names_bytes > 0 || compensation_get(&undo, COMPENSATION_AWAITS_CALL) ||
-            active == NULL || active->schema == NULL || active->schema->durable)
+            active == NULL || active->schema == NULL || active->schema->durable ||
+            misread_compensation(context->runtime, task, &undo, active->schema) != NULL)
             continue;
 
         struct method_entry method = *active;
@@ -142,11 +144,17 @@ static void rehearse(struct mrn_context *context, void *user) {
 
 struct rehearsal rehearsal_run(struct runtime *runtime, const struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
-    if (task->steps == 0 || active == NULL || active->schema == NULL ||
-        !tasks_has_rule(runtime, FEATURE_DECISIONS))
+    if (active == NULL || active->schema == NULL || !tasks_has_rule(runtime, FEATURE_DECISIONS))
         return (struct rehearsal){0};
 
     struct attempt attempt = {.task = task, .target = *active};
+    const struct schema_field *misread = misread_request(runtime, task, active);
+    if (misread != NULL)
+        snprintf(attempt.result.obstacle, REHEARSAL_TEXT_BYTES,
+                 "its request has a value in %.60s, which " MISREAD_TEXT, misread->name);
+    if (misread != NULL || task->steps == 0)
+        return attempt.result;
+
     const uint64_t mark = module_scratch_mark();
     attempt.target.lookahead_slot = 0;
     runtime_transaction_end(runtime, MRN_CODE_OK);

@@ -14,6 +14,7 @@
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/copies.h"
 #include "runtime/tasks/ids.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/observe.h"
 
 /* A batch ends when it has read or written about this many rows, which takes a few milliseconds. */
@@ -134,18 +135,22 @@ static struct request_changes compare_requests(struct runtime *runtime,
                                     history_misread_field(own.schema->request, next, request)};
 }
 
-/* Returns false, with the difference, unless the active version reads the request that the call got. */
+/* Returns false, with the difference, unless the active version reads the call's stored messages. */
 static bool keeps_request(struct runtime *runtime, const struct maroon_task *task,
                           char ret_difference[PLAYBACK_TEXT_BYTES]) {
-    const struct request_changes changes = compare_requests(runtime, task);
-    if (changes.lost != NULL)
+    const struct method_entry *target = own_target(runtime, task);
+    const struct schema_field *lost = compare_requests(runtime, task).lost;
+    const struct schema_field *request = misread_request(runtime, task, target);
+    const struct schema_field *response = misread_response(task, target);
+    if (lost != NULL)
         snprintf(ret_difference, PLAYBACK_TEXT_BYTES,
-                 "its request has a value in %.60s, which the active version lacks",
-                 changes.lost->name);
-    else if (changes.misread != NULL && runtime_has(runtime, FEATURE_EXACT_HISTORIES))
+                 "its request has a value in %.60s, which the active version lacks", lost->name);
+    else if (request != NULL)
         snprintf(ret_difference, PLAYBACK_TEXT_BYTES,
-                 "its request has a value in %.60s, which has another type in the active version",
-                 changes.misread->name);
+                 "its request has a value in %.60s, which " MISREAD_TEXT, request->name);
+    else if (response != NULL)
+        snprintf(ret_difference, PLAYBACK_TEXT_BYTES, "a response's field %.60s " MISREAD_TEXT,
+                 response->name);
     return ret_difference[0] == '\0';
 }
 
@@ -309,15 +314,35 @@ static void restart(struct runtime *runtime, struct maroon_task *task,
         tasks_store(runtime, task);
 }
 
+static void refuse_target(const struct maroon_task *task, const struct schema_field *field,
+                          const char *where, const char *fix) {
+    char message[TASKS_MESSAGE_MAX_BYTES];
+    snprintf(message, sizeof message,
+             "call %" PRIu64 " cannot continue with that method, which has another type for the "
+             "field %.60s %s; %s",
+             task->id, field->name, where, fix);
+    module_stop(MRN_CODE_FAILED_PRECONDITION, message);
+}
+
 /* Returns the method that an operator has named, or NULL if the call is to be skipped. */
-static const struct method_entry *named_target(const struct runtime *runtime,
-                                               const struct maroon_task *task, uint64_t named) {
+static const struct method_entry *named_target(struct runtime *runtime,
+                                               const struct maroon_task *task,
+                                               const struct maroon_change_request *request) {
+    const uint64_t named = request->step;
     if (!call_is_paused(task) || tasks_is_ending(task))
         return NULL;
     const struct method_entry *target =
         tasks_target(runtime, task, (uint32_t)(named >> 32), (uint32_t)named);
     if (target == NULL || !target->schema->durable)
         module_stop_reason(REASON_REPAIR_TARGET, NULL, "%" PRIu64, task->id);
+
+    const struct schema_field *response = misread_response(task, target);
+    if (response != NULL)
+        refuse_target(task, response, "of a response", "give the field its old type");
+    const struct schema_field *kept =
+        request->has_resolution ? NULL : misread_request(runtime, task, target);
+    if (kept != NULL)
+        refuse_target(task, kept, "of its request", "pass --request");
     return target;
 }
 
@@ -335,7 +360,7 @@ static uint64_t repair(const struct batch *batch, struct maroon_task *task) {
     struct attempt attempt = {0};
     const enum maroon_repair verdict =
         named == 0 ? try_move(runtime, task, &attempt) : MAROON_REPAIR_NONE;
-    const struct method_entry *target = named != 0 ? named_target(runtime, task, named)
+    const struct method_entry *target = named != 0 ? named_target(runtime, task, batch->request)
                                         : verdict == MAROON_REPAIR_POSSIBLE
                                             ? own_target(runtime, task)
                                             : NULL;

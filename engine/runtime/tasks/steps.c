@@ -1,6 +1,7 @@
 /* Runs the steps of a durable call, and saves its method between them. */
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 #include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/markers.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
@@ -289,6 +291,25 @@ static uint8_t *allocate(struct mrn_context *context, uint32_t length_bytes) {
     return loading.bytes;
 }
 
+/* The call continues from a checkpoint of another version. */
+static void check_stored_messages(void *user) {
+    const struct method_entry *target = user;
+    struct runtime *runtime = module_current->runtime;
+    const struct maroon_task *task = &runtime->deployment->step->task;
+    const struct schema_field *field = misread_request(runtime, task, target);
+    if (field == NULL)
+        field = misread_response(task, target);
+    if (field == NULL)
+        return;
+
+    char message[TASKS_MESSAGE_MAX_BYTES];
+    snprintf(message, sizeof message,
+             "the call cannot continue from its checkpoint: the stored field %.60s " MISREAD_TEXT
+             "; roll back, or give the field its old type, and run `maroonctl task resume`",
+             field->name);
+    module_stop(MRN_CODE_FAILED_PRECONDITION, message);
+}
+
 /* A handler that resumes the method from its saved memory, or starts it from its request. */
 static enum mrn_code run_method(struct mrn_context *context, const void *request,
                                 size_t request_bytes) {
@@ -304,11 +325,15 @@ static enum mrn_code run_method(struct mrn_context *context, const void *request
         return runtime_fail_memory(context, "the call takes too much memory");
     tasks_lend(runtime, task);
     pieces_read(runtime, task->id, PIECE_TASK, from_bytes, bytes, length_bytes);
-    if (!resumes) {
-        note_start(runtime, step, context->method);
-        return runtime->module_call(context, bytes, length_bytes);
-    }
     enum mrn_code code = MRN_CODE_OK;
+    if (!resumes) {
+        struct method_entry target = *context->method;
+        if (tasks_has_checkpoint(task) && target.application->code != task->code &&
+            runtime_has(runtime, FEATURE_EXACT_HISTORIES))
+            code = module_system(context, check_stored_messages, &target);
+        note_start(runtime, step, context->method);
+        return code != MRN_CODE_OK ? code : runtime->module_call(context, bytes, length_bytes);
+    }
     if (length_bytes >= COMPARED_MIN_BYTES)
         step->loaded = bytes;
     if (task->watches > 0 || task->asks > 0 || tasks_open_children(task) > 0)

@@ -4,6 +4,7 @@
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/keys.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/queues.h"
@@ -311,7 +312,8 @@ bool call_first_held_failure(const struct runtime *runtime, uint64_t *ret_id) {
 
 static void take_active_version(struct runtime *runtime, struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
-    if (active != NULL && active->application->code != task->code)
+    if (active != NULL && active->application->code != task->code &&
+        misread_request(runtime, task, active) == NULL)
         tasks_change_version(runtime, task, active->application->code);
     tasks_child_unlink(runtime, task->id);
 }

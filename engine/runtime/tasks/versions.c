@@ -6,6 +6,7 @@
 #include "runtime/legacy.h"
 #include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/misread.h"
 #include "runtime/tasks/tasks.h"
 
 /* ---- older code ---- */
@@ -169,6 +170,16 @@ const struct schema *tasks_schema_of(const struct runtime *runtime,
     return active != NULL && active->schema != NULL ? active->application->schema : NULL;
 }
 
+/* A call starts in the active version, unless it is a child or that version would misread its request. */
+static bool runs_in(struct runtime *runtime, const struct maroon_task *task,
+                    const struct method_entry *active) {
+    struct maroon_child link;
+    if (active->application->code == task->code)
+        return true;
+    return task->steps == 0 && !tasks_child_link(runtime, task->id, &link) &&
+           misread_request(runtime, task, active) == NULL;
+}
+
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method) {
     uint32_t service = task->service, method = task->method;
@@ -184,9 +195,7 @@ bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
         return target != NULL;
     }
     const struct method_entry *active = runtime_method_find(runtime, service, method);
-    struct maroon_child link; /* a child starts in its parent's version */
-    if (active != NULL && (active->application->code == task->code ||
-                           (task->steps == 0 && !tasks_child_link(runtime, task->id, &link)))) {
+    if (active != NULL && runs_in(runtime, task, active)) {
         *ret_method = *active;
         return true;
     }
