@@ -108,6 +108,9 @@ soak lost_all_directory lost_all --directory
 soak languages languages --all-compilers --rounds 3
 try sql env SEED="$seed" python3 "$here/cluster" sql --plain --queries 10000
 soak one_meaning one_meaning --seed "$seed" --seeds 40 --steps 12
+for language in c rust ts; do
+    soak "every_type_$language" every_type "$language" --seed "$seed"
+done
 soak random_commands random_commands --seed "$seed" --rounds 30
 soak module_sizes module_sizes --all
 soak sink_three_nodes sink --nodes 3 --rounds 10
