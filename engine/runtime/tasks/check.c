@@ -68,6 +68,22 @@ static uint64_t count_pieces(const struct runtime *runtime, enum piece_kind kind
     return pieces;
 }
 
+/* A suspended method collects a request that has no pin by its position. */
+static bool has_valid_position(const struct runtime *runtime, const struct maroon_outside *ask) {
+    const struct request_label label = external_label(ask);
+    struct maroon_task task;
+    if (label.is_pinned || !runtime_has(runtime, FEATURE_REQUEST_KINDS) ||
+        !tasks_read(runtime, ask->task, &task) || task.code == 0)
+        return true;
+    if (call_has_ended(&task) || call_unpaused(runtime, &task).stage == MAROON_STAGE_UNDOING)
+        return true;
+
+    const struct schema *schema = tasks_schema_of(runtime, &task);
+    return schema == NULL ||
+           (label.position < schema->outside_count &&
+            tasks_external_named(runtime, schema, ask) == &schema->outside[label.position]);
+}
+
 /* Undo steps and outside calls: each has its request, and answers belong to some. */
 static const char *check_later(const struct runtime *runtime, uint64_t undos) {
     const struct generations *steps = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
@@ -82,6 +98,8 @@ static const char *check_later(const struct runtime *runtime, uint64_t undos) {
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
         runtime_generations_at(asks, i, &ask);
+        if (!has_valid_position(runtime, &ask))
+            return "tasks: an external call has the position of another method";
         if (ask.undoes == 0)
             texts += pieces_room(ask.names_bytes + ask.request_bytes) / pieces_room(1);
         answers += pieces_room(ask.answer_bytes) / pieces_room(1);
