@@ -69,13 +69,14 @@ def repairs(cluster, index):
     return cluster.metrics(index)['maroon_storage_repairs_total{file="keys"}']
 
 
-def truncate_journal(admin, gateway):
+def truncate_journal(admin, gateway, meanwhile=lambda: None):
     """Makes sure that a replay of the journal cannot write the files that exist now. It needs SHORT_JOURNAL."""
     seq = int(http.request(admin, "/v1/status").json()["execSeq"])
 
     def is_truncated():
         for _ in range(5):
             http.request(gateway, f"/{c.ECHO}/Echo", "POST", as_proto(bytes(50000)), {"content-type": "application/proto"}, timeout=60)
+        meanwhile()
         return int(http.request(admin, "/v1/status").json()["journal"]["cutSeq"]) > seq
     wait_until(is_truncated, 120, "the journal is truncated")
 

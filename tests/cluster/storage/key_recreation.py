@@ -6,12 +6,14 @@ import pathlib
 import re
 
 from lib import cluster as c
-from lib import http, maroonctl
+from lib import dumps, http, maroonctl
 from lib.cases import SharedCluster
 from lib.key_files import LIMIT, SHORT_JOURNAL, Client, damage, has_alarm, key_files, truncate_journal
 from lib.local import free_port
 from lib.process import wait_until
 from lib.solo import Solo
+
+GAPLESS_JOURNAL = {**SHORT_JOURNAL, "retain-bytes": 8 << 20}  # a gap in the stored log would cause a new base
 
 
 class KeyRecreation(SharedCluster):
@@ -54,7 +56,7 @@ class KeyRecreation(SharedCluster):
         self.assertFalse((self.solo.workdir / "data/recreate").exists())
 
     def test_file_newer_than_the_base_comes_from_the_stored_log(self):
-        self.open_node(**SHORT_JOURNAL)
+        self.open_node(**GAPLESS_JOURNAL)
         self.add_file()
         self.solo.ctl("dump", "now")
         self.client.check()  # the replay needs the base's files for these retries, and a compiler for the next call
@@ -63,17 +65,19 @@ class KeyRecreation(SharedCluster):
         path = self.add_file()
         self.solo.ctl("dump", "now")
         truncate_journal(self.solo.admin, self.solo.address)
+        self.assertEqual(len(dumps.bases(dumps.files_in(self.store))), 1)
         self.assert_repairs(path)
         self.restart(meanwhile=path.unlink)
         self.client.check()
 
     def test_journal_continues_the_stored_log(self):
-        self.open_node(**{**SHORT_JOURNAL, "retain-bytes": 4 << 20})
+        self.open_node(**GAPLESS_JOURNAL)
         self.add_file()
-        truncate_journal(self.solo.admin, self.solo.address)
         self.solo.ctl("dump", "now")
+        truncate_journal(self.solo.admin, self.solo.address, meanwhile=lambda: self.solo.ctl("dump", "now"))
         path = self.add_file()
         self.restart()
+        self.assertEqual(len(dumps.bases(dumps.files_in(self.store))), 1)
         self.assert_repairs(path)
 
     def test_journal_alone_is_a_copy(self):
