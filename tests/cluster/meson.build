@@ -288,6 +288,7 @@ foreach name, scenario : {
   'released_calls': ['upgrades/released_calls.py', 900, []],
   'released_calls_rebuilt': ['upgrades/released_calls.py', 900, ['--rebuilt']],
   'released_parcels': ['upgrades/released_parcels.py', 900, []],
+  'released_rentals': ['upgrades/released_rentals.py', 900, []],
   'upgrade': ['upgrades/upgrade.py', 900, []],
   'upgrade_6cfbd354': ['upgrades/upgrade.py', 900, ['--release', '6cfbd354']],
   'upgrade_4dc02d02': ['upgrades/upgrade.py', 1200, ['--release', '4dc02d02']],
