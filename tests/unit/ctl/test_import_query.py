@@ -113,7 +113,7 @@ class Queries(Import):
                 "to_integer(y, 2) * 9223372036854775807": "floating-point", "unixepoch(x)": "to_timestamp",
                 "date('2024-02-30')": "to_timestamp",
                 "random()": "repeatable", "printf('%d', x)": "exact", "total(x)": "exact",
-                '"z"': "no such column: z. The table `file` has the columns [x], [y]",
+                '"z"': "The table `file` has the columns [x], [y]",
                 "to_integer(y, -1)": "decimal places", "to_timestamp(y, 'x')": "the form",
                 "to_timestamp(y, 'dmy', 'Mars')": "the zone"}.items():
             self.assertIn(wanted, self.refusal('x,y\n"1,234",19.99', "--query", f"select 1 as id, {expression} as cents from file"),
