@@ -97,6 +97,7 @@ static inline uint64_t mrn_token_mix(uint64_t hash, uint64_t value) {
 
 static inline void mrn_position_set_byte(uint64_t *position, uint32_t offset, uint32_t value) {
     const uint32_t shift = 56 - 8 * (offset % 8);
+    /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign): the offset is within the position */
     position[offset / 8] &= ~(UINT64_C(0xff) << shift);
     position[offset / 8] |= (uint64_t)(value & 0xff) << shift;
 }

@@ -78,8 +78,10 @@ class Paging(SharedCluster):
             maroonctl.run("app", "new", "paging", "--lang", cls.language, cwd=folder.parent)
             shutil.rmtree(folder / "test", ignore_errors=True)
             shutil.copy(SOURCE / SOURCES[cls.language][0], folder / SOURCES[cls.language][1])
-        other = "new" if version == "old" else "old"
-        (folder / "paging.proto").write_text(re.sub(f".*// {other}\n", "", (SOURCE / "paging.proto").read_text()))
+        schema = (SOURCE / "paging.proto").read_text()
+        if version == "old":
+            schema = re.sub(".*// new\n", "", schema).replace("max_bytes) = 9", "max_bytes) = 3")
+        (folder / "paging.proto").write_text(schema)
         return str(shutil.copy(maroonctl.run("app", "build", folder).stdout.strip(), folder.parent / f"{version}.wasm"))
 
     @classmethod
