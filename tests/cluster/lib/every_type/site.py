@@ -12,7 +12,7 @@ from ..solo import Solo
 SERVICE = "kinds.v1.Kinds"
 SOURCES = {"c": "kinds.c", "rust": "src/lib.rs", "ts": "src/index.ts"}
 QUICK = {"MAROON_COMPILERS": "tcc"}  # each version runs only a few calls
-QUICK_CARGO = {"CARGO_PROFILE_RELEASE_OPT_LEVEL": "0", "CARGO_PROFILE_RELEASE_STRIP": "symbols"}
+QUICK_CARGO = {"CARGO_PROFILE_RELEASE_OPT_LEVEL": "z"}  # compiles faster than the default; without optimization, deploying is slow
 ALLOW = ("--allow", "stored-values,waiting-calls")
 
 
