@@ -283,7 +283,7 @@ __attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
  * makes up for that. ABI 1 charges for this code even in a call that skips it. */
 bool module_has_cheap_scans(uint32_t abi) {
     const struct module_call *call = module_current;
-    return (abi == 1 || call->method->durable) && runtime_has(call->runtime, FEATURE_ABI_5);
+    return (abi == 1 || call->method->durable) && runtime_has(call->runtime, FEATURE_CHEAP_SCANS);
 }
 
 /* ---- skipping ---- */
