@@ -104,8 +104,9 @@ static bool read_named_row(const struct bound *bound, char *ret_row) {
 }
 
 /* Further fields follow the time in part `number`, so the bound lies among the rows of its millisecond. This
- * takes the missing digits from those rows. */
-static bool refine_time(struct bound *bound, uint32_t number, char *room) {
+ * takes the missing digits from the row that the bound names. Without that row they are unknown: a lower bound then
+ * stays at the start of the millisecond, where it skips no row, and an upper bound is refused. */
+static bool refine_time(struct bound *bound, uint32_t number, enum role role, char *room) {
     const struct field *field = index_of(bound)->parts[number];
     int32_t *nanos = nanos_in(field, bound->row);
     const int32_t start_ns = *nanos;
@@ -117,18 +118,13 @@ static bool refine_time(struct bound *bound, uint32_t number, char *room) {
     if (!has_rows || *nanos_in(field, room) == start_ns)
         return true;
 
-    const int32_t last_ns = *nanos_in(field, room);
     if (read_named_row(bound, room) && is_same_ms(field, bound->row, room)) {
         *nanos = *nanos_in(field, room);
         return true;
     }
-    if (probe(bound, number + 1, number, 0, room) && *nanos_in(field, room) == last_ns) {
-        *nanos = last_ns;
-        return true;
-    }
-    return has_only_defaults(bound, number + 1) ||
+    return !is_upper(role) || has_only_defaults(bound, number + 1) ||
            refuse(bound, field, JS_ThrowRangeError,
-                  "has only milliseconds, and the rows of that millisecond have different times; "
+                  "has only milliseconds, but rows of that millisecond have more digits; "
                   "use page(), or a row as the bound");
 }
 
@@ -159,11 +155,13 @@ __attribute__((noinline)) static bool interpret(struct bound *bound, uint32_t fi
         return true;
 
     for (uint32_t i = first; i + 1 < bound->given; i++)
-        if (is_coarse_time(index_of(bound)->parts[i], bound->row) && !refine_time(bound, i, room))
+        if (is_coarse_time(index_of(bound)->parts[i], bound->row) &&
+            !refine_time(bound, i, role, room))
             return false;
 
     const struct field *last = index_of(bound)->parts[bound->given - 1];
-    if (role == ROLE_TO && is_coarse_time(last, bound->row))
+    /* `after` is exact, so `to` must be too, or consecutive ranges (after, to] would overlap. */
+    if (role == ROLE_TO && !bound->has_after && is_coarse_time(last, bound->row))
         *nanos_in(last, bound->row) += NS_PER_MS - 1;
     if (is_upper(role))
         widen_last_character(bound, room);

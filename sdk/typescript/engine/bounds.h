@@ -16,6 +16,7 @@ struct bound {
     uint32_t table_position, index_position;
     uint32_t given;
     char *row;
+    bool has_after; /* the scan has the option `after` */
 };
 
 /* Adds the next fields of the index to the bound, as far as the object has them. */

@@ -86,8 +86,10 @@ static enum role role_of(bool is_upper, bool is_excluded) {
 static bool open_cursor(struct cursor *cursor, JSValueConst *argv) {
     const bool down = cursor->direction == MRN_SCAN_DOWN;
     const struct message *message = cursor->table->row;
+    const bool has_after = !JS_IsUndefined(argv[down ? END : START]) &&
+                           JS_ToBool(ctx, argv[down ? END_EXCLUDED : START_EXCLUDED]);
     struct bound start = {cursor->table_position, cursor->index_position, 0,
-                          memset(STACK_STRUCT(message), 0, message->bytes)};
+                          memset(STACK_STRUCT(message), 0, message->bytes), has_after};
     if (!JS_IsUndefined(argv[WHERE]) && !bounds_encode(&start, argv[WHERE], ROLE_WHERE))
         return false;
     cursor->fixed = start.given;

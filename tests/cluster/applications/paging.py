@@ -251,13 +251,16 @@ class Paging(SharedCluster):
                              [order[:at], order[:at + 1], order[at:], order[at + 1:]])
         self.assertEqual([limit(option, createdMs=first_ms + 2) for option in ("before", "to", "from")], [order[:5], order[:8], order[5:]])
         self.assertEqual(limit("before", createdMs=first_ms + 2, id=0), order[:5])
+        self.assertEqual([limit("to", afterMs=first_ms + ms - 1, createdMs=first_ms + ms) for ms in range(4)],
+                         [[0, 1], [], [2, 3, 4], [6, 7, 5, 8]])
         self.assertEqual([limit("to", name="a\uffff"), limit("before", name="a\uffff"), limit("before", name="b\uffff")],
                          [[0, 1], [0, 1], [0, 1, 2]])
         self.assertEqual([limit("to", score=0.5), limit("to", score=2**31), limit("to", name="a" * 101)],
                          ["internal", "internal", "invalid_argument"])
 
         self.put(deleted=(3003, 3007))
-        self.assertEqual(limit("before", createdMs=first_ms + 1, id=3003), [0, 1, 2])
+        self.assertEqual(limit("after", createdMs=first_ms + 1, id=3003), [2, 4, 6, 5, 8])
+        self.assertEqual(limit("before", createdMs=first_ms + 1, id=3003), "internal")
         self.assertEqual(limit("before", createdMs=first_ms + 2, id=3007), "internal")
 
     def test_restart_deployment_and_repair(self) -> None:

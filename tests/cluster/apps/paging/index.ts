@@ -61,8 +61,9 @@ export async function rename({ owner, prefix }: Query): Promise<Partial<Page>> {
   return { ids };
 }
 
-export function limit({ option, owner, createdMs, id, name, score }: Bound): Partial<Page> {
-  const options = { [option]: { created: createdMs === undefined ? undefined : new Date(createdMs), id, name, score } };
+export function limit({ option, owner, createdMs, id, name, score, afterMs }: Bound): Partial<Page> {
+  const after = afterMs === undefined ? undefined : { created: new Date(afterMs) };
+  const options = { after, [option]: { created: createdMs === undefined ? undefined : new Date(createdMs), id, name, score } };
   const index = name !== undefined ? items.byName : score !== undefined ? items.byScore : items.byTime;
   return { ids: Array.from(index({ owner }, options), (item) => item.id) };
 }
