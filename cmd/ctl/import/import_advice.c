@@ -1,10 +1,8 @@
 /* After a refusal, looks for queries that would import the file. It pairs columns with fields, finds the
  * readings of each pair, and shows only the combinations that it has run without an error. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "ctl/ctl.h"
 #include "ctl/import/import_readings.h"
@@ -20,7 +18,8 @@ struct slot {
     bool is_key;
     const struct import_column *namesake; /* NULL: no column has its name */
     struct buffer readings;
-    struct import_reading *chosen; /* NULL: the field gets its default */
+    const struct import_reading *net; /* the first reading, if it joins debits and credits */
+    struct import_reading *chosen;    /* NULL: the field gets its default */
 };
 
 struct advice {
@@ -47,6 +46,22 @@ static bool *taken(const struct advice *advice, const struct import_column *colu
     return &advice->is_taken[column - advice->trials.source.header.columns];
 }
 
+static void set_taken(const struct advice *advice, const struct import_reading *reading,
+                      bool is_taken) {
+    if (reading->column)
+        *taken(advice, reading->column) = is_taken;
+    if (reading->partner)
+        *taken(advice, reading->partner) = is_taken;
+}
+
+static bool is_number(const struct slot *slot) {
+    return !slot->is_key && (slot->kind == IMPORT_KIND_INTEGER || slot->kind == IMPORT_KIND_REAL);
+}
+
+static const char *line_name(const struct advice *advice) {
+    return import_source_find(&advice->trials.source, "line") ? "rowid" : "line";
+}
+
 /* ---- the line, and columns that have the name of a field ---- */
 
 static void add_namesake(struct slot *slot) {
@@ -62,7 +77,7 @@ static void add_line(const struct advice *advice, struct slot *slot) {
     struct import_reading reading = {0};
     if (slot->kind != IMPORT_KIND_INTEGER && slot->kind != IMPORT_KIND_STRING)
         return;
-    const char *line = import_source_find(&advice->trials.source, "line") ? "rowid" : "line";
+    const char *line = line_name(advice);
     snprintf(reading.expression, sizeof reading.expression, "%s", line);
     snprintf(reading.assumption, sizeof reading.assumption,
              "the number of the line, so each line is a new row. Another file for this table needs "
@@ -121,24 +136,6 @@ static bool read_namesakes(struct advice *advice) {
 
 /* ---- the other columns ---- */
 
-/* The length of the word at the start of a name such as "Booking date" or "bookingDate", or 0. */
-static size_t word_bytes(const char *at) {
-    size_t count = 0;
-    while (isalnum((unsigned char)at[count]) && !(count > 0 && isupper((unsigned char)at[count]) &&
-                                                  islower((unsigned char)at[count - 1])))
-        count++;
-    return count;
-}
-
-static bool share_word(const char *column, const char *field) {
-    for (const char *a = column; *a; a += word_bytes(a) > 0 ? word_bytes(a) : 1)
-        for (const char *b = field; *b; b += word_bytes(b) > 0 ? word_bytes(b) : 1)
-            if (word_bytes(a) > 0 && word_bytes(a) == word_bytes(b) &&
-                strncasecmp(a, b, word_bytes(a)) == 0)
-                return true;
-    return false;
-}
-
 /* Adds the readings of the free columns whose names are similar to the field's, or else of the others.
  * Marks in `ret_fits` the columns that have one. */
 static void pair(struct advice *advice, struct slot *slot, bool is_similar, bool *ret_fits) {
@@ -147,7 +144,7 @@ static void pair(struct advice *advice, struct slot *slot, bool is_similar, bool
         const struct import_column *column = &source->header.columns[i];
         const size_t before_bytes = slot->readings.length_bytes;
         if (advice->is_taken[i] || column->ignored ||
-            share_word(column->sql_name, slot->field->name) != is_similar)
+            import_names_share_word(column->sql_name, slot->field->name) != is_similar)
             continue;
         import_readings_find(&advice->trials, column, slot->field, true, &slot->readings);
         ret_fits[i] |= slot->readings.length_bytes > before_bytes;
@@ -187,6 +184,10 @@ static void read_others(struct advice *advice) {
             pair(advice, slot, false, fits);
         }
     }
+    for (struct slot *slot = advice->slots; slot < advice->slots + advice->slot_count; slot++)
+        if (is_number(slot) &&
+            import_readings_add_net(&advice->trials, slot->field, &slot->readings))
+            slot->net = reading_at(slot, 0);
     memset(advice->is_taken, 0, column_count * sizeof *advice->is_taken);
     free(fits);
 }
@@ -209,14 +210,38 @@ static void add_shell_word(struct buffer *out, const char *text) {
 
 static void add_assumption(struct buffer *out, const struct slot *slot,
                            const struct import_reading *reading) {
-    const bool is_renamed = reading->column && reading->column != slot->namesake;
+    const bool is_renamed =
+        reading->column && reading->column != slot->namesake && !reading->partner;
     if (!is_renamed && !*reading->assumption)
         return;
     buffer_printf(out, "    %s: ", slot->field->name);
     if (is_renamed)
         buffer_printf(out, "the column %s%s", reading->column->name,
                       *reading->assumption ? ", where " : "");
-    buffer_printf(out, "%s\n", reading->assumption);
+    const bool keeps_unit = is_number(slot) && !*reading->assumption;
+    buffer_printf(out, "%s\n", keeps_unit ? ", in the same unit" : reading->assumption);
+}
+
+/* A line without a time or an amount is often a total or a balance. */
+static void add_gaps(struct advice *advice, const struct slot *slot) {
+    struct import_reading *reading = slot->chosen;
+    char name[IMPORT_SQL_NAME_BYTES], partner[IMPORT_SQL_NAME_BYTES];
+    if (!reading->column || !(is_number(slot) || slot->kind == IMPORT_KIND_TIMESTAMP))
+        return;
+    if (!reading->is_shown)
+        reading->gaps = import_trials_count(
+            &advice->trials, "trim(coalesce(%s, '') || coalesce(%s, '')) = ''",
+            import_sql_name(reading->column->sql_name, name),
+            reading->partner ? import_sql_name(reading->partner->sql_name, partner) : "''");
+    if (reading->gaps.count == 0)
+        return;
+    buffer_printf(&advice->text, "    %s: line %" PRIu64, slot->field->name, reading->gaps.first);
+    if (reading->gaps.count > 1)
+        buffer_printf(&advice->text, " and %" PRIu64 " more have no value, and are",
+                      reading->gaps.count - 1);
+    else
+        buffer_add_text(&advice->text, " has no value, and is");
+    buffer_add_text(&advice->text, " imported with the field's default\n");
 }
 
 static void show_query(struct advice *advice, const char *sql) {
@@ -236,8 +261,9 @@ static void show_query(struct advice *advice, const char *sql) {
          slot++) {
         has_namesake |= slot->namesake != NULL;
         if (slot->chosen) {
-            slot->chosen->is_shown = true;
             add_assumption(out, slot, slot->chosen);
+            add_gaps(advice, slot);
+            slot->chosen->is_shown = true;
         } else {
             import_list_append(unset, slot->field->name);
         }
@@ -252,6 +278,10 @@ static void show_query(struct advice *advice, const char *sql) {
         buffer_printf(out, "    not imported: %s\n", dropped);
     if (*unset)
         buffer_printf(out, "    fields that get their defaults: %s\n", unset);
+    buffer_printf(out,
+                  "    a total or a balance becomes a row too; to skip the last line, add WHERE %s "
+                  "<> %" PRIu64 "\n",
+                  line_name(advice), import_trials_count(&advice->trials, "1").last);
     advice->shown++;
 }
 
@@ -275,6 +305,14 @@ static bool reads_column(const struct advice *advice) {
     return false;
 }
 
+/* Whether the query would import the debits without the credits, or the reverse. */
+static bool splits_net(const struct advice *advice) {
+    for (const struct slot *slot = advice->slots; slot < advice->slots + advice->slot_count; slot++)
+        if (slot->net && *taken(advice, slot->net->column) != *taken(advice, slot->net->partner))
+            return true;
+    return false;
+}
+
 /* Tries each combination of readings in which no column serves two fields.
  * NOLINTNEXTLINE(misc-no-recursion): once for each field */
 static void combine(struct advice *advice, size_t position) {
@@ -282,7 +320,8 @@ static void combine(struct advice *advice, size_t position) {
         struct buffer sql = {0};
         write_query(advice, &sql);
         advice->tried++;
-        if (!import_trials_run(&advice->trials, buffer_text(&sql), advice->scope, false, NULL))
+        if (splits_net(advice) ||
+            !import_trials_run(&advice->trials, buffer_text(&sql), advice->scope, false, NULL))
             advice->failed++;
         else if (converts(advice) && reads_column(advice))
             show_query(advice, buffer_text(&sql));
@@ -293,20 +332,20 @@ static void combine(struct advice *advice, size_t position) {
     struct slot *slot = advice->order[position];
     bool has_choice = false;
     for (size_t i = 0; i < reading_count(slot); i++) {
-        const struct import_column *column = reading_at(slot, i)->column;
+        const struct import_column *column = reading_at(slot, i)->column,
+                                   *partner = reading_at(slot, i)->partner;
         if (advice->tried == QUERIES_TRIED_MAX || advice->shown == QUERIES_SHOWN_MAX)
             return;
         /* Where some errors are allowed, almost any column would pass as the key. */
         const bool is_doubtful_key = slot->is_key && i > 0 && advice->scope == IMPORT_SCOPE_MOST;
-        if (is_doubtful_key || (column && *taken(advice, column)))
+        if (is_doubtful_key || (column && *taken(advice, column)) ||
+            (partner && *taken(advice, partner)))
             continue;
         has_choice = true;
         slot->chosen = reading_at(slot, i);
-        if (column)
-            *taken(advice, column) = true;
+        set_taken(advice, reading_at(slot, i), true);
         combine(advice, position + 1);
-        if (column)
-            *taken(advice, column) = false;
+        set_taken(advice, reading_at(slot, i), false);
     }
     slot->chosen = NULL;
     if (!has_choice)
@@ -319,14 +358,20 @@ static void show_other_readings(struct advice *advice) {
         for (size_t i = 0; i < reading_count(slot) && !slot->is_key; i++) {
             char field[IMPORT_SQL_NAME_BYTES];
             const struct import_reading *reading = reading_at(slot, i);
-            if (reading->is_shown)
+            const bool is_half =
+                slot->net && !reading->partner &&
+                (reading->column == slot->net->column || reading->column == slot->net->partner);
+            if (reading->is_shown || is_half)
                 continue;
             if (count == 0)
                 buffer_add_text(&advice->text, "\n  These result columns also fit the file:\n");
             if (count < READINGS_SHOWN_MAX)
                 buffer_printf(&advice->text, "    %s AS %s%s%s%s\n", reading->expression,
                               import_sql_name(slot->field->name, field),
-                              *reading->assumption ? ", where " : "", reading->assumption,
+                              reading->partner       ? ", which is "
+                              : *reading->assumption ? ", where "
+                                                     : "",
+                              reading->assumption,
                               reading->has_errors ? "; some cells don't fit" : "");
             count++;
         }

@@ -90,7 +90,7 @@ static bool prepare(struct run *run, sqlite3 *db, const char *sql) {
     (void)sqlite3_finalize(second);
     const char *reason = is_one_select ? NULL : "it must be one SELECT, without recursion";
     if (is_one_select && !reader->is_partial)
-        reason = import_strict_query(run->source, db, sqlite3_sql(run->statement));
+        reason = import_strict_query(run->source, sqlite3_sql(run->statement));
     if (reason)
         import_error(reader, 0, "--query: %s", reason);
     return !reason;

@@ -32,7 +32,7 @@ int import_real_write(double value, char ret_text[IMPORT_NUMBER_BYTES]);
 /* Returns NULL if a query may call this function, and otherwise the reason. */
 const char *import_strict_function(const char *name);
 
-/* Returns NULL unless SQLite would turn text into a number in this valid query, and then the reason. */
-const char *import_strict_query(const struct import_source *source, sqlite3 *db, const char *sql);
+/* Returns NULL unless SQLite could silently compute a wrong value in this valid query, and then the reason. */
+const char *import_strict_query(struct import_source *source, const char *sql);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #include "common/text.h"
@@ -16,6 +17,11 @@
 #define WORD_BYTES CAPITALS "abcdefghijklmnopqrstuvwxyz_0123456789"
 #define SAMPLE_BYTES 80
 #define UNIT_BYTES 12
+#define NET_DISTANCE_MAX 4 /* in columns, between debits and credits; bounds the search */
+#define SMALL_UNIT_WORDS "cent cents pence minor"
+#define MONEY_WORDS SMALL_UNIT_WORDS " amount balance cost fee price total"
+#define DEBIT_WORDS "debit debits withdrawal withdrawals out outflow"
+#define IS_FILLED "(coalesce(%s, '') GLOB '*[1-9]*')"
 
 struct search {
     struct import_trials *trials;
@@ -24,7 +30,8 @@ struct search {
     struct buffer *readings;
     size_t first_bytes; /* where this column's readings start */
     enum import_scope scope;
-    bool is_renamed, is_number_for_time;
+    bool is_renamed, is_number, is_number_for_time;
+    bool is_money; /* even a whole number may be in a larger unit than the field's */
 };
 
 const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]) {
@@ -37,6 +44,24 @@ const char *import_sql_name(const char *name, char buffer[IMPORT_SQL_NAME_BYTES]
     /* Brackets need no escapes in a shell. */
     return sqlite3_snprintf(IMPORT_SQL_NAME_BYTES, buffer, strchr(name, ']') ? "\"%w\"" : "[%s]",
                             name);
+}
+
+/* The length of the word at the start of a name such as "Booking date" or "bookingDate", or 0. */
+static size_t word_bytes(const char *at) {
+    size_t count = 0;
+    while (isalnum((unsigned char)at[count]) && !(count > 0 && isupper((unsigned char)at[count]) &&
+                                                  islower((unsigned char)at[count - 1])))
+        count++;
+    return count;
+}
+
+bool import_names_share_word(const char *first, const char *second) {
+    for (const char *a = first; *a; a += word_bytes(a) > 0 ? word_bytes(a) : 1)
+        for (const char *b = second; *b; b += word_bytes(b) > 0 ? word_bytes(b) : 1)
+            if (word_bytes(a) > 0 && word_bytes(a) == word_bytes(b) &&
+                strncasecmp(a, b, word_bytes(a)) == 0)
+                return true;
+    return false;
 }
 
 /* ---- trials ---- */
@@ -62,6 +87,28 @@ bool import_trials_run(struct import_trials *trials, const char *sql, enum impor
     const bool has_enough = trials->rows > 0 && (!is_partial || trials->rows >= reader->errors);
     return reader->errors == 0 ||
            (scope == IMPORT_SCOPE_MOST && has_enough && reader->errors <= FIRST_ERRORS_MAX);
+}
+
+struct import_lines import_trials_count(struct import_trials *trials, const char *format, ...) {
+    struct import_lines lines = {0};
+    sqlite3_stmt *statement = NULL;
+    va_list arguments;
+    va_start(arguments, format);
+    char *condition = ctl_must(sqlite3_vmprintf(format, arguments));
+    va_end(arguments);
+    char *sql = ctl_must(
+        sqlite3_mprintf("SELECT count(*), min(rowid), max(rowid) FROM file WHERE %s", condition));
+    trials->source.rows_max = 0;
+    trials->source.errors_max = UINT64_MAX;
+    if (sqlite3_prepare_v2(trials->db, sql, -1, &statement, NULL) == SQLITE_OK &&
+        sqlite3_step(statement) == SQLITE_ROW)
+        lines = (struct import_lines){(uint64_t)sqlite3_column_int64(statement, 0),
+                                      (uint64_t)sqlite3_column_int64(statement, 1),
+                                      (uint64_t)sqlite3_column_int64(statement, 2)};
+    (void)sqlite3_finalize(statement);
+    sqlite3_free(sql);
+    sqlite3_free(condition);
+    return lines;
 }
 
 /* Finds the first row whose cell matches a GLOB pattern, and for which `condition` is not NULL. Evaluates
@@ -101,12 +148,15 @@ static void describe(const struct search *search, const char *details,
     char *zeros = strstr(value, ".000000000Z");
     if (zeros)
         memcpy(zeros, "Z", 2);
-    /* A file may have its debits in one column, and its credits in another. */
-    char ignored[SAMPLE_BYTES];
-    const bool has_gaps = search->is_renamed && evaluate(search, "1", "", "1", ignored);
-    snprintf(reading->assumption, sizeof reading->assumption, "%s is %s (%.400s)%s",
-             import_quote(cell, strlen(cell), quoted), text_clean_string(value), details,
-             has_gaps ? "; some cells are empty, and give the field's default" : "");
+    snprintf(reading->assumption, sizeof reading->assumption, "%s is %s (%.400s)",
+             import_quote(cell, strlen(cell), quoted), text_clean_string(value), details);
+}
+
+static bool has_digest(const struct buffer *readings, size_t first_bytes, uint64_t digest) {
+    for (size_t at = first_bytes; at < readings->length_bytes; at += sizeof(struct import_reading))
+        if (((const struct import_reading *)(void *)(readings->bytes + at))->digest == digest)
+            return true;
+    return false;
 }
 
 /* Returns whether the expression converts the cells in the search's scope. Keeps it, unless an earlier one gives the same
@@ -137,12 +187,15 @@ static bool attempt(const struct search *search, const char *details, const char
 
     reading.digest = search->trials->digest;
     reading.has_errors = search->trials->reader.errors > 0;
-    for (size_t at = search->first_bytes; at < search->readings->length_bytes; at += sizeof reading)
-        if (((const struct import_reading *)(void *)(search->readings->bytes + at))->digest ==
-            reading.digest)
-            return true;
-    if (details)
+    if (has_digest(search->readings, search->first_bytes, reading.digest))
+        return true;
+    if (details) {
+        const char *options = strchr(expression, '(') + 1 + strlen(search->name);
+        if (search->is_number)
+            snprintf(reading.options, sizeof reading.options, "%.*s", (int)strlen(options) - 1,
+                     options);
         describe(search, details, &reading);
+    }
     buffer_add(search->readings, &reading, sizeof reading);
     return true;
 }
@@ -252,7 +305,7 @@ static void attempt_separator(const struct search *search, bool is_integer, char
 
     /* "$27.00" may be meant as 27 or as 2700, although it is a whole number. */
     const char pattern[] = {'*', separator, '*', '\0'};
-    const bool may_be_scaled = *unit || sample(search, pattern, text);
+    const bool may_be_scaled = search->is_money || *unit || sample(search, pattern, text);
     for (size_t i = 0; may_be_scaled && i < sizeof PLACES / sizeof *PLACES; i++) {
         snprintf(details, sizeof details, "%s; the field counts units of 0.%0*d", words, PLACES[i],
                  1);
@@ -285,13 +338,13 @@ static bool find_in_scope(struct search *search, enum import_kind kind, enum imp
         return false;
 
     /* Under another name, "27.00" may be in another unit, so the query has to say which. */
-    const bool may_be_scaled =
-        search->is_renamed && kind == IMPORT_KIND_INTEGER && sample(search, "*.*", text);
+    const bool may_be_scaled = search->is_renamed && kind == IMPORT_KIND_INTEGER &&
+                               (search->is_money || sample(search, "*.*", text));
     if (!may_be_scaled && attempt(search, NULL, "%s", search->name))
         return true;
     if (kind == IMPORT_KIND_TIMESTAMP)
         find_times(search);
-    else if (kind == IMPORT_KIND_INTEGER || kind == IMPORT_KIND_REAL)
+    else if (search->is_number)
         find_numbers(search, kind == IMPORT_KIND_INTEGER);
     else if (kind == IMPORT_KIND_BOOL)
         (void)attempt(search, "Y is true, and N is false",
@@ -309,6 +362,9 @@ void import_readings_find(struct import_trials *trials, const struct import_colu
                             .first_bytes = readings->length_bytes,
                             .is_renamed = is_renamed};
     const enum import_kind kind = import_field_kind(field);
+    search.is_number = kind == IMPORT_KIND_INTEGER || kind == IMPORT_KIND_REAL;
+    search.is_money = is_renamed && import_names_share_word(field->name, MONEY_WORDS) &&
+                      !import_names_share_word(column->sql_name, SMALL_UNIT_WORDS);
     (void)import_sql_name(column->sql_name, search.name);
     (void)import_sql_name(field->name, search.field);
     /* Most pairs of a column and a field fail in the first rows, and text has only one reading. */
@@ -330,4 +386,99 @@ bool import_readings_has_integer(struct import_trials *trials, const struct impo
     snprintf(condition, sizeof condition, "nullif(%s GLOB '*[^0-9]*', 1)",
              import_sql_name(column->sql_name, search.name));
     return evaluate(&search, "1", "?*", condition, text);
+}
+
+/* ---- debits and credits ---- */
+
+/* The number of rows with an amount in both columns, as a total has. UINT64_MAX unless the columns take
+ * turns: each has amounts of its own, and most rows have only one amount. */
+static uint64_t count_overlap(struct import_trials *trials, const struct import_column *first,
+                              const struct import_column *second) {
+    char a[IMPORT_SQL_NAME_BYTES], b[IMPORT_SQL_NAME_BYTES];
+    (void)import_sql_name(first->sql_name, a);
+    (void)import_sql_name(second->sql_name, b);
+    const uint64_t only_a = import_trials_count(trials, IS_FILLED " > " IS_FILLED, a, b).count;
+    const uint64_t only_b =
+        only_a > 0 ? import_trials_count(trials, IS_FILLED " < " IS_FILLED, a, b).count : 0;
+    const uint64_t both = only_b > 0
+                              ? import_trials_count(trials, IS_FILLED " AND " IS_FILLED, a, b).count
+                              : UINT64_MAX;
+    return both < only_a + only_b ? both : UINT64_MAX;
+}
+
+/* Appends the reading that converts both columns as `model` converts one, if it works and is new. */
+static void attempt_net(struct import_trials *trials, const ProtobufCFieldDescriptor *field,
+                        const struct import_reading *model, const struct import_column *credits,
+                        const struct import_column *debits, struct buffer *nets) {
+    const char *function =
+        import_field_kind(field) == IMPORT_KIND_INTEGER ? "to_integer" : "to_real";
+    char credit[IMPORT_SQL_NAME_BYTES], debit[IMPORT_SQL_NAME_BYTES], name[IMPORT_SQL_NAME_BYTES];
+    (void)import_sql_name(credits->sql_name, credit);
+    (void)import_sql_name(debits->sql_name, debit);
+    const bool has_signs =
+        import_trials_count(trials, "%s(%s%s) < 0", function, debit, model->options).count >
+        import_trials_count(trials, "%s(%s%s) > 0", function, debit, model->options).count;
+
+    struct import_reading net = {.column = credits, .partner = debits};
+    (void)sqlite3_snprintf(sizeof net.expression, net.expression,
+                           "coalesce(%s(%s%s), 0) %c coalesce(%s(%s%s), 0)", function, credit,
+                           model->options, has_signs ? '+' : '-', function, debit, model->options);
+    char *sql = ctl_must(sqlite3_mprintf("SELECT %s AS %s FROM file", net.expression,
+                                         import_sql_name(field->name, name)));
+    net.has_errors = !import_trials_run(trials, sql, IMPORT_SCOPE_ALL, true, NULL);
+    const bool works =
+        !net.has_errors ||
+        (model->has_errors && import_trials_run(trials, sql, IMPORT_SCOPE_MOST, true, NULL));
+    sqlite3_free(sql);
+    net.digest = trials->digest;
+    if (!works || has_digest(nets, 0, net.digest))
+        return;
+    (void)sqlite3_snprintf(sizeof net.assumption, net.assumption, "%s %s %s%s; before that, %s",
+                           credits->name, has_signs ? "plus" : "minus", debits->name,
+                           has_signs ? ", which has negative amounts" : "",
+                           *model->assumption ? model->assumption : "no unit is converted");
+    buffer_add(nets, &net, sizeof net);
+}
+
+bool import_readings_add_net(struct import_trials *trials, const ProtobufCFieldDescriptor *field,
+                             struct buffer *readings) {
+    const struct import_reading *all = (const void *)readings->bytes;
+    const size_t count = readings->length_bytes / sizeof *all;
+    const struct import_column *first = NULL, *second = NULL;
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; i < count && least > 0; i++)
+        for (size_t n = i + 1; n < count && all[n].column - all[i].column <= NET_DISTANCE_MAX;
+             n++) {
+            /* A column's readings are adjacent, so this tries each pair of columns once. */
+            const bool is_new_pair =
+                all[i].column != all[i + 1].column && all[n].column != all[n - 1].column;
+            const uint64_t overlap =
+                is_new_pair ? count_overlap(trials, all[i].column, all[n].column) : UINT64_MAX;
+            if (overlap < least) {
+                least = overlap;
+                first = all[i].column;
+                second = all[n].column;
+            }
+        }
+    if (!first)
+        return false;
+
+    /* Unless a name shows which column has the debits, either column may have them. */
+    const bool first_is_debit = import_names_share_word(first->sql_name, DEBIT_WORDS),
+               second_is_debit = import_names_share_word(second->sql_name, DEBIT_WORDS);
+    struct buffer nets = {0};
+    for (const struct import_reading *model = all; model < all + count; model++) {
+        if (model->column != first && model->column != second)
+            continue;
+        if (first_is_debit || !second_is_debit)
+            attempt_net(trials, field, model, second, first, &nets);
+        if (second_is_debit || !first_is_debit)
+            attempt_net(trials, field, model, first, second, &nets);
+    }
+    if (nets.length_bytes == 0)
+        return false;
+    buffer_add(&nets, readings->bytes, readings->length_bytes);
+    buffer_free(readings);
+    *readings = nets;
+    return true;
 }

@@ -125,8 +125,96 @@ class Queries(Import):
                       "select id, x * 100 cents, id line from (select line id, x from file order by y limit 5)",
                       "with t as materialized (select line, x from file) select line id, x + 1 cents, line from t",
                       "select 1 id, case when y <> '' then x end * 100 cents from file",
-                      "select 1 id, iif(y <> '', x, 0) * 100 cents from file"):
+                      "select 1 id, iif(y <> '', x, 0) * 100 cents from file",
+                      "select 1 id, case when y = 'a' then x when y = 'b' then 1 else length(y) + 1 end * 100 cents from file",
+                      "select 1 id, coalesce(x, to_integer(y)) * 100 cents from file",
+                      "select 1 id, (json_array(x) ->> 0) * 100 cents from file",
+                      "select 1 id, json_extract(json_array(x), '$[0]') * 100 cents from file",
+                      "select 1 id, value * 100 cents from file, json_each(json_array(x))",
+                      "select 1 id, group_concat(x) * 100 cents, 2 line from file",
+                      "select line id, lag(x, 1, 0) over (order by y) * 100 cents, line from file",
+                      "select line id, first_value(x) over (order by y) * 100 cents, line from file",
+                      "select line id, last_value(x) over (partition by y) * 100 cents, line from file",
+                      "select 1 id, (select x from file) * 100 cents from file",
+                      "select 1 id, n * 100 cents, 2 line from (select x n from file union select 1)",
+                      "select 1 id, n * 100 cents, 2 line from (select x n from file union all select 1 limit 5)"):
             self.assertIn("computes with text", self.refusal("x,y\n$19.99,a", "--query", query), query)
+
+    def check_conditions(self, text, refused, wanted):
+        """`refused` has the conditions for each message, and `wanted` has the lines that each condition keeps."""
+        for message, conditions in refused.items():
+            for condition in conditions:
+                for query in (f"select line id from file where {condition}", f"select line id, iif({condition}, 1, 2) cents from file",
+                              f"select line id, {condition} cents from file where ({condition}) is not false or not ({condition})"):
+                    with self.subTest(query):
+                        self.assertIn(message, self.refusal(text, "--query", query, "--time-zone", "UTC"))
+        for condition, lines in wanted.items():
+            with self.subTest(condition):
+                self.assertEqual(self.column("@", text, f"select line id from file where {condition}", "--time-zone", "UTC"), lines)
+                rows = self.rows(text, "--query", f"select line id, {condition} cents from file", "--time-zone", "UTC")
+                self.assertEqual([row["@"] for row in rows if row["cents"] == "1"], lines)
+
+    def test_text_is_not_a_condition(self):
+        self.check_conditions(
+            '{"x":true,"j":{"a":"true"},"n":1}\n{"x":false,"j":{"a":"no"},"n":0}\n',
+            {"as a condition": ("x", "not x", "x is true", "x is not false", "x and line > 0", "line < 0 or x", "lower(x)", "j ->> 'a'",
+                                "coalesce(x, 0)", "case when x then 1 end"), "compares text": ("x = true", "x in (1, 2, 3)")},
+            {"x = 'true'": [1], "not x = 'true'": [2], "to_integer(n) <> 0": [1], "to_integer(n)": [1], "x is not null": [1, 2],
+             "x like 't%' or instr(x, 'z')": [1], "x not in ('true', 'yes')": [2], "x not in ('true', 'yes', 't')": [2],
+             "x in ('true', n)": [1], "case x when 'true' then 1 else 0 end": [1], "coalesce(x, '') <> ''": [1, 2]})
+
+    def test_text_has_no_order(self):
+        self.check_conditions(
+            "x,day\n50.00,12/31/2025\n250.00,1/1/2026\n1000.00,2/1/2026\n",
+            {"by its order": ("x > '200'", "x > 200", "day >= '1/1/2026'", "x between '1' and '3'", "x < day", "(x, line) > ('2', 1)",
+                              "max(1, 2, x) = 2", "x = (select max(x) from file)", "coalesce(to_real(x), '') > 200"),
+             "compares text": ("nullif(x, 0) is null", "to_real(x) = ''", "to_real(x) in (select x from file)")},
+            {"to_integer(x, 2) > 20000": [3, 4], "to_real(x) > 200": [3, 4], "x = '50.00'": [2], "max(1, 60, to_real(x)) + 1 = 61": [2],
+             "to_real(x) = (select max(to_real(x)) from file)": [4], "to_real(x) in (50, 250, 7)": [2, 3]})
+        self.assertNotIn("quotes", self.refusal("x\n1", "--query", "select line id from file where x > 200"))
+
+    def test_a_time_is_compared_with_a_time(self):
+        time = "to_timestamp(x)"
+        self.check_conditions(
+            "x\n2026-03-04 10:00\n2026-03-04 14:00\n2026-03-05\n",
+            {"compares a time": (f"{time} >= '2026-03-05T00:00:00Z'", f"{time} between '2026-03-01' and '2026-03-05'", f"{time} = x",
+                                 f"{time} <> '2026-03-05'", f"{time} in ('2026-03-05', '2026-03-06', '2026-03-07')", f"{time} > 5",
+                                 f"coalesce({time}, '2026-03-05') >= {time}")},
+            {f"{time} >= to_timestamp('2026-03-05', 'ymd', 'UTC')": [4], f"{time} = to_timestamp('2026-03-05T01:00:00+01:00')": [4],
+             f"{time} between to_timestamp('2026-03-04 12:00') and to_timestamp('2026-03-05')": [3, 4],
+             f"{time} < (select max({time}) from file)": [2, 3], f"substr({time}, 1, 10) = '2026-03-04'": [2, 3]})
+
+    def test_values_from_json(self):
+        self.check_conditions(
+            '{"x":{"a":5,"b":true,"c":"tea"}}\n{"x":{"a":"5","b":false,"c":7}}\n',
+            {"from JSON": ("x ->> 'a' = 5", "x ->> 'a' = '5'", "x ->> 'b' = 'true'"), "by its order": ("x ->> 'a' > 9",)},
+            {"to_integer(x ->> 'a') = 5": [1, 2], "cast(x ->> 'a' as text) = '5'": [1, 2], "x -> 'b' = 'true'": [1],
+             "x ->> 'c' = 'tea'": [1], "x ->> 'c' in ('tea', 'rice', 'milk')": [1]})
+
+    def test_division_by_zero_is_explicit(self):
+        self.check_conditions(
+            "x\n0\n2\n", {"may be zero": ("6 / to_integer(x)", "6 % to_integer(x)", "6 / 0", "6 / 0.0", "6 / nullif(to_integer(x), 1)")},
+            {"6 / nullif(to_integer(x), 0) = 3": [3], "to_integer(x) * 3600 / (60 * 60) = 2": [3], "to_real(x) / -0.5 < 0": [3],
+             "line % 2": [3], "(select sum(to_integer(x)) / count(*) from file) = 1": [2, 3]})
+
+    def test_generated_queries(self):
+        """Any nest of these parts is correct with a converted cell, and is refused with the cell itself."""
+        generator = random.Random(SEED)
+        expressions = ("v", "coalesce(v, 0)", "coalesce(nullif(line, 2), v)", "iif(w = 'a', v, 1)", "iif(w not in ('a', 'b'), 1, v)",
+                       "case w when 'a' then v when 'b' then 2 else length(w) end", "lag(v, 1, 0) over (order by w)",
+                       "lead(line, 1, v) over (partition by w)", "first_value(v) over (partition by w order by line desc)",
+                       "last_value(v) over (order by line range between 1 preceding and 1 following)", "(select v)")
+        sources = ("{}", "{} order by w limit 9", "{} group by line", "{} where w in ('a', 'b', 'c') or w is null",
+                   "{} union select 9, 'z', 1", "{} union all select 9, 'z', 1")
+        uses = ("v + 1", "iif(v, 1, 2)", "v > 3", "not v", "v in (1, 2, 3)", "max(0, 1, v)", "sum(v * 2) over (order by w)", "v is true")
+        for _ in range(int(os.environ.get("QUERIES", 60))):
+            query = "select line, w, CELL v from file"
+            for _ in range(generator.randint(1, 3)):
+                query = generator.choice(sources).format(f"select line, w, {generator.choice(expressions)} v from ({query})")
+            query = f"select row_number() over () id, {generator.choice(uses)} cents, line from ({query})"
+            with self.subTest(query):
+                self.rows("w,x\na,5\nb,7\n", "--query", query.replace("CELL", "to_integer(x)"))
+                self.assertRegex(self.refusal("w,x\na,5\nb,7\n", "--query", query.replace("CELL", "x")), "--query: it .* text")
 
     def test_correct_queries_run(self):
         text = "who,debit,credit,day\na,1.50,,2024-01-02\nb,,2.25,2024-01-01\na,,10,2024-01-03\n"
@@ -150,12 +238,21 @@ class Queries(Import):
                 "select line id, sum(line) over (order by line range between 1 preceding and 1 following) cents, line from file":
                 {2: 5, 3: 9, 4: 7},
                 "select line id, 1 cents from file where who in (select who from file group by who having count(*) = 1)": {3: 1},
-                "select line id, (select count(*) from file b where b.day <= a.day) + 1 cents from file a": {2: 3, 3: 2, 4: 4},
+                "select line id, (select count(*) from file b where to_timestamp(b.day || ' 0:00Z') <= "
+                "to_timestamp(a.day || ' 0:00Z')) + 1 cents from file a": {2: 3, 3: 2, 4: 4},
                 "select line id, 1 cents, line from file where who = 'b' union select line, 2, line from file where line < 3":
                 {2: 2, 3: 1},
                 "select a.line id, b.line cents from file a cross join file b on a.who = b.who and a.line < b.line": {2: 4},
-                "select line id, 1 cents from file where to_timestamp(day, 'ymd', 'UTC') >= '2024-01-03'": {4: 1},
-                "select line * 10 + key id, value + 1 cents from file, json_each('[7]') where who like 'b%'": {3: 8}}.items():
+                "select line id, 1 cents from file where to_timestamp(day, 'ymd', 'UTC') >= to_timestamp('2024-01-03T00:00:00Z')": {4: 1},
+                "select distinct 1 id, coalesce(debit, 0) memo, 7 cents, 2 line from file where line = 3": {2: 7},
+                f"select line id, max({net}) over (order by day rows 1 preceding) + 1 cents, line from file": {3: 226, 2: 226, 4: 1001},
+                f"select min(line) id, max({net}) - min({net}) cents, who memo, min(line) line from file group by who": {2: 1150, 3: 0},
+                "with m(who, n) as (values ('a', 1), ('b', 2)) select line id, n * 2 cents, line from file join m using (who)":
+                {2: 2, 3: 4, 4: 2},
+                "select line id, n + 1 cents, line from file left join (select who w, count(distinct day) n from file group by who) "
+                "on w = who": {2: 3, 3: 2, 4: 3},
+                "select line * 10 + to_integer(key) id, to_integer(value) + 1 cents from file, json_each('[7]') "
+                "where who like 'b%'": {3: 8}}.items():
             with self.subTest(query):
                 self.assertEqual({row["@"]: int(row["cents"]) for row in self.rows(text, "--query", query)}, wanted)
         self.assertEqual(self.column("data", "x\n1", "select 1 id, x'cafe' data from file", table="Item"), ["yv4="])
@@ -222,8 +319,29 @@ class Suggestions(Import):
 
     def test_other_ids_and_split_amounts(self):
         self.assertEqual(self.readings("id cents", "id,Amount\nch_1,4.00\n"), [[("2", "400")], [("2", "4")]], self.message)
-        self.assertEqual(self.readings("cents", "Debit,Credit\n4.50,\n,1.25\n"), [[("450",), ("0",)], [("0",), ("125",)]], self.message)
-        self.assertEqual(self.message.count("some cells are empty"), 2)
+        for text, wanted in {"Debit,Credit\n4.50,\n,1.25\n": [(-450, 125)], "Paid in,Paid out\n0.00,4.50\n100,0.00\n": [(-450, 10000)],
+                             "Debit,Credit\n-4.50,\n,1.25\n": [(-450, 125)], "Soll;Haben\n4,50;\n;1,25\n": [(-450, 125), (450, -125)],
+                             "Debit,Balance,Credit\n,4.50,4.50\n4.50,0.00,\n,0.25,0.25\n": [(450, -450, 25), (450, 0, 25)],
+                             "Debit,Credit\n4,\n,1\n": [(-400, 100), (-4, 1)],
+                             "Debit,Credit,Balance\n$4.50,,5.50\n,$1.25,6.75\n": [(-450, 125), (550, 675)]}.items():
+            self.assertEqual([tuple(int(cents) for cents, in rows) for rows in self.readings("cents", text)], wanted, self.message)
+        self.assertIn('cents: "Credit" minus "Debit"', self.message)
+        self.assertIn('not imported: "Debit", "Credit"', self.message)
+        message = self.refusal("Date,Debit,Credit\n2/20/24,4.50,\n2/21/24,,1.25\nTotal,4.50,1.25\n")
+        self.assertRegex(message, r"--query .*Credit.* - .*Debit")
+
+    def test_a_whole_amount_has_two_units(self):
+        self.assertEqual(self.readings("cents", "id,Amount\n1,5\n"), [[("500",)], [("5",)]], self.message)
+        self.assertEqual(self.readings("cents", "id,Amount in cents\n1,5\n"), [[("5",)]], self.message)
+        self.assertIn("in the same unit", self.message)
+
+    def test_a_total_is_pointed_out(self):
+        for header, day in (("Date,Text,Amount", "2/20/24"), ("Date,Text,Amount", FEBRUARY), ("booked,memo,cents", FEBRUARY)):
+            text = f"{header}\n{day},Tea,4.50\n{day},Gum,0.51\n,Total,5.01\n"
+            message = self.refusal(text)
+            self.assertIn("booked: line 4 has no value, and is imported", message)
+            query = re.search(r'  (--query .*)"', message)[1] + " " + re.search(r"a total .* add (WHERE .*)", message)[1] + '"'
+            self.assertEqual([row["cents"] for row in self.rows(text, pasted=query)], ["450", "51"])
 
     def test_a_wrong_cell_does_not_drop_its_column(self):
         for rows, line in (("2/19/24,Pay,n/a\n2/20/24,Tea,4.50\n", 2), ("2/20/24,Tea,4.50\nTotal,,4.50\n", 3),
