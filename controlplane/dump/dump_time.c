@@ -25,8 +25,12 @@ struct search {
 const char *dump_time_text(uint64_t time_us, char ret_text[DUMP_TIME_BYTES]) {
     const time_t time_s = (time_t)(time_us / 1000000);
     struct tm parts;
-    if (!gmtime_r(&time_s, &parts) || !strftime(ret_text, DUMP_TIME_BYTES, "%F %T UTC", &parts))
-        ret_text[0] = '\0';
+    const size_t length_bytes =
+        gmtime_r(&time_s, &parts) ? strftime(ret_text, DUMP_TIME_BYTES, "%F %T", &parts) : 0;
+    ret_text[length_bytes] = '\0';
+    if (length_bytes > 0)
+        snprintf(ret_text + length_bytes, DUMP_TIME_BYTES - length_bytes, ".%06u UTC",
+                 (unsigned)(time_us % 1000000));
     return ret_text;
 }
 

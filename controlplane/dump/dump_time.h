@@ -12,9 +12,9 @@
 int dump_time_find(struct dump_store *store, const struct dump_key *key, uint64_t time_us,
                    uint64_t *cluster_id, uint64_t *ret_seq, char *text);
 
-#define DUMP_TIME_BYTES 32
+#define DUMP_TIME_BYTES 40
 
-/* "2026-01-31 14:05:00 UTC" */
+/* "2026-01-31 14:05:00.250000 UTC". It has all digits, so that --to-time finds the same epoch. */
 const char *dump_time_text(uint64_t time_us, char ret_text[DUMP_TIME_BYTES]);
 
 #endif

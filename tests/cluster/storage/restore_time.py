@@ -22,7 +22,8 @@ class Site:
         keys = {"store-url": f"dir:{self.store}", "dump-key-file": key}
         cluster.start(etcd=1, node_keys={**c.CALM, **keys, "dump-interval-s": 0, "segment-bytes": "1M"})
         self.directories = [cluster.workdir / f"n{index}.data" for index in range(3)]
-        self.words = ["restore", *c.flags(keys), "--etcd-endpoints", cluster.etcd.endpoints, "--cluster", "test", "--replace",
+        self.store_flags = c.flags(keys)
+        self.words = ["restore", *self.store_flags, "--etcd-endpoints", cluster.etcd.endpoints, "--cluster", "test", "--replace",
                       "--segment-bytes", "1M", *self.directories]
 
     def deposit(self, amount, account=1):
@@ -126,6 +127,13 @@ def restore_time(cluster):
     assert site.deposit(2).json() == {"balance": "32"}, "the same time gives the same state again"
     cluster.ctl("dump", "now")
     assert len({dump.cluster for dump in dumps.listed(dumps.files_in(site.store))}) == 3
+
+    site.destroy()
+    for dump in json.loads(maroonctl.run("dump", "list", *site.store_flags, "--json").stdout)[:3]:
+        made = maroonctl.run(*site.words, "--to-time", dump["time"])
+        assert f"epoch {dump['seq']})" in made.stdout, (dump, made)
+        for directory in site.directories:
+            shutil.rmtree(directory)
 
 
 if __name__ == "__main__":
