@@ -170,6 +170,7 @@ foreach name, scenario : {
   'outside_lines': ['workflows/outside_lines.py', 400, []],
   'outside_scale': ['workflows/outside_scale.py', 400, []],
   'outside_sizes': ['workflows/outside_sizes.py', 300, []],
+  'inherited_ranges': ['workflows/inherited_ranges.py', 400, []],
   'child_calls': ['workflows/child_calls.py', 300, []],
   'large_calls': ['workflows/large_calls.py', 600, []],
   'large_calls_released': ['workflows/large_calls.py', 900, ['--released']],

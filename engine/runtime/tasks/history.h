@@ -161,7 +161,7 @@ const struct schema_field *history_recoded_field(const struct schema_message *ty
 const struct schema_field *history_misread_field(const struct schema_message *type,
                                                  const struct schema_message *other,
                                                  struct bytes bytes);
-/* Returns a field of `next`, at any depth, that `old` has with another encoding; or NULL. */
+/* Returns a field of `next`, at any depth, that cannot read every value of its field in `old`; or NULL. */
 const struct schema_field *history_recoded_type(const struct schema_message *old,
                                                 const struct schema_message *next);
 /* Returns a field of `next`, at any depth, that `old` lacks or has with another type; or NULL. */

@@ -318,11 +318,19 @@ static bool is_added(const struct schema_field *was, const struct schema_field *
            value_of(was)->coding != value_of(field)->coding;
 }
 
-static bool has_other_encoding(const struct schema_field *was, const struct schema_field *field) {
+static bool may_misread(const struct schema_field *was, const struct schema_field *field) {
     if (was == NULL)
         return false;
     const struct schema_field *from = value_of(was), *to = value_of(field);
-    return from->coding != to->coding || (from->coding == SCHEMA_FIXED && from->kind != to->kind);
+    if (from->coding != to->coding)
+        return true;
+    if (from->coding == SCHEMA_DELIMITED || from->kind == to->kind)
+        return false;
+
+    /* A varint may only become wider. */
+    enum schema_kind joined, own;
+    return from->coding == SCHEMA_FIXED || !join_kinds(from->kind, to->kind, &joined) ||
+           !join_kinds(to->kind, to->kind, &own) || joined != own;
 }
 
 const struct schema_field *history_added_field(const struct schema_message *old,
@@ -332,7 +340,7 @@ const struct schema_field *history_added_field(const struct schema_message *old,
 
 const struct schema_field *history_recoded_type(const struct schema_message *old,
                                                 const struct schema_message *next) {
-    return find_type(has_other_encoding, old, next);
+    return find_type(may_misread, old, next);
 }
 
 /* Takes the first field of `in` if it has this number. */

@@ -32,7 +32,7 @@ const struct schema_field *misread_compensation(struct runtime *runtime,
                                                 const struct schema_method *method);
 
 /* The responses that the call would inherit if it continued in `target`, and its own response to a parent. They may
- * not exist yet, so only their encodings are compared. Within module_system. */
+ * not exist yet, so only their types are compared. Within module_system. */
 const struct schema_field *misread_response(const struct maroon_task *task,
                                             const struct method_entry *target);
 
