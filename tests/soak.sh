@@ -116,6 +116,7 @@ soak module_sizes module_sizes --all
 soak sink_three_nodes sink --nodes 3 --rounds 10
 soak epochs_ec82abc2 epochs 20 1 ec82abc2
 soak epochs_4dc02d02 epochs 20 1 4dc02d02
+soak epochs_408f406c epochs 20 1 408f406c
 soak sink_upgrade sink --upgrade
 soak revocation_released revocation --released
 try wasm_differential python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \
