@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 
 import layout
 import repository
@@ -17,6 +18,8 @@ CODE = ["-DABI=2", "-DMEMORY_BYTES=65536", "-include", "wasm/code.h"]
 EXTRA = {"engine/wasm/code_prelude.h": CODE, "engine/wasm/code_floats.h": [*CODE, "-include", "wasm/code_prelude.h"],
          "tests/cluster/apps/journey/journey.c": ["-DVERSION=1", "-DSTEPS={gate, 'g'}, {rest, 'r'}, {ask, 'a'}"],
          "sdk/typescript/engine/interpreter.c": ["-w"]}  # as in build.sh, because it includes QuickJS
+# Applications without a .proto file, and the Python code that prints their schema.
+GENERATED_SCHEMAS = {"tests/cluster/apps/kinds/kinds.c": "from lib.every_type import schema; print(schema.first_version().proto())"}
 
 
 class Flags:
@@ -45,7 +48,8 @@ class Flags:
         path = self.source / name
         for stem, protobuf_c in re.findall(r'^#\s*include "(\w+)(\.pb-c)?\.h"', path.read_text(), re.M):
             proto = path.with_name(f"{stem}.proto")
-            if proto.exists() or (proto := path.parent.with_name(proto.name)).exists():  # an application, perhaps in several languages
+            if (name in GENERATED_SCHEMAS or proto.exists()
+                    or (proto := path.parent.with_name(proto.name)).exists()):  # an application, perhaps in several languages
                 native = protobuf_c or name.endswith("_test.c")
                 return [*(api if native else module), "-Wno-unused-parameter", self.generate(proto, "c" if protobuf_c else "maroon")]
         return self.host
@@ -55,7 +59,11 @@ class Flags:
         """Generates an application's header, and returns the flag that finds it."""
         folder = "lint" / proto.parent.relative_to(self.source)
         (self.build / folder).mkdir(parents=True, exist_ok=True)
-        first_version = re.sub(r".*// v2$", "", proto.read_text(), flags=re.M)  # a test's schema may hold two versions
+        if script := GENERATED_SCHEMAS.get(str(proto.with_suffix(".c").relative_to(self.source))):
+            text = subprocess.check_output([sys.executable, "-Bc", script], cwd=self.source / "tests/cluster", text=True)
+        else:
+            text = proto.read_text()
+        first_version = re.sub(r".*// v2$|// 1: ", "", text, flags=re.M)  # a test's schema may hold two versions
         (self.build / folder / proto.name).write_text(first_version)
         done = subprocess.run(["protoc", "--plugin=./protoc-gen-maroon", f"--{plugin}_out={folder}", f"-I{self.source}/include",
                                f"-I{folder}", f"-I{proto.parent}", proto.name], cwd=self.build, capture_output=True, text=True)

@@ -260,7 +260,8 @@ class Routes(SharedCluster):
         receipt = deliver(200, "/hooks/pay?ref=unsigned&nope", "paid", idempotency_key="k").json()
         assert receipt == {"caller": "webhook:pay", "seen": {"event": "evt_1", "deliveries": 1}, "event": {
             "data": {"object": {"amount": "2000", "status": "succeeded", "note": ""}}, "ref": "", "fail": False}}, receipt
-        unsigned = [{"idempotency_key": "k"}, {"idempotency_key": "k" * 256}, {"prefer": "respond-async"}, {"authorization": "Bearer wrong"},
+        unsigned = [{"idempotency_key": "k"}, {"idempotency_key": "k" * 256}, {"prefer": "respond-async"},
+                    {"authorization": "Bearer wrong"},
                     STAFF, {"connect_timeout_ms": "0"}, {"content_encoding": "gzip"}]
         for count, headers in enumerate(unsigned, 2):  # a replay reaches the method, with the same event id
             receipt = deliver(200, "/hooks/pay", "paid", **headers).json()

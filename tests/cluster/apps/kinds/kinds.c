@@ -112,7 +112,7 @@ enum mrn_code kinds_describe(const struct kinds_part *part, struct kinds_report 
 enum mrn_code kinds_settings(const struct kinds_gate *request, struct kinds_report *report) {
     const struct kinds_config from = kinds_config();
     report->has_config = true;
-    /* each field of Config */
+    (void)from; /* each field of Config */
     return MRN_CODE_OK;
 }
 
@@ -182,7 +182,7 @@ enum mrn_code kinds_relay(struct mrn_task *task, const struct kinds_job *job,
     mirror_reflect_ask(task, job);
     kinds_echo_ask(task, job);
     pass_gate(task, job->id);
-    kinds_finish_continue_with(task, job);
+    return kinds_finish_continue_with(task, job);
 }
 
 enum mrn_code kinds_finish(struct mrn_task *task, const struct kinds_job *job,
@@ -254,7 +254,7 @@ enum mrn_code kinds_carry(struct mrn_task *task, const struct kinds_parcel *parc
     if (parcel->id % 3 == 2)
         mirror_weigh_ask(task, &(struct kinds_gate){.id = parcel->id});
     pass_gate(task, parcel->id);
-    kinds_deliver_continue_with(task, parcel->id % 3 == 0 ? parcel : &empty);
+    return kinds_deliver_continue_with(task, parcel->id % 3 == 0 ? parcel : &empty);
 }
 
 enum mrn_code kinds_deliver(struct mrn_task *task, const struct kinds_parcel *request,
