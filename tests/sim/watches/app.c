@@ -131,7 +131,7 @@ static uint64_t digest_post(uint64_t digest, const struct board_post *post) {
 /* Any index, position, fixed prefix, direction, offset and limit, or a count. */
 static uint64_t scan_posts(uint64_t number) {
     struct board_post like = choose_post(&number), post;
-    struct board_post_scan scan;
+    struct board_post_scan scan = {0};
     const uint32_t index = choose(&number, POST_INDEXES), given = choose(&number, 4);
     const uint32_t fixed = choose(&number, given + 1), flags = choose(&number, 4);
     uint64_t digest = 0;
@@ -146,7 +146,7 @@ static uint64_t scan_posts(uint64_t number) {
 
 static uint64_t scan_tags(uint64_t number) {
     struct board_tag like = {.owner = choose(&number, 3)}, tag;
-    struct board_tag_scan scan;
+    struct board_tag_scan scan = {0};
     uint64_t digest = 0;
     mrn_scan_begin(2, 0, 1, 1, 0, &like, &scan);
     while (board_tag_next(&scan, &tag))
