@@ -28,12 +28,17 @@ comma := ,
 # Given on the command line (make run-local PORT=3001) these reach the programs through the environment.
 export BUILD BUILD_ASAN NODE GATEWAY CTL
 
-.PHONY: help deps deps-test deps-long deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
+.PHONY: help help-all deps deps-test deps-long deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
   run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test check test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-page bench-check \
   docs format tidy clean
 
-help: ## lists these commands
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+describe = awk -F ':.*\#\# ' '/^$(1):.*\#\# / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+help: ## lists the common commands
+	@$(foreach name,demo tools build test check run-local run-gateway run-compose bench help-all,$(call describe,$(name));)
+
+help-all: ## lists all commands
+	@$(call describe,[a-z0-9-]+)
 	@echo
 	@echo "  make run-local PORT=3000 CONSENSUS_NODES=1"
 	@echo "  make run-gateway KEY_RANGE=1 NODE_URLS=/ip4/127.0.0.1/udp/3000 GATEWAY_PORT=5000"
@@ -117,19 +122,27 @@ test-kubernetes: build typescript ## tests the Helm chart with real pods, in nam
 	@sh deploy/install-deps.sh kubernetes
 	@exec bash tests/kubernetes/run.sh
 
-test: deps-test ## unit tests, a short simulation and real clusters; SUITES=style,unit: only these suites or tests
+test: ## unit tests, simulations, the tutorials and real clusters; SUITES=style,unit: only these suites or tests
+	@rm -f $(BUILD)/test.log
+	@sh deploy/quietly.sh $(BUILD)/test.log "[1/4] Installing missing packages; the output goes to $(BUILD)/test.log" \
+	  sh -c 'sh deploy/install-deps.sh test && sh deploy/rust.sh'
+	@sh deploy/quietly.sh $(BUILD)/test.log "[2/4] Building maroon and its tests, which takes several minutes the first time" \
+	  sh tests/run.sh --build
+	@sh deploy/quietly.sh $(BUILD)/test.log "[3/4] Building the TypeScript engine, which takes a few minutes the first time" \
+	  sh sdk/typescript/build.sh $(BUILD)/typescript $(BUILD)/wasm-precompile
+	@echo "[4/4] Running the tests, which takes about five minutes"
 	@sh tests/run.sh $(subst $(comma), ,$(SUITES))
 
-check: build-test ## lints what changed, and runs the tests of one folder or subject: ONLY=sink
-	@python3 -B tests/check.py $(BUILD) $(or $(ONLY),$(error name a folder or subject, as in: make check ONLY=sink))
+check: build-test typescript ## lints what changed, and runs the tests of its subjects; ONLY=sink: those of one subject
+	@python3 -B tests/check.py $(BUILD) $(ONLY)
 
 deps-long: deps-test
 	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
 	-@sh deploy/install-deps.sh browser
 	-@sh deploy/install-deps.sh servers
 
-test-long: deps-long ## all other tests that CI runs: sanitizers, fuzzers, SDKs, upgrades and most scenarios
-	@sh tests/run.sh --long $(subst $(comma), ,$(SUITES))
+test-long: deps-long ## all other tests: sanitizers, fuzzers, SDKs, upgrades and most scenarios; UNTIL=UNIX_SECONDS: a time limit
+	@sh tests/run.sh --long $(if $(UNTIL),--until $(UNTIL)) $(subst $(comma), ,$(SUITES))
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
 	@bash tests/deploy/fresh_root.sh $(FRESH) test $(if $(SUITES),SUITES=$(SUITES))
@@ -171,7 +184,7 @@ sim-mutants: build-test ## checks that the simulator catches every planted bug
 model: ## model-checks the protocol's core; takes up to 30 minutes and 6 GB
 	@sh tests/model/run.sh $(MODEL) $(abspath $(BUILD))/model
 
-soak: build-test deps-long ## runs the slowest tests, and the scenarios at full size: ROUNDS (root); takes hours
+soak: build-test deps-long ## runs all long tests, and then the scenarios at full size: ROUNDS (root); takes hours
 	@sh tests/soak.sh $(ROUNDS)
 
 trained: deps-test ## builds with profile-guided optimization, as for the packages, into build-trained

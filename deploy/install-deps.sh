@@ -27,7 +27,7 @@ run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl nghttp2-client tinyproxy-bin systemd dbus
-  debootstrap flake8 mypy shellcheck ccache kmod libpq-dev tmux"
+  debootstrap flake8 mypy shellcheck ccache kmod libpq-dev tmux fish zsh"
 kernel_package= kernel=/var/cache/maroon/kernel
 if [ "$(uname -m)" = x86_64 ]; then
     test_packages="$test_packages qemu-system-x86"
@@ -51,7 +51,7 @@ case "${1:-test}" in
 run) packages=$run_packages ;;
 develop) packages="$run_packages $develop_packages" ;;
 package) packages="$run_packages $package_packages" ;;
-test) packages="$run_packages $test_packages $rust_packages" ;;
+test) packages="$run_packages $test_packages $engine_packages $rust_packages" ;;
 rust) packages=$rust_packages ;;
 engine) packages="$run_packages $engine_packages" ;;
 typescript) packages="$engine_packages $node_packages" ;;

@@ -2,7 +2,7 @@
 # Configures the build directories, and passes its arguments to runner.py.
 #   run.sh [NAME...]          make test: every test that is not in the meson suites "long", "slow" or "asan"
 #   run.sh --long [NAME...]   make test-long: the suite "long" and, under ASan and UBSan, the suites "unit" and "asan"
-#   run.sh --long --soak      all tests of soak-only.txt, of which make test-long runs a few
+#   run.sh --build            only builds what make test needs
 # NAME selects a suite or a test.
 set -eu
 build=${BUILD:-build}
@@ -31,4 +31,5 @@ fi
 # Installs the S3 server first: compilers could starve npm until its time limit. Tests that need it are skipped if this fails.
 rm -f "$build/s3rver/failed"
 STORE_INSTALL_S=${STORE_INSTALL_S:-300} sh tests/store/install.sh "$build/s3rver" || true
+[ "${1:-}" != --build ] || exec ninja -C "$build" --quiet
 exec python3 -B tests/runner.py "$build" "$@"

@@ -49,7 +49,7 @@ sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk',
 product_programs = [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon, get_variable('maroon_sink', [])]
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
-  'first_hour', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
+  'first_hour', 'checkout', 'transfer', 'reader_memory', 'feed_history', 'typescript_tutorial', 'first_workflow']
 # name: [script, seconds allowed, arguments]
 foreach name, scenario : {
   'harness': ['operations/harness.py', 120, []],

@@ -30,7 +30,7 @@ test('durable_repairs', python, args: [files('repairs.py'), meson.project_build_
   env: cluster_environment, depends: [durable_model[0], transfers])
 foreach level, seeds : {'newest': '50', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
-    suite: level == '8' ? ['sim', 'long'] : 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
+    suite: level == 'newest' ? 'sim' : ['sim', 'long'], timeout: 300, env: cluster_environment, depends: durable_model)
 endforeach
 foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreement_ts': ['ts'], 'reconcile': [], 'strict': [], 'timeouts': []}
   test('durable_' + name, python, args: [files(name.split('_')[0] + '.py'), words], suite: ['cluster', 'long'], timeout: 400,
@@ -47,7 +47,7 @@ subdir('features')
 subdir('changes')
 subdir('values')
 foreach level : ['9', '10']
-  test('durable_released_level_' + level, python, suite: 'unit', timeout: 300, env: cluster_environment,
+  test('durable_released_level_' + level, python, suite: ['unit', 'long'], timeout: 300, env: cluster_environment,
     args: [files('released.py'), durable_model[0], meson.project_source_root() / 'tests/released' / ('level-' + level)])
 endforeach
 alias_target('released-recorders', released_recorders, durable_model, transfers, queued_modules, features_modules,

@@ -62,6 +62,8 @@ executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sourc
 test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--seed-base', '5001', '--mixed', '--jobs', '1'])
 # Poisoning the large buffers of each start would take most of the time.
 test('sim_storage', sim, suite: 'sim', timeout: 400, env: {'MALLOC_PERTURB_': '0'}, args: ['--seeds', '300', '--seed-base', '12000000001', '--jobs', '1'])
+# The seeds that have failed.
+test('sim_seeds', sim, suite: 'sim', timeout: 400, args: ['--seeds', '1', '--jobs', '1', '--first', files('seeds.txt')])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
   args: ['--seeds', '600', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.

@@ -52,6 +52,6 @@ executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_so
 foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000'],
     'rules_restores': ['--restores', '--only-c', '--seeds', '200'], 'rules_moves': ['--moves', '--seeds', '100'],
     'rules_cleanup_after_deployment': ['--moves', '--first', '687975431', '--seeds', '1']}
-  test('durable_' + name, python, args: [files('run.py'), meson.project_build_root(), words], suite: 'sim', timeout: 600,
-    env: cluster_environment, depends: [rules_model, rules_modules])
+  test('durable_' + name, python, args: [files('run.py'), meson.project_build_root(), words], timeout: 600,
+    suite: name == 'rules_level_9' ? ['sim', 'long'] : 'sim', env: cluster_environment, depends: [rules_model, rules_modules])
 endforeach

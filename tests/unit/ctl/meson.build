@@ -1,4 +1,4 @@
-test('ctl_app_test', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,
+test('ctl_app_test', find_program('python3'), suite: ['unit', 'long'], timeout: 300, depends: protoc_gen_maroon,
   args: [files('test_app_test.py'), maroonctl_exe, meson.project_source_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('ctl_admin', find_program('python3'), suite: 'unit', timeout: 180, args: [files('test_admin.py'), maroonctl_exe],
   env: {'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.project_source_root() / 'tests/cluster'})
