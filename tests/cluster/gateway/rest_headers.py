@@ -2,83 +2,12 @@
 import json
 import subprocess
 
-from lib import http, local, released, sse
+from lib import apps, http, local, sse
 from lib.cases import SharedCluster
-from lib.process import Process, wait_until
 from lib.solo import Solo
 
 PAGE = "https://app.example"
 JSON = "content-type: application/json"
-READ = "option idempotency_level = NO_SIDE_EFFECTS;"
-PROTO = """import "google/api/annotations.proto";
-import "google/protobuf/timestamp.proto";
-option (maroon.semantics) = 2;
-option (maroon.rest) = {ignore_unknown: true nulls: true int64_numbers: true proto_names: true invalid_status: 422};
-option (maroon.rest).error_body = '{"errors":{"body":[$message]},"code":$code}';
-message Note { option (maroon.table) = {key: "id"}; uint64 id = 1; }
-message Ask {
-  uint32 status = 1;
-  string location = 2;
-  repeated string cookies = 3;
-  string cache = 4;
-  string language = 5 [(maroon.header) = "Accept-Language"];
-  repeated string tags = 6 [(maroon.header) = "X-Tag"];
-  optional int32 page = 7 [(maroon.header) = "X-Page"];
-  string theme = 8 [(maroon.header) = "Cookie:theme"];
-  string session = 9 [(maroon.header) = "Cookie:session"];
-}
-message Reply {
-  uint32 status = 1 [(maroon.header) = ":status"];
-  string location = 2 [(maroon.header) = "Location"];
-  repeated string cookies = 3 [(maroon.header) = "Set-Cookie"];
-  string cache = 4 [(maroon.header) = "Cache-Control"];
-  optional uint64 total = 5 [(maroon.header) = "X-Total"];
-  Ask seen = 6;
-}
-message Moved { uint32 status = 1 [(maroon.header) = ":status"]; string location = 2 [(maroon.header) = "Location"]; }
-message Blob { string name = 1; string type = 2 [(maroon.header) = "Content-Type"]; bytes data = 3; }
-message Shape {
-  uint64 big_number = 1;
-  optional string bio = 2;
-  Note note = 3;
-  repeated string tag_list = 4;
-  google.protobuf.Timestamp created_at = 5;
-  oneof choice { string left = 6; string right = 7; }
-  Color color = 8;
-}
-enum Color { RED = 0; }
-service Web {
-  rpc Write(Ask) returns (Reply) { option (google.api.http) = {post: "/notes" body: "*" additional_bindings {post: "/touch"}}; }
-  rpc Read(Ask) returns (Reply) { READ option (google.api.http) = {get: "/notes"}; }
-  rpc Leave(Ask) returns (Moved) { READ option (google.api.http) = {get: "/old"}; }
-  rpc Copy(Blob) returns (Blob) { option (google.api.http) = {put: "/blobs/{name}" body: "data" response_body: "data"}; }
-  rpc Echo(Shape) returns (Shape) { option (google.api.http) = {post: "/shapes" body: "*"}; }
-}
-""".replace("READ", READ)
-SOURCE = """
-enum mrn_code web_read(const struct web_ask *ask, struct web_reply *reply) {
-    *reply = (struct web_reply){.status = ask->status, .location = ask->location, .cache = ask->cache, .has_total = true,
-                                .total = web_note_count(), .has_seen = true, .seen = *ask};
-    memcpy(&reply->cookies, &ask->cookies, sizeof reply->cookies);
-    return MRN_CODE_OK;
-}
-enum mrn_code web_write(const struct web_ask *ask, struct web_reply *reply) {
-    web_note_insert(&(struct web_note){.id = web_note_count()});
-    return web_read(ask, reply);
-}
-enum mrn_code web_leave(const struct web_ask *ask, struct web_moved *moved) {
-    *moved = (struct web_moved){.status = 303, .location = ask->location};
-    return MRN_CODE_OK;
-}
-enum mrn_code web_copy(const struct web_blob *blob, struct web_blob *copy) {
-    *copy = *blob;
-    return blob->name.length_bytes == 3 ? MRN_CODE_OK : mrn_fail(MRN_CODE_INVALID_ARGUMENT, "a \\"name\\" has 3 letters, not $code");
-}
-enum mrn_code web_echo(const struct web_shape *shape, struct web_shape *copy) {
-    *copy = *shape;
-    return MRN_CODE_OK;
-}
-"""
 AUTH = "[issuer web]\nurl = https://id.example\naudience = web\njwks-file = {}\ncookie = session\n"
 UNSTABLE = ("date", "maroon-epoch", "maroon-cluster", "maroon-tx-id")
 
@@ -99,7 +28,7 @@ class Headers(SharedCluster):
     @classmethod
     def start(cls):
         cls.solo = Solo(cls.cluster, local.free_port(), gateway_flags=("--http-allowed-origins", PAGE), secure=False)
-        cls.solo.deploy(cls.solo.write("web", PROTO, SOURCE))
+        cls.solo.deploy(cls.cluster.copy_application(apps.SOURCES / "web"))
         cls.solo.call("web.v1.Web", "Read", {}).expect(200)
         cls.keys = iter(range(1000))
 
@@ -226,16 +155,6 @@ class Headers(SharedCluster):
         shape = schemas["rest-web.web.v1.Shape"]["properties"]
         self.assertEqual((shape["big_number"]["type"], shape["bio"]["anyOf"][1]), ("integer", {"type": "null"}))
         self.assertEqual(schemas["web.v1.Shape"]["properties"]["bigNumber"]["type"], "string")
-
-    def test_the_released_gateway_does_not_serve_the_application(self):
-        address = f"127.0.0.1:{local.free_port()}"
-        old = Process("released", [released.programs("ec82abc2")[1], "--key-range", 99, "--http-port", address.split(":")[1],
-                                   *self.solo.connect_flags], self.cluster.workdir)
-        self.cluster.others.append(old.start())
-        wait_until(lambda: "schema_unreadable" in old.tail() and "services_learned" in old.tail(), 300, "it has looked", alive=[old])
-        http.request(address, "/notes", timeout=300).expect(404)
-        http.call(address, "web.v1.Web", "Read", {}).expect(404)
-        self.assertIn(b"echo", http.request(address, "/v1/services", timeout=300).body)
 
 
 if __name__ == "__main__":

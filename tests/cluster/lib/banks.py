@@ -27,6 +27,9 @@ class Bank(Solo):
     def rows(self, query):
         return json.loads(self.ctl("sql", "--format", "json", query).stdout)
 
+    def in_flight(self, partition):
+        return http.metrics(self.address)[f'maroon_outside_service_calls{{service="transfer.v1.Partner@{partition}"}}']
+
     def is_idle(self):
         return not json.loads(self.ctl("task", "list", "--json").stdout)
 

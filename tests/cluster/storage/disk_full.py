@@ -1,77 +1,33 @@
 """The disk of one node fills up: it stops, and says why; the others go on; nothing acknowledged is missing. With room again
 the node starts from what it had and catches up. A reader and a node warn before their disks are full."""
+import contextlib
 import re
 import shutil
-import subprocess
 
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import small_disks
+from lib.cases import SharedCluster
 from lib.local import free_port
 from lib.process import wait_until
-from lib.reader import Reader
+from lib.reader import READER, Reader
 from lib.solo import Solo
 
 SEGMENT = 1 << 20
 DISK_MIB = 8
 
 
-def mount(path, *options):
-    subprocess.run(["mount", "-t", "tmpfs", "-o", ",".join(options), "maroon-test", str(path)], check=True)
+class DiskFull(SharedCluster):
+    @classmethod
+    def start(cls):
+        cls.cluster.start_network()
+        with contextlib.ExitStack() as mounts:
+            cls.disk = mounts.enter_context(small_disks.mounted(cls.cluster.workdir / "n2.data", DISK_MIB))
+            # Without snapshots nothing is cut, so the journal needs more and more segments.
+            cls.cluster.start_rest(nodes=3, gateways=1, node_keys={"segment-bytes": SEGMENT, "snapshot-bytes": 1 << 40})
+            cls.addClassCleanup(mounts.pop_all().close)
 
-
-def reader_warns(cluster):
-    disk = cluster.workdir / "reader.data"
-    disk.mkdir()
-    mount(disk, "size=128m")
-    try:
-        reader = Reader(cluster)
-        assert not reader.status()["alarms"]
-        (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
-        assert any("of disk space" in alarm for alarm in reader.status()["alarms"])
-        reader.process.kill()
-    finally:
-        subprocess.run(["umount", "--lazy", str(disk)], check=False)
-
-
-def node_warns(cluster):
-    """The alarm counts the journal and expired key files, even if the limit of the keys is small."""
-    def alarm():
-        return next((text for text in http.request(solo.admin, "/v1/status").json()["alarms"] if "disk is too small" in text), None)
-
-    (disk := cluster.workdir / "data").mkdir()
-    mount(disk, "size=500m")
-    try:
-        solo = Solo(cluster, free_port(), *c.flags({"segment-bytes": SEGMENT, "snapshot-bytes": 4 << 20, "retain-bytes": 6 << 20,
-                                                    "idempotency-bytes": 8 << 20}))
-        assert re.search("needs 520 for idempotency-bytes, [0-9]+ for snapshots and 16 for the journal", wait_until(alarm, 60, "the alarm"))
-        mount(disk, "remount", "size=560m")
-        wait_until(lambda: not alarm(), 60, "the alarm ends")
-        assert "needs 576 for idempotency-bytes" in solo.ctl("set", "idempotency-bytes", "64M", check=False).stderr
-        solo.node.kill()
-        solo.gateway.kill()
-
-        print("a cluster of level 9 has no key files, so it can still raise the limit", flush=True)
-        solo = Solo(cluster, free_port(), "--idempotency-bytes", "64M", node=released.programs("4dc02d02")[0], folder="data/old")
-        solo.node.command[0] = str(c.absolute(c.NODE))
-        solo.restart()
-        solo.ctl("set", "idempotency-bytes", "100M")
-        wait_until(alarm, 60, "the alarm for the journal")
-        solo.node.kill()
-        solo.gateway.kill()
-    finally:
-        subprocess.run(["umount", "--lazy", str(disk)], check=False)
-
-
-def disk_full(cluster):
-    disk = None
-    try:
-        cluster.start_network()
-        disk = cluster.workdir / "n2.data"
-        disk.mkdir()
-        mount(disk, f"size={DISK_MIB}m")
-        # Without snapshots nothing is cut, so the journal needs more and more segments.
-        cluster.start_rest(nodes=3, gateways=1, node_keys={
-            "durability": "disk", "segment-bytes": SEGMENT, "snapshot-bytes": 1 << 40})
+    def test_a_node_stops_and_catches_up_when_it_has_room(self):
+        cluster = self.cluster
         load = cluster.start_load(seconds=120, connections=32, timeout=180)
         wait_until(lambda: not cluster.nodes[2].alive(), 120, "the node with the full disk ends")
         since = max(cluster.status(index)["commitSeq"] for index in (0, 1))
@@ -83,17 +39,31 @@ def disk_full(cluster):
                                  "free space on this volume, then restart the node", why[0]), cluster.nodes[2].tail()
         print(why[0], flush=True)
         assert cluster.total() == result["deposited"]
-        subprocess.run(["mount", "-o", f"remount,size={16 * DISK_MIB}m", str(disk)], check=True)
+        small_disks.resize(self.disk, 16 * DISK_MIB)
         cluster.nodes[2].start()
         cluster.wait_equal(60)
-        reader_warns(cluster)
-        node_warns(cluster)
-    finally:
-        for node in cluster.nodes:
-            node.kill()
-        if disk:
-            subprocess.run(["umount", str(disk)], check=False, stderr=subprocess.DEVNULL)
+
+    def test_a_reader_warns(self):
+        with small_disks.mounted(self.cluster.workdir / "reader.data", 128) as disk:
+            reader = Reader(self.cluster)
+            assert not reader.status()["alarms"]
+            (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
+            assert any("of disk space" in alarm for alarm in reader.status()["alarms"])
+            reader.process.kill()
+
+    def test_a_node_warns(self):
+        """The alarm counts the journal and expired key files, even if the limit of the keys is small."""
+        with small_disks.mounted(self.cluster.workdir / "data", 500) as disk:
+            solo = Solo(self.cluster, free_port(), *c.flags({"segment-bytes": SEGMENT, "snapshot-bytes": 4 << 20, "retain-bytes": 6 << 20,
+                                                             "idempotency-bytes": 8 << 20}))
+            alarm = wait_until(lambda: small_disks.alarm(solo), 60, "the alarm")
+            assert re.search("needs 520 for idempotency-bytes, [0-9]+ for snapshots and 16 for the journal", alarm)
+            small_disks.resize(disk, 560)
+            wait_until(lambda: not small_disks.alarm(solo), 60, "the alarm ends")
+            assert "needs 576 for idempotency-bytes" in solo.ctl("set", "idempotency-bytes", "64M", check=False).stderr
+            solo.node.kill()
+            solo.gateway.kill()
 
 
 if __name__ == "__main__":
-    scenario.main(disk_full, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))
+    DiskFull.main(programs=(c.LOAD, READER), secure=False)

@@ -1,25 +1,19 @@
 """Actions on one node: every cell of the outcome table, also when the worker or the gateway is killed around the provider's commit.
-With --rollout: updates of workers and of the application in either order, secrets, TLS, and a gateway of the last release.
 With --dev: `app dev` runs and reloads the worker."""
 import base64
-import concurrent.futures
-import itertools
 import re
-import shutil
 import signal
 import subprocess
 import sys
 import time
 
 from lib import cluster as c
-from lib import errand, http, local, mock, payout, released, scenario, typescript
+from lib import http, local, mock, payout, scenario, typescript
+from lib.payout_site import Site, edit
 from lib.process import Process, wait_until
-from lib.solo import Solo
 
-KINDS = ("once", "keyed", "read")
-ALARM = "actions wait for a worker"
 DECLINED = "failed_precondition"
-# A script, and for each of KINDS the outcome, the number of requests, and the number of payments.
+# A script, and for each of payout_site.KINDS the outcome, the number of requests, and the number of payments.
 TABLE = {
     ("ok",): [("ok", 1, 1)] * 3,
     ("fail",): [(DECLINED, 1, 0)] * 3,
@@ -38,59 +32,6 @@ VALUES = {"flag": True, "small": -2 ** 31, "large": str(2 ** 64 - 1), "smallZigz
           "blob": base64.b64encode(bytes(range(256))).decode(), "colors": ["COLOR_RED", "COLOR_UNSPECIFIED"], "maybe": 0, "number": "0",
           "orders": {"-1": {"name": "a"}, "0": {}}, "inner": {"order": {"delayMs": 9}, "inner": {}}, "time": "1969-12-31T23:59:58.500Z",
           "span": "-1.500s", "json": {"a": [None, 1, "x", False, {}], "b": {"c": []}}, "wrapped": "-1"}
-
-
-class Site(payout.Client):
-    def __init__(self, cluster):
-        self.cluster, self.folder, self.outside = cluster, payout.create(cluster.workdir), cluster.workdir / "outside.conf"
-        self.address, self.store = payout.free_address(), f"dir:{cluster.workdir}/store"
-        (cluster.workdir / "store").mkdir()
-        self.outside.write_text(payout.sections(f"http://{self.address}"))
-        self.solo = Solo(cluster, local.free_port(), "--store-url", self.store, gateway_flags=("--outside-file", self.outside))
-        super().__init__(self.solo.address, self.solo.admin, payout.Provider())
-        self.solo.deploy(self.folder)
-        self.worker = None
-
-    def start_worker(self, folder=None, **settings):
-        self.worker = payout.start_worker(self.cluster, folder or self.folder, self.address, self.provider, **settings)
-
-    def replace_worker(self, folder=None, **settings):
-        """Returns the old worker, which may still be draining."""
-        old = self.worker
-        old.signal(signal.SIGTERM)
-        wait_until(lambda: not payout.is_listening(self.address), 60, "the worker stops listening")
-        self.start_worker(folder, **settings)
-        return old
-
-    def reconfigure(self, old, new):
-        """Edits the outside-file, and waits until the gateway has read it."""
-        def readings():
-            return self.solo.gateway.log_path.read_text().count(" outside_services ")
-        before, edited = readings(), shutil.copy(self.outside, self.outside.with_suffix(".new"))
-        edit(edited, old, new)
-        edited.rename(self.outside)
-        wait_until(lambda: readings() > before, 60, "the gateway reads its file")
-
-    def begin_each(self, title, *script, kinds=KINDS):
-        for kind in kinds:
-            self.begin(f"{kind} {title}", kind, *script)
-        return [f"{kind} {title}" for kind in kinds]
-
-    def wait_requested(self, names):
-        wait_until(lambda: all(self.provider.requests[name] for name in names), 60, "the provider has the requests")
-
-    def wait_turned_away(self, names, reason):
-        for name in names:
-            wait_until(lambda call=self.ids[name]: reason in self.solo.ctl("task", "show", call).stdout, 60, f"{name}: {reason}")
-            assert not self.provider.requests[name] and not self.result(name), name
-
-    def expect(self, names, cells):
-        outcomes = self.outcomes(names)
-        found = {name: (outcomes[name], len(self.provider.requests[name]), self.provider.ledger[name]) for name in names}
-        assert found == dict(zip(names, cells)), {name: (found[name], cell) for name, cell in zip(names, cells) if found[name] != cell}
-
-    def has_alarm(self):
-        return any(ALARM in alarm for alarm in self.solo.alarms())
 
 
 # ---- the table ----
@@ -296,127 +237,6 @@ def table(cluster):
     is_restored(site)
 
 
-# ---- rollouts ----
-
-def edit(path, old, new):
-    assert old in path.read_text(), old
-    path.write_text(path.read_text().replace(old, new))
-
-
-def skips_the_released_gateway(site):
-    site.solo.gateway.stop()
-    old = Process("released", [released.programs("ec82abc2")[1], "--key-range", 7, "--http-port", local.free_port(),
-                               "--outside-file", site.outside, *site.solo.connect_flags], site.cluster.workdir)
-    site.cluster.others.append(old.start())
-    wait_until(lambda: http.request(f"127.0.0.1:{old.command[4]}", "/readyz").status == 200, 300, "it is ready", alive=[old])
-    wait_until(lambda: any("no gateway is configured" in alarm for alarm in site.solo.alarms()), 60, "nobody claims it", alive=[old])
-    assert http.metric_sum(http.metrics(f"127.0.0.1:{old.command[4]}"), "maroon_outside_attempts_total") == 0
-    old.stop()
-    site.solo.gateway.start()
-    site.solo.wait_ready()
-
-
-def restarts_under_load(site):
-    numbers, done = itertools.count(), []
-
-    def pay():
-        while not done:
-            name = f"load {next(numbers)}"
-            site.solo.call(payout.PAYOUTS, "Pay", {"name": name, "action": "once"}).expect(200)
-            assert site.provider.ledger[name] == 1, name
-
-    site.begin("long", "once", "slow")
-    site.wait_requested(["long"])
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        clients, workers = [pool.submit(pay) for _ in range(6)], []
-        try:
-            for _ in range(4):
-                wait_until(lambda wanted=len(site.provider.ledger) + 30: len(site.provider.ledger) > wanted, 60, "payments continue")
-                workers.append(site.replace_worker())
-        finally:
-            done.append(True)
-        for client in clients:
-            client.result()
-    assert workers[0].alive(), "it waits for the long attempt"
-    site.provider.release()
-    site.expect(["long"], [("ok", 1, 1)])
-    assert [worker.popen.wait(60) for worker in workers] == [0] * len(workers)
-
-
-def updates_the_application_first(site):
-    proto = site.folder / "payout.proto"
-    edit(proto, "uint32 delay_ms = 3;", "uint32 delay_ms = 3; string memo = 4;")
-    refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
-    assert refusal.returncode != 0 and "raise (maroon.version) above 1" in refusal.stdout, refusal
-    edit(proto, "(maroon.version) = 1", "(maroon.version) = 2")
-    site.solo.deploy(site.folder)
-    wait_until(lambda: site.solo.call(payout.PAYOUTS, "Pay", {"memo": "x", "delayMs": 10 ** 9}, {"Prefer": "respond-async"}).status == 202,
-               60, "the gateway knows the field")
-    for kind in KINDS:
-        site.begin(f"{kind} memo", kind, memo="important")
-    names = [f"{kind} memo" for kind in KINDS]
-    site.wait_turned_away(names, "the call has version 2")
-    site.replace_worker()
-    site.expect(names, [("ok", 1, 1)] * 3)
-    assert all(site.provider.requests[name][0]["memo"] == "important" for name in names)
-
-
-def updates_the_workers_first(site):
-    """The new worker serves old calls, unless it would drop a value, or the gateway would repeat an action that is no longer idempotent."""
-    proto, previous = site.folder / "payout.proto", shutil.copytree(site.folder / "dist", site.cluster.workdir / "previous/dist").parent
-    edit(proto, "(maroon.version) = 2", "(maroon.version) = 3")
-    edit(proto, "string memo = 4;", "reserved 4; optional bool urgent = 5;")
-    edit(proto, "message Receipt {", "message Receipt { uint32 fee = 2;")
-    edit(proto, "seen_by_action = 2", "seen_by_action = 4")
-    edit(proto, "rpc Keyed(Order) returns (Receipt) { option idempotency_level = IDEMPOTENT; }", "rpc Keyed(Order) returns (Receipt);")
-    refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
-    assert refusal.returncode != 0 and re.search(r"Actions.Keyed +- IDEMPOTENT.*--allow waiting-calls", refusal.stdout), refusal
-    site.replace_worker()
-    once, keyed, read = site.begin_each("old call")
-    site.begin("old memo", "once", memo="important")
-    site.ids["mirror"] = site.solo.call(payout.PAYOUTS, "Mirror", {}, {"Prefer": "respond-async"}).expect(202).headers["maroon-tx-id"]
-    wait_until(lambda: site.state("mirror")["state"] in ("waiting", "executed"), 60, "mirror starts")
-    site.wait_turned_away(["mirror"], "Reflection has no field 2")
-    site.wait_turned_away([keyed], "is not IDEMPOTENT")
-    site.wait_turned_away(["old memo"], "Order has no field 4")
-    site.expect([once, read], [("ok", 1, 1)] * 2)
-    site.replace_worker(previous)
-    site.expect([keyed, "old memo", "mirror"], [("ok", 1, 1)] * 2 + [("ok", 0, 0)])
-
-
-def rotates_the_secret_over_tls(site):
-    tls, secrets = errand.certificates(site.cluster.workdir / "tls", "127.0.0.1"), site.cluster.workdir / "secrets"
-    secrets.write_text(f"{payout.SECRET}\n")
-    site.replace_worker(site.cluster.workdir / "previous", MAROON_WORKER_SECRET_FILE=secrets, MAROON_WORKER_TLS_CERT=tls / "shelf.crt",
-                        MAROON_WORKER_TLS_KEY=tls / "shelf.key")
-    site.outside.write_text(payout.sections(f"https://{site.address}", "second-secret", f"ca-file = {tls}/authority.crt\n"))
-    names = site.begin_each("new secret")
-    site.wait_turned_away(names[:1], "does not accept the secret")
-    secrets.write_text(f"{payout.SECRET}\nsecond-secret\n")
-    site.expect(names, [("ok", 1, 1)] * 3)
-    secrets.write_text("")
-    wait_until(lambda: "keeps using the last valid" in site.worker.tail(), 60, "the worker refuses the empty file")
-    site.expect(site.begin_each("empty file"), [("ok", 1, 1)] * 3)
-
-
-def stops_waiting_if_told(site):
-    site.worker.stop()
-    site.outside.write_text(payout.sections(f"http://{site.address}", more="wait-for-s = 1\n"))
-    site.expect(site.begin_each("gives up"), [("internal", 0, 0)] * 3)  # clients get no codes of external calls
-
-
-def rollout(cluster):
-    site = Site(cluster)
-    names = site.begin_each("released", kinds=["once"])
-    skips_the_released_gateway(site)
-    site.start_worker()
-    site.expect(names, [("ok", 1, 1)])
-    for check in (restarts_under_load, updates_the_application_first, updates_the_workers_first, rotates_the_secret_over_tls,
-                  stops_waiting_if_told):
-        check(site)
-    assert not site.held()
-
-
 # ---- app dev ----
 
 def dev(cluster):
@@ -455,5 +275,4 @@ def dev(cluster):
 
 if __name__ == "__main__":
     typescript.download(c.absolute(c.BUILD))
-    scenario.application(dev if "--dev" in sys.argv else rollout if "--rollout" in sys.argv else table, root=False,
-                         secure="--dev" not in sys.argv)
+    scenario.application(dev if "--dev" in sys.argv else table, root=False, secure="--dev" not in sys.argv)

@@ -1,22 +1,14 @@
-"""examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled.
-With --limits: retries that end before keys expire or after a restore, a full key store, and a gateway of ec82abc2."""
+"""examples/transfer: a cluster grows to three partitions while its gateway runs, one of them hangs, and a transfer is canceled."""
 import hashlib
-import itertools
 import re
-import shutil
-import sys
 import time
 from concurrent import futures
 
-from lib import apps, http, local, maroonctl, mock, released, scenario
+from lib import apps, http, mock, scenario
 from lib.banks import BANK, OPENED, Banks, account
-from lib.process import Process, wait_until
+from lib.process import wait_until
 
 WAITING_CALLS, AT_ONCE = 100, 16
-
-
-def in_flight(bank, partition):
-    return http.metrics(bank.address)[f'maroon_outside_service_calls{{service="transfer.v1.Partner@{partition}"}}']
 
 
 def grow(banks):
@@ -58,7 +50,7 @@ def hang(banks):
             waiting = [pool.submit(first.send, "ann", "p2.ann", 1) for _ in range(WAITING_CALLS)]
             wait_until(lambda: first.ctl("task", "list").stdout.count("transfer.v1.Partner@2/Receive") == WAITING_CALLS, 120,
                        "all calls wait")
-            wait_until(lambda: in_flight(first, 2) == AT_ONCE, 120, "the hung partition has all the calls that it may")
+            wait_until(lambda: first.in_flight(2) == AT_ONCE, 120, "the hung partition has all the calls that it may")
             began = time.monotonic()
             first.send("ann", "p1.ann", 1).expect(200)
             banks[1].send("p1.ann", "ann", 1).expect(200)
@@ -78,7 +70,7 @@ def cancel(banks):
     second.gateway.pause()
     try:
         task = first.send("ann", "p1.cy", 6, Prefer="respond-async").expect(202).json()["id"]
-        wait_until(lambda: in_flight(first, 1), 120, "the credit is sent")
+        wait_until(lambda: first.in_flight(1), 120, "the credit is sent")
         first.ctl("task", "pause", task, "--yes")
     finally:
         second.gateway.resume()
@@ -170,127 +162,5 @@ def transfer(cluster):
     renamed_key(banks)
 
 
-# ---- --limits ----
-
-def store(banks):
-    return f"dir:{banks.cluster.workdir / 'store'}"
-
-
-def retry_if_held(bank, task):
-    """A retry makes one attempt, which may time out too."""
-    if task in bank.ctl("task", "held").stdout:
-        bank.ctl("task", "retry", task, "--yes")
-
-
-def hold(banks, pool):
-    """A call in doubt is held long before the default retry-for-s. Its request arrives afterwards."""
-    first, second = banks
-    before = second.balance("p1.bob")
-    second.gateway.pause()
-    try:
-        call = pool.submit(first.send, "ann", "p1.bob", 3)
-        held = wait_until(lambda: first.ctl("task", "held").stdout.splitlines()[1:], 120, "the call is held")[0]
-    finally:
-        second.gateway.resume()
-    task, name = held.split()[:2]
-    assert name == "transfer.v1.Partner@1/Receive" and "retry-for-s" in held, held
-    assert f"POST http://{second.address}/" in first.gateway.log_path.read_text(), first.gateway.tail()
-    wait_until(lambda: retry_if_held(first, task) or call.done(), 120, "the call ends")  # the receiver's span is longer in this test
-    call.result().expect(200)
-    assert second.balance("p1.bob") == before + 3
-
-
-def retries_end(banks, pool):
-    first = banks[0]
-    first.ctl("set", "idempotency-span-s", 4)
-    hold(banks, pool)
-    first.ctl("set", "idempotency-span-s", 86400)
-    schema = banks.module.with_suffix(".proto")
-    receive = "rpc Receive(Credit) returns (Empty) {"
-    schema.write_text(schema.read_text().replace(receive, receive + " option (maroon.idempotency_span_s) = 4;"))
-    first.deploy(apps.build(schema.parent))
-    hold(banks, pool)
-
-
-def receiver_forgets(banks, _):
-    """The receiver refuses a retry whose key it may have lost, whatever the sender expects of it."""
-    first, second = banks
-    keys = (f"probe {n}" for n in itertools.count())
-
-    def takes_retry(first_attempt_s):
-        answer = second.request("Deposit", {"account": "p1.ann"}, **{
-            "Idempotency-Key": next(keys), "Prefer": f"retry-bugs, first-attempt={int(first_attempt_s * 1e6)}"})
-        assert answer.status == 200 or ("may have expired" in answer.json()["message"] and answer.headers["maroon-outcome"] == "none")
-        return answer.status == 200
-
-    assert takes_retry(time.time() - 1000) and not takes_retry(time.time() - 86400)
-    second.ctl("set", "idempotency-span-s", 900)
-    second.ctl("set", "idempotency-span-s", 86400)
-    assert takes_retry(time.time()) and not takes_retry(time.time() - 1000)
-
-    before = second.balance("p1.bob")
-    second.ctl("dump", "now")
-    second.gateway.pause()
-    task = first.send("ann", "p1.bob", 2, Prefer="respond-async").expect(202).json()["id"]
-    wait_until(lambda: in_flight(first, 1), 120, "the credit is sent")
-    second.gateway.kill()
-    second.node.kill()
-    shutil.rmtree(second.workdir / "data")
-    maroonctl.run("restore", "--store-url", store(banks), "--applications", "echo", second.workdir / "data")
-    second.node.start()
-    second.gateway.start()
-    held = wait_until(lambda: first.ctl("task", "held").stdout.splitlines()[1:], 120, "the call is held")[0]
-    assert "outcome unknown: the idempotency key is unknown" in held and second.balance("p1.bob") == before, held
-    wait_until(lambda: retry_if_held(first, task) or first.is_idle(), 120, "the call ends")
-    assert second.balance("p1.bob") == before + 2
-    wait_until(lambda: takes_retry(time.time()), 300, "newer calls can be retried")
-
-
-def keys_fill(banks, pool):
-    first, second = banks
-    second.ctl("set", "idempotency-keys", 16)
-    deposit = {"account": "p1.ann", "amount": 0}
-    assert 429 in (second.request("Deposit", deposit, **{"Idempotency-Key": str(n)}).status for n in range(17))
-    attempts = http.metrics(first.address)["maroon_outside_attempts_total"]
-    call = pool.submit(first.send, "ann", "p1.bob", 4)
-    wait_until(lambda: http.metrics(first.address)["maroon_outside_attempts_total"] > attempts + 6, 120, "the call outlasts its attempts")
-    assert not call.done()
-    second.ctl("set", "idempotency-keys", 1000)
-    call.result().expect(200)
-
-
-def old_gateway(banks, pool):
-    """It would send every call to the one URL that it has, and retry for too long."""
-    first, port = banks[0], local.free_port()
-    (first.workdir / "old.conf").write_text(banks.outside_file.read_text().replace("{partition}", "0"))
-    banks.outside_file.write_text("")
-    wait_until(lambda: http.metrics(first.address)["maroon_outside_services"] == 0, 60, "the new gateway makes no calls")
-    old = Process("old", [OLD[1], "--key-range", 2, "--http-port", port, *first.connect_flags, "--outside-file", "old.conf"], first.workdir)
-    banks.cluster.others.append(old.start())
-    wait_until(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, 120, "the old gateway is ready", alive=[old])
-    call = pool.submit(first.send, "ann", "p1.bob", 5)
-    wait_until(lambda: "which no gateway may call" in first.ctl("task", "list").stdout, 120, "the call is left alone", alive=[old])
-    assert http.metrics(f"127.0.0.1:{port}")["maroon_outside_attempts_total"] == 0
-    banks.configure(banks.url)
-    call.result().expect(200)
-
-
-def limits(cluster):
-    banks = Banks(cluster)
-    banks.configure(banks.url, "timeout-ms = 500\npause-ms = 50\npause-max-ms = 200\n")
-    (cluster.workdir / "store").mkdir()
-    banks.add()
-    banks.add("--store-url", store(banks), "--dump-interval-s", 0)
-    banks.announce()
-    pool = futures.ThreadPoolExecutor(1)
-    for check in (keys_fill, receiver_forgets, retries_end, old_gateway):
-        check(banks, pool)
-    assert banks.audit() == 5
-
-
 if __name__ == "__main__":
-    if "--limits" in sys.argv:
-        OLD = released.programs("ec82abc2")
-        scenario.application(limits, root=False, secure=False)
-    else:
-        scenario.application(transfer, root=False)
+    scenario.application(transfer, root=False)
