@@ -18,27 +18,27 @@ static uint32_t write_ask(struct runtime *runtime, uint64_t id, uint8_t *to, uin
     for (; id >= 0x80; id >>= 7)
         key[key_bytes++] = (uint8_t)(id | 0x80);
     key[key_bytes++] = (uint8_t)id;
-    struct runtime_result ask;
+    struct runtime_result external;
     if (runtime_read(runtime, wire_name_id(TASKS_SERVICE, strlen(TASKS_SERVICE)),
-                     wire_name_id("Asked", strlen("Asked")), key, key_bytes, &ask) != 0 ||
-        ask.code != MRN_CODE_OK || ask.length_bytes > room_bytes)
+                     wire_name_id("Asked", strlen("Asked")), key, key_bytes, &external) != 0 ||
+        external.code != MRN_CODE_OK || external.length_bytes > room_bytes)
         return 0;
-    memcpy(to, ask.bytes, ask.length_bytes);
-    return ask.length_bytes;
+    memcpy(to, external.bytes, external.length_bytes);
+    return external.length_bytes;
 }
 
 struct runtime_result runtime_lease(struct runtime *runtime, uint32_t index,
                                     uint8_t buffer[WIRE_LEASE_MAX_BYTES]) {
     const struct epoch_lease *lease = &runtime->deployment->leases[index];
     const struct offer *offer = &tasks_offers(runtime)->list[lease->offer_index];
-    const struct wire_lease head = {.ask = lease->ask,
+    const struct wire_lease head = {.ask = lease->external,
                                     .service = offer->service,
                                     .number = lease->number,
                                     .more = tasks_externals_due(runtime, offer->service)};
     const uint32_t room_bytes = WIRE_LEASE_MAX_BYTES - sizeof head;
     const uint32_t ask_bytes =
         lease->request_bytes < room_bytes
-            ? write_ask(runtime, lease->ask, buffer + sizeof head, room_bytes)
+            ? write_ask(runtime, lease->external, buffer + sizeof head, room_bytes)
             : 0;
     memcpy(buffer, &head, sizeof head);
     return (struct runtime_result){.id = wire_tx_id(offer->range, 0),

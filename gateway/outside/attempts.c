@@ -70,8 +70,8 @@ void outside_call_end(struct outside_call *call) {
     leave_pace(call);
     outside_leases_remove(call);
     queue->calls[call->stage]--;
-    if (call->ask)
-        maroon__v1__ask__free_unpacked(call->ask, NULL);
+    if (call->external)
+        maroon__v1__ask__free_unpacked(call->external, NULL);
     messages_release(&call->messages);
     free(call->response);
     free(call);
@@ -88,21 +88,23 @@ static uint64_t seconds_between(uint64_t since_us, uint64_t now_us) {
 }
 
 static uint64_t age_by_own_clock_s(const struct outside_call *call) {
-    const Maroon__V1__Ask *ask = call->ask;
-    return seconds_between(ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us,
+    const Maroon__V1__Ask *external = call->external;
+    return seconds_between(external->first_claimed_us ? external->first_claimed_us
+                                                      : external->begun_us,
                            clock_read_us(CLOCK_REALTIME));
 }
 
 /* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. Our own
  * counts too if a gateway has found the cluster's clock ahead, because that one then misses outages. */
 static void update_age(struct outside_call *call) {
-    const Maroon__V1__Ask *ask = call->ask;
+    const Maroon__V1__Ask *external = call->external;
     const uint64_t now_us =
         call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
     call->state.age_s = seconds_between(outside_first_attempt_us(call), now_us);
-    call->state.waited_s = seconds_between(ask->begun_us, now_us);
+    call->state.waited_s = seconds_between(external->begun_us, now_us);
 
-    const bool was_ahead = ask->first_claimed_us != 0 && ask->first_claimed_us < ask->begun_us;
+    const bool was_ahead =
+        external->first_claimed_us != 0 && external->first_claimed_us < external->begun_us;
     if (was_ahead && age_by_own_clock_s(call) > call->state.age_s)
         call->state.age_s = age_by_own_clock_s(call);
 }
@@ -119,9 +121,9 @@ static bool is_expired_by_own_clock(const struct outside_call *call) {
  * commit, and a read or a request without a key has no age limit. */
 static bool needs_own_clock_stored(const struct outside_call *call) {
     const uint64_t lead_s =
-        seconds_between(clock_read_us(CLOCK_REALTIME), call->ask->first_claimed_us);
+        seconds_between(clock_read_us(CLOCK_REALTIME), call->external->first_claimed_us);
     return lead_s > call->policy.retry_for_s / TOLERATED_LEAD_SHARE && !call->state.reads &&
-           !call->state.keyless && level_has(call->ask->level, FEATURE_FIRST_ATTEMPTS);
+           !call->state.keyless && level_has(call->external->level, FEATURE_FIRST_ATTEMPTS);
 }
 
 static void on_clock_stored(void *context, const struct mrn_gateway_answer *a) {
@@ -141,7 +143,7 @@ static void on_clock_stored(void *context, const struct mrn_gateway_answer *a) {
         outside_call_end(call);
         return;
     }
-    call->ask->first_claimed_us = clock_read_us(CLOCK_REALTIME);
+    call->external->first_claimed_us = clock_read_us(CLOCK_REALTIME);
     attempt(call);
 }
 
@@ -177,7 +179,7 @@ static void log_service(struct outside_call *call, const struct judge_verdict *v
 /* Logs where a failed request went. The path's values and the response may be private, so the line
  * has only the template and the status. A refusal is an ordinary result. */
 static void log_request(const struct outside_call *call, long status, enum judge_class class) {
-    struct services_entry *service = services_find(call->of->services, call->ask->service);
+    struct services_entry *service = services_find(call->of->services, call->external->service);
     uint64_t now_ns = loop_now_ns(call->of->loop);
     if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED || !service ||
         now_ns < call->queue->quiet_until_ns)
@@ -191,17 +193,19 @@ static void log_request(const struct outside_call *call, long status, enum judge
         snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb), url,
                  route->path);
     else
-        snprintf(request, sizeof request, "POST %s/%s/%s", url, service->there, call->ask->method);
+        snprintf(request, sizeof request, "POST %s/%s/%s", url, service->there,
+                 call->external->method);
     if (status)
         snprintf(status_text, sizeof status_text, "%ld", status);
     mrn_log_warning("outside_request_failed", "service=%s method=%s request=%s status=%s",
-                    call->queue->name, call->ask->method, mrn_log_quote(request), status_text);
+                    call->queue->name, call->external->method, mrn_log_quote(request), status_text);
 }
 
 /* Masks the attempt's own token, the service's recent tokens, and the secrets of the file in a message.
  * Responses are never masked: an inserted value may also be part of the application's data. */
 static void mask(struct outside_call *call, char *text) {
-    const struct services_entry *service = services_find(call->of->services, call->ask->service);
+    const struct services_entry *service =
+        services_find(call->of->services, call->external->service);
     const struct secrets own = {&call->token,
                                 call->token && strlen(call->token) >= SECRETS_LEAST_BYTES};
     const struct secrets *const all[] = {
@@ -229,7 +233,7 @@ static void decide(struct outside_call *call, struct judge_verdict *v) {
     }
 
     /* Below level 8, the nodes can neither count attempts nor pause between them. */
-    if (report.action == JUDGE_SEND && !call->ask->level && may_send(call))
+    if (report.action == JUDGE_SEND && !call->external->level && may_send(call))
         loop_timer_set(call->of->loop, &call->timer, report.retry_after_ms, attempt, call);
     else
         outside_call_report(call, report.action, v, report.retry_after_ms);
@@ -252,7 +256,8 @@ static void conclude(struct outside_call *call, struct judge_verdict *v) {
 /* A 401 did no work, and may only mean that the token was revoked. The attempt is repeated with a new
  * token, but not twice in a row. Returns whether it is. */
 static bool retry_with_new_token(struct outside_call *call, const struct http_answer *a) {
-    const struct services_entry *service = services_find(call->of->services, call->ask->service);
+    const struct services_entry *service =
+        services_find(call->of->services, call->external->service);
     call->token_rejected = !call->token_rejected && call->token && service && service->tokens &&
                            !a->error && a->status == 401;
     if (!call->token_rejected)
@@ -326,7 +331,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         .keyless = !call->sent_key,
         .action = call->messages.action != NULL,
         .partition = call->queue->destination != DESTINATION_NONE,
-        .has_queue_key = call->ask->has_queue_key,
+        .has_queue_key = call->external->has_queue_key,
         .withheld = !http_call_was_sent(a->call)};
     const struct rest_head head = {a->status, header_at, a};
     struct judge_verdict v;
@@ -334,7 +339,7 @@ static void on_reply(void *context, const struct http_answer *a) {
     if (v.class == JUDGE_SUCCESS)
         call->response = messages_response(
             &call->messages, a->body, a->body_bytes, &head, call->format,
-            nodes_limits(call->of->nodes, call->ask->level), &call->response_bytes, &v);
+            nodes_limits(call->of->nodes, call->external->level), &call->response_bytes, &v);
     outside_request_end_span(call,
                              v.class == JUDGE_SUCCESS ? MRN_CODE_OK
                              : v.code                 ? v.code
@@ -352,12 +357,12 @@ static void return_undeclared(struct outside_call *call) {
     struct judge_verdict v = {.code = MRN_CODE_UNIMPLEMENTED,
                               .retry_after_ms = call->policy.pause_max_ms};
     snprintf(v.message, sizeof v.message, "no application here declares %.100s/%.60s any more",
-             call->ask->service, call->ask->method);
+             call->external->service, call->external->method);
     mrn_log_warning("outside_not_declared",
                     "service=%s method=%s call=%" PRIu64
                     " do=\"activate a version that declares it: the gateway needs its types\"",
-                    call->ask->service, call->ask->method, call->ask->task);
-    if (call->ask->level)
+                    call->external->service, call->external->method, call->external->task);
+    if (call->external->level)
         postpone(call, JUDGE_SEND, &v);
     else
         postpone(call, call->state.held ? JUDGE_KEEP_HELD : JUDGE_RETURN, &v);
@@ -371,8 +376,8 @@ static void count_attempt(struct outside_call *call) {
 /* Ends an attempt that sent nothing, and that a retry would not improve. */
 static void turn_away(struct outside_call *call, uint32_t code, const char *why) {
     struct judge_verdict v = {.class = JUDGE_TURNED_AWAY, .code = code, .unsendable = true};
-    snprintf(v.message, sizeof v.message, "cannot send %.100s/%.60s: %.300s", call->ask->service,
-             call->ask->method, why);
+    snprintf(v.message, sizeof v.message, "cannot send %.100s/%.60s: %.300s",
+             call->external->service, call->external->method, why);
     text_clean_string(v.message);
     count_attempt(call);
     decide(call, &v);
@@ -480,7 +485,7 @@ static void log_protocol(const struct outside_call *call, struct services_entry 
                          const char *why) {
     if (!service->told_protocol)
         mrn_log_warning("outside_protocol_mismatch", "service=%s method=%s why=%s", service->name,
-                        call->ask->method, mrn_log_quote(why));
+                        call->external->method, mrn_log_quote(why));
     service->told_protocol = true;
 }
 
@@ -523,7 +528,7 @@ static void send_rest(struct outside_call *call, struct services_entry *service)
 static bool lacks_version(const struct outside_call *call) {
     return call->messages.catalog && !call->messages.exact &&
            (call->messages.action || call->format.rest ||
-            (call->ask->task_version && level_has(call->ask->level, FEATURE_LINES)));
+            (call->external->task_version && level_has(call->external->level, FEATURE_LINES)));
 }
 
 static void leave_for_version(struct outside_call *call) {
@@ -535,7 +540,7 @@ static void leave_for_version(struct outside_call *call) {
         mrn_log_warning("outside_version_unknown",
                         "service=%s call=%" PRIu64 " version=%" PRIu64
                         " why=%s do=\"if this persists, upgrade the nodes and the gateway\"",
-                        call->ask->service, call->ask->task, call->ask->task_version,
+                        call->external->service, call->external->task, call->external->task_version,
                         mrn_log_quote(why));
     }
     leave(call, why);
@@ -545,7 +550,7 @@ static void leave_for_version(struct outside_call *call) {
 static void apply_action_settings(struct outside_call *call, const struct services_entry *service) {
     const struct schema_method *action = call->messages.action;
     call->format = (struct messages_format){.proto = true};
-    call->policy = services_policy_of_action(service, call->ask->method);
+    call->policy = services_policy_of_action(service, call->external->method);
     call->sent_key = action->idempotent;
     call->state.action = true;
     call->state.reads = action->reads;
@@ -559,11 +564,11 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     enum http_rule_verb verb = rest && route && !route->error ? route->verb : HTTP_RULE_POST;
     call->format = (struct messages_format){
         .proto = service->proto, .rest = rest, .style = {service->form, service->json_names}};
-    call->policy = services_policy_of(service, call->ask->method);
+    call->policy = services_policy_of(service, call->external->method);
     outside_destination_limit_retries(call, service);
     if (!call->policy.has_wait_for_s && call->messages.semantics >= 2)
         call->policy.wait_for_s = WAIT_FOR_DEFAULT_S;
-    if (!call->ask->level) /* the nodes would hand out a returned call at once */
+    if (!call->external->level) /* the nodes would hand out a returned call at once */
         call->policy.wait_for_s = 0;
     if (is_unread(call)) /* releases a call that an earlier release held */
         call->policy.on_unusable = POLICY_UNUSABLE_EMPTY;
@@ -574,8 +579,8 @@ static void apply_settings(struct outside_call *call, const struct services_entr
 
 /* Returns false if the service has no room for the call's method. */
 static bool join_pace(struct outside_call *call) {
-    const char *method = call->ask->method;
-    if (call->is_paced || !level_has(call->ask->level, FEATURE_LINES))
+    const char *method = call->external->method;
+    if (call->is_paced || !level_has(call->external->level, FEATURE_LINES))
         return true;
     call->is_paced =
         pace_begin(&call->queue->pace, wire_name_id(method, strlen(method)),
@@ -585,8 +590,8 @@ static bool join_pace(struct outside_call *call) {
 
 static void attempt(void *context) {
     struct outside_call *call = context;
-    struct services_entry *service = services_find(call->of->services, call->ask->service);
-    if (!service || (outside_needs_level(service) && !call->ask->level) || !may_send(call)) {
+    struct services_entry *service = services_find(call->of->services, call->external->service);
+    if (!service || (outside_needs_level(service) && !call->external->level) || !may_send(call)) {
         outside_call_give_back(call);
         return;
     }
@@ -640,10 +645,10 @@ static void on_task(void *context, const struct mrn_gateway_answer *a) {
     /* A call that never waited, or whose result was forgotten, has no stage. */
     bool ended = !task || task->stage == MAROON__V1__STAGE__STAGE_ENDED ||
                  (facts && task->stage == MAROON__V1__STAGE__STAGE_UNKNOWN);
-    if (facts && facts->line && *call->ask->task_method) /* it differs after a checkpoint */
-        facts->line->version = call->ask->task_version;
+    if (facts && facts->line && *call->external->task_method) /* it differs after a checkpoint */
+        facts->line->version = call->external->task_version;
     messages_release(&call->messages);
-    bool exact = messages_find(call->ask, ended ? NULL : task, &call->messages);
+    bool exact = messages_find(call->external, ended ? NULL : task, &call->messages);
     if (facts)
         maroon__v1__task_facts__free_unpacked(facts, NULL);
     call->lookup_ns = call->lookup_ns ? call->lookup_ns : now_ns;
@@ -656,7 +661,7 @@ static void on_task(void *context, const struct mrn_gateway_answer *a) {
 static void fetch_task(void *context) {
     struct outside_call *call = context;
     Maroon__V1__TaskKey key = MAROON__V1__TASK_KEY__INIT;
-    key.id = call->ask->task;
+    key.id = call->external->task;
     call->question = nodes_read(call->of->nodes, "Show", &key, on_task, call);
     if (!call->question)
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_task, call);
@@ -665,9 +670,9 @@ static void fetch_task(void *context) {
 /* From level 8 on, the Ask names the version, which saves the read. */
 static void find_types(struct outside_call *call) {
     Maroon__V1__TaskLine task = MAROON__V1__TASK_LINE__INIT;
-    task.method = call->ask->task_method;
-    task.version = call->ask->task_version;
-    if (*task.method && messages_find(call->ask, &task, &call->messages))
+    task.method = call->external->task_method;
+    task.version = call->external->task_version;
+    if (*task.method && messages_find(call->external, &task, &call->messages))
         attempt(call);
     else
         fetch_task(call);
@@ -679,7 +684,7 @@ static void fetch_part(void *context);
 
 static void on_part(void *context, const struct mrn_gateway_answer *a) {
     struct outside_call *call = context;
-    ProtobufCBinaryData *request = &call->ask->request;
+    ProtobufCBinaryData *request = &call->external->request;
     call->question = NULL;
     if (!a->error && a->code == MRN_CODE_NOT_FOUND) { /* nobody needs it any more */
         outside_call_end(call);
@@ -689,7 +694,7 @@ static void on_part(void *context, const struct mrn_gateway_answer *a) {
         a->error || a->code ? NULL
                             : maroon__v1__part_response__unpack(NULL, a->length_bytes, a->bytes);
     bool usable = part && part->data.len > 0 &&
-                  part->data.len <= call->ask->long_request_bytes - request->len;
+                  part->data.len <= call->external->long_request_bytes - request->len;
     if (usable) {
         memcpy(request->data + request->len, part->data.data, part->data.len);
         request->len += part->data.len;
@@ -698,7 +703,7 @@ static void on_part(void *context, const struct mrn_gateway_answer *a) {
         maroon__v1__part_response__free_unpacked(part, NULL);
     if (!usable)
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_part, call);
-    else if (request->len < call->ask->long_request_bytes)
+    else if (request->len < call->external->long_request_bytes)
         fetch_part(call);
     else
         find_types(call);
@@ -708,7 +713,7 @@ static void fetch_part(void *context) {
     struct outside_call *call = context;
     Maroon__V1__PartRequest request = MAROON__V1__PART_REQUEST__INIT;
     request.ask = call->id;
-    request.offset_bytes = (uint32_t)call->ask->request.len;
+    request.offset_bytes = (uint32_t)call->external->request.len;
     call->question = nodes_read(call->of->nodes, "Part", &request, on_part, call);
     if (!call->question)
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_part, call);
@@ -716,12 +721,12 @@ static void fetch_part(void *context) {
 
 /* The request is freed with the Ask. */
 static void fetch_long_request(struct outside_call *call) {
-    Maroon__V1__Ask *ask = call->ask;
-    free(ask->request.data);
-    ask->request = (ProtobufCBinaryData){0, NULL};
-    if (ask->long_request_bytes <= PARTS_MESSAGE_BYTES)
-        ask->request.data = malloc(ask->long_request_bytes);
-    if (ask->request.data)
+    Maroon__V1__Ask *external = call->external;
+    free(external->request.data);
+    external->request = (ProtobufCBinaryData){0, NULL};
+    if (external->long_request_bytes <= PARTS_MESSAGE_BYTES)
+        external->request.data = malloc(external->long_request_bytes);
+    if (external->request.data)
         fetch_part(call);
     else
         outside_call_give_back(call);
@@ -739,8 +744,8 @@ static void fail_unfetched(struct outside_call *call) {
         "the external request is too large for a max-transaction-bytes of %u: raise it to 65536",
         nodes_limits(call->of->nodes, 0).transaction_bytes);
     mrn_log_warning("outside_request_too_large", "why=%s", mrn_log_quote(v.message));
-    call->ask = maroon__v1__ask__unpack(NULL, 0, NULL);
-    if (call->ask)
+    call->external = maroon__v1__ask__unpack(NULL, 0, NULL);
+    if (call->external)
         outside_call_report(call, JUDGE_FAIL_IF_UNSENT, &v, 0);
     else
         outside_call_end(call);
@@ -757,23 +762,24 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_ask, call);
         return;
     }
-    Maroon__V1__Ask *ask = call->ask =
+    Maroon__V1__Ask *external = call->external =
         a->code ? NULL : maroon__v1__ask__unpack(NULL, a->length_bytes, a->bytes);
-    if (!ask || ask->id != call->id) { /* nobody needs it any more */
+    if (!external || external->id != call->id) { /* nobody needs it any more */
         outside_call_end(call);
         return;
     }
     call->fetched_us = a->logical_time_us;
     call->fetched_ns = loop_now_ns(call->of->loop);
     call->state = (struct judge_call){.id = call->id,
-                                      .in_doubt = ask->level ? ask->in_doubt : ask->unknown > 0,
-                                      .held = outside_hold_of(ask),
-                                      .forced = ask->released,
-                                      .attempts = ask->attempts};
+                                      .in_doubt = external->level ? external->in_doubt
+                                                                  : external->unknown > 0,
+                                      .held = outside_hold_of(external),
+                                      .forced = external->released,
+                                      .attempts = external->attempts};
     /* In the reason for a hold, this would suggest that the work was not done. */
-    if (strncmp(ask->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) != 0)
-        snprintf(call->last_failure, sizeof call->last_failure, "%s", ask->message);
-    if (ask->long_request_bytes)
+    if (strncmp(external->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) != 0)
+        snprintf(call->last_failure, sizeof call->last_failure, "%s", external->message);
+    if (external->long_request_bytes)
         fetch_long_request(call);
     else
         find_types(call);
@@ -789,7 +795,7 @@ static void fetch_ask(void *context) {
 }
 
 void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
-                        bool has_room, const struct mrn_gateway_answer *ask) {
+                        bool has_room, const struct mrn_gateway_answer *external) {
     struct outside_call *call = calloc(1, sizeof *call);
     if (!call) /* its lease expires, and another gateway claims it */
         return;
@@ -802,8 +808,8 @@ void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claim
     outside_leases_add(call);
     if (!has_room || !may_send(call))
         outside_call_give_back(call);
-    else if (ask)
-        on_ask(call, ask);
+    else if (external)
+        on_ask(call, external);
     else
         fetch_ask(call);
 }

@@ -88,7 +88,7 @@ static uint32_t key_span_s(const struct outside_call *call, const struct service
         for (uint32_t m = 0; schema && m < schema->method_count; m++) {
             const struct schema_method *method = &schema->methods[m];
             if (method->idempotency_span_s && method->idempotency_span_s < span_s &&
-                !strcmp(method->name, call->ask->method) &&
+                !strcmp(method->name, call->external->method) &&
                 !strcmp(method->service, service->there))
                 span_s = method->idempotency_span_s;
         }

@@ -102,9 +102,9 @@ struct outside_call {
     struct outside_queue *queue;
     uint64_t id;
     enum outside_stage stage;
-    uint64_t claimed_ns;  /* its lease began no earlier; 0: another gateway may have had it since */
-    bool renewed;         /* a renewal has named it */
-    Maroon__V1__Ask *ask; /* NULL: not fetched yet */
+    uint64_t claimed_ns; /* its lease began no earlier; 0: another gateway may have had it since */
+    bool renewed;        /* a renewal has named it */
+    Maroon__V1__Ask *external;       /* NULL: not fetched yet */
     uint64_t fetched_us, fetched_ns; /* when it was, by the cluster's clock and by the loop's */
     struct messages messages;
     uint64_t lookup_ns;              /* when the first lookup of `messages` failed; 0: none has */
@@ -189,16 +189,17 @@ static inline uint64_t outside_now_ms(const struct outside *o) {
 /* Returns the logical time from which the service may have seen the call's key. A first claim that precedes the
  * call has the time of a gateway's clock. */
 static inline uint64_t outside_first_attempt_us(const struct outside_call *call) {
-    const Maroon__V1__Ask *ask = call->ask;
-    return ask->first_claimed_us > ask->begun_us ? ask->first_claimed_us : ask->begun_us;
+    const Maroon__V1__Ask *external = call->external;
+    return external->first_claimed_us > external->begun_us ? external->first_claimed_us
+                                                           : external->begun_us;
 }
 
 /* ---- attempts.c ---- */
 
 /* Starts work on a call whose lease began at `claimed_ns` or later, or returns it unless the service
- * `has_room`. `ask` is the response of Asked, or NULL if that is still to be read. */
+ * `has_room`. `external` is the response of Asked, or NULL if that is still to be read. */
 void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
-                        bool has_room, const struct mrn_gateway_answer *ask);
+                        bool has_room, const struct mrn_gateway_answer *external);
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage);
 /* Cancels whatever the call is waiting for. */
 void outside_call_abort(struct outside_call *call);
@@ -236,7 +237,7 @@ void outside_request_free(struct outside_request *request);
 /* ---- reports.c ---- */
 
 /* Returns the hold that the message of a claimed call records. */
-enum judge_hold outside_hold_of(const Maroon__V1__Ask *ask);
+enum judge_hold outside_hold_of(const Maroon__V1__Ask *external);
 /* Reports an action until the nodes have it, and then ends the call. `verdict` is that of the last
  * attempt, or NULL if the action comes from judge_before. SEND and RETURN leave the call with the nodes
  * for `retry_after_ms`, which they ignore below level 8. */

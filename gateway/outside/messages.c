@@ -27,40 +27,41 @@ static bool serves(const struct schema *schema, const char *name) {
 }
 
 static const struct schema_method *declaration_of(const struct schema *schema,
-                                                  const Maroon__V1__Ask *ask) {
+                                                  const Maroon__V1__Ask *external) {
     for (uint32_t i = 0; schema && i < schema->outside_count; i++)
-        if (!strcmp(schema->outside[i].service, ask->service) &&
-            !strcmp(schema->outside[i].name, ask->method))
+        if (!strcmp(schema->outside[i].service, external->service) &&
+            !strcmp(schema->outside[i].name, external->method))
             return &schema->outside[i];
     return NULL;
 }
 
 /* Returns the length of the request without the given fields of a patch, which come last. */
-static size_t declared_bytes(const Maroon__V1__Ask *ask) {
-    struct pb_reader field = {.rest = bytes_of(ask->request.data, ask->request.len)};
-    for (size_t rest_bytes = ask->request.len; pb_next(&field); rest_bytes = pb_length(field.rest))
+static size_t declared_bytes(const Maroon__V1__Ask *external) {
+    struct pb_reader field = {.rest = bytes_of(external->request.data, external->request.len)};
+    for (size_t rest_bytes = external->request.len; pb_next(&field);
+         rest_bytes = pb_length(field.rest))
         if (field.number == PATCH_GIVEN_NUMBER && pb_length(field.rest) == 0)
-            return ask->request.len - rest_bytes;
-    return ask->request.len;
+            return external->request.len - rest_bytes;
+    return external->request.len;
 }
 
 enum match { MATCH_NONE, MATCH_METHOD, MATCH_REQUEST, MATCH_APPLICATION, MATCH_VERSION };
 
 /* Applications that come from the key `applications` have only one version. */
 static enum match match_of(const struct catalog_service *service,
-                           const ProtobufCMethodDescriptor *method, const Maroon__V1__Ask *ask,
+                           const ProtobufCMethodDescriptor *method, const Maroon__V1__Ask *external,
                            const Maroon__V1__TaskLine *task) {
     bool own = task && service->schema && serves(service->schema, task->method);
     if (own && *service->code && service->version == task->version)
         return MATCH_VERSION;
-    if (!gateway_transcode_whole(method->input, ask->request.data, declared_bytes(ask)))
+    if (!gateway_transcode_whole(method->input, external->request.data, declared_bytes(external)))
         return MATCH_METHOD;
     if (!task || (!*service->code && (own || !service->schema)))
         return MATCH_VERSION;
     return own ? MATCH_APPLICATION : MATCH_REQUEST;
 }
 
-bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
+bool messages_find(const Maroon__V1__Ask *external, const Maroon__V1__TaskLine *task,
                    struct messages *ret_messages) {
     struct catalog *catalog = catalog_take();
     enum match best = MATCH_NONE;
@@ -68,17 +69,17 @@ bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
     for (uint32_t i = 0; catalog && i < catalog->outside_count && best != MATCH_VERSION; i++) {
         const struct catalog_service *service = &catalog->outside[i];
         const ProtobufCMethodDescriptor *method =
-            strcmp(service->descriptor->name, ask->service)
+            strcmp(service->descriptor->name, external->service)
                 ? NULL
                 : protobuf_c_service_descriptor_get_method_by_name(service->descriptor,
-                                                                   ask->method);
-        enum match match = method ? match_of(service, method, ask, task) : MATCH_NONE;
+                                                                   external->method);
+        enum match match = method ? match_of(service, method, external, task) : MATCH_NONE;
         if (match <= best)
             continue;
         best = match;
         size_t index = (size_t)(method - service->descriptor->methods);
         const struct http_rules *routes = &service->routes[index];
-        const struct schema_method *declared = declaration_of(service->schema, ask);
+        const struct schema_method *declared = declaration_of(service->schema, external);
         *ret_messages =
             (struct messages){.catalog = catalog,
                               .method = method,
@@ -102,9 +103,9 @@ void messages_release(struct messages *messages) {
 
 /* ---- the request ---- */
 
-char *messages_request(const struct messages *messages, const Maroon__V1__Ask *ask, bool proto,
+char *messages_request(const struct messages *messages, const Maroon__V1__Ask *external, bool proto,
                        size_t *ret_bytes) {
-    const ProtobufCBinaryData *request = &ask->request;
+    const ProtobufCBinaryData *request = &external->request;
     char *body = NULL;
     if (!messages->catalog)
         return NULL;

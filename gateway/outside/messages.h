@@ -29,15 +29,15 @@ struct messages_format {
     struct rest_style style;
 };
 
-/* Looks up the types of `ask`. `task` describes the durable call that made it, and is NULL if that
+/* Looks up the types of `external`. `task` describes the durable call that made it, and is NULL if that
  * has ended. Returns false if the gateway doesn't know the call's version yet; *ret_messages then
  * holds the closest match, if there is one. */
-bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
+bool messages_find(const Maroon__V1__Ask *external, const Maroon__V1__TaskLine *task,
                    struct messages *ret_messages);
 void messages_release(struct messages *messages);
 
 /* Returns the body of a Connect request, malloc'ed, or NULL if it cannot be encoded. */
-char *messages_request(const struct messages *messages, const Maroon__V1__Ask *ask, bool proto,
+char *messages_request(const struct messages *messages, const Maroon__V1__Ask *external, bool proto,
                        size_t *ret_bytes);
 
 struct messages_limits {

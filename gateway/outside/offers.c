@@ -112,12 +112,13 @@ void outside_offers_take(void *context, const struct mrn_gateway_answer *a, uint
     queue->pause_ms = 0;
     if (!lease.more || !queue->waiting)
         queue->waiting = lease.more;
-    struct mrn_gateway_answer ask = *a;
-    ask.bytes += sizeof lease;
-    ask.length_bytes -= sizeof lease;
+    struct mrn_gateway_answer external = *a;
+    external.bytes += sizeof lease;
+    external.length_bytes -= sizeof lease;
     const bool has_room =
         outside_queue_room(queue) > 0; /* it may have shrunk since it was offered */
-    outside_call_begin(queue, lease.ask, leased_ns, has_room, ask.length_bytes ? &ask : NULL);
+    outside_call_begin(queue, lease.ask, leased_ns, has_room,
+                       external.length_bytes ? &external : NULL);
     if (lease.more && !outside_offer_stands(queue))
         outside_claims_look(o);
 }

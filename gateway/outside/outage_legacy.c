@@ -30,6 +30,6 @@ uint64_t outage_legacy_delay_ms(const struct outside_call *call) {
     const struct outage_legacy *legacy = &call->queue->legacy;
     const uint64_t due_ms = legacy->outage.probe_ms, now_ms = outside_now_ms(call->of);
     const bool waits = call == legacy->probe && call->policy.wait_for_s && due_ms > now_ms &&
-                       !level_has(call->ask->level, FEATURE_LINES);
+                       !level_has(call->external->level, FEATURE_LINES);
     return waits ? due_ms - now_ms : 0;
 }

@@ -30,10 +30,11 @@ static bool starts_with(const char *text, const char *prefix) {
     return !strncmp(text, prefix, strlen(prefix));
 }
 
-enum judge_hold outside_hold_of(const Maroon__V1__Ask *ask) {
-    if (!starts_with(ask->message, HELD))
+enum judge_hold outside_hold_of(const Maroon__V1__Ask *external) {
+    if (!starts_with(external->message, HELD))
         return JUDGE_NOT_HELD;
-    return starts_with(ask->message, HELD_IN_DOUBT) ? JUDGE_HELD_IN_DOUBT : JUDGE_HELD_UNUSABLE;
+    return starts_with(external->message, HELD_IN_DOUBT) ? JUDGE_HELD_IN_DOUBT
+                                                         : JUDGE_HELD_UNUSABLE;
 }
 
 /* ---- filling in the report ---- */
@@ -63,8 +64,8 @@ static void describe_hold(struct outside_call *call, const char *prefix, const c
     mrn_log_warning("outside_held",
                     "service=%s method=%s call=%" PRIu64
                     " key=%s why=%s do=\"see maroonctl task show %" PRIu64 "\"",
-                    call->queue->name, call->ask->method, call->ask->task, call->ask->key,
-                    mrn_log_quote(call->report.message), call->ask->task);
+                    call->queue->name, call->external->method, call->external->task,
+                    call->external->key, mrn_log_quote(call->report.message), call->external->task);
 }
 
 /* ---- sending it ---- */
@@ -90,8 +91,8 @@ static void count_late(const struct outside_call *call) {
                     "service=%s method=%s call=%" PRIu64
                     " key=%s answer=%s do=\"maroonctl task show %" PRIu64
                     " reports whether the call continued without it\"",
-                    call->ask->service, call->ask->method, call->ask->task, call->ask->key,
-                    mrn_code_text(call->report.code), call->ask->task);
+                    call->external->service, call->external->method, call->external->task,
+                    call->external->key, mrn_code_text(call->report.code), call->external->task);
 }
 
 /* A response that the nodes refuse is held. An error that they refuse leaves the call in doubt, so
@@ -99,7 +100,8 @@ static void count_late(const struct outside_call *call) {
 static void on_refused(struct outside_call *call, const char *why) {
     struct outside_report *report = &call->report;
     mrn_log_warning("outside_answer_refused", "call=%" PRIu64 " service=%s why=%s",
-                    call->ask ? call->ask->task : 0, call->queue->name, mrn_log_quote(why));
+                    call->external ? call->external->task : 0, call->queue->name,
+                    mrn_log_quote(why));
     if (report->outcome != MAROON__V1__OUTCOME__OUTCOME_ANSWERED) {
         outside_call_end(call); /* its lease expires */
         return;
@@ -120,7 +122,7 @@ static void send_next_part(struct outside_call *call, const Maroon__V1__AnswerRe
         mrn_log_warning("outside_no_room",
                         "service=%s method=%s call=%" PRIu64
                         " bytes=%zu do=\"delete rows, or raise state-bytes\"",
-                        call->ask->service, call->ask->method, call->ask->task,
+                        call->external->service, call->external->method, call->external->task,
                         call->response_bytes);
     call->waits_for_room |= response->no_room;
     if (response->no_room)
@@ -167,7 +169,7 @@ static void on_reported(void *context, const struct mrn_gateway_answer *a) {
 }
 
 static struct messages_limits limits_of(const struct outside_call *call) {
-    return nodes_limits(call->of->nodes, call->ask ? call->ask->level : 0);
+    return nodes_limits(call->of->nodes, call->external ? call->external->level : 0);
 }
 
 static void select_part(struct outside_call *call, uint32_t part_bytes,
@@ -199,10 +201,10 @@ static struct nodes_question *submit(struct outside_call *call) {
     uint32_t part_bytes = limits_of(call).part_bytes;
     if (call->response_bytes > part_bytes)
         select_part(call, part_bytes, &request);
-    request.task = call->ask ? call->ask->task : 0;
+    request.task = call->external ? call->external->task : 0;
     request.again = report->again || call->state.reads; /* a read that timed out is not late */
     request.offer_end = outside_offer_update(call->queue);
-    if (call->ask && call->ask->level) {
+    if (call->external && call->external->level) {
         request.retry_after_us = report->retry_after_ms * 1000;
         request.attempts = call->attempts;
     }
@@ -213,7 +215,7 @@ static struct nodes_question *submit(struct outside_call *call) {
 static bool settles(const struct outside_call *call) {
     return call->report.outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED
                ? call->response_bytes <= limits_of(call).part_bytes
-               : call->report.retry_after_ms && call->ask->level;
+               : call->report.retry_after_ms && call->external->level;
 }
 
 static void send_report(struct outside_call *call) {
@@ -273,7 +275,7 @@ static void queue_report(struct outside_call *call) {
 void outside_call_report(struct outside_call *call, enum judge_action action,
                          const struct judge_verdict *v, uint64_t retry_after_ms) {
     const Maroon__V1__Outcome outcome =
-        (Maroon__V1__Outcome)judge_outcome_of(&call->state, action, v, call->ask->level);
+        (Maroon__V1__Outcome)judge_outcome_of(&call->state, action, v, call->external->level);
     const char *last = *call->last_failure ? call->last_failure : "no result was recorded";
     switch (action) {
     case JUDGE_DELIVER: describe(call, outcome, v->code, "", v->message); break;
@@ -293,7 +295,7 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
                       last);
         break;
     case JUDGE_HOLD_UNKNOWABLE: describe_hold(call, HELD_IN_DOUBT ": ", last); break;
-    case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
+    case JUDGE_KEEP_HELD: describe_hold(call, "", call->external->message); break;
     }
     call->report.retry_after_ms = retry_after_ms;
     queue_report(call);

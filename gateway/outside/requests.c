@@ -113,7 +113,7 @@ static char *shapes_header(const struct schema_method *action) {
 static int make_connect(const struct outside_call *call, const struct services_entry *service,
                         struct outside_request *request) {
     request->body =
-        messages_request(&call->messages, call->ask, call->format.proto, &request->body_bytes);
+        messages_request(&call->messages, call->external, call->format.proto, &request->body_bytes);
     if (!request->body)
         return MRN_ERR_NOT_FOUND;
     snprintf(request->timeout, sizeof request->timeout, "Connect-Timeout-Ms: %u",
@@ -127,7 +127,8 @@ static int make_connect(const struct outside_call *call, const struct services_e
     if (call->messages.action && call->messages.bounds &&
         !(request->field_headers = shapes_header(call->messages.action)))
         return MRN_ERR_NO_MEMORY;
-    if (asprintf(&request->url, "%s/%s/%s", service->url, service->there, call->ask->method) >= 0)
+    if (asprintf(&request->url, "%s/%s/%s", service->url, service->there, call->external->method) >=
+        0)
         return 0;
     request->url = NULL;
     return MRN_ERR_NO_MEMORY;
@@ -175,9 +176,9 @@ static int make_rest(const struct outside_call *call, const struct services_entr
                      struct outside_request *request, char *ret_error) {
     const struct http_rule *route = call->messages.route;
     struct rest_request rest;
-    int error =
-        rest_request_make(route, call->format.style, call->messages.method->input,
-                          call->ask->request.data, call->ask->request.len, &rest, ret_error);
+    int error = rest_request_make(route, call->format.style, call->messages.method->input,
+                                  call->external->request.data, call->external->request.len, &rest,
+                                  ret_error);
     if (error)
         return error;
     request->verb = http_rule_verb_name(route->verb);
@@ -229,22 +230,22 @@ void outside_request_free(struct outside_request *request) {
 /* A gateway that exports no spans passes on the request's span. Returns false if the call has no context. */
 static bool begin_span(struct outside_call *call, const struct outside_request *request,
                        struct otlp_headers *ret_headers) {
-    const Maroon__V1__Ask *ask = call->ask;
-    if (!ask->trace.len || ask->trace.len > sizeof(struct wire_trace_context))
+    const Maroon__V1__Ask *external = call->external;
+    if (!external->trace.len || external->trace.len > sizeof(struct wire_trace_context))
         return false;
     struct wire_trace_context parent = {0};
-    memcpy(&parent, ask->trace.data, ask->trace.len);
-    if (wire_trace_context_bytes(&parent) != ask->trace.len)
+    memcpy(&parent, external->trace.data, external->trace.len);
+    if (wire_trace_context_bytes(&parent) != external->trace.len)
         return false;
 
     call->span = parent.state.unsampled
                      ? NULL
-                     : otlp_span_begin(&parent, OTLP_CLIENT, ask->service, ask->method);
+                     : otlp_span_begin(&parent, OTLP_CLIENT, external->service, external->method);
     if (call->span) {
-        call->span->call = ask->task;
+        call->span->call = external->task;
         call->span->has_call = true;
-        call->span->version = ask->task_version;
-        call->span->attempt = ask->attempts + call->attempts + 1;
+        call->span->version = external->task_version;
+        call->span->attempt = external->attempts + call->attempts + 1;
         call->span->rpc = call->format.rest ? OTLP_NO_RPC : OTLP_CONNECT;
         snprintf(call->span->verb, sizeof call->span->verb, "%s",
                  request->verb ? request->verb : "POST");
@@ -301,7 +302,7 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
     for (size_t i = 0; i < request->header_count; i++)
         options.headers[count++] = request->headers[i];
     if (*key_header) {
-        snprintf(key, sizeof key, "%s: %s", key_header, call->ask->key);
+        snprintf(key, sizeof key, "%s: %s", key_header, call->external->key);
         options.headers[count++] = key;
     }
     if (call->token) {

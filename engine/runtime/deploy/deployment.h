@@ -67,7 +67,7 @@ struct module_facts {
 #define EPOCH_LEASES_MAX 256 /* belongs to the level */
 
 struct epoch_lease { /* runtime/leases.h */
-    uint64_t ask;
+    uint64_t external;
     uint32_t offer_index, number, request_bytes;
 };
 

@@ -65,12 +65,12 @@ static bool may_own_call(const struct runtime *runtime, uint32_t application, ui
 static uint64_t find_external_call(const struct runtime *runtime, uint32_t application) {
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
-        runtime_generations_at(asks, i, &ask);
-        if (external_is_open(&ask) &&
-            any_version_declares(runtime, application, external_service(&ask)) &&
-            may_own_call(runtime, application, ask.task))
-            return ask.task;
+        struct maroon_outside external;
+        runtime_generations_at(asks, i, &external);
+        if (external_is_open(&external) &&
+            any_version_declares(runtime, application, external_service(&external)) &&
+            may_own_call(runtime, application, external.task))
+            return external.task;
     }
     return 0;
 }

@@ -472,17 +472,17 @@ void report_compensation(struct runtime *runtime, const struct maroon_task *task
 }
 
 void report_external(struct runtime *runtime, const struct maroon_task *task,
-                     const struct maroon_outside *ask, uint32_t code, const void *message,
+                     const struct maroon_outside *external, uint32_t code, const void *message,
                      size_t message_bytes) {
-    const struct maroon_task expired = {.id = ask->task};
+    const struct maroon_task expired = {.id = external->task};
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
     if (code == MRN_CODE_OK)
         return;
     struct failure failure =
         task_failure(runtime, task != NULL ? task : &expired,
-                     ask->undoes ? APP_LOG_COMPENSATION : APP_LOG_EXTERNAL, code);
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
-    if (ask->undoes)
+                     external->undoes ? APP_LOG_COMPENSATION : APP_LOG_EXTERNAL, code);
+    runtime_outside_name(runtime, external->text, external->names_bytes, name);
+    if (external->undoes)
         snprintf(failure.prefix, sizeof failure.prefix,
                  "compensation %s failed and will be retried", name);
     else

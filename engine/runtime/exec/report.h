@@ -84,7 +84,7 @@ void report_compensation(struct runtime *runtime, const struct maroon_task *task
 /* An external call that is a compensation, or whose response no method will read, has its result.
  * Call this before the call's row is deleted. `task` is NULL if the caller's row has expired. */
 void report_external(struct runtime *runtime, const struct maroon_task *task,
-                     const struct maroon_outside *ask, uint32_t code, const void *message,
+                     const struct maroon_outside *external, uint32_t code, const void *message,
                      size_t message_bytes);
 
 /* No code has received the error of this external or child call. */

@@ -18,20 +18,20 @@ static bool has_actions(const struct runtime *runtime, uint32_t code, uint64_t s
 }
 
 /* The active versions stand in for that of a call that has ended. */
-bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outside *ask) {
+bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outside *external) {
     struct maroon_task task;
     if (!runtime_has(runtime, FEATURE_ACTIONS))
         return false;
     for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
         if (has_actions(runtime, runtime_catalogue(runtime)->applications[i].active,
-                        external_service(ask)))
+                        external_service(external)))
             return true;
-    return tasks_read(runtime, ask->task, &task) &&
-           has_actions(runtime, task.code, external_service(ask));
+    return tasks_read(runtime, external->task, &task) &&
+           has_actions(runtime, task.code, external_service(external));
 }
 
-void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *ask) {
+void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *external) {
     runtime->counters.missing_workers +=
-        strncmp(ask->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) == 0 &&
-        region(runtime)->logical_time_us >= ask->begun_us + RESTART_US;
+        strncmp(external->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) == 0 &&
+        region(runtime)->logical_time_us >= external->begun_us + RESTART_US;
 }

@@ -8,10 +8,10 @@
 
 /* Whether the call may be one of an action. A gateway of an earlier release must not get it: it would
  * repeat an action that is not idempotent. */
-bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outside *external);
 
 /* Counts a call that a gateway has returned unsent, if it has been waiting for a worker for a while.
  * The count raises an alarm. */
-void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *ask);
+void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *external);
 
 #endif

@@ -40,13 +40,13 @@ static void adopt_watches(const struct maroon_task *task, struct history_list hi
 
 static void pin_externals(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    while (task->asks > 0 && maroon_outside_next(&scan, &ask)) {
-        if (external_label(&ask).is_pinned || MUTANT(saga_move_keeps_positions))
+    struct maroon_outside external;
+    while (task->asks > 0 && maroon_outside_next(&scan, &external)) {
+        if (external_label(&external).is_pinned || MUTANT(saga_move_keeps_positions))
             continue;
-        tasks_pin_external(task, &ask);
-        tasks_pin_release(&ask);
-        external_save(&ask);
+        tasks_pin_external(task, &external);
+        tasks_pin_release(&external);
+        external_save(&external);
     }
 }
 

@@ -76,17 +76,18 @@ uint64_t tasks_fault_deadline_us(const struct runtime *runtime, const struct mar
 
 /* Finds the external call whose fault has blocked the call. */
 static bool find_fault(const struct runtime *runtime, const struct maroon_task *task,
-                       struct maroon_outside *ret_ask) {
+                       struct maroon_outside *ret_external) {
     if (call_state_of(task) != CALL_BLOCKED)
         return false;
 
     const struct reason_mark mark = blocking_mark(runtime, task);
-    return mark.is_fault && maroon_outside_get(mark.call, ret_ask) && ret_ask->task == task->id;
+    return mark.is_fault && maroon_outside_get(mark.call, ret_external) &&
+           ret_external->task == task->id;
 }
 
 uint64_t tasks_retried_fault(const struct runtime *runtime, const struct maroon_task *task) {
-    struct maroon_outside ask;
-    return find_fault(runtime, task, &ask) && external_is_open(&ask) ? ask.id : 0;
+    struct maroon_outside external;
+    return find_fault(runtime, task, &external) && external_is_open(&external) ? external.id : 0;
 }
 
 /* ---- blocking ---- */
@@ -147,10 +148,10 @@ static void block(void *user) {
     call_pause(b->runtime, &task, b->reason, call_turn_now(b->runtime));
 
     /* If an earlier step has received the fault, it is in the call's memory, and a response would not help. */
-    struct maroon_outside ask;
-    if (find_fault(b->runtime, &task, &ask) && external_get(&ask, EXTERNAL_IS_FAULT) &&
-        external_get(&ask, EXTERNAL_IS_UNRECEIVED))
-        external_retry_fault(&ask);
+    struct maroon_outside external;
+    if (find_fault(b->runtime, &task, &external) && external_get(&external, EXTERNAL_IS_FAULT) &&
+        external_get(&external, EXTERNAL_IS_UNRECEIVED))
+        external_retry_fault(&external);
 }
 
 bool tasks_block(struct runtime *runtime, const struct task_step *step, const struct schema *schema,

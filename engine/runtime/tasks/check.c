@@ -69,11 +69,12 @@ static uint64_t count_pieces(const struct runtime *runtime, enum piece_kind kind
 }
 
 /* A suspended method collects a request that has no pin by its position. */
-static bool has_valid_position(const struct runtime *runtime, const struct maroon_outside *ask) {
-    const struct request_label label = external_label(ask);
+static bool has_valid_position(const struct runtime *runtime,
+                               const struct maroon_outside *external) {
+    const struct request_label label = external_label(external);
     struct maroon_task task;
     if (label.is_pinned || !runtime_has(runtime, FEATURE_REQUEST_KINDS) ||
-        !tasks_read(runtime, ask->task, &task) || task.code == 0)
+        !tasks_read(runtime, external->task, &task) || task.code == 0)
         return true;
     if (call_has_ended(&task) || call_unpaused(runtime, &task).stage == MAROON_STAGE_UNDOING)
         return true;
@@ -81,7 +82,7 @@ static bool has_valid_position(const struct runtime *runtime, const struct maroo
     const struct schema *schema = tasks_schema_of(runtime, &task);
     return schema == NULL ||
            (label.position < schema->outside_count &&
-            tasks_external_named(runtime, schema, ask) == &schema->outside[label.position]);
+            tasks_external_named(runtime, schema, external) == &schema->outside[label.position]);
 }
 
 /* Undo steps and outside calls: each has its request, and answers belong to some. */
@@ -96,13 +97,13 @@ static const char *check_later(const struct runtime *runtime, uint64_t undos) {
         texts += pieces_room(undo.names_bytes + undo.request_bytes) / pieces_room(1);
     }
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
-        runtime_generations_at(asks, i, &ask);
-        if (!has_valid_position(runtime, &ask))
+        struct maroon_outside external;
+        runtime_generations_at(asks, i, &external);
+        if (!has_valid_position(runtime, &external))
             return "tasks: an external call has the position of another method";
-        if (ask.undoes == 0)
-            texts += pieces_room(ask.names_bytes + ask.request_bytes) / pieces_room(1);
-        answers += pieces_room(ask.answer_bytes) / pieces_room(1);
+        if (external.undoes == 0)
+            texts += pieces_room(external.names_bytes + external.request_bytes) / pieces_room(1);
+        answers += pieces_room(external.answer_bytes) / pieces_room(1);
     }
     if (undos != runtime_generations_count(steps))
         return "tasks: an undo step of no call";
@@ -121,12 +122,12 @@ static const char *check_holds(const struct runtime *runtime) {
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     uint64_t held = 0, found = 0;
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
+        struct maroon_outside external;
         struct maroon_delivery delivery;
-        runtime_generations_at(asks, i, &ask);
-        found += runtime_generations_read(deliveries, &ask.id, &delivery);
-        held += tasks_is_held(runtime, &ask);
-        if (tasks_is_held(runtime, &ask) != (delivery.held_us != 0))
+        runtime_generations_at(asks, i, &external);
+        found += runtime_generations_read(deliveries, &external.id, &delivery);
+        held += tasks_is_held(runtime, &external);
+        if (tasks_is_held(runtime, &external) != (delivery.held_us != 0))
             return "tasks: an external call and its delivery disagree about a hold";
     }
     if (found != runtime_generations_count(deliveries))
@@ -160,12 +161,13 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     }
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
-        runtime_generations_at(asks, i, &ask);
-        sums->ask_traces += pieces_room(tasks_trace_external_bytes(runtime, &ask)) / pieces_room(1);
-        sums->claimed_bytes += tasks_claimed_room(&ask);
-        sums->deadlines += tasks_deadline_of(runtime, ask.id) != 0;
-        if (ask.undoes == 0 && !add_pin(runtime, sums, external_label(&ask)))
+        struct maroon_outside external;
+        runtime_generations_at(asks, i, &external);
+        sums->ask_traces +=
+            pieces_room(tasks_trace_external_bytes(runtime, &external)) / pieces_room(1);
+        sums->claimed_bytes += tasks_claimed_room(&external);
+        sums->deadlines += tasks_deadline_of(runtime, external.id) != 0;
+        if (external.undoes == 0 && !add_pin(runtime, sums, external_label(&external)))
             return "tasks: an external call is pinned to no version";
     }
     const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;

@@ -80,15 +80,15 @@ void tasks_pin_move(struct request_label label, uint32_t code) {
     pin_store(label.text, (struct pin){pin.key, code});
 }
 
-void tasks_pin_release(const struct maroon_outside *ask) {
+void tasks_pin_release(const struct maroon_outside *external) {
     const struct runtime *runtime = module_current->runtime;
     struct pin pin;
-    if (!tasks_pin_read(runtime, external_label(ask), &pin) || pin.code == 0 ||
-        external_is_open(ask) || external_get(ask, EXTERNAL_IS_FAULT) ||
+    if (!tasks_pin_read(runtime, external_label(external), &pin) || pin.code == 0 ||
+        external_is_open(external) || external_get(external, EXTERNAL_IS_FAULT) ||
         !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES))
         return;
 
-    tasks_pin_move(external_label(ask), 0);
+    tasks_pin_move(external_label(external), 0);
 }
 
 void tasks_pin_new(const struct maroon_task *task, uint64_t text) {
@@ -99,12 +99,13 @@ void tasks_pin_new(const struct maroon_task *task, uint64_t text) {
     store(task, &checkpoint);
 }
 
-void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask) {
-    struct request_label label = external_label(ask);
-    const uint64_t key = tasks_key_number(label.key_counter, ask->place);
-    pin_store(ask->text, (struct pin){key + MUTANT(workflow_checkpoint_changes_key), task->code});
+void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *external) {
+    struct request_label label = external_label(external);
+    const uint64_t key = tasks_key_number(label.key_counter, external->place);
+    pin_store(external->text,
+              (struct pin){key + MUTANT(workflow_checkpoint_changes_key), task->code});
     label.is_pinned = true;
-    external_set_label(ask, label);
+    external_set_label(external, label);
 }
 
 /* A compensation without a counter would get its key from a place, so it gets a new number. */
@@ -168,10 +169,10 @@ uint32_t tasks_compensation_code(const struct runtime *runtime, const struct mar
 /* Level 10 takes the version of the call's next step. That is the active one if the call has ended in its first step. */
 static const struct schema *version_of_request(struct runtime *runtime,
                                                const struct maroon_task *task,
-                                               const struct maroon_outside *ask) {
+                                               const struct maroon_outside *external) {
     struct method_entry next;
     struct pin pin;
-    if (tasks_pin_read(runtime, external_label(ask), &pin) && pin.code != 0)
+    if (tasks_pin_read(runtime, external_label(external), &pin) && pin.code != 0)
         return runtime->deployment->codes[pin.code - 1];
     if (runtime_has(runtime, FEATURE_REQUEST_KINDS))
         return tasks_schema_of(runtime, task);
@@ -180,13 +181,13 @@ static const struct schema *version_of_request(struct runtime *runtime,
 
 struct external_method tasks_external_method(struct runtime *runtime,
                                              const struct maroon_task *task,
-                                             const struct maroon_outside *ask) {
-    const struct schema *schema = version_of_request(runtime, task, ask);
-    const uint32_t position = external_label(ask).position;
+                                             const struct maroon_outside *external) {
+    const struct schema *schema = version_of_request(runtime, task, external);
+    const uint32_t position = external_label(external).position;
     if (schema == NULL)
         return (struct external_method){0};
     if (runtime_has(runtime, FEATURE_REQUEST_KINDS))
-        return (struct external_method){schema, tasks_external_named(runtime, schema, ask)};
+        return (struct external_method){schema, tasks_external_named(runtime, schema, external)};
     return (struct external_method){
         schema, position < schema->outside_count ? &schema->outside[position] : NULL};
 }
@@ -224,13 +225,15 @@ void tasks_deadline_delete(uint64_t id) {
 /* Returns the id of the unfinished external call or child at a place of a wait's flags, or 0. */
 static uint64_t unfinished_at(const struct maroon_task *task, uint32_t first) {
     for (uint64_t place = first; place < task->places; place += TASKS_WAIT_PLACES) {
-        struct maroon_outside_scan asks = maroon_outside_by_task_from(task->id, (uint32_t)place);
+        struct maroon_outside_scan externals =
+            maroon_outside_by_task_from(task->id, (uint32_t)place);
         struct maroon_child_scan links =
             maroon_child_by_parent_from(task->id, CHILD_RUNNING, (uint32_t)place);
-        struct maroon_outside ask;
+        struct maroon_outside external;
         struct maroon_child link;
-        if (maroon_outside_next(&asks, &ask) && ask.place == place && external_is_open(&ask))
-            return ask.id;
+        if (maroon_outside_next(&externals, &external) && external.place == place &&
+            external_is_open(&external))
+            return external.id;
         if (maroon_child_next(&links, &link) && link.place == place)
             return link.id;
     }

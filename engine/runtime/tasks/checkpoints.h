@@ -93,7 +93,7 @@ void tasks_deadline_delete(uint64_t id);
 /* Pins a new external call or compensation of a call with a checkpoint. */
 void tasks_pin_new(const struct maroon_task *task, uint64_t text);
 /* Pins an external call that has no pin. The caller saves it. */
-void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *ask);
+void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *external);
 /* The call is about to change to this version. O(its compensations). */
 void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code);
 /* Returns the version that has the method of such a compensation. Anywhere. */
@@ -105,7 +105,7 @@ void tasks_pin_delete(struct request_label label);
 /* Pins the request to another version, or with 0 to none. It keeps its key. */
 void tasks_pin_move(struct request_label label, uint32_t code);
 /* Lets go of the version once the request cannot be sent again. */
-void tasks_pin_release(const struct maroon_outside *ask);
+void tasks_pin_release(const struct maroon_outside *external);
 
 struct external_method {
     const struct schema *schema;
@@ -114,14 +114,14 @@ struct external_method {
 /* Finds the method of an open request of a call that has not ended, in the version that made the request. */
 struct external_method tasks_external_method(struct runtime *runtime,
                                              const struct maroon_task *task,
-                                             const struct maroon_outside *ask);
+                                             const struct maroon_outside *external);
 
 /* ---- external_calls.c and children.c ---- */
 
 /* Returns the method of `schema` that has the stored name of the request's method, or NULL. */
 const struct schema_method *tasks_external_named(const struct runtime *runtime,
                                                  const struct schema *schema,
-                                                 const struct maroon_outside *ask);
+                                                 const struct maroon_outside *external);
 
 /* These two give up the received calls below the place `expired`, and renumber the others from `next` on,
  * those below `expired` last. They return the next free place. */

@@ -94,34 +94,36 @@ bool tasks_externals_due(const struct runtime *runtime, uint64_t service) {
            tasks_lines_exist(runtime, (uint32_t)service);
 }
 
-bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask) {
+bool tasks_external_is_paused(const struct runtime *runtime,
+                              const struct maroon_outside *external) {
     struct maroon_task task;
-    return tasks_read(runtime, ask->task, &task) && call_is_paused(&task) &&
+    return tasks_read(runtime, external->task, &task) && call_is_paused(&task) &&
            !tasks_sends_while_blocked(runtime, &task);
 }
 
 /* ---- services of which no gateway takes calls ---- */
 
-/* The first call of this service that a gateway can have from this time on, or after the one in `ask` if there
- * is one; `ask` has id 0 before. Also outside of module_system. */
+/* The first call of this service that a gateway can have from this time on, or after the one in `external` if there
+ * is one; `external` has id 0 before. Also outside of module_system. */
 static bool next_ask(const struct runtime *runtime, uint64_t service, uint64_t from_us,
-                     struct maroon_outside *ask) {
+                     struct maroon_outside *external) {
     const struct row_table *table = tasks_table(runtime, TASKS_TABLE_OUTSIDE);
-    const uint64_t key[3] = {service, ask->id != 0 ? ask->free_us : from_us, ask->id};
+    const uint64_t key[3] = {service, external->id != 0 ? external->free_us : from_us,
+                             external->id};
     const uint64_t *found =
-        runtime_btree_above(&runtime->rows.btrees[table->first_index], key, ask->id == 0);
+        runtime_btree_above(&runtime->rows.btrees[table->first_index], key, external->id == 0);
     return found != NULL && found[0] == service &&
-           runtime_generations_read(&table->rows, &found[2], ask);
+           runtime_generations_read(&table->rows, &found[2], external);
 }
 
 /* Gateways that can call it have as many as they may, and keep them. */
 static bool is_under_way(const struct runtime *runtime, uint64_t service) {
     uint64_t now_us = tasks_service_us(runtime);
-    struct maroon_outside ask = {.id = 0};
-    for (uint32_t i = 0;
-         next_ask(runtime, service, now_us + 1, &ask) && ask.free_us <= now_us + TASKS_LEASE_US;
+    struct maroon_outside external = {.id = 0};
+    for (uint32_t i = 0; next_ask(runtime, service, now_us + 1, &external) &&
+                         external.free_us <= now_us + TASKS_LEASE_US;
          i++)
-        if (ask.gateway != 0 || i == UNTAKEN_LOOKED_AT)
+        if (external.gateway != 0 || i == UNTAKEN_LOOKED_AT)
             return true;
     return false;
 }
@@ -129,14 +131,14 @@ static bool is_under_way(const struct runtime *runtime, uint64_t service) {
 /* The name of the service, if one of its calls could be made and is not. */
 static bool waits_long(const struct runtime *runtime, uint64_t service, char ret_name[200]) {
     uint64_t now_us = tasks_service_us(runtime);
-    struct maroon_outside ask = {.id = 0};
-    for (uint32_t i = 0; i < UNTAKEN_LOOKED_AT && next_ask(runtime, service, 0, &ask) &&
-                         ask.free_us <= now_us && now_us - ask.free_us >= UNTAKEN_US;
+    struct maroon_outside external = {.id = 0};
+    for (uint32_t i = 0; i < UNTAKEN_LOOKED_AT && next_ask(runtime, service, 0, &external) &&
+                         external.free_us <= now_us && now_us - external.free_us >= UNTAKEN_US;
          i++) {
-        if (tasks_external_is_paused(runtime, &ask))
+        if (tasks_external_is_paused(runtime, &external))
             continue;
-        pieces_read(runtime, ask.text, PIECE_ASK, 0, ret_name,
-                    ask.names_bytes < 200 ? ask.names_bytes : 200);
+        pieces_read(runtime, external.text, PIECE_ASK, 0, ret_name,
+                    external.names_bytes < 200 ? external.names_bytes : 200);
         ret_name[199] = '\0';
         return true;
     }
@@ -159,20 +161,21 @@ bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]) {
 /* ---- Claim ---- */
 
 /* Logical time that is ahead does not advance during an outage, so it cannot tell the age of a key alone. */
-static void note_clock(const struct maroon_claim_request *request, struct maroon_outside *ask) {
-    if (request->clock_us != 0 && request->clock_us < ask->claimed_us &&
+static void note_clock(const struct maroon_claim_request *request,
+                       struct maroon_outside *external) {
+    if (request->clock_us != 0 && request->clock_us < external->claimed_us &&
         runtime_has(runtime_here(), FEATURE_FIRST_ATTEMPTS))
-        ask->claimed_us = request->clock_us;
+        external->claimed_us = request->clock_us;
 }
 
 static void renew(const struct maroon_claim_request *request,
                   struct maroon_claim_response *response) {
     for (uint32_t i = 0; i < request->held_count; i++) {
-        struct maroon_outside ask;
-        if (maroon_outside_get(request->held[i], &ask) && external_is_open(&ask) &&
-            ask.gateway == request->gateway) {
-            note_clock(request, &ask);
-            external_renew(&ask);
+        struct maroon_outside external;
+        if (maroon_outside_get(request->held[i], &external) && external_is_open(&external) &&
+            external.gateway == request->gateway) {
+            note_clock(request, &external);
+            external_renew(&external);
         } else {
             response->over[response->over_count++] = request->held[i];
         }
@@ -204,33 +207,36 @@ static bool has_active_routes(const struct runtime *runtime, uint64_t service) {
 
 /* Older gateways would fail a long request, and misread the types of ABI 2. They would also ignore a
  * route, and report the service's 404 as a refusal. */
-static bool needs_long_messages(const struct runtime *runtime, const struct maroon_outside *ask) {
+static bool needs_long_messages(const struct runtime *runtime,
+                                const struct maroon_outside *external) {
     struct maroon_task task;
     if (!tasks_has_large_calls(runtime))
         return false;
-    if (ask->request_bytes > tasks_part_bytes(runtime))
+    if (external->request_bytes > tasks_part_bytes(runtime))
         return true;
-    const struct schema *schema = tasks_read(runtime, ask->task, &task) && task.code != 0
+    const struct schema *schema = tasks_read(runtime, external->task, &task) && task.code != 0
                                       ? runtime->deployment->codes[task.code - 1]
                                       : NULL;
-    return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, external_service(ask));
+    return schema != NULL ? schema->abi == 2
+                          : has_active_routes(runtime, external_service(external));
 }
 
 /* It also returns false if it holds the call because of a restore. */
-bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
+bool tasks_external_lease(struct maroon_outside *external, uint64_t gateway, uint32_t mark) {
     struct runtime *runtime = runtime_here();
-    const bool paused = tasks_external_is_paused(runtime, ask) || ask->id >= RUNTIME_FRESH_NUMBER;
-    if (ask->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
-        tasks_claim_ended(ask, 0, true);
-    if (!paused && tasks_hold_restored(ask))
+    const bool paused =
+        tasks_external_is_paused(runtime, external) || external->id >= RUNTIME_FRESH_NUMBER;
+    if (external->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
+        tasks_claim_ended(external, 0, true);
+    if (!paused && tasks_hold_restored(external))
         return false;
 
     const uint64_t now_us = tasks_service_us(runtime);
-    const uint64_t due_us = paused ? now_us + PAUSED_US : tasks_queue_take_turn(runtime, ask);
+    const uint64_t due_us = paused ? now_us + PAUSED_US : tasks_queue_take_turn(runtime, external);
     if (due_us > now_us)
-        external_schedule(ask, due_us);
+        external_schedule(external, due_us);
     else
-        external_claim(ask, gateway, mark);
+        external_claim(external, gateway, mark);
     return due_us <= now_us;
 }
 
@@ -244,19 +250,20 @@ struct claiming {
     struct maroon_claim_response *response;
 };
 
-static enum lines_verdict take(void *user, struct maroon_outside *ask) {
+static enum lines_verdict take(void *user, struct maroon_outside *external) {
     const struct runtime *runtime = runtime_here();
     const struct maroon_claim_request *request = ((struct claiming *)user)->request;
     struct maroon_claim_response *response = ((struct claiming *)user)->response;
-    if ((!request->long_messages && needs_long_messages(runtime, ask)) ||
-        (!request->actions && tasks_may_be_action(runtime, ask)) || !tasks_claim_fits(runtime, ask))
+    if ((!request->long_messages && needs_long_messages(runtime, external)) ||
+        (!request->actions && tasks_may_be_action(runtime, external)) ||
+        !tasks_claim_fits(runtime, external))
         return LINES_SKIPPED;
 
     const uint32_t mark =
         makes_offer(request) ? tasks_lease_mark(request->next_lease + response->asks_count) : 0;
-    if (!tasks_external_lease(ask, request->gateway, mark))
+    if (!tasks_external_lease(external, request->gateway, mark))
         return LINES_POSTPONED;
-    response->asks[response->asks_count++].id = ask->id;
+    response->asks[response->asks_count++].id = external->id;
     return LINES_TAKEN;
 }
 
@@ -307,12 +314,13 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
     uint64_t now_us = tasks_service_us(runtime);
     for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++) {
         struct maroon_outside_scan scan = maroon_outside_by_service(request->services[i]);
-        struct maroon_outside ask;
+        struct maroon_outside external;
         uint32_t unsorted = 0;
         for (uint64_t seen = response->count;
-             seen < COUNTED_MAX && maroon_outside_next(&scan, &ask) && ask.free_us <= now_us;
+             seen < COUNTED_MAX && maroon_outside_next(&scan, &external) &&
+             external.free_us <= now_us;
              seen++)
-            unsorted += tasks_claim_fits(runtime, &ask);
+            unsorted += tasks_claim_fits(runtime, &external);
         response->count += unsorted;
         if (runtime_has(runtime, FEATURE_LINES))
             tasks_lines_count(request, request->services[i], unsorted, response);
@@ -329,37 +337,38 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
 
 enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_ask *response) {
     struct mrn_context *context = module_current->context;
-    struct maroon_outside ask;
-    if (!maroon_outside_get(request->id, &ask) || !external_is_open(&ask))
+    struct maroon_outside external;
+    if (!maroon_outside_get(request->id, &external) || !external_is_open(&external))
         return mrn_fail(context, MRN_CODE_NOT_FOUND, "nobody needs this outside call any more");
-    if (ask.request_bytes > tasks_part_bytes(context->runtime))
-        response->long_request_bytes = ask.request_bytes;
+    if (external.request_bytes > tasks_part_bytes(context->runtime))
+        response->long_request_bytes = external.request_bytes;
     else
-        response->request_bytes = ask.request_bytes;
-    uint32_t text_bytes = ask.names_bytes + response->request_bytes;
+        response->request_bytes = external.request_bytes;
+    uint32_t text_bytes = external.names_bytes + response->request_bytes;
     char *text = mrn_alloc(context, text_bytes + 1);
     if (text == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
-    pieces_read(context->runtime, ask.text, PIECE_ASK, 0, text, text_bytes);
+    pieces_read(context->runtime, external.text, PIECE_ASK, 0, text, text_bytes);
     const char *method = text + strlen(text) + 1;
-    response->id = ask.id;
-    response->task = ask.task;
-    response->gateway = ask.gateway;
-    response->begun_us = ask.begun_us;
-    response->unknown = ask.unknown;
-    response->undoes = ask.undoes != 0;
+    response->id = external.id;
+    response->task = external.task;
+    response->gateway = external.gateway;
+    response->begun_us = external.begun_us;
+    response->unknown = external.unknown;
+    response->undoes = external.undoes != 0;
     response->destination =
-        destination_of(text, external_service(&ask), context->runtime->partitions);
-    response->untaken = ask.free_us <= tasks_service_us(context->runtime) &&
-                        tasks_untaken(context->runtime, external_service(&ask), response->service);
-    response->lease_us = ask.free_us + tasks_head(context->runtime)->leaped_us;
+        destination_of(text, external_service(&external), context->runtime->partitions);
+    response->untaken =
+        external.free_us <= tasks_service_us(context->runtime) &&
+        tasks_untaken(context->runtime, external_service(&external), response->service);
+    response->lease_us = external.free_us + tasks_head(context->runtime)->leaped_us;
     snprintf(response->service, sizeof response->service, "%s", text);
     snprintf(response->method, sizeof response->method, "%s", method);
-    snprintf(response->message, sizeof response->message, "%s", ask.message);
-    tasks_external_key(context->runtime, &ask, response->key);
-    tasks_hold_show(&ask, response);
-    tasks_describe_owner(context->runtime, &ask, response);
-    tasks_trace_show(context->runtime, &ask, response);
-    memcpy(response->request, text + ask.names_bytes, response->request_bytes);
+    snprintf(response->message, sizeof response->message, "%s", external.message);
+    tasks_external_key(context->runtime, &external, response->key);
+    tasks_hold_show(&external, response);
+    tasks_describe_owner(context->runtime, &external, response);
+    tasks_trace_show(context->runtime, &external, response);
+    memcpy(response->request, text + external.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
 }

@@ -80,43 +80,43 @@ bool tasks_awaits_requests(const struct maroon_task *task) {
            !MUTANT(cleanup_child_unsettled);
 }
 
-static bool is_unsent(const struct maroon_outside *ask) {
-    return (ask->taken == 0 || MUTANT(cleanup_sent_write_dropped)) &&
-           (!tasks_in_doubt(module_current->runtime, ask) || MUTANT(cleanup_restore_forgotten) ||
-            MUTANT(cleanup_sent_write_dropped));
+static bool is_unsent(const struct maroon_outside *external) {
+    return (external->taken == 0 || MUTANT(cleanup_sent_write_dropped)) &&
+           (!tasks_in_doubt(module_current->runtime, external) ||
+            MUTANT(cleanup_restore_forgotten) || MUTANT(cleanup_sent_write_dropped));
 }
 
-bool tasks_may_be_sent(const struct maroon_outside *ask) {
-    return tasks_has_rule(module_current->runtime, FEATURE_SETTLED_WRITES) ? !is_unsent(ask)
-                                                                           : ask->taken > 0;
+bool tasks_may_be_sent(const struct maroon_outside *external) {
+    return tasks_has_rule(module_current->runtime, FEATURE_SETTLED_WRITES) ? !is_unsent(external)
+                                                                           : external->taken > 0;
 }
 
-bool tasks_drops_overdue(const struct maroon_outside *ask) {
-    return external_get(ask, EXTERNAL_IS_OVERDUE) && is_unsent(ask) &&
+bool tasks_drops_overdue(const struct maroon_outside *external) {
+    return external_get(external, EXTERNAL_IS_OVERDUE) && is_unsent(external) &&
            !MUTANT(cleanup_returned_write_kept);
 }
 
 /* Returns false if no external call is at this place. */
 static bool expire_external(struct task_step *step, uint32_t place) {
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
-    struct maroon_outside ask;
-    if (!maroon_outside_next(&scan, &ask) || ask.place != place)
+    struct maroon_outside external;
+    if (!maroon_outside_next(&scan, &external) || external.place != place)
         return false;
-    if (!external_is_open(&ask))
+    if (!external_is_open(&external))
         return true;
-    external_set(&ask, EXTERNAL_IS_OVERDUE, true);
-    if (!is_unsent(&ask) && !tasks_external_reads(&step->task, &ask)) {
-        external_save(&ask);
+    external_set(&external, EXTERNAL_IS_OVERDUE, true);
+    if (!is_unsent(&external) && !tasks_external_reads(&step->task, &external)) {
+        external_save(&external);
         return true;
     }
 
-    if (external_get(&ask, EXTERNAL_IS_ATTACHED))
-        tasks_attachments_settle(&step->task, ask.id, MRN_CODE_DEADLINE_EXCEEDED, NULL, 0);
-    tasks_parts_drop(&ask);
-    external_answer(&ask, MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT,
+    if (external_get(&external, EXTERNAL_IS_ATTACHED))
+        tasks_attachments_settle(&step->task, external.id, MRN_CODE_DEADLINE_EXCEEDED, NULL, 0);
+    tasks_parts_drop(&external);
+    external_answer(&external, MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT,
                     sizeof TASKS_OVERDUE_TEXT - 1, true);
-    tasks_observe_response(module_current->runtime, &ask, MRN_CODE_DEADLINE_EXCEEDED,
-                           TASKS_OVERDUE_TEXT, ask.answer_bytes);
+    tasks_observe_response(module_current->runtime, &external, MRN_CODE_DEADLINE_EXCEEDED,
+                           TASKS_OVERDUE_TEXT, external.answer_bytes);
     step->quiet_below = 0;
     return true;
 }
@@ -134,10 +134,12 @@ static bool receives_child(const struct maroon_task *task) {
     return false;
 }
 
-static bool receives_response(const struct maroon_task *task, const struct maroon_outside *ask) {
-    return external_get(ask, EXTERNAL_IS_UNRECEIVED) && !external_get(ask, EXTERNAL_IS_UNAWAITED) &&
-           (external_state_of(ask) == EXTERNAL_REPORTED ||
-            tasks_external_is_awaited(ask, task->waits_for));
+static bool receives_response(const struct maroon_task *task,
+                              const struct maroon_outside *external) {
+    return external_get(external, EXTERNAL_IS_UNRECEIVED) &&
+           !external_get(external, EXTERNAL_IS_UNAWAITED) &&
+           (external_state_of(external) == EXTERNAL_REPORTED ||
+            tasks_external_is_awaited(external, task->waits_for));
 }
 
 /* Whether the call's tree has nothing open but sent writes, and the call will get a turn because of them. Marks
@@ -152,14 +154,14 @@ static bool spare(struct runtime *runtime, uint64_t id, uint32_t depth, uint32_t
 
     const bool is_woken = tasks_woken(&task);
     bool gets_turn = is_woken && receives_child(&task);
-    struct maroon_outside_scan asks = maroon_outside_by_task(id);
-    for (struct maroon_outside ask; maroon_outside_next(&asks, &ask); ++*rows) {
-        if (!external_is_open(&ask))
-            gets_turn |= is_woken && receives_response(&task, &ask);
-        else if (is_unsent(&ask) || tasks_external_reads(&task, &ask))
+    struct maroon_outside_scan externals = maroon_outside_by_task(id);
+    for (struct maroon_outside external; maroon_outside_next(&externals, &external); ++*rows) {
+        if (!external_is_open(&external))
+            gets_turn |= is_woken && receives_response(&task, &external);
+        else if (is_unsent(&external) || tasks_external_reads(&task, &external))
             return false;
         else
-            gets_turn |= is_woken || tasks_external_is_awaited(&ask, task.waits_for);
+            gets_turn |= is_woken || tasks_external_is_awaited(&external, task.waits_for);
     }
 
     struct maroon_child_scan children = maroon_child_by_parent(id, CHILD_RUNNING);

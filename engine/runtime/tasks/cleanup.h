@@ -41,10 +41,10 @@ static inline bool tasks_is_ending(const struct maroon_task *task) {
 bool tasks_awaits_requests(const struct maroon_task *task);
 
 /* Whether a failed call must assume that the service has got this request. */
-bool tasks_may_be_sent(const struct maroon_outside *ask);
+bool tasks_may_be_sent(const struct maroon_outside *external);
 
 /* Whether this external call, which no gateway has, must now get DEADLINE_EXCEEDED. */
-bool tasks_drops_overdue(const struct maroon_outside *ask);
+bool tasks_drops_overdue(const struct maroon_outside *external);
 
 /* Cancels the overdue call that this call is or descends from, unless it is still spared. The first function
  * follows the return of an unsent request. The second follows a turn, outside any transaction. */

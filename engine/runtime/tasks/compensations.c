@@ -255,11 +255,11 @@ static void ask(void *user) {
 }
 
 void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *task,
-                                 const struct maroon_outside *ask, uint32_t code,
+                                 const struct maroon_outside *external, uint32_t code,
                                  const char *message, uint32_t message_bytes) {
     char text[sizeof(((struct maroon_on_failure *)0)->message)];
-    tasks_trace_compensation(runtime, task, NULL, ask, code);
-    external_delete(ask);
+    tasks_trace_compensation(runtime, task, NULL, external, code);
+    external_delete(external);
     uint32_t text_bytes = tasks_copy_message(text, sizeof text, message, message_bytes);
     text[runtime_quote(runtime, MRN_CODE_UNKNOWN, text, text_bytes, sizeof text - 1)] = '\0';
     if (code == MRN_CODE_OK)
@@ -292,15 +292,15 @@ static void report_abandoned(struct runtime *runtime, const struct maroon_task *
 }
 
 static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
-    struct maroon_outside ask;
-    if (!maroon_outside_get(step, &ask) || ask.task != task->id)
+    struct maroon_outside external;
+    if (!maroon_outside_get(step, &external) || external.task != task->id)
         return false;
-    report_abandoned(runtime, task, ask.id);
+    report_abandoned(runtime, task, external.id);
     tally_set(task, TALLY_SKIPPED, tally_get(task, TALLY_SKIPPED) + 1);
-    if (ask.undoes)
-        tasks_compensation_answered(runtime, task, &ask, MRN_CODE_OK, "", 0);
+    if (external.undoes)
+        tasks_compensation_answered(runtime, task, &external, MRN_CODE_OK, "", 0);
     else
-        tasks_external_settled(task, &ask);
+        tasks_external_settled(task, &external);
     return true;
 }
 
@@ -308,10 +308,10 @@ static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint
 static bool awaits_external(const struct maroon_task *task) {
     const bool awaits_writes = tasks_has_rule(module_current->runtime, FEATURE_SETTLED_WRITES);
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    while (maroon_outside_next(&scan, &ask))
-        if (ask.undoes || task->result != MRN_CODE_OK ||
-            (awaits_writes && !tasks_external_reads(task, &ask)))
+    struct maroon_outside external;
+    while (maroon_outside_next(&scan, &external))
+        if (external.undoes || task->result != MRN_CODE_OK ||
+            (awaits_writes && !tasks_external_reads(task, &external)))
             return true;
     return false;
 }

@@ -35,9 +35,9 @@ void tasks_deferred_reset(struct task_step *step) {
 /* Returns the size of the names that a gateway needs, such as "payments.v1.Payments" and "Pay",
  * each with its NUL. */
 static uint32_t names_bytes(const struct schema_method *method) {
-    const struct maroon_ask *ask = NULL;
+    const struct maroon_ask *external = NULL;
     size_t service_bytes = strlen(method->service) + 1, method_bytes = strlen(method->name) + 1;
-    if (service_bytes > sizeof ask->service || method_bytes > sizeof ask->method)
+    if (service_bytes > sizeof external->service || method_bytes > sizeof external->method)
         module_stop(MRN_CODE_INTERNAL, "the name of a service outside has more than 200 bytes");
     return (uint32_t)(service_bytes + method_bytes);
 }

@@ -45,27 +45,27 @@ static uint32_t answer_most_bytes(const struct runtime *runtime,
 void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
                           const struct deferred_call *deferred, uint64_t text) {
     assert(deferred->outside && !deferred->undoes);
-    struct maroon_outside ask = {.id = text, /* unique */
-                                 .service = tasks_destination_id(runtime, deferred),
-                                 .place = deferred->place,
-                                 .names_bytes = deferred->names_bytes,
-                                 .request_bytes = deferred->request_bytes};
+    struct maroon_outside external = {.id = text, /* unique */
+                                      .service = tasks_destination_id(runtime, deferred),
+                                      .place = deferred->place,
+                                      .names_bytes = deferred->names_bytes,
+                                      .request_bytes = deferred->request_bytes};
     struct request_label label = tasks_take_key(runtime, task, text, deferred->position);
     label.is_traced = runtime->context.traced;
-    external_set_label(&ask, label);
-    external_set(&ask, EXTERNAL_ROOM_BYTES,
+    external_set_label(&external, label);
+    external_set(&external, EXTERNAL_ROOM_BYTES,
                  pieces_room(answer_most_bytes(runtime, deferred->method->response)));
-    external_set(&ask, EXTERNAL_RESERVES_WHEN_CLAIMED, runtime->admits);
-    external_set(&ask, EXTERNAL_IS_ATTACHED, deferred->is_attached);
-    external_set(&ask, EXTERNAL_IS_UNAWAITED, deferred->is_unawaited);
+    external_set(&external, EXTERNAL_RESERVES_WHEN_CLAIMED, runtime->admits);
+    external_set(&external, EXTERNAL_IS_ATTACHED, deferred->is_attached);
+    external_set(&external, EXTERNAL_IS_UNAWAITED, deferred->is_unawaited);
     external_set(
-        &ask, EXTERNAL_IS_READ,
+        &external, EXTERNAL_IS_READ,
         tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) &&
             tasks_method_reads(runtime->context.method->application->schema, deferred->position));
 
     if (label.is_traced)
-        tasks_trace_external(runtime, &ask);
-    external_create(task, &ask);
+        tasks_trace_external(runtime, &external);
+    external_create(task, &external);
 }
 
 uint32_t tasks_externals_room(const struct maroon_task *task) {
@@ -74,10 +74,10 @@ uint32_t tasks_externals_room(const struct maroon_task *task) {
                             tasks_has_rule(runtime_here(), FEATURE_KEPT_OUTCOMES)))
         return 0;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     uint32_t bytes = 0;
-    while (maroon_outside_next(&scan, &ask))
-        bytes += external_is_open(&ask) ? tasks_queued_room(&ask) : 0;
+    while (maroon_outside_next(&scan, &external))
+        bytes += external_is_open(&external) ? tasks_queued_room(&external) : 0;
     return bytes;
 }
 
@@ -90,11 +90,11 @@ bool tasks_externals_discarded(const struct runtime *runtime) {
 
 static void sweep(void *user) {
     struct maroon_outside_scan scan = maroon_outside_by_task(EXTERNAL_DISCARDED_OWNER);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     (void)user;
-    for (uint32_t bytes = 0; bytes < SWEPT_MAX_BYTES && maroon_outside_next(&scan, &ask);) {
-        bytes += (uint32_t)sizeof ask + ask.request_bytes + ask.answer_bytes;
-        external_delete(&ask);
+    for (uint32_t bytes = 0; bytes < SWEPT_MAX_BYTES && maroon_outside_next(&scan, &external);) {
+        bytes += (uint32_t)sizeof external + external.request_bytes + external.answer_bytes;
+        external_delete(&external);
     }
 }
 
@@ -104,35 +104,38 @@ void tasks_externals_sweep(struct runtime *runtime) {
 }
 
 /* Whether the method has collected an inherited outcome. It deletes the others when it collects them. */
-static bool is_received(const struct maroon_outside *ask, uint32_t inherited) {
-    return ask->place < inherited && !external_is_open(ask) &&
-           !external_get(ask, EXTERNAL_IS_UNRECEIVED);
+static bool is_received(const struct maroon_outside *external, uint32_t inherited) {
+    return external->place < inherited && !external_is_open(external) &&
+           !external_get(external, EXTERNAL_IS_UNRECEIVED);
 }
 
 /* Logs an error that no code has received, once. */
-static void log_unreceived(const struct maroon_task *task, struct maroon_outside *ask) {
+static void log_unreceived(const struct maroon_task *task, struct maroon_outside *external) {
     struct runtime *runtime = runtime_here();
-    if (external_code(ask) == MRN_CODE_OK || external_get(ask, EXTERNAL_IS_LOGGED) ||
+    if (external_code(external) == MRN_CODE_OK || external_get(external, EXTERNAL_IS_LOGGED) ||
         !tasks_has_rule(runtime, FEATURE_KEPT_OUTCOMES) ||
-        is_received(ask, tasks_checkpoint_of(runtime, task).inherited) ||
-        tasks_step_has_error(runtime, task->id, ask->place))
+        is_received(external, tasks_checkpoint_of(runtime, task).inherited) ||
+        tasks_step_has_error(runtime, task->id, external->place))
         return;
 
     char name[RUNTIME_OUTSIDE_NAME_BYTES], message[TASKS_MESSAGE_MAX_BYTES + 1] = "";
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
-    pieces_read(runtime, ask->id, PIECE_ANSWER, 0, message,
-                ask->answer_bytes < sizeof message ? ask->answer_bytes : TASKS_MESSAGE_MAX_BYTES);
-    report_unreceived(runtime, task, true, name, external_code(ask), message);
-    external_set(ask, EXTERNAL_IS_LOGGED, true);
+    runtime_outside_name(runtime, external->text, external->names_bytes, name);
+    pieces_read(runtime, external->id, PIECE_ANSWER, 0, message,
+                external->answer_bytes < sizeof message ? external->answer_bytes
+                                                        : TASKS_MESSAGE_MAX_BYTES);
+    report_unreceived(runtime, task, true, name, external_code(external), message);
+    external_set(external, EXTERNAL_IS_LOGGED, true);
 }
 
 /* Whether an open request must still get an outcome after its call or an ancestor has failed. */
-static bool outlives_failure(const struct maroon_task *task, const struct maroon_outside *ask) {
+static bool outlives_failure(const struct maroon_task *task,
+                             const struct maroon_outside *external) {
     /* A child that has succeeded never compensates, so dropping its write would leave its work half done. */
     const bool has_succeeded = call_has_ended(task) && task->result == MRN_CODE_OK;
     if (tasks_has_rule(runtime_here(), FEATURE_SETTLED_WRITES))
-        return (has_succeeded || tasks_may_be_sent(ask)) && !tasks_external_reads(task, ask);
-    return tasks_may_be_sent(ask) &&
+        return (has_succeeded || tasks_may_be_sent(external)) &&
+               !tasks_external_reads(task, external);
+    return tasks_may_be_sent(external) &&
            (task->undos > 0 || tasks_has_guardian(runtime_here(), task->id));
 }
 
@@ -141,117 +144,118 @@ void tasks_externals_end(struct maroon_task *task, uint32_t code) {
         return;
 
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     const bool cancels =
         code != MRN_CODE_OK && tasks_has_rule(runtime_here(), FEATURE_SETTLED_WRITES);
     uint32_t deleted_bytes = 0;
     task->asks = 0;
-    while (maroon_outside_next(&scan, &ask)) {
-        if (external_is_open(&ask) && (code == MRN_CODE_OK || outlives_failure(task, &ask))) {
+    while (maroon_outside_next(&scan, &external)) {
+        if (external_is_open(&external) &&
+            (code == MRN_CODE_OK || outlives_failure(task, &external))) {
             task->asks++;
-            if (cancels && !external_get(&ask, EXTERNAL_IS_CANCELED)) {
-                external_set(&ask, EXTERNAL_IS_CANCELED, true);
-                external_save(&ask);
+            if (cancels && !external_get(&external, EXTERNAL_IS_CANCELED)) {
+                external_set(&external, EXTERNAL_IS_CANCELED, true);
+                external_save(&external);
             }
             continue;
         }
 
-        const uint32_t bytes = ask.request_bytes + ask.answer_bytes;
-        log_unreceived(task, &ask);
+        const uint32_t bytes = external.request_bytes + external.answer_bytes;
+        log_unreceived(task, &external);
         if (deleted_bytes + bytes > DELETED_MAX_BYTES && tasks_has_large_calls(runtime_here())) {
-            external_discard(&ask);
+            external_discard(&external);
         } else {
             deleted_bytes += bytes;
-            external_delete(&ask);
+            external_delete(&external);
         }
     }
 }
 
 bool tasks_has_open_write(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    while (task->asks > 0 && maroon_outside_next(&scan, &ask))
-        if (external_is_open(&ask) && !tasks_external_reads(task, &ask))
+    struct maroon_outside external;
+    while (task->asks > 0 && maroon_outside_next(&scan, &external))
+        if (external_is_open(&external) && !tasks_external_reads(task, &external))
             return true;
     return false;
 }
 
-static void keep_inherited(const struct maroon_task *task, struct maroon_outside *ask,
+static void keep_inherited(const struct maroon_task *task, struct maroon_outside *external,
                            uint32_t expired) {
     /* An endless loop would keep an ignored error to itself until that makes room. */
-    if (ask->place < expired && external_get(ask, EXTERNAL_IS_UNAWAITED))
-        log_unreceived(task, ask);
+    if (external->place < expired && external_get(external, EXTERNAL_IS_UNAWAITED))
+        log_unreceived(task, external);
 
-    external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
-    external_set(ask, EXTERNAL_IS_UNAWAITED, true);
-    if (ask->place < expired)
-        external_set(ask, EXTERNAL_IS_DORMANT, true);
-    tasks_pin_release(ask);
+    external_set(external, EXTERNAL_IS_UNRECEIVED, true);
+    external_set(external, EXTERNAL_IS_UNAWAITED, true);
+    if (external->place < expired)
+        external_set(external, EXTERNAL_IS_DORMANT, true);
+    tasks_pin_release(external);
 }
 
 uint32_t tasks_externals_inherit(struct maroon_task *task, uint32_t expired, uint32_t next) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     const bool keeps = tasks_has_rule(runtime_here(), FEATURE_KEPT_OUTCOMES);
     uint64_t older[EXTERNAL_CALLS_MAX];
     uint32_t deleted_bytes = 0, older_count = 0;
-    while (task->asks > 0 && maroon_outside_next(&scan, &ask) &&
-           ask.place != TASKS_PLACE_DETACHED) {
-        if (is_received(&ask, expired) ||
-            (ask.place < expired &&
+    while (task->asks > 0 && maroon_outside_next(&scan, &external) &&
+           external.place != TASKS_PLACE_DETACHED) {
+        if (is_received(&external, expired) ||
+            (external.place < expired &&
              (MUTANT(workflow_checkpoint_drops_request) ||
-              (MUTANT(saga_outcome_forgotten) && !external_is_open(&ask))))) {
+              (MUTANT(saga_outcome_forgotten) && !external_is_open(&external))))) {
             task->asks--;
-            deleted_bytes += ask.request_bytes + ask.answer_bytes;
+            deleted_bytes += external.request_bytes + external.answer_bytes;
             if (deleted_bytes > DELETED_MAX_BYTES)
-                external_discard(&ask);
+                external_discard(&external);
             else
-                external_delete(&ask);
+                external_delete(&external);
             continue;
         }
-        if (!external_label(&ask).is_pinned)
-            tasks_pin_external(task, &ask);
+        if (!external_label(&external).is_pinned)
+            tasks_pin_external(task, &external);
         if (keeps)
-            keep_inherited(task, &ask, expired);
-        if (ask.place >= expired) {
-            ask.place = next++;
+            keep_inherited(task, &external, expired);
+        if (external.place >= expired) {
+            external.place = next++;
         } else if (keeps) {
             assert(older_count < EXTERNAL_CALLS_MAX);
-            older[older_count++] = ask.id;
+            older[older_count++] = external.id;
         } else {
-            ask.place = TASKS_PLACE_DETACHED;
+            external.place = TASKS_PLACE_DETACHED;
         }
-        external_save(&ask);
+        external_save(&external);
     }
 
     for (uint32_t i = 0; i < older_count; i++) {
-        (void)maroon_outside_get(older[i], &ask);
-        ask.place = next++;
-        external_save(&ask);
+        (void)maroon_outside_get(older[i], &external);
+        external.place = next++;
+        external_save(&external);
     }
     return next;
 }
 
 bool tasks_externals_retry(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     uint64_t now_us = tasks_service_us(runtime_here());
     bool any = false;
-    while (maroon_outside_next(&scan, &ask)) {
-        const enum external_state state = external_state_of(&ask);
+    while (maroon_outside_next(&scan, &external)) {
+        const enum external_state state = external_state_of(&external);
         const bool is_pending = state == EXTERNAL_PENDING ||
                                 (MUTANT(hold_released_by_itself) && state == EXTERNAL_HELD);
-        if (!is_pending || ask.free_us <= now_us)
+        if (!is_pending || external.free_us <= now_us)
             continue;
-        external_schedule(&ask, now_us);
+        external_schedule(&external, now_us);
         any = true;
     }
     return any;
 }
 
-bool tasks_external_is_awaited(const struct maroon_outside *ask, uint32_t flags) {
-    return tasks_waits_for(flags, ask->place) &&
-           !(tasks_waits_for_any(flags) && external_get(ask, EXTERNAL_IS_DORMANT));
+bool tasks_external_is_awaited(const struct maroon_outside *external, uint32_t flags) {
+    return tasks_waits_for(flags, external->place) &&
+           !(tasks_waits_for_any(flags) && external_get(external, EXTERNAL_IS_DORMANT));
 }
 
 /* Writes the name of the first external call that the call waits for, such as
@@ -259,21 +263,23 @@ bool tasks_external_is_awaited(const struct maroon_outside *ask, uint32_t flags)
 void tasks_externals_text(const struct runtime *runtime, const struct maroon_task *task,
                           char text[160]) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     char names[512] = "", service[DESTINATION_NAME_BYTES];
     bool all = runtime_has(runtime, FEATURE_SETTLED_CHILDREN) &&
                (call_has_ended(task) || tasks_is_compensating(task));
-    while (maroon_outside_next(&scan, &ask)) {
-        bool awaited = all || ask.undoes || tasks_external_is_awaited(&ask, task->waits_for);
-        if (!external_is_open(&ask) || !awaited || ask.names_bytes > sizeof names)
+    while (maroon_outside_next(&scan, &external)) {
+        bool awaited =
+            all || external.undoes || tasks_external_is_awaited(&external, task->waits_for);
+        if (!external_is_open(&external) || !awaited || external.names_bytes > sizeof names)
             continue;
-        pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
+        pieces_read(runtime, external.text, PIECE_ASK, 0, names, external.names_bytes);
         (void)destination_name(
-            names, destination_of(names, external_service(&ask), runtime->partitions), service);
+            names, destination_of(names, external_service(&external), runtime->partitions),
+            service);
         snprintf(text, 160, "%.100s/%.50s", service, names + strlen(names) + 1);
-        if (!tasks_is_legacy_call() && tasks_is_held(runtime, &ask))
+        if (!tasks_is_legacy_call() && tasks_is_held(runtime, &external))
             snprintf(text + strlen(text), 160 - strlen(text), " (held)");
-        else if (tasks_untaken(runtime, external_service(&ask), names))
+        else if (tasks_untaken(runtime, external_service(&external), names))
             snprintf(text + strlen(text), 160 - strlen(text), ", which no gateway may call");
         return;
     }
@@ -281,25 +287,25 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
 
 void tasks_externals_show(const struct maroon_task *task, struct maroon_task_facts *facts) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    while (!facts->more_asks && maroon_outside_next(&scan, &ask)) {
-        if (!external_is_open(&ask))
+    struct maroon_outside external;
+    while (!facts->more_asks && maroon_outside_next(&scan, &external)) {
+        if (!external_is_open(&external))
             continue;
         facts->more_asks = facts->asks_count == sizeof facts->asks / sizeof facts->asks[0];
         if (!facts->more_asks)
-            facts->asks[facts->asks_count++].id = ask.id;
+            facts->asks[facts->asks_count++].id = external.id;
     }
 }
 
 /* ---- functions that methods call ---- */
 
 /* Deletes an external call within the step's share of the undo log. */
-static void delete_in_step(struct task_step *step, struct maroon_outside *ask) {
+static void delete_in_step(struct task_step *step, struct maroon_outside *external) {
     if (step->deleted_bytes > DELETED_MAX_BYTES)
-        external_discard(ask);
+        external_discard(external);
     else
-        external_delete(ask);
-    step->deleted_bytes += ask->request_bytes + ask->answer_bytes;
+        external_delete(external);
+    step->deleted_bytes += external->request_bytes + external->answer_bytes;
     step->task.asks--;
 }
 
@@ -308,12 +314,12 @@ static bool make_room(struct task_step *step) {
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task(step->task.id);
     const uint32_t inherited = tasks_checkpoint_of(runtime_here(), &step->task).inherited;
-    struct maroon_outside ask, oldest;
+    struct maroon_outside external, oldest;
     bool found = false;
-    while (maroon_outside_next(&scan, &ask) && !(found && ask.place >= inherited))
-        if (!external_is_open(&ask) && external_get(&ask, EXTERNAL_IS_UNAWAITED) &&
-            (!found || external_get(&ask, EXTERNAL_IS_DORMANT))) {
-            oldest = ask;
+    while (maroon_outside_next(&scan, &external) && !(found && external.place >= inherited))
+        if (!external_is_open(&external) && external_get(&external, EXTERNAL_IS_UNAWAITED) &&
+            (!found || external_get(&external, EXTERNAL_IS_DORMANT))) {
+            oldest = external;
             found = true;
         }
 
@@ -345,22 +351,22 @@ uint32_t mrn_task_ask(uint32_t method, const void *request) {
 /* Finds the answered external call at `place`, or stops the call. Enters the built-in
  * application, and returns the method's application for the caller to restore. */
 static const struct row_application *enter_answered(uint32_t place,
-                                                    struct maroon_outside *ret_ask) {
+                                                    struct maroon_outside *ret_external) {
     const struct task_step *step = tasks_waiting_step();
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
-    if (!maroon_outside_next(&scan, ret_ask) || ret_ask->place != place ||
-        external_is_open(ret_ask))
+    if (!maroon_outside_next(&scan, ret_external) || ret_external->place != place ||
+        external_is_open(ret_external))
         module_stop(MRN_CODE_INTERNAL, "the method takes an answer that is not there");
     return application;
 }
 
 const struct schema_method *tasks_external_named(const struct runtime *runtime,
                                                  const struct schema *schema,
-                                                 const struct maroon_outside *ask) {
+                                                 const struct maroon_outside *external) {
     char service[RUNTIME_OUTSIDE_NAME_BYTES];
-    assert(ask->names_bytes <= sizeof service);
-    pieces_read(runtime, ask->text, PIECE_ASK, 0, service, ask->names_bytes);
+    assert(external->names_bytes <= sizeof service);
+    pieces_read(runtime, external->text, PIECE_ASK, 0, service, external->names_bytes);
     const char *name = service + strlen(service) + 1;
     for (uint32_t i = 0; i < schema->outside_count; i++)
         if (strcmp(schema->outside[i].name, name) == 0 &&
@@ -372,15 +378,15 @@ const struct schema_method *tasks_external_named(const struct runtime *runtime,
 /* Returns the method of an external call in the running version, or NULL if that version lacks it. A call pins its
  * requests before it changes its version, so the running version has made any request without a pin. */
 static const struct schema_method *method_of(const struct schema *schema,
-                                             const struct maroon_outside *ask) {
-    const struct request_label label = external_label(ask);
-    return label.is_pinned ? tasks_external_named(runtime_here(), schema, ask)
+                                             const struct maroon_outside *external) {
+    const struct request_label label = external_label(external);
+    return label.is_pinned ? tasks_external_named(runtime_here(), schema, external)
                            : &schema->outside[label.position];
 }
 
 static const struct schema_message *response_of(const struct schema *schema,
-                                                const struct maroon_outside *ask) {
-    const struct schema_method *method = method_of(schema, ask);
+                                                const struct maroon_outside *external) {
+    const struct schema_method *method = method_of(schema, external);
     if (method == NULL)
         module_stop(MRN_CODE_INTERNAL, "this version does not declare the external call's method");
     return method->response;
@@ -390,20 +396,20 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
                           const struct schema_method *wanted) {
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
-    struct maroon_outside ask;
-    const bool found = maroon_outside_next(&scan, &ask) && ask.place == place &&
-                       method_of(application->schema, &ask) == wanted &&
-                       !(external_get(&ask, EXTERNAL_IS_DORMANT) &&
+    struct maroon_outside external;
+    const bool found = maroon_outside_next(&scan, &external) && external.place == place &&
+                       method_of(application->schema, &external) == wanted &&
+                       !(external_get(&external, EXTERNAL_IS_DORMANT) &&
                          tasks_keeps_level_9(runtime_here(), &step->task, application->code));
-    if (found && external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
-        external_set(&ask, EXTERNAL_IS_UNAWAITED, false);
-        external_set(&ask, EXTERNAL_IS_DORMANT, false);
-        external_save(&ask);
+    if (found && external_get(&external, EXTERNAL_IS_UNAWAITED)) {
+        external_set(&external, EXTERNAL_IS_UNAWAITED, false);
+        external_set(&external, EXTERNAL_IS_DORMANT, false);
+        external_save(&external);
         step->quiet_below = 0;
     }
-    if (found && external_state_of(&ask) == EXTERNAL_REPORTED &&
+    if (found && external_state_of(&external) == EXTERNAL_REPORTED &&
         !MUTANT(workflow_inherited_stays_notified)) {
-        external_set_reported(&ask, false);
+        external_set_reported(&external, false);
         step->quiet_below = 0;
     }
     (void)module_enter(application);
@@ -411,26 +417,26 @@ bool tasks_external_adopt(struct task_step *step, uint32_t place,
 }
 
 const struct schema_message *module_task_response(uint32_t place) {
-    struct maroon_outside ask;
+    struct maroon_outside external;
     const struct schema_message *of_child = tasks_child_response(place);
     if (of_child != NULL)
         return of_child;
-    const struct row_application *application = enter_answered(place, &ask);
+    const struct row_application *application = enter_answered(place, &external);
     (void)module_enter(application);
-    return response_of(application->schema, &ask);
+    return response_of(application->schema, &external);
 }
 
 /* The author wrote an action's Failure, but its exceptions and its gateway's errors have these codes. */
 static enum mrn_code fail_as_service(const struct schema_method *method,
-                                     const struct maroon_outside *ask, const char *message) {
-    const enum mrn_code code = (enum mrn_code)external_code(ask);
+                                     const struct maroon_outside *external, const char *message) {
+    const enum mrn_code code = (enum mrn_code)external_code(external);
     struct mrn_context *context = module_current->context;
     const bool is_authors = method->action && code != MRN_CODE_INTERNAL &&
                             code != MRN_CODE_UNKNOWN && code != MRN_CODE_UNAVAILABLE;
     (void)mrn_fail(context, code, message);
-    if (runtime_has_marks(context) && external_get(ask, EXTERNAL_IS_FAULT))
-        return tasks_mark_fault(context, code, ask->id,
-                                tasks_noted_deadline_us(module_current->step, ask->place));
+    if (runtime_has_marks(context) && external_get(external, EXTERNAL_IS_FAULT))
+        return tasks_mark_fault(context, code, external->id,
+                                tasks_noted_deadline_us(module_current->step, external->place));
     if (!runtime_has_marks(context) || is_authors)
         return code;
     return code == MRN_CODE_DEADLINE_EXCEEDED /* such as the method's own timeout */
@@ -439,59 +445,59 @@ static enum mrn_code fail_as_service(const struct schema_method *method,
 }
 
 /* `is_paid`: the step has spent fuel on the outcome's bytes, which bounds what it deletes. */
-static void receive(struct task_step *step, struct maroon_outside *ask, bool is_paid) {
-    if (external_code(ask) != MRN_CODE_OK)
-        tasks_note_error(step, ask->place);
-    if (external_get(ask, EXTERNAL_IS_FAULT) && runtime_has_marks(module_current->context)) {
-        step->fault_code = external_code(ask);
-        step->fault_id = ask->id;
-        step->fault_deadline_us = tasks_noted_deadline_us(step, ask->place);
+static void receive(struct task_step *step, struct maroon_outside *external, bool is_paid) {
+    if (external_code(external) != MRN_CODE_OK)
+        tasks_note_error(step, external->place);
+    if (external_get(external, EXTERNAL_IS_FAULT) && runtime_has_marks(module_current->context)) {
+        step->fault_code = external_code(external);
+        step->fault_id = external->id;
+        step->fault_deadline_us = tasks_noted_deadline_us(step, external->place);
     }
 
     const bool is_inherited =
-        ask->place < tasks_checkpoint_of(runtime_here(), &step->task).inherited;
-    if (is_inherited && external_get(ask, EXTERNAL_IS_UNRECEIVED)) {
-        external_set(ask, EXTERNAL_IS_UNRECEIVED, false);
-        external_set(ask, EXTERNAL_IS_UNAWAITED, false);
-        external_save(ask);
+        external->place < tasks_checkpoint_of(runtime_here(), &step->task).inherited;
+    if (is_inherited && external_get(external, EXTERNAL_IS_UNRECEIVED)) {
+        external_set(external, EXTERNAL_IS_UNRECEIVED, false);
+        external_set(external, EXTERNAL_IS_UNAWAITED, false);
+        external_save(external);
     } else if (!is_inherited && is_paid) {
-        external_delete(ask);
+        external_delete(external);
         step->task.asks--;
     } else if (!is_inherited) {
-        delete_in_step(step, ask);
+        delete_in_step(step, external);
     }
 }
 
 static uint32_t collect_unread(uint32_t place) {
-    struct maroon_outside ask;
-    const struct row_application *application = enter_answered(place, &ask);
-    receive(module_current->step, &ask, false);
+    struct maroon_outside external;
+    const struct row_application *application = enter_answered(place, &external);
+    receive(module_current->step, &external, false);
     (void)module_enter(application);
-    return external_code(&ask);
+    return external_code(&external);
 }
 
 static uint32_t read_outcome(uint32_t place, bool collects, void *ret_response) {
-    struct maroon_outside ask;
+    struct maroon_outside external;
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
-    const struct row_application *application = enter_answered(place, &ask);
-    const struct schema_method *method = method_of(application->schema, &ask);
-    const struct schema_message *response = response_of(application->schema, &ask);
+    const struct row_application *application = enter_answered(place, &external);
+    const struct schema_method *method = method_of(application->schema, &external);
+    const struct schema_message *response = response_of(application->schema, &external);
     uint8_t *bytes = tasks_has_large_calls(context->runtime)
-                         ? module_scratch(ask.answer_bytes + 1)
-                         : mrn_alloc(context, ask.answer_bytes + 1);
+                         ? module_scratch(external.answer_bytes + 1)
+                         : mrn_alloc(context, external.answer_bytes + 1);
     if (bytes == NULL)
         module_stop_memory();
-    pieces_read(context->runtime, ask.id, PIECE_ANSWER, 0, bytes, ask.answer_bytes);
-    bytes[ask.answer_bytes] = '\0';
+    pieces_read(context->runtime, external.id, PIECE_ANSWER, 0, bytes, external.answer_bytes);
+    bytes[external.answer_bytes] = '\0';
     if (collects)
-        receive(module_current->step, &ask, true);
+        receive(module_current->step, &external, true);
     (void)module_enter(application);
     memset(ret_response, 0, response->bytes);
-    if (external_code(&ask) != MRN_CODE_OK)
-        return fail_as_service(method, &ask, (const char *)bytes);
-    history_note_response(&module_current->step->history, bytes, ask.answer_bytes);
-    if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
+    if (external_code(&external) != MRN_CODE_OK)
+        return fail_as_service(method, &external, (const char *)bytes);
+    history_note_response(&module_current->step->history, bytes, external.answer_bytes);
+    if (!module_decode(response, bytes, external.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;
 }
@@ -510,14 +516,14 @@ uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
 static uint32_t stop_awaiting(const struct task_step *step, uint32_t place) {
     const struct row_application *application = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
-    struct maroon_outside ask;
-    const bool found = maroon_outside_next(&scan, &ask) && ask.place == place;
-    if (found && !external_get(&ask, EXTERNAL_IS_UNAWAITED)) {
-        external_set(&ask, EXTERNAL_IS_UNAWAITED, true);
-        external_save(&ask);
+    struct maroon_outside external;
+    const bool found = maroon_outside_next(&scan, &external) && external.place == place;
+    if (found && !external_get(&external, EXTERNAL_IS_UNAWAITED)) {
+        external_set(&external, EXTERNAL_IS_UNAWAITED, true);
+        external_save(&external);
     }
     (void)module_enter(application);
-    return found && !external_is_open(&ask) ? external_code(&ask) : MRN_WAIT_OVER;
+    return found && !external_is_open(&external) ? external_code(&external) : MRN_WAIT_OVER;
 }
 
 uint32_t mrn_task_peek(uint32_t place, void *ret_response) {
@@ -540,23 +546,23 @@ uint32_t mrn_task_peek(uint32_t place, void *ret_response) {
 /* For a call with many external calls. No response arrives during a step, so its waits together scan
  * them only once. */
 static bool find_among_many(struct task_step *step, uint32_t flags,
-                            struct maroon_outside *ret_ask) {
+                            struct maroon_outside *ret_external) {
     if (tasks_waits_for_any(flags)) {
         struct maroon_outside_scan scan =
             maroon_outside_by_task_from(step->task.id, step->quiet_below);
         bool found = false;
-        while (!found && maroon_outside_next(&scan, ret_ask)) {
-            step->quiet_below = ret_ask->place + 1;
-            found = external_state_of(ret_ask) == EXTERNAL_ANSWERED &&
-                    tasks_external_is_awaited(ret_ask, flags);
+        while (!found && maroon_outside_next(&scan, ret_external)) {
+            step->quiet_below = ret_external->place + 1;
+            found = external_state_of(ret_external) == EXTERNAL_ANSWERED &&
+                    tasks_external_is_awaited(ret_external, flags);
         }
         return found;
     }
     for (uint64_t place = flags >> 8; place < step->task.places; place += TASKS_WAIT_PLACES) {
         struct maroon_outside_scan scan =
             maroon_outside_by_task_from(step->task.id, (uint32_t)place);
-        if (maroon_outside_next(&scan, ret_ask) && ret_ask->place == place &&
-            !external_is_open(ret_ask))
+        if (maroon_outside_next(&scan, ret_external) && ret_external->place == place &&
+            !external_is_open(ret_external))
             return true;
     }
     return false;
@@ -567,30 +573,30 @@ bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *
         return false;
     const struct row_application *before = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task(step->task.id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     bool many = step->task.asks > EXTERNAL_CALLS_LEGACY_MAX, any = tasks_waits_for_any(flags);
-    bool over = many && find_among_many(step, flags, &ask);
-    while (!many && !over && maroon_outside_next(&scan, &ask)) {
+    bool over = many && find_among_many(step, flags, &external);
+    while (!many && !over && maroon_outside_next(&scan, &external)) {
         /* An outcome ends only one wait for any event. Otherwise a loop of such waits would get it forever. */
-        const enum external_state state = external_state_of(&ask);
+        const enum external_state state = external_state_of(&external);
         const bool is_available =
             state == EXTERNAL_ANSWERED || (state == EXTERNAL_REPORTED && !any);
-        over = is_available && tasks_external_is_awaited(&ask, flags);
+        over = is_available && tasks_external_is_awaited(&external, flags);
     }
-    if (over && external_state_of(&ask) == EXTERNAL_ANSWERED)
-        step->ready = ask.place; /* no wait has returned it before */
+    if (over && external_state_of(&external) == EXTERNAL_ANSWERED)
+        step->ready = external.place; /* no wait has returned it before */
     if (over)
-        external_set_reported(&ask, !MUTANT(answer_counted_twice));
+        external_set_reported(&external, !MUTANT(answer_counted_twice));
     (void)module_enter(before);
     if (over)
-        *ret_place = ask.place;
+        *ret_place = external.place;
     return over;
 }
 
 void tasks_external_notified(const struct maroon_task *task, uint32_t place) {
     struct maroon_outside_scan scan = maroon_outside_by_task_from(task->id, place);
-    struct maroon_outside ask;
-    if (task->asks > 0 && maroon_outside_next(&scan, &ask) && ask.place == place &&
-        !external_is_open(&ask))
-        external_set_reported(&ask, !MUTANT(answer_counted_twice));
+    struct maroon_outside external;
+    if (task->asks > 0 && maroon_outside_next(&scan, &external) && external.place == place &&
+        !external_is_open(&external))
+        external_set_reported(&external, !MUTANT(answer_counted_twice));
 }

@@ -20,13 +20,13 @@ static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
 }
 
-bool tasks_has_hold_message(const struct maroon_outside *ask) {
-    return strncmp(ask->message, TASKS_HOLD_PREFIX, strlen(TASKS_HOLD_PREFIX)) == 0;
+bool tasks_has_hold_message(const struct maroon_outside *external) {
+    return strncmp(external->message, TASKS_HOLD_PREFIX, strlen(TASKS_HOLD_PREFIX)) == 0;
 }
 
-bool tasks_is_held(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return tasks_is_legacy(runtime) ? external_is_open(ask) && tasks_has_hold_message(ask)
-                                    : external_state_of(ask) == EXTERNAL_HELD;
+bool tasks_is_held(const struct runtime *runtime, const struct maroon_outside *external) {
+    return tasks_is_legacy(runtime) ? external_is_open(external) && tasks_has_hold_message(external)
+                                    : external_state_of(external) == EXTERNAL_HELD;
 }
 
 uint64_t tasks_held_count(const struct runtime *runtime) {
@@ -36,42 +36,44 @@ uint64_t tasks_held_count(const struct runtime *runtime) {
 /* ---- doubt ---- */
 
 /* `taken` counts the current claim, and every earlier one that did not end with OUTCOME_LEFT. */
-bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return (ask->taken > (ask->gateway != 0) && !MUTANT(doubt_forgotten)) ||
-           (!tasks_is_legacy(runtime) && tasks_external_is_restored(runtime, ask));
+bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *external) {
+    return (external->taken > (external->gateway != 0) && !MUTANT(doubt_forgotten)) ||
+           (!tasks_is_legacy(runtime) && tasks_external_is_restored(runtime, external));
 }
 
-void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *response) {
+void tasks_hold_show(const struct maroon_outside *external, struct maroon_ask *response) {
     const struct runtime *runtime = runtime_here();
     struct maroon_delivery delivery;
-    response->held = tasks_is_held(runtime, ask);
-    response->in_doubt = tasks_in_doubt(runtime, ask);
+    response->held = tasks_is_held(runtime, external);
+    response->in_doubt = tasks_in_doubt(runtime, external);
     if (tasks_is_legacy(runtime))
         return;
-    (void)maroon_delivery_get(ask->id, &delivery);
+    (void)maroon_delivery_get(external->id, &delivery);
     response->level = runtime_level(runtime);
     response->has_queue_key =
-        runtime_has(runtime, FEATURE_LINES) && tasks_queue_has_key(runtime, ask->task);
+        runtime_has(runtime, FEATURE_LINES) && tasks_queue_has_key(runtime, external->task);
     response->attempts = delivery.attempts;
     /* The old cluster may have used up a release from before the restore point. */
     response->released = delivery.released != 0 && !(runtime_has(runtime, FEATURE_MARKED_CALLS) &&
-                                                     tasks_external_is_restored(runtime, ask));
-    if (runtime_has(runtime, FEATURE_MARKED_CALLS) && tasks_external_is_restored(runtime, ask) &&
-        !response->held && !tasks_has_hold_message(ask)) /* its last error may not be the last */
+                                                     tasks_external_is_restored(runtime, external));
+    if (runtime_has(runtime, FEATURE_MARKED_CALLS) &&
+        tasks_external_is_restored(runtime, external) && !response->held &&
+        !tasks_has_hold_message(external)) /* its last error may not be the last */
         snprintf(response->message, sizeof response->message, "lost in a restore");
     response->held_us = delivery.held_us;
     if (response->held)
         response->lease_us = 0;
-    if (tasks_external_is_restored(runtime, ask) || (ask->taken > 0 && ask->claimed_us == 0))
+    if (tasks_external_is_restored(runtime, external) ||
+        (external->taken > 0 && external->claimed_us == 0))
         response->first_claimed_us =
-            tasks_earliest_attempt_us(runtime, ask); /* it is not recorded */
-    else if (ask->taken > 0)
-        response->first_claimed_us = ask->claimed_us;
+            tasks_earliest_attempt_us(runtime, external); /* it is not recorded */
+    else if (external->taken > 0)
+        response->first_claimed_us = external->claimed_us;
 }
 
-void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool sent) {
+void tasks_claim_ended(const struct maroon_outside *external, uint32_t attempts, bool sent) {
     struct maroon_delivery delivery;
-    if (!maroon_delivery_get(ask->id, &delivery) && attempts == 0)
+    if (!maroon_delivery_get(external->id, &delivery) && attempts == 0)
         return;
     delivery.attempts +=
         attempts < UINT32_MAX - delivery.attempts ? attempts : UINT32_MAX - delivery.attempts;
@@ -84,16 +86,16 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* The old cluster may have done any write of a marked call, whatever holds it now. */
 static bool is_selected(const struct runtime *runtime, const struct maroon_change_request *request,
-                        const struct maroon_task *task, const struct maroon_outside *ask) {
+                        const struct maroon_task *task, const struct maroon_outside *external) {
     if (request->id == 0)
         return runtime_has(runtime, FEATURE_MARKED_CALLS)
                    ? !tasks_holds_writes(runtime, task)
-                   : !tasks_awaits_reconciliation(runtime, ask);
+                   : !tasks_awaits_reconciliation(runtime, external);
     if (request->resolution.key[0] == '\0' || !runtime_has(runtime, FEATURE_MARKED_CALLS))
         return true;
 
     char key[sizeof request->resolution.key];
-    tasks_external_key(runtime, ask, key);
+    tasks_external_key(runtime, external, key);
     return strcmp(key, request->resolution.key) == 0;
 }
 
@@ -101,16 +103,17 @@ bool tasks_holds_release(const struct maroon_task *task,
                          const struct maroon_change_request *request) {
     struct runtime *runtime = runtime_here();
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     bool any = false;
-    while (maroon_outside_next(&scan, &ask)) {
-        if (!tasks_is_held(runtime, &ask) || !is_selected(runtime, request, task, &ask))
+    while (maroon_outside_next(&scan, &external)) {
+        if (!tasks_is_held(runtime, &external) || !is_selected(runtime, request, task, &external))
             continue;
 
         /* The release belongs to this era. */
-        if (runtime_has(runtime, FEATURE_MARKED_CALLS) && tasks_external_is_restored(runtime, &ask))
-            tasks_external_restamp(runtime, &ask);
-        external_release(&ask, true);
+        if (runtime_has(runtime, FEATURE_MARKED_CALLS) &&
+            tasks_external_is_restored(runtime, &external))
+            tasks_external_restamp(runtime, &external);
+        external_release(&external, true);
         any = true;
     }
     return any;
@@ -129,9 +132,9 @@ enum mrn_code tasks_holds(const struct maroon_holds_request *request,
     if (request->after != 0 && request->after < left)
         left = request->after;
     for (uint32_t i = 0; left > 0 && i < LOOKED_AT_MAX && response->asks_count < room; i++) {
-        const struct maroon_outside *ask = runtime_generations_row(asks, --left, row);
-        if (tasks_is_held(runtime, ask))
-            response->asks[response->asks_count++].id = ask->id;
+        const struct maroon_outside *external = runtime_generations_row(asks, --left, row);
+        if (tasks_is_held(runtime, external))
+            response->asks[response->asks_count++].id = external->id;
     }
     response->after = left;
     return MRN_CODE_OK;

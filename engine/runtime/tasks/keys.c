@@ -11,11 +11,11 @@
 #define KEY_BYTES sizeof(((struct maroon_ask *)0)->key)
 
 uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task *task,
-                        const struct maroon_outside *ask) {
+                        const struct maroon_outside *external) {
     if (!call_get(task, CALL_IS_SALTED) || MUTANT(saga_restore_shifts_keys))
         return task->cluster;
 
-    const uint32_t total_bytes = ask->names_bytes + ask->request_bytes;
+    const uint32_t total_bytes = external->names_bytes + external->request_bytes;
     struct wire_digest_key salt = {{0}};
     uint8_t chunk[CHUNK_BYTES];
     uint64_t hash = 0;
@@ -23,27 +23,30 @@ uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task 
     for (uint32_t at = 0; at < total_bytes; at += CHUNK_BYTES) {
         const uint32_t length_bytes =
             total_bytes - at < CHUNK_BYTES ? total_bytes - at : CHUNK_BYTES;
-        pieces_read(runtime, ask->text, PIECE_ASK, at, chunk, length_bytes);
+        pieces_read(runtime, external->text, PIECE_ASK, at, chunk, length_bytes);
         hash = wire_hash_body(&salt, hash, chunk, length_bytes).low;
     }
     return hash;
 }
 
-static uint32_t method_offset(const struct runtime *runtime, const struct maroon_outside *ask) {
+static uint32_t method_offset(const struct runtime *runtime,
+                              const struct maroon_outside *external) {
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
-    const struct request_label label = external_label(ask);
+    const struct request_label label = external_label(external);
     if (!label.is_keyed_by_name)
         return label.key_counter != 0 ? label.position : 0;
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    runtime_outside_name(runtime, external->text, external->names_bytes, name);
     return wire_name_id(name, strlen(name));
 }
 
-void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
+void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *external,
                         char ret_key[KEY_BYTES]) {
-    struct pin pin = {.key = tasks_key_number(external_label(ask).key_counter, ask->place)};
-    (void)tasks_pin_read(runtime, external_label(ask), &pin);
-    int length = snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64,
-                          ask->cluster + method_offset(runtime, ask), ask->task, pin.key);
-    if (ask->undoes > 1)
-        snprintf(ret_key + length, KEY_BYTES - (size_t)length, "-%" PRIu32, ask->undoes);
+    struct pin pin = {.key =
+                          tasks_key_number(external_label(external).key_counter, external->place)};
+    (void)tasks_pin_read(runtime, external_label(external), &pin);
+    int length =
+        snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64,
+                 external->cluster + method_offset(runtime, external), external->task, pin.key);
+    if (external->undoes > 1)
+        snprintf(ret_key + length, KEY_BYTES - (size_t)length, "-%" PRIu32, external->undoes);
 }

@@ -53,7 +53,7 @@ static inline struct request_label tasks_take_key(const struct runtime *runtime,
 
 /* Returns Outside.cluster for a new request, whose bytes are stored. O(their length). */
 uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task *task,
-                        const struct maroon_outside *ask);
+                        const struct maroon_outside *external);
 
 /* Returns Outside.undoes for the next attempt of a compensation. */
 static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *undo) {

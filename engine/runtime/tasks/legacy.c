@@ -151,8 +151,8 @@ uint64_t tasks_legacy_held_count(const struct runtime *runtime) {
 }
 
 static void adopt_hold(void *user) {
-    struct maroon_outside *ask = user;
-    external_hold(ask, ask->message);
+    struct maroon_outside *external = user;
+    external_hold(external, external->message);
 }
 
 /* If there is no room for a row of Delivery, the call keeps its message: the next gateway that claims
@@ -160,9 +160,9 @@ static void adopt_hold(void *user) {
 void tasks_holds_adopt(struct runtime *runtime) {
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
-        struct maroon_outside ask;
-        runtime_generations_at(asks, i, &ask);
-        if (external_is_open(&ask) && tasks_has_hold_message(&ask))
-            (void)tasks_try(runtime, adopt_hold, &ask);
+        struct maroon_outside external;
+        runtime_generations_at(asks, i, &external);
+        if (external_is_open(&external) && tasks_has_hold_message(&external))
+            (void)tasks_try(runtime, adopt_hold, &external);
     }
 }

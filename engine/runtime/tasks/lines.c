@@ -57,17 +57,18 @@ static uint32_t first_line_of(uint32_t method) {
     return (method * UINT32_C(0x9e3779b1)) & ~KEY_MASK;
 }
 
-static uint32_t method_line_of(const struct runtime *runtime, const struct maroon_outside *ask) {
+static uint32_t method_line_of(const struct runtime *runtime,
+                               const struct maroon_outside *external) {
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    runtime_outside_name(runtime, external->text, external->names_bytes, name);
     const char *slash = strchr(name, '/'), *method = slash != NULL ? slash + 1 : name;
     return first_line_of(wire_name_id(method, strlen(method)));
 }
 
 /* Never returns 0. */
-static uint32_t line_of(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return method_line_of(runtime, ask) + 1 +
-           (uint32_t)(tasks_queue_key_of(runtime, ask->task) % KEY_MASK);
+static uint32_t line_of(const struct runtime *runtime, const struct maroon_outside *external) {
+    return method_line_of(runtime, external) + 1 +
+           (uint32_t)(tasks_queue_key_of(runtime, external->task) % KEY_MASK);
 }
 
 static bool has_waited(const struct runtime *runtime, uint64_t due_us, uint64_t wait_us) {
@@ -79,11 +80,12 @@ static bool has_waited(const struct runtime *runtime, uint64_t due_us, uint64_t 
 
 /* A call that is due again, as for its queue's turn, does not wait the whole time once more. */
 static bool is_starved(const struct runtime *runtime, uint64_t id, uint64_t due_us) {
-    struct maroon_outside ask;
+    struct maroon_outside external;
     return has_waited(runtime, due_us, STARVED_US) ||
            (has_waited(runtime, due_us, SORT_AFTER_US) &&
-            runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows, &id, &ask) &&
-            ask.begun_us + STARVED_US <= region(runtime)->logical_time_us);
+            runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows, &id,
+                                     &external) &&
+            external.begun_us + STARVED_US <= region(runtime)->logical_time_us);
 }
 
 struct starved_scan {
@@ -107,16 +109,16 @@ static void find_busy(const struct runtime *runtime, struct starved_scan *scan) 
     uint64_t at[3] = {scan->service, now_us + TASKS_LEASE_US, UINT64_MAX};
     scan->knows_busy = true;
     for (uint32_t i = 0; i < IN_FLIGHT_LOOKED_AT; i++) {
-        struct maroon_outside ask;
+        struct maroon_outside external;
         const uint64_t *found = runtime_btree_below(index_of(runtime), at, false);
         if (found == NULL || found[0] != scan->service || found[1] <= now_us)
             return;
         memcpy(at, found, sizeof at);
 
         (void)runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows, &at[2],
-                                       &ask);
-        if (external_state_of(&ask) == EXTERNAL_CLAIMED) {
-            const uint32_t line = line_of(runtime, &ask);
+                                       &external);
+        if (external_state_of(&external) == EXTERNAL_CLAIMED) {
+            const uint32_t line = line_of(runtime, &external);
             *busy_slot(scan, line) = line;
         }
     }
@@ -164,8 +166,8 @@ static bool may_look(struct lines_claim *claim) {
 }
 
 static enum lines_verdict hand_out(struct lines_claim *claim, struct maroon_method_limit *limit,
-                                   struct maroon_outside *ask) {
-    const enum lines_verdict verdict = claim->take(claim->user, ask);
+                                   struct maroon_outside *external) {
+    const enum lines_verdict verdict = claim->take(claim->user, external);
     claim->moved += verdict == LINES_POSTPONED;
     claim->max = verdict == LINES_STOP ? 0 : claim->max - (verdict == LINES_TAKEN);
     if (verdict == LINES_TAKEN && limit != NULL) {
@@ -176,9 +178,9 @@ static enum lines_verdict hand_out(struct lines_claim *claim, struct maroon_meth
 }
 
 static enum lines_verdict hand_out_first(struct lines_claim *claim, const struct head *head) {
-    struct maroon_outside ask;
-    (void)maroon_outside_get(head->id, &ask);
-    return hand_out(claim, limit_of(claim, head->line), &ask);
+    struct maroon_outside external;
+    (void)maroon_outside_get(head->id, &external);
+    return hand_out(claim, limit_of(claim, head->line), &external);
 }
 
 static bool has_backlog(const struct runtime *runtime, uint32_t service) {
@@ -190,12 +192,12 @@ static bool has_backlog(const struct runtime *runtime, uint32_t service) {
 /* Leaves half of the claim's work for taking calls. */
 static void sort_into_lines(const struct runtime *runtime, struct lines_claim *claim) {
     struct maroon_outside_scan scan = maroon_outside_by_service(claim->service);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     for (const uint32_t kept = claim->looks / 2;
-         claim->looks > kept && maroon_outside_next(&scan, &ask) &&
-         has_waited(runtime, ask.free_us, 0);
+         claim->looks > kept && maroon_outside_next(&scan, &external) &&
+         has_waited(runtime, external.free_us, 0);
          claim->looks--) {
-        external_line_up(&ask, line_of(runtime, &ask));
+        external_line_up(&external, line_of(runtime, &external));
         claim->moved++;
     }
 }
@@ -242,13 +244,13 @@ static void serve_in_turn(const struct runtime *runtime, struct lines_claim *cla
 
 static void serve_oldest(const struct runtime *runtime, struct lines_claim *claim) {
     struct maroon_outside_scan scan = maroon_outside_by_service(claim->service);
-    struct maroon_outside ask;
-    while (may_look(claim) && maroon_outside_next(&scan, &ask) &&
-           has_waited(runtime, ask.free_us, 0)) {
+    struct maroon_outside external;
+    while (may_look(claim) && maroon_outside_next(&scan, &external) &&
+           has_waited(runtime, external.free_us, 0)) {
         struct maroon_method_limit *limit =
-            claim->limit_count > 0 ? limit_of(claim, method_line_of(runtime, &ask)) : NULL;
+            claim->limit_count > 0 ? limit_of(claim, method_line_of(runtime, &external)) : NULL;
         if (allows(claim, limit))
-            (void)hand_out(claim, limit, &ask);
+            (void)hand_out(claim, limit, &external);
     }
 }
 
@@ -286,12 +288,12 @@ static uint32_t count_unsorted(const struct runtime *runtime,
         return unsorted;
 
     struct maroon_outside_scan scan = maroon_outside_by_service(service);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < unsorted && i < UNSORTED_LOOKED_AT && maroon_outside_next(&scan, &ask);
-         i++)
-        count += is_starved(runtime, ask.id, ask.free_us) ||
-                 (!request->starved && !is_skipped(request, method_line_of(runtime, &ask)));
+    for (uint32_t i = 0;
+         i < unsorted && i < UNSORTED_LOOKED_AT && maroon_outside_next(&scan, &external); i++)
+        count += is_starved(runtime, external.id, external.free_us) ||
+                 (!request->starved && !is_skipped(request, method_line_of(runtime, &external)));
     return count;
 }
 

@@ -26,7 +26,7 @@ struct lines_claim {
     struct maroon_method_limit *limits;
     uint32_t limit_count, unrepeatable_max;
     uint32_t moved;
-    enum lines_verdict (*take)(void *user, struct maroon_outside *ask);
+    enum lines_verdict (*take)(void *user, struct maroon_outside *external);
     void *user;
 };
 

@@ -190,25 +190,25 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
 }
 
 void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
-                          struct maroon_ask *ask) {
+                          struct maroon_ask *external) {
     struct maroon_task task;
     struct pin pin;
     if (tasks_is_legacy(runtime) ||
-        ask->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
+        external->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes)
         return;
     if (tasks_pin_read(runtime, external_label(row), &pin) && pin.code != 0) {
         /* Any method of the pinned version tells the gateway which application is meant. */
         const struct schema_method *method = runtime->deployment->codes[pin.code - 1]->methods;
-        snprintf(ask->task_method, sizeof ask->task_method, TASKS_NAME_FORMAT, method->service,
-                 method->name);
-        ask->task_version = version_of(runtime, (uint32_t)pin.code);
+        snprintf(external->task_method, sizeof external->task_method, TASKS_NAME_FORMAT,
+                 method->service, method->name);
+        external->task_version = version_of(runtime, (uint32_t)pin.code);
         return;
     }
-    if (!tasks_read(runtime, ask->task, &task) || call_has_ended(&task) ||
+    if (!tasks_read(runtime, external->task, &task) || call_has_ended(&task) ||
         !tasks_is_visible(runtime, &task))
         return;
-    ask->task_version = version_of(runtime, task.code);
-    tasks_method_name(runtime, task.code, task.service, task.method, ask->task_method);
+    external->task_version = version_of(runtime, task.code);
+    tasks_method_name(runtime, task.code, task.service, task.method, external->task_method);
 }
 
 static bool is_call(const struct maroon_task *task) {

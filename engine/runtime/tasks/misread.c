@@ -75,10 +75,11 @@ static const struct schema_field *compare_externals(const struct maroon_task *ta
     const struct runtime *runtime = module_current->runtime;
     const struct schema_field *field = NULL;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    while (field == NULL && maroon_outside_next(&scan, &ask) && ask.place != TASKS_PLACE_DETACHED)
-        field = compare_response(tasks_external_named(runtime, own, &ask),
-                                 tasks_external_named(runtime, next, &ask));
+    struct maroon_outside external;
+    while (field == NULL && maroon_outside_next(&scan, &external) &&
+           external.place != TASKS_PLACE_DETACHED)
+        field = compare_response(tasks_external_named(runtime, own, &external),
+                                 tasks_external_named(runtime, next, &external));
     return field;
 }
 

@@ -66,41 +66,42 @@ uint64_t tasks_delay_us(const struct runtime *runtime, uint64_t turn) {
                                                          : tasks_service_us(runtime));
 }
 
-static void observe_ask(const struct runtime *runtime, const struct maroon_outside *ask,
+static void observe_ask(const struct runtime *runtime, const struct maroon_outside *external,
                         struct runtime_event event) {
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
     if (!tasks_observed(runtime))
         return;
-    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
-    event.call = ask->task;
-    event.other = ask->id;
-    event.number = ask->taken;
-    event.compensation = ask->undoes != 0;
+    runtime_outside_name(runtime, external->text, external->names_bytes, name);
+    event.call = external->task;
+    event.other = external->id;
+    event.number = external->taken;
+    event.compensation = external->undoes != 0;
     event.name = name;
     void *request = NULL;
     if (event.kind == RUNTIME_EVENT_EXTERNAL_REQUESTED && runtime->observer->request != NULL &&
-        (request = malloc((size_t)ask->request_bytes + 1)) != NULL) {
-        pieces_read(runtime, ask->text, PIECE_ASK, ask->names_bytes, request, ask->request_bytes);
+        (request = malloc((size_t)external->request_bytes + 1)) != NULL) {
+        pieces_read(runtime, external->text, PIECE_ASK, external->names_bytes, request,
+                    external->request_bytes);
         event.message = request;
-        event.message_bytes = ask->request_bytes;
+        event.message_bytes = external->request_bytes;
     }
     tasks_observe(runtime, event);
     free(request);
 }
 
 void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
-                            const struct maroon_outside *ask) {
-    size_t text_bytes = kind != RUNTIME_EVENT_EXTERNAL_ATTEMPT ? strlen(ask->message) : 0;
-    observe_ask(runtime, ask,
+                            const struct maroon_outside *external) {
+    size_t text_bytes = kind != RUNTIME_EVENT_EXTERNAL_ATTEMPT ? strlen(external->message) : 0;
+    observe_ask(runtime, external,
                 (struct runtime_event){.kind = kind,
                                        .code = MRN_CODE_UNKNOWN,
-                                       .text = ask->message,
+                                       .text = external->message,
                                        .text_bytes = text_bytes});
 }
 
-void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *ask,
+void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *external,
                             uint32_t code, const void *message, uint32_t message_bytes) {
-    observe_ask(runtime, ask,
+    observe_ask(runtime, external,
                 (struct runtime_event){.kind = RUNTIME_EVENT_EXTERNAL_RESPONDED,
                                        .code = code,
                                        .text = message,

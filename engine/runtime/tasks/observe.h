@@ -24,8 +24,8 @@ void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task 
 uint64_t tasks_delay_us(const struct runtime *runtime, uint64_t turn);
 /* The event's text is the call's message. */
 void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
-                            const struct maroon_outside *ask);
-void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *ask,
+                            const struct maroon_outside *external);
+void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *external,
                             uint32_t code, const void *message, uint32_t message_bytes);
 void tasks_observe_kept(const struct runtime *runtime);
 

@@ -84,18 +84,18 @@ void tasks_offer_list_missed(const struct maroon_claim_request *request,
     const uint64_t now_us = tasks_service_us(runtime);
     struct maroon_outside_scan scan =
         maroon_outside_by_service_from(request->services[0], now_us + 1);
-    struct maroon_outside ask;
-    while (maroon_outside_next(&scan, &ask) && ask.free_us <= now_us + TASKS_LEASE_US) {
+    struct maroon_outside external;
+    while (maroon_outside_next(&scan, &external) && external.free_us <= now_us + TASKS_LEASE_US) {
         const uint32_t nth =
-            (external_lease_mark(&ask) - request->next_lease) & ~tasks_lease_mark(0);
-        if (ask.gateway == request->gateway && external_lease_mark(&ask) != 0 && nth < count &&
-            !tasks_external_is_paused(runtime, &ask))
-            response->asks[nth].id = ask.id;
+            (external_lease_mark(&external) - request->next_lease) & ~tasks_lease_mark(0);
+        if (external.gateway == request->gateway && external_lease_mark(&external) != 0 &&
+            nth < count && !tasks_external_is_paused(runtime, &external))
+            response->asks[nth].id = external.id;
     }
     for (uint32_t i = 0; i < count && !MUTANT(offer_missed_unrenewed); i++) {
-        if (!maroon_outside_get(response->asks[i].id, &ask))
+        if (!maroon_outside_get(response->asks[i].id, &external))
             continue;
-        external_renew(&ask);
+        external_renew(&external);
     }
 }
 
@@ -161,20 +161,21 @@ void tasks_offers_show(const struct maroon_waiting_request *request,
 
 /* An expired lease is left to a Claim: after an outage, its renewal may be in the next epoch. The calls
  * behind it wait too, or a backlog would keep the gateways from ever claiming it. */
-static enum lines_verdict take(void *user, struct maroon_outside *ask) {
+static enum lines_verdict take(void *user, struct maroon_outside *external) {
     struct offer *offer = user;
     struct runtime *runtime = module_current->runtime;
     struct deployment *deployment = runtime->deployment;
-    if ((ask->gateway != 0 && !MUTANT(offer_takes_expired)) || !tasks_claim_fits(runtime, ask))
+    if ((external->gateway != 0 && !MUTANT(offer_takes_expired)) ||
+        !tasks_claim_fits(runtime, external))
         return LINES_STOP;
-    if (!tasks_external_lease(ask, offer->gateway, tasks_lease_mark(offer->next_lease)))
+    if (!tasks_external_lease(external, offer->gateway, tasks_lease_mark(offer->next_lease)))
         return LINES_POSTPONED;
 
     deployment->leases[deployment->lease_count++] =
-        (struct epoch_lease){.ask = ask->id,
+        (struct epoch_lease){.external = external->id,
                              .offer_index = (uint32_t)(offer - tasks_offers(runtime)->list),
                              .number = offer->next_lease++,
-                             .request_bytes = ask->request_bytes};
+                             .request_bytes = external->request_bytes};
     return LINES_TAKEN;
 }
 

@@ -116,8 +116,8 @@ void tasks_orphans_pass(struct runtime *runtime, const struct maroon_task *task)
 /* Task.asks is not updated after the end of a call. */
 static bool has_external_calls(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
-    return maroon_outside_next(&scan, &ask);
+    struct maroon_outside external;
+    return maroon_outside_next(&scan, &external);
 }
 
 /* Leaves the call's queue once its writes and descendants have settled. Returns whether it must stay. */

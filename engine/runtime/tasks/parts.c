@@ -58,11 +58,12 @@ static enum mrn_code read_stored_part(const struct stored_key *key, uint32_t off
 
 enum mrn_code tasks_part(const struct maroon_part_request *request,
                          struct maroon_part_response *response) {
-    struct maroon_outside ask;
+    struct maroon_outside external;
     struct maroon_task task;
     struct stored_key key;
-    if (request->ask != 0 && maroon_outside_get(request->ask, &ask) && external_is_open(&ask))
-        return read_part(ask.text, PIECE_ASK, ask.names_bytes, ask.request_bytes,
+    if (request->ask != 0 && maroon_outside_get(request->ask, &external) &&
+        external_is_open(&external))
+        return read_part(external.text, PIECE_ASK, external.names_bytes, external.request_bytes,
                          request->offset_bytes, response);
     if (request->ask == 0 && maroon_task_get(request->task, &task) && call_has_ended(&task) &&
         task.result == MRN_CODE_OK && tasks_is_visible(runtime_here(), &task))
@@ -78,59 +79,59 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
 
 /* ---- from a gateway ---- */
 
-void tasks_parts_drop(struct maroon_outside *ask) {
-    if (ask->answer_bytes == 0)
+void tasks_parts_drop(struct maroon_outside *external) {
+    if (external->answer_bytes == 0)
         return;
-    pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
-    ask->answer_bytes = 0;
-    external_save(ask);
+    pieces_cut(external->id, PIECE_ANSWER, external->answer_bytes, 0);
+    external->answer_bytes = 0;
+    external_save(external);
 }
 
 /* The reservation counts, because it is released when the last part arrives. */
-static bool has_room(const struct runtime *runtime, const struct maroon_outside *ask,
+static bool has_room(const struct runtime *runtime, const struct maroon_outside *external,
                      uint32_t total_bytes) {
-    const int64_t more_bytes =
-        (int64_t)pieces_room(total_bytes) - tasks_queued_room(ask) - tasks_claimed_room(ask);
+    const int64_t more_bytes = (int64_t)pieces_room(total_bytes) - tasks_queued_room(external) -
+                               tasks_claimed_room(external);
     return more_bytes <= 0 ||
-           tasks_response_fits(runtime, ask, more_bytes - pieces_room(ask->answer_bytes));
+           tasks_response_fits(runtime, external, more_bytes - pieces_room(external->answer_bytes));
 }
 
-static void refuse_for_room(struct maroon_outside *ask, uint32_t total_bytes) {
+static void refuse_for_room(struct maroon_outside *external, uint32_t total_bytes) {
     char stored[REASON_STORED_BYTES];
-    tasks_parts_drop(ask);
+    tasks_parts_drop(external);
     reason_print(stored, REASON_NO_ROOM_FOR_RESPONSE, "%" PRIu32 "|%" PRIu64, total_bytes,
                  runtime_here()->rules.state_bytes);
-    memset(ask->message, 0, sizeof ask->message);
-    (void)tasks_copy_message(ask->message, sizeof ask->message, stored, strlen(stored));
-    external_save(ask);
+    memset(external->message, 0, sizeof external->message);
+    (void)tasks_copy_message(external->message, sizeof external->message, stored, strlen(stored));
+    external_save(external);
 }
 
-const uint8_t *tasks_parts_add(struct maroon_outside *ask,
+const uint8_t *tasks_parts_add(struct maroon_outside *external,
                                const struct maroon_answer_request *request,
                                struct maroon_answer_response *response) {
     struct runtime *runtime = runtime_here();
     uint32_t total_bytes = request->total_bytes;
     response->incomplete = true;
     if (request->offset_bytes == 0)
-        tasks_parts_drop(ask);
-    response->stored_bytes = ask->answer_bytes;
-    if (request->offset_bytes != ask->answer_bytes)
+        tasks_parts_drop(external);
+    response->stored_bytes = external->answer_bytes;
+    if (request->offset_bytes != external->answer_bytes)
         return NULL;
-    if (!has_room(runtime, ask, total_bytes)) {
-        refuse_for_room(ask, total_bytes);
+    if (!has_room(runtime, external, total_bytes)) {
+        refuse_for_room(external, total_bytes);
         response->stored_bytes = 0;
         response->no_room = true;
         return NULL;
     }
-    pieces_write(ask->id, PIECE_ANSWER, ask->answer_bytes, request->response,
+    pieces_write(external->id, PIECE_ANSWER, external->answer_bytes, request->response,
                  request->response_bytes);
-    response->stored_bytes = ask->answer_bytes += request->response_bytes;
-    external_save(ask);
-    if (ask->answer_bytes < total_bytes)
+    response->stored_bytes = external->answer_bytes += request->response_bytes;
+    external_save(external);
+    if (external->answer_bytes < total_bytes)
         return NULL;
     uint8_t *whole = module_scratch(total_bytes);
-    pieces_read(runtime, ask->id, PIECE_ANSWER, 0, whole, total_bytes);
-    tasks_parts_drop(ask);
+    pieces_read(runtime, external->id, PIECE_ANSWER, 0, whole, total_bytes);
+    tasks_parts_drop(external);
     response->stored_bytes = 0;
     /* A delayed part of an earlier attempt's response may have been stored. */
     response->incomplete = parts_checksum(whole, total_bytes) != request->checksum;

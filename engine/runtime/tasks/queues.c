@@ -701,16 +701,16 @@ static uint64_t take_turn(struct runtime *runtime, struct maroon_queue_call call
     return turn_us > now_us ? turn_us : 0;
 }
 
-uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask) {
+uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *external) {
     const uint64_t waited_us =
-        later_of(region(runtime)->logical_time_us, ask->begun_us) - ask->begun_us;
+        later_of(region(runtime)->logical_time_us, external->begun_us) - external->begun_us;
     if (waited_us <= TURN_LEAST_US || !runtime_has(runtime, FEATURE_LINES) ||
         MUTANT(saga_rate_bursts))
         return 0;
 
     struct maroon_queue_call call;
     uint64_t due_us = 0;
-    for (struct holders walk = {.id = ask->task};
+    for (struct holders walk = {.id = external->task};
          due_us == 0 && next_holder(runtime, &walk, &call);)
         due_us = take_turn(runtime, call, waited_us);
     return due_us;

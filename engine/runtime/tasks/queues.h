@@ -74,7 +74,7 @@ uint64_t tasks_queue_key_of(const struct runtime *runtime, uint64_t id);
 bool tasks_queue_has_key(const struct runtime *runtime, uint64_t id);
 /* Within module_system, before a lease: takes the extra turns that the request needs, in the queues of its
  * call and of all ancestors. Returns 0, or the later service time until which it must wait for one. */
-uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *ask);
+uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *external);
 
 /* ---- new calls: within module_system or module_enter ---- */
 

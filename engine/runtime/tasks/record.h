@@ -154,13 +154,14 @@ static inline bool call_is_canceled_by_code(const struct maroon_task *task) {
     FIELD(EXTERNAL_RESERVES_WHEN_CLAIMED, 31, 1) /* otherwise its call does, as below level 9 */
 RECORD_WORD(external_field, EXTERNAL_FIELDS);
 
-static inline uint32_t external_get(const struct maroon_outside *ask, enum external_field field) {
-    return record_get(ask->room_bytes, field);
+static inline uint32_t external_get(const struct maroon_outside *external,
+                                    enum external_field field) {
+    return record_get(external->room_bytes, field);
 }
 
-static inline void external_set(struct maroon_outside *ask, enum external_field field,
+static inline void external_set(struct maroon_outside *external, enum external_field field,
                                 uint32_t value) {
-    ask->room_bytes = (uint32_t)record_put(ask->room_bytes, field, value);
+    external->room_bytes = (uint32_t)record_put(external->room_bytes, field, value);
 }
 
 /* Outside.answered */
@@ -182,37 +183,37 @@ enum external_state {
     EXTERNAL_STATE_COUNT
 };
 
-static inline enum external_state external_state_of(const struct maroon_outside *ask) {
-    switch (record_get(ask->answered, PROGRESS_PHASE)) {
+static inline enum external_state external_state_of(const struct maroon_outside *external) {
+    switch (record_get(external->answered, PROGRESS_PHASE)) {
     case RECORD_OPEN: break;
     case RECORD_ANSWERED: return EXTERNAL_ANSWERED;
     case RECORD_REPORTED: return EXTERNAL_REPORTED;
     default: return EXTERNAL_DISCARDED; /* the phase is a plain number */
     }
-    if (ask->free_us == UINT64_MAX)
+    if (external->free_us == UINT64_MAX)
         return EXTERNAL_HELD;
-    return ask->gateway != 0 ? EXTERNAL_CLAIMED : EXTERNAL_PENDING;
+    return external->gateway != 0 ? EXTERNAL_CLAIMED : EXTERNAL_PENDING;
 }
 
 /* Pending, claimed or held. */
-static inline bool external_is_open(const struct maroon_outside *ask) {
-    return record_get(ask->answered, PROGRESS_PHASE) == RECORD_OPEN;
+static inline bool external_is_open(const struct maroon_outside *external) {
+    return record_get(external->answered, PROGRESS_PHASE) == RECORD_OPEN;
 }
 
-static inline uint32_t external_era(const struct maroon_outside *ask) {
-    return record_get(ask->answered, PROGRESS_ERA);
+static inline uint32_t external_era(const struct maroon_outside *external) {
+    return record_get(external->answered, PROGRESS_ERA);
 }
-static inline void external_set_era(struct maroon_outside *ask, uint32_t era) {
-    ask->answered = (uint32_t)record_put(ask->answered, PROGRESS_ERA, era);
+static inline void external_set_era(struct maroon_outside *external, uint32_t era) {
+    external->answered = (uint32_t)record_put(external->answered, PROGRESS_ERA, era);
 }
 
 /* Outside.code has the mark of the last lease (offers.h) until it gets the outcome's code. */
-static inline uint32_t external_lease_mark(const struct maroon_outside *ask) {
-    return external_is_open(ask) ? ask->code : 0;
+static inline uint32_t external_lease_mark(const struct maroon_outside *external) {
+    return external_is_open(external) ? external->code : 0;
 }
 
-static inline uint32_t external_code(const struct maroon_outside *ask) {
-    return external_is_open(ask) ? MRN_CODE_OK : ask->code;
+static inline uint32_t external_code(const struct maroon_outside *external) {
+    return external_is_open(external) ? MRN_CODE_OK : external->code;
 }
 
 /* Outside.service has the id of the destination. While the call is in a line (lines.h), it has that id in
@@ -225,8 +226,8 @@ static inline uint32_t external_service_in(uint64_t word) {
     return (uint32_t)(word > UINT32_MAX ? word >> 32 : word);
 }
 
-static inline uint32_t external_service(const struct maroon_outside *ask) {
-    return external_service_in(ask->service);
+static inline uint32_t external_service(const struct maroon_outside *external) {
+    return external_service_in(external->service);
 }
 
 /* ---- OnFailure ---- */
@@ -283,13 +284,13 @@ static inline uint32_t record_pack_label(struct request_label label) {
                       record_put(0, LABEL_IS_TRACED, label.is_traced));
 }
 
-static inline struct request_label external_label(const struct maroon_outside *ask) {
-    return record_unpack_label(ask->text, ask->method);
+static inline struct request_label external_label(const struct maroon_outside *external) {
+    return record_unpack_label(external->text, external->method);
 }
 
-static inline void external_set_label(struct maroon_outside *ask, struct request_label label) {
-    ask->text = label.text;
-    ask->method = record_pack_label(label);
+static inline void external_set_label(struct maroon_outside *external, struct request_label label) {
+    external->text = label.text;
+    external->method = record_pack_label(label);
 }
 
 static inline struct request_label compensation_label(const struct maroon_on_failure *undo) {

@@ -112,61 +112,64 @@ void tasks_origin_delete(struct maroon_task *task) {
 
 /* ---- requests ---- */
 
-bool tasks_external_is_restored(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return external_era(ask) != 0 ? external_era(ask) != tasks_era(runtime)
-                                  : ask->cluster != tasks_cluster(runtime);
+bool tasks_external_is_restored(const struct runtime *runtime,
+                                const struct maroon_outside *external) {
+    return external_era(external) != 0 ? external_era(external) != tasks_era(runtime)
+                                       : external->cluster != tasks_cluster(runtime);
 }
 
 uint64_t tasks_earliest_attempt_us(const struct runtime *runtime,
-                                   const struct maroon_outside *ask) {
-    const bool has_earlier_clock = ask->claimed_us != 0 && ask->claimed_us < ask->begun_us &&
+                                   const struct maroon_outside *external) {
+    const bool has_earlier_clock = external->claimed_us != 0 &&
+                                   external->claimed_us < external->begun_us &&
                                    runtime_has(runtime, FEATURE_FIRST_ATTEMPTS);
-    return has_earlier_clock ? ask->claimed_us : ask->begun_us;
+    return has_earlier_clock ? external->claimed_us : external->begun_us;
 }
 
-void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask) {
-    external_set_era(ask, tasks_era(runtime));
-    ask->claimed_us = tasks_earliest_attempt_us(runtime, ask);
+void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *external) {
+    external_set_era(external, tasks_era(runtime));
+    external->claimed_us = tasks_earliest_attempt_us(runtime, external);
 }
 
-bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask) {
+bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *external) {
     const struct runtime *runtime = module_current->runtime;
     const bool holds = tasks_holds_writes(runtime, task);
 
     /* By the rules of level 9, a marked call sends the request. Without an era, that is in doubt. */
     if (tasks_has_rule(runtime, FEATURE_MARKED_CALLS) &&
         (holds || tasks_origin(runtime, task) == 0))
-        external_set_era(ask, tasks_era(runtime));
-    return holds && !tasks_external_reads(task, ask) &&
+        external_set_era(external, tasks_era(runtime));
+    return holds && !tasks_external_reads(task, external) &&
            !(MUTANT(saga_restore_repeats_write) && !tasks_is_unreconciled(task));
 }
 
-void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask) {
+void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *external) {
     char stored[REASON_STORED_BYTES];
     reason_print(stored, REASON_UNRECONCILED, "%" PRIu64,
                  tasks_origin(module_current->runtime, task));
-    external_hold(ask, stored);
+    external_hold(external, stored);
 }
 
 /* A call in CALL_ENDED is never reconciled. It cannot have repeated a write under another key. */
-bool tasks_hold_restored(struct maroon_outside *ask) {
+bool tasks_hold_restored(struct maroon_outside *external) {
     const struct runtime *runtime = module_current->runtime;
     struct maroon_task task;
-    if (!marks_all(runtime) || !tasks_external_is_restored(runtime, ask) ||
-        !tasks_read(runtime, ask->task, &task) || call_state_of(&task) == CALL_ENDED ||
-        !tasks_holds_writes(runtime, &task) || tasks_external_reads(&task, ask))
+    if (!marks_all(runtime) || !tasks_external_is_restored(runtime, external) ||
+        !tasks_read(runtime, external->task, &task) || call_state_of(&task) == CALL_ENDED ||
+        !tasks_holds_writes(runtime, &task) || tasks_external_reads(&task, external))
         return false;
 
-    tasks_external_restamp(runtime, ask);
-    tasks_hold_unreconciled(&task, ask);
+    tasks_external_restamp(runtime, external);
+    tasks_hold_unreconciled(&task, external);
     return true;
 }
 
 /* If the request was held before the last restore, the old cluster's operator may have sent it. */
-bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return external_state_of(ask) == EXTERNAL_HELD &&
-           reason_number(ask->message, strlen(ask->message)) == REASON_UNRECONCILED &&
-           !(marks_all(runtime) && tasks_external_is_restored(runtime, ask));
+bool tasks_awaits_reconciliation(const struct runtime *runtime,
+                                 const struct maroon_outside *external) {
+    return external_state_of(external) == EXTERNAL_HELD &&
+           reason_number(external->message, strlen(external->message)) == REASON_UNRECONCILED &&
+           !(marks_all(runtime) && tasks_external_is_restored(runtime, external));
 }
 
 /* ---- reconciling ---- */
@@ -174,23 +177,23 @@ bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct mar
 /* The operator has found that nothing was done for the held requests since the restore point. Returns the rows that it read. */
 static uint32_t reconcile_call(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
-    struct maroon_outside ask;
+    struct maroon_outside external;
     uint32_t rows = 0;
-    for (; maroon_outside_next(&scan, &ask); rows++) {
-        if (!tasks_awaits_reconciliation(runtime, &ask))
+    for (; maroon_outside_next(&scan, &external); rows++) {
+        if (!tasks_awaits_reconciliation(runtime, &external))
             continue;
 
-        if (ask.claimed_us != 0) { /* it is older, so it stays in doubt and is not forced */
-            external_release(&ask, true);
-            tasks_claim_ended(&ask, 0, true);
+        if (external.claimed_us != 0) { /* it is older, so it stays in doubt and is not forced */
+            external_release(&external, true);
+            tasks_claim_ended(&external, 0, true);
             continue;
         }
 
         /* A failed call has kept the request only because a held one counts as sent. */
-        external_release(&ask, false);
-        if (external_get(&ask, EXTERNAL_IS_CANCELED) && task->result != MRN_CODE_OK &&
-            !tasks_may_be_sent(&ask))
-            tasks_external_settled(task, &ask);
+        external_release(&external, false);
+        if (external_get(&external, EXTERNAL_IS_CANCELED) && task->result != MRN_CODE_OK &&
+            !tasks_may_be_sent(&external))
+            tasks_external_settled(task, &external);
     }
     tasks_origin_delete(task);
     call_set(task, CALL_ERA, tasks_era(runtime));

@@ -52,9 +52,11 @@ bool tasks_holds_failure(const struct runtime *runtime, const struct maroon_task
                          uint32_t code);
 
 /* Whether the old cluster may have sent this request, with the same key. */
-bool tasks_external_is_restored(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_external_is_restored(const struct runtime *runtime,
+                                const struct maroon_outside *external);
 /* Whether reconciling its call releases the request. */
-bool tasks_awaits_reconciliation(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_awaits_reconciliation(const struct runtime *runtime,
+                                 const struct maroon_outside *external);
 
 /* ---- within a transaction ---- */
 
@@ -63,14 +65,15 @@ void tasks_origin_store(struct maroon_task *task, uint64_t origin);
 void tasks_origin_delete(struct maroon_task *task);
 
 /* For a request whose first claim may be lost: returns its creation, or the earlier time of a gateway's clock. */
-uint64_t tasks_earliest_attempt_us(const struct runtime *runtime, const struct maroon_outside *ask);
+uint64_t tasks_earliest_attempt_us(const struct runtime *runtime,
+                                   const struct maroon_outside *external);
 /* Moves a held request from before the restore into this era. It stays in doubt, and as old as it is. */
-void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *ask);
+void tasks_external_restamp(const struct runtime *runtime, struct maroon_outside *external);
 /* Records the era of a new request. Returns whether the request must be held once it is stored. */
-bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *ask);
-void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask);
+bool tasks_external_stamp(const struct maroon_task *task, struct maroon_outside *external);
+void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *external);
 /* Before a gateway gets the request: holds it if it is a marked call's write from before the restore. */
-bool tasks_hold_restored(struct maroon_outside *ask);
+bool tasks_hold_restored(struct maroon_outside *external);
 
 /* One batch of CHANGE_RECONCILE. */
 enum mrn_code tasks_reconcile(const struct maroon_change_request *request,

@@ -67,10 +67,10 @@ static uint64_t rewind_externals(struct runtime *runtime, uint64_t from) {
             return DONE;
         from = found[0];
         struct maroon_outside_scan scan = maroon_outside_by_task(from);
-        for (struct maroon_outside ask; maroon_outside_next(&scan, &ask); rows++) {
-            const uint64_t by_us = move_back(runtime, &ask.begun_us);
-            if (move_back(runtime, &ask.claimed_us) != 0 || by_us != 0)
-                external_save(&ask);
+        for (struct maroon_outside external; maroon_outside_next(&scan, &external); rows++) {
+            const uint64_t by_us = move_back(runtime, &external.begun_us);
+            if (move_back(runtime, &external.claimed_us) != 0 || by_us != 0)
+                external_save(&external);
         }
     }
     return from;

@@ -175,14 +175,14 @@ bool tasks_claims_have_room(const struct runtime *runtime) {
     return !runtime->admits || claim_fits(runtime, 0, pieces_room(TASKS_RESERVED_MAX_BYTES));
 }
 
-bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *ask) {
-    return !external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED) ||
-           external_get(ask, EXTERNAL_HAS_ROOM) ||
-           claim_fits(runtime, ask->task, external_get(ask, EXTERNAL_ROOM_BYTES));
+bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *external) {
+    return !external_get(external, EXTERNAL_RESERVES_WHEN_CLAIMED) ||
+           external_get(external, EXTERNAL_HAS_ROOM) ||
+           claim_fits(runtime, external->task, external_get(external, EXTERNAL_ROOM_BYTES));
 }
 
-bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *ask,
+bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *external,
                          int64_t more_bytes) {
-    return runtime->admits ? claim_fits(runtime, ask->task, more_bytes)
+    return runtime->admits ? claim_fits(runtime, external->task, more_bytes)
                            : runtime->state.budget_left_bytes >= more_bytes;
 }

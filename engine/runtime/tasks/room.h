@@ -38,20 +38,21 @@ void tasks_offer_favor(struct runtime *runtime, const struct maroon_task *task);
 /* ---- external calls ---- */
 
 /* Returns the room that the call's Task reserves for the response, and that its claim does. */
-static inline uint32_t tasks_queued_room(const struct maroon_outside *ask) {
-    return external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED)
+static inline uint32_t tasks_queued_room(const struct maroon_outside *external) {
+    return external_get(external, EXTERNAL_RESERVES_WHEN_CLAIMED)
                ? 0
-               : external_get(ask, EXTERNAL_ROOM_BYTES);
+               : external_get(external, EXTERNAL_ROOM_BYTES);
 }
-static inline uint32_t tasks_claimed_room(const struct maroon_outside *ask) {
-    return external_get(ask, EXTERNAL_HAS_ROOM) ? external_get(ask, EXTERNAL_ROOM_BYTES) : 0;
+static inline uint32_t tasks_claimed_room(const struct maroon_outside *external) {
+    return external_get(external, EXTERNAL_HAS_ROOM) ? external_get(external, EXTERNAL_ROOM_BYTES)
+                                                     : 0;
 }
 
 /* Whether the state has room for one more claim, and for this one. */
 bool tasks_claims_have_room(const struct runtime *runtime);
-bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *external);
 /* Whether the call's response may take this much beyond what is reserved for it. */
-bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *ask,
+bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *external,
                          int64_t more_bytes);
 
 #endif

@@ -236,11 +236,11 @@ uint32_t pieces_room(uint32_t length_bytes);
 uint32_t tasks_part_bytes(const struct runtime *runtime);
 /* Stores a part of a long response, and fills in `response`. Returns the whole response, in scratch
  * memory, once it is complete; otherwise NULL. */
-const uint8_t *tasks_parts_add(struct maroon_outside *ask,
+const uint8_t *tasks_parts_add(struct maroon_outside *external,
                                const struct maroon_answer_request *request,
                                struct maroon_answer_response *response);
 /* Deletes the parts that an unanswered call has received. */
-void tasks_parts_drop(struct maroon_outside *ask);
+void tasks_parts_drop(struct maroon_outside *external);
 
 /* ---- steps.c ---- */
 
@@ -407,7 +407,7 @@ void tasks_compensation_pop(struct maroon_task *task);
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts);
 /* Handles the response to a compensation that is an external call. */
 void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *task,
-                                 const struct maroon_outside *ask, uint32_t code,
+                                 const struct maroon_outside *external, uint32_t code,
                                  const char *message, uint32_t message_bytes);
 /* Its last attempt did not reach the service, so the next one can have the same key. */
 void tasks_compensation_unsent(uint64_t task);
@@ -419,8 +419,8 @@ uint64_t tasks_pause_us(uint32_t attempts);
 
 /* ---- external_calls.c: within module_system, except tasks_external_ends_wait ---- */
 
-/* Whether the outcome of `ask` would end a wait with these flags. */
-bool tasks_external_is_awaited(const struct maroon_outside *ask, uint32_t flags);
+/* Whether the outcome of `external` would end a wait with these flags. */
+bool tasks_external_is_awaited(const struct maroon_outside *external, uint32_t flags);
 /* Whether a response has arrived that ends a wait with these flags. */
 bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Records that the response at `place`, if there is one, has ended a wait. */
@@ -450,13 +450,13 @@ bool tasks_externals_retry(const struct maroon_task *task);
 #define TASKS_HOLD_PREFIX "unusable: " /* starts the message by which a gateway holds a call */
 
 /* These three may be called anywhere, and at every level. */
-bool tasks_has_hold_message(const struct maroon_outside *ask);
-bool tasks_is_held(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_has_hold_message(const struct maroon_outside *external);
+bool tasks_is_held(const struct runtime *runtime, const struct maroon_outside *external);
 uint64_t tasks_held_count(const struct runtime *runtime);
 /* Whether the work may have been done before the current claim. */
-bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_in_doubt(const struct runtime *runtime, const struct maroon_outside *external);
 /* Fills the fields of `response` that concern holds and doubt, at every level. */
-void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *response);
+void tasks_hold_show(const struct maroon_outside *external, struct maroon_ask *response);
 
 /* The following functions require that tasks_is_legacy is false. */
 
@@ -465,7 +465,7 @@ void tasks_hold_show(const struct maroon_outside *ask, struct maroon_ask *respon
 bool tasks_holds_release(const struct maroon_task *task,
                          const struct maroon_change_request *request);
 /* A claim has ended without an answer. `sent`: one of its attempts may have reached the service. */
-void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool sent);
+void tasks_claim_ended(const struct maroon_outside *external, uint32_t attempts, bool sent);
 
 /* ---- claims.c ---- */
 
@@ -474,13 +474,13 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 /* Whether a call of this service is due. */
 bool tasks_externals_due(const struct runtime *runtime, uint64_t service);
 /* Whether its durable call is paused, so that it must not be made. */
-bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask);
+bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *external);
 /* Within module_system: leases a call that is due and has room. `mark` is 0 or a tasks_lease_mark.
  * Returns false, and postpones the call, if it is paused or must wait for its queue's rate. */
-bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
+bool tasks_external_lease(struct maroon_outside *external, uint64_t gateway, uint32_t mark);
 
 /* Writes the call's Idempotency-Key (keys.c). */
-void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *ask,
+void tasks_external_key(const struct runtime *runtime, const struct maroon_outside *external,
                         char ret_key[65]);
 
 /* Returns the next service time at which an external call becomes claimable, or has been
@@ -496,13 +496,13 @@ bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]);
 
 /* Whether the external method has no side effects. `schema` may be NULL. */
 bool tasks_method_reads(const struct schema *schema, uint32_t position);
-bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
+bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *external);
 
 /* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */
 void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution);
 
 /* Deletes an external call of a call that has failed or ended. Compensations start after the last. */
-void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask);
+void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *external);
 
 /* ---- list.c ---- */
 
@@ -519,7 +519,7 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
 
 /* Adds the method and version of a running durable call, if the caller may see them and they fit. */
 void tasks_describe_owner(const struct runtime *runtime, const struct maroon_outside *row,
-                          struct maroon_ask *ask);
+                          struct maroon_ask *external);
 
 /* ---- select.c: within a method of maroon.v1.Tasks ---- */
 

@@ -40,10 +40,10 @@ uint32_t tasks_trace_bytes(const struct runtime *runtime, const struct maroon_ta
 }
 
 uint32_t tasks_trace_external_bytes(const struct runtime *runtime,
-                                    const struct maroon_outside *ask) {
+                                    const struct maroon_outside *external) {
     struct wire_trace_context context;
-    return external_label(ask).is_traced
-               ? read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context)
+    return external_label(external).is_traced
+               ? read_stored(runtime, external->id, PIECE_ASK_TRACE, sizeof context.ids, &context)
                : 0;
 }
 
@@ -70,10 +70,10 @@ void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task) {
     call_set(task, CALL_IS_TRACED, true);
 }
 
-void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *ask) {
+void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *external) {
     const struct wire_trace_context context = {runtime->context.trace.request,
                                                runtime->context.trace.state};
-    pieces_write(ask->id, PIECE_ASK_TRACE, 0, &context, wire_trace_context_bytes(&context));
+    pieces_write(external->id, PIECE_ASK_TRACE, 0, &context, wire_trace_context_bytes(&context));
 }
 
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task) {
@@ -88,20 +88,21 @@ void tasks_trace_delete(const struct maroon_task *task) {
         pieces_cut(task->id, PIECE_TRACE, tasks_trace_bytes(module_current->runtime, task), 0);
 }
 
-void tasks_trace_delete_external(const struct maroon_outside *ask) {
-    pieces_cut(ask->id, PIECE_ASK_TRACE, tasks_trace_external_bytes(module_current->runtime, ask),
-               0);
+void tasks_trace_delete_external(const struct maroon_outside *external) {
+    pieces_cut(external->id, PIECE_ASK_TRACE,
+               tasks_trace_external_bytes(module_current->runtime, external), 0);
 }
 
 /* A compensation cannot outlive its call, so it needs no copy. */
-void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *ask,
+void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *external,
                       struct maroon_ask *response) {
     struct maroon_task task;
     struct runtime_trace trace;
     struct wire_trace_context context;
-    if (external_label(ask).is_traced)
-        (void)read_stored(runtime, ask->id, PIECE_ASK_TRACE, sizeof context.ids, &context);
-    else if (ask->undoes && tasks_read(runtime, ask->task, &task) && load(runtime, &task, &trace))
+    if (external_label(external).is_traced)
+        (void)read_stored(runtime, external->id, PIECE_ASK_TRACE, sizeof context.ids, &context);
+    else if (external->undoes && tasks_read(runtime, external->task, &task) &&
+             load(runtime, &task, &trace))
         context = (struct wire_trace_context){trace.request, trace.state};
     else
         return;
@@ -168,13 +169,13 @@ void tasks_trace_end_turn(struct runtime *runtime) {
 
 void tasks_trace_compensation(const struct runtime *runtime, const struct maroon_task *task,
                               const struct maroon_on_failure *undo,
-                              const struct maroon_outside *ask, uint32_t code) {
+                              const struct maroon_outside *external, uint32_t code) {
     struct runtime_trace trace;
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
     if (runtime->on_span == NULL || !load(runtime, task, &trace))
         return;
-    if (ask != NULL)
-        runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    if (external != NULL)
+        runtime_outside_name(runtime, external->text, external->names_bytes, name);
     else
         tasks_method_name(runtime, task->code, undo->service, undo->method, name);
     report(runtime, task,
@@ -182,6 +183,6 @@ void tasks_trace_compensation(const struct runtime *runtime, const struct maroon
                                  .trace = &trace,
                                  .method = name,
                                  .code = code,
-                                 .start_us = ask != NULL ? ask->begun_us
-                                                         : region(runtime)->logical_time_us});
+                                 .start_us = external != NULL ? external->begun_us
+                                                              : region(runtime)->logical_time_us});
 }

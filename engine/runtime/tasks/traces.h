@@ -26,23 +26,23 @@ static inline bool tasks_is_traced(const struct maroon_task *task) {
  * transaction becomes, for a call that is started, and for an external call. */
 void tasks_trace_adopt(struct runtime *runtime, struct maroon_task *task);
 void tasks_trace_inherit(struct runtime *runtime, struct maroon_task *task);
-void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *ask);
+void tasks_trace_external(const struct runtime *runtime, const struct maroon_outside *external);
 
 /* Counts a checkpoint of the running call, whose context must be traced. */
 void tasks_trace_checkpoint(struct runtime *runtime, const struct maroon_task *task);
 
 void tasks_trace_delete(const struct maroon_task *task);
-void tasks_trace_delete_external(const struct maroon_outside *ask);
+void tasks_trace_delete_external(const struct maroon_outside *external);
 
 /* ---- anywhere ---- */
 
 /* Return the length of the stored context, or 0 without one. */
 uint32_t tasks_trace_bytes(const struct runtime *runtime, const struct maroon_task *task);
 uint32_t tasks_trace_external_bytes(const struct runtime *runtime,
-                                    const struct maroon_outside *ask);
+                                    const struct maroon_outside *external);
 
 /* Sets Ask.trace if the external call is traced. */
-void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *ask,
+void tasks_trace_show(const struct runtime *runtime, const struct maroon_outside *external,
                       struct maroon_ask *response);
 
 /* Starts the turn of a traced call, and makes the context traced unless the call has left its trace. */
@@ -50,9 +50,9 @@ void tasks_trace_begin_turn(struct runtime *runtime, const struct maroon_task *t
 /* Ends a turn with a traced context, and reports its spans. */
 void tasks_trace_end_turn(struct runtime *runtime);
 
-/* Reports an attempt of the call's newest compensation. `ask` is NULL unless it is an external call. */
+/* Reports an attempt of the call's newest compensation. `external` is NULL unless it is an external call. */
 void tasks_trace_compensation(const struct runtime *runtime, const struct maroon_task *task,
                               const struct maroon_on_failure *undo,
-                              const struct maroon_outside *ask, uint32_t code);
+                              const struct maroon_outside *external, uint32_t code);
 
 #endif

@@ -374,8 +374,8 @@ void call_delete(struct runtime *runtime, uint64_t id) {
 
 /* ---- external calls ---- */
 
-static void set_phase(struct maroon_outside *ask, uint32_t phase) {
-    ask->answered = (uint32_t)record_put(ask->answered, PROGRESS_PHASE, phase);
+static void set_phase(struct maroon_outside *external, uint32_t phase) {
+    external->answered = (uint32_t)record_put(external->answered, PROGRESS_PHASE, phase);
 }
 
 /* Precedes the write of the row. */
@@ -401,78 +401,79 @@ static void reserve_for_claim(int64_t bytes) {
     runtime->state.budget_left_bytes -= bytes;
 }
 
-static void delete_delivery(const struct maroon_outside *ask) {
+static void delete_delivery(const struct maroon_outside *external) {
     struct runtime *runtime = module_current->runtime;
     struct maroon_delivery delivery;
-    if (tasks_is_legacy(runtime) || !maroon_delivery_get(ask->id, &delivery))
+    if (tasks_is_legacy(runtime) || !maroon_delivery_get(external->id, &delivery))
         return;
 
     if (delivery.held_us != 0)
         tasks_head_write(runtime)->held--;
-    (void)maroon_delivery_delete(ask->id);
+    (void)maroon_delivery_delete(external->id);
 }
 
-void external_create(const struct maroon_task *task, struct maroon_outside *ask) {
+void external_create(const struct maroon_task *task, struct maroon_outside *external) {
     const struct runtime *runtime = module_current->runtime;
-    ask->task = task->id;
-    ask->cluster = tasks_key_base(runtime, task, ask);
-    ask->free_us = tasks_service_us(runtime);
-    ask->begun_us = region(runtime)->logical_time_us;
-    const bool is_held = tasks_external_stamp(task, ask);
-    report_external_state(ask->id, EXTERNAL_PENDING);
-    maroon_outside_insert(ask);
+    external->task = task->id;
+    external->cluster = tasks_key_base(runtime, task, external);
+    external->free_us = tasks_service_us(runtime);
+    external->begun_us = region(runtime)->logical_time_us;
+    const bool is_held = tasks_external_stamp(task, external);
+    report_external_state(external->id, EXTERNAL_PENDING);
+    maroon_outside_insert(external);
 
-    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, ask);
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, external);
     if (is_held)
-        tasks_hold_unreconciled(task, ask);
+        tasks_hold_unreconciled(task, external);
 }
 
-void external_save(struct maroon_outside *ask) {
-    const enum external_state state = external_state_of(ask);
-    const int64_t before_bytes = tasks_claimed_room(ask);
-    external_set(ask, EXTERNAL_HAS_ROOM,
-                 state == EXTERNAL_CLAIMED && external_get(ask, EXTERNAL_RESERVES_WHEN_CLAIMED));
-    reserve_for_claim(tasks_claimed_room(ask) - before_bytes);
+void external_save(struct maroon_outside *external) {
+    const enum external_state state = external_state_of(external);
+    const int64_t before_bytes = tasks_claimed_room(external);
+    external_set(external, EXTERNAL_HAS_ROOM,
+                 state == EXTERNAL_CLAIMED &&
+                     external_get(external, EXTERNAL_RESERVES_WHEN_CLAIMED));
+    reserve_for_claim(tasks_claimed_room(external) - before_bytes);
 
-    report_external_state(ask->id, state);
-    ask->service = external_service(ask);
-    maroon_outside_save(ask);
+    report_external_state(external->id, state);
+    external->service = external_service(external);
+    maroon_outside_save(external);
 }
 
-void external_line_up(struct maroon_outside *ask, uint32_t line) {
+void external_line_up(struct maroon_outside *external, uint32_t line) {
     /* An expired lease must not keep the room for which the calls ahead of it in line are waiting. */
-    reserve_for_claim(-(int64_t)tasks_claimed_room(ask));
-    external_set(ask, EXTERNAL_HAS_ROOM, false);
+    reserve_for_claim(-(int64_t)tasks_claimed_room(external));
+    external_set(external, EXTERNAL_HAS_ROOM, false);
 
-    ask->service = external_line_word(external_service(ask), line);
-    maroon_outside_save(ask);
+    external->service = external_line_word(external_service(external), line);
+    maroon_outside_save(external);
 }
 
-void external_claim(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
+void external_claim(struct maroon_outside *external, uint64_t gateway, uint32_t mark) {
     const struct runtime *runtime = module_current->runtime;
-    ask->gateway = gateway;
-    ask->code = mark;
-    if (ask->taken++ == 0 && !tasks_is_legacy(runtime))
-        ask->claimed_us = region(runtime)->logical_time_us;
-    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, ask);
-    external_renew(ask);
+    external->gateway = gateway;
+    external->code = mark;
+    if (external->taken++ == 0 && !tasks_is_legacy(runtime))
+        external->claimed_us = region(runtime)->logical_time_us;
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, external);
+    external_renew(external);
 }
 
-void external_renew(struct maroon_outside *ask) {
-    ask->free_us = tasks_service_us(module_current->runtime) + TASKS_LEASE_US;
-    external_save(ask);
+void external_renew(struct maroon_outside *external) {
+    external->free_us = tasks_service_us(module_current->runtime) + TASKS_LEASE_US;
+    external_save(external);
 }
 
-void external_schedule(struct maroon_outside *ask, uint64_t due_us) {
-    ask->gateway = 0;
-    ask->free_us = due_us;
-    external_save(ask);
+void external_schedule(struct maroon_outside *external, uint64_t due_us) {
+    external->gateway = 0;
+    external->free_us = due_us;
+    external_save(external);
 }
 
-void external_hold(struct maroon_outside *ask, const char *message) {
+void external_hold(struct maroon_outside *external, const char *message) {
     struct runtime *runtime = module_current->runtime;
     struct maroon_delivery delivery;
-    (void)maroon_delivery_get(ask->id, &delivery);
+    (void)maroon_delivery_get(external->id, &delivery);
     if (delivery.held_us == 0) {
         tasks_head_write(runtime)->held++;
         delivery.held_us = region(runtime)->logical_time_us | 1;
@@ -480,91 +481,92 @@ void external_hold(struct maroon_outside *ask, const char *message) {
     delivery.released = 0;
     maroon_delivery_save(&delivery);
 
-    char text[sizeof ask->message] = ""; /* `message` may be the row's own */
+    char text[sizeof external->message] = ""; /* `message` may be the row's own */
     (void)tasks_copy_message(text, sizeof text, message, strlen(message));
-    memcpy(ask->message, text, sizeof text);
-    ask->taken += ask->taken == 0; /* a held request counts as sent */
-    external_schedule(ask, UINT64_MAX);
-    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
+    memcpy(external->message, text, sizeof text);
+    external->taken += external->taken == 0; /* a held request counts as sent */
+    external_schedule(external, UINT64_MAX);
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, external);
 }
 
-void external_release(struct maroon_outside *ask, bool may_be_sent) {
+void external_release(struct maroon_outside *external, bool may_be_sent) {
     struct runtime *runtime = module_current->runtime;
     if (may_be_sent) {
         struct maroon_delivery delivery;
-        (void)maroon_delivery_get(ask->id, &delivery);
+        (void)maroon_delivery_get(external->id, &delivery);
         delivery.held_us = 0;
         delivery.released = 1;
         maroon_delivery_save(&delivery);
         tasks_head_write(runtime)->held--;
     } else {
-        delete_delivery(ask);
-        ask->taken = 0;
+        delete_delivery(external);
+        external->taken = 0;
     }
 
-    ask->message[0] = '\0';
-    external_schedule(ask, tasks_service_us(runtime));
+    external->message[0] = '\0';
+    external_schedule(external, tasks_service_us(runtime));
 }
 
-void external_answer(struct maroon_outside *ask, uint32_t code, const void *bytes,
+void external_answer(struct maroon_outside *external, uint32_t code, const void *bytes,
                      uint32_t length_bytes, bool keeps_request) {
-    delete_delivery(ask);
-    pieces_write(ask->id, PIECE_ANSWER, 0, bytes, length_bytes);
-    if (ask->request_bytes > KEPT_REQUEST_MAX_BYTES && !keeps_request) {
-        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, ask->names_bytes);
-        ask->request_bytes = 0;
+    delete_delivery(external);
+    pieces_write(external->id, PIECE_ANSWER, 0, bytes, length_bytes);
+    if (external->request_bytes > KEPT_REQUEST_MAX_BYTES && !keeps_request) {
+        pieces_cut(external->text, PIECE_ASK, external->names_bytes + external->request_bytes,
+                   external->names_bytes);
+        external->request_bytes = 0;
     }
 
     if (tasks_has_rule(module_current->runtime, FEATURE_KEPT_OUTCOMES))
-        external_set(ask, EXTERNAL_IS_UNRECEIVED, true);
-    set_phase(ask, RECORD_ANSWERED);
-    ask->code = code;
-    ask->answer_bytes = length_bytes;
-    ask->free_us = UINT64_MAX;
-    tasks_pin_release(ask);
-    external_save(ask);
+        external_set(external, EXTERNAL_IS_UNRECEIVED, true);
+    set_phase(external, RECORD_ANSWERED);
+    external->code = code;
+    external->answer_bytes = length_bytes;
+    external->free_us = UINT64_MAX;
+    tasks_pin_release(external);
+    external_save(external);
 }
 
-void external_retry_fault(struct maroon_outside *ask) {
-    if (!external_is_open(ask)) {
-        pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
-        set_phase(ask, RECORD_OPEN);
-        ask->answer_bytes = ask->code = ask->unknown = 0;
+void external_retry_fault(struct maroon_outside *external) {
+    if (!external_is_open(external)) {
+        pieces_cut(external->id, PIECE_ANSWER, external->answer_bytes, 0);
+        set_phase(external, RECORD_OPEN);
+        external->answer_bytes = external->code = external->unknown = 0;
     }
 
-    ask->taken = 0; /* a fault has done no work */
-    external_set(ask, EXTERNAL_IS_FAULT, false);
-    external_schedule(ask,
-                      tasks_service_us(module_current->runtime) + tasks_pause_us(ask->unknown++));
+    external->taken = 0; /* a fault has done no work */
+    external_set(external, EXTERNAL_IS_FAULT, false);
+    external_schedule(external, tasks_service_us(module_current->runtime) +
+                                    tasks_pause_us(external->unknown++));
 }
 
-void external_set_reported(struct maroon_outside *ask, bool is_reported) {
-    assert(!external_is_open(ask));
-    set_phase(ask, is_reported ? RECORD_REPORTED : RECORD_ANSWERED);
-    external_save(ask);
+void external_set_reported(struct maroon_outside *external, bool is_reported) {
+    assert(!external_is_open(external));
+    set_phase(external, is_reported ? RECORD_REPORTED : RECORD_ANSWERED);
+    external_save(external);
 }
 
-void external_discard(struct maroon_outside *ask) {
-    delete_delivery(ask);
-    ask->task = EXTERNAL_DISCARDED_OWNER;
-    set_phase(ask, RECORD_DISCARDED);
-    ask->free_us = UINT64_MAX;
-    external_save(ask);
+void external_discard(struct maroon_outside *external) {
+    delete_delivery(external);
+    external->task = EXTERNAL_DISCARDED_OWNER;
+    set_phase(external, RECORD_DISCARDED);
+    external->free_us = UINT64_MAX;
+    external_save(external);
 }
 
-void external_delete(const struct maroon_outside *ask) {
-    if (ask->undoes == 0) { /* otherwise the compensation owns the request */
-        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
-        tasks_pin_delete(external_label(ask));
+void external_delete(const struct maroon_outside *external) {
+    if (external->undoes == 0) { /* otherwise the compensation owns the request */
+        pieces_cut(external->text, PIECE_ASK, external->names_bytes + external->request_bytes, 0);
+        tasks_pin_delete(external_label(external));
     }
-    if (external_label(ask).is_pinned)
-        tasks_deadline_delete(ask->id);
-    if (external_label(ask).is_traced)
-        tasks_trace_delete_external(ask);
-    pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
-    delete_delivery(ask);
-    reserve_for_claim(-(int64_t)tasks_claimed_room(ask));
+    if (external_label(external).is_pinned)
+        tasks_deadline_delete(external->id);
+    if (external_label(external).is_traced)
+        tasks_trace_delete_external(external);
+    pieces_cut(external->id, PIECE_ANSWER, external->answer_bytes, 0);
+    delete_delivery(external);
+    reserve_for_claim(-(int64_t)tasks_claimed_room(external));
 
-    report_external_state(ask->id, EXTERNAL_ABSENT);
-    (void)maroon_outside_delete(ask->id);
+    report_external_state(external->id, EXTERNAL_ABSENT);
+    (void)maroon_outside_delete(external->id);
 }

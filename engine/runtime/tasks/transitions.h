@@ -99,34 +99,34 @@ void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t b
 /* ---- external calls ---- */
 
 /* Stores a new request of `task`, which is due at once. */
-void external_create(const struct maroon_task *task, struct maroon_outside *ask);
+void external_create(const struct maroon_task *task, struct maroon_outside *external);
 /* Stores a change to fields that do not affect the state. */
-void external_save(struct maroon_outside *ask);
+void external_save(struct maroon_outside *external);
 
 /* Puts a call that is due in a line (lines.h). Any other change takes it out again. */
-void external_line_up(struct maroon_outside *ask, uint32_t line);
+void external_line_up(struct maroon_outside *external, uint32_t line);
 /* Leases it to a gateway. `mark` is 0 or a tasks_lease_mark. */
-void external_claim(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
-void external_renew(struct maroon_outside *ask);
+void external_claim(struct maroon_outside *external, uint64_t gateway, uint32_t mark);
+void external_renew(struct maroon_outside *external);
 /* Makes it pending, and claimable from this service time on. */
-void external_schedule(struct maroon_outside *ask, uint64_t due_us);
+void external_schedule(struct maroon_outside *external, uint64_t due_us);
 
 /* These two require that tasks_is_legacy is false. */
-void external_hold(struct maroon_outside *ask, const char *message);
+void external_hold(struct maroon_outside *external, const char *message);
 /* `may_be_sent` is false if an operator has found that the service never got the request. */
-void external_release(struct maroon_outside *ask, bool may_be_sent);
+void external_release(struct maroon_outside *external, bool may_be_sent);
 
 /* Stores its outcome: a response, or an error's message. A long request is deleted, unless `keeps_request`. */
-void external_answer(struct maroon_outside *ask, uint32_t code, const void *bytes,
+void external_answer(struct maroon_outside *external, uint32_t code, const void *bytes,
                      uint32_t length_bytes, bool keeps_request);
 /* Drops a fault (blocked.h), and schedules another attempt after a backoff. */
-void external_retry_fault(struct maroon_outside *ask);
+void external_retry_fault(struct maroon_outside *external);
 /* Once reported, an outcome ends only a wait that names it. */
-void external_set_reported(struct maroon_outside *ask, bool is_reported);
+void external_set_reported(struct maroon_outside *external, bool is_reported);
 
 /* The undo log limits what one transaction can delete. This leaves the deletion to tasks_externals_sweep. */
 #define EXTERNAL_DISCARDED_OWNER UINT64_MAX
-void external_discard(struct maroon_outside *ask);
-void external_delete(const struct maroon_outside *ask);
+void external_discard(struct maroon_outside *external);
+void external_delete(const struct maroon_outside *external);
 
 #endif
