@@ -328,19 +328,19 @@ static const char *external_problem(struct diagnosis *d, const struct maroon_tas
 
 static const char *compensation_problem(struct diagnosis *d, const struct maroon_task *task) {
     const struct maroon_on_failure key = {.task = task->id, .number = task->undos - 1};
-    struct maroon_on_failure undo;
+    struct maroon_on_failure compensation;
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
     if (task->undos == 0 ||
         !runtime_generations_read(&tasks_table(d->runtime, TASKS_TABLE_ON_FAILURE)->rows, &key,
-                                  &undo) ||
-        undo.attempts == 0)
+                                  &compensation) ||
+        compensation.attempts == 0)
         return NULL;
-    if (undo.names_bytes == 0)
-        tasks_method_name(d->runtime, task->code, undo.service, undo.method, name);
+    if (compensation.names_bytes == 0)
+        tasks_method_name(d->runtime, task->code, compensation.service, compensation.method, name);
     else
-        runtime_outside_name(d->runtime, undo.text, undo.names_bytes, name);
+        runtime_outside_name(d->runtime, compensation.text, compensation.names_bytes, name);
     snprintf(d->reason, sizeof d->reason, "compensation %s: %.1000s", name,
-             reason_text(MRN_CODE_UNKNOWN, undo.message, &d->formatted));
+             reason_text(MRN_CODE_UNKNOWN, compensation.message, &d->formatted));
     return "retrying";
 }
 

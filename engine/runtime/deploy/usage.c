@@ -142,10 +142,10 @@ bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
 
     uint64_t row[ROW_WORDS];
     for (uint32_t i = 0; i < rows_max && census->rows_left > 0; i++) {
-        const struct maroon_on_failure *undo =
+        const struct maroon_on_failure *compensation =
             runtime_generations_row(rows, --census->rows_left, row);
-        if (undo->names_bytes == 0) /* otherwise it is external */
-            census_note(census, undo->service, undo->method);
+        if (compensation->names_bytes == 0) /* otherwise it is external */
+            census_note(census, compensation->service, compensation->method);
     }
     for (uint32_t i = 0; i < rows_max && census->watches_left > 0; i++)
         census_note_watch(runtime, census,

@@ -71,8 +71,8 @@ static void adopt_children(const struct runtime *runtime, const struct maroon_ta
  * checkpoint, so it stays unless the new version has its method, with all fields of the request. */
 static void adopt_compensation(const struct runtime *runtime, const struct maroon_task *task,
                                const struct row_application *version,
-                               struct maroon_on_failure *undo) {
-    struct request_label label = compensation_label(undo);
+                               struct maroon_on_failure *compensation) {
+    struct request_label label = compensation_label(compensation);
     struct pin pin = {.code = task->code};
     const bool has_pin = tasks_pin_read(runtime, label, &pin);
     if (pin.code != task->code)
@@ -84,8 +84,8 @@ static void adopt_compensation(const struct runtime *runtime, const struct maroo
         return;
     tasks_pin_move(label, version->code);
     label.position = (uint32_t)(next - version->schema->outside);
-    compensation_set_label(undo, label);
-    maroon_on_failure_save(undo);
+    compensation_set_label(compensation, label);
+    maroon_on_failure_save(compensation);
 }
 
 void adoption_apply(struct runtime *runtime, struct maroon_task *task, struct history_list history,
@@ -95,10 +95,10 @@ void adoption_apply(struct runtime *runtime, struct maroon_task *task, struct hi
     pin_externals(task);
     adopt_children(runtime, task, version->schema);
     for (uint32_t number = 0; number < task->undos; number++) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, number, &undo);
-        if (undo.names_bytes > 0)
-            adopt_compensation(runtime, task, version, &undo);
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, number, &compensation);
+        if (compensation.names_bytes > 0)
+            adopt_compensation(runtime, task, version, &compensation);
     }
 
     pieces_write(task->id, PIECE_TASK, task->request_bytes, played->memory, played->memory_bytes);

@@ -169,35 +169,37 @@ uint64_t tasks_attachment_hash(const struct task_step *step, const struct deferr
 }
 
 void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
-                            struct maroon_on_failure *undo) {
+                            struct maroon_on_failure *compensation) {
     const struct deferred_attachment *a = attachment_of(step, deferred);
     assert(a->stored.call != 0);
-    pieces_write(undo->text, PIECE_ATTACHMENT, 0, &a->stored, sizeof a->stored);
-    compensation_set(undo, COMPENSATION_AWAITS_CALL, true);
+    pieces_write(compensation->text, PIECE_ATTACHMENT, 0, &a->stored, sizeof a->stored);
+    compensation_set(compensation, COMPENSATION_AWAITS_CALL, true);
 }
 
-uint64_t tasks_attached_to(const struct maroon_on_failure *undo) {
+uint64_t tasks_attached_to(const struct maroon_on_failure *compensation) {
     uint64_t id = 0;
-    if (compensation_get(undo, COMPENSATION_AWAITS_CALL))
-        pieces_read(module_current->runtime, undo->text, PIECE_ATTACHMENT, 0, &id, sizeof id);
+    if (compensation_get(compensation, COMPENSATION_AWAITS_CALL))
+        pieces_read(module_current->runtime, compensation->text, PIECE_ATTACHMENT, 0, &id,
+                    sizeof id);
     return id;
 }
 
-void tasks_attachment_delete(const struct maroon_on_failure *undo) {
-    if (compensation_get(undo, COMPENSATION_AWAITS_CALL))
-        pieces_cut(undo->text, PIECE_ATTACHMENT, sizeof(struct attachment), 0);
+void tasks_attachment_delete(const struct maroon_on_failure *compensation) {
+    if (compensation_get(compensation, COMPENSATION_AWAITS_CALL))
+        pieces_cut(compensation->text, PIECE_ATTACHMENT, sizeof(struct attachment), 0);
 }
 
 /* ---- completing the request ---- */
 
-static void append(struct maroon_on_failure *undo, const void *bytes, size_t length_bytes) {
-    pieces_write(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, bytes,
+static void append(struct maroon_on_failure *compensation, const void *bytes, size_t length_bytes) {
+    pieces_write(compensation->text, PIECE_ASK,
+                 compensation->names_bytes + compensation->request_bytes, bytes,
                  (uint32_t)length_bytes);
-    undo->request_bytes += (uint32_t)length_bytes;
+    compensation->request_bytes += (uint32_t)length_bytes;
 }
 
-static void append_field(struct maroon_on_failure *undo, uint32_t number, uint32_t wire_type,
-                         struct pb_value value) {
+static void append_field(struct maroon_on_failure *compensation, uint32_t number,
+                         uint32_t wire_type, struct pb_value value) {
     uint8_t head[FIELD_HEAD_MAX_BYTES];
     size_t head_bytes = pb_write_varint(head, (uint64_t)number << 3 | wire_type);
     if (wire_type == PB_FIXED32 || wire_type == PB_FIXED64) {
@@ -207,9 +209,9 @@ static void append_field(struct maroon_on_failure *undo, uint32_t number, uint32
         head_bytes += pb_write_varint(head + head_bytes, value.bits);
     }
 
-    append(undo, head, head_bytes);
+    append(compensation, head, head_bytes);
     if (wire_type == PB_DELIMITED)
-        append(undo, value.data, value.bits);
+        append(compensation, value.data, value.bits);
 }
 
 /* A source without presence always has a value. Leaving out an amount of 0 could mean a full refund. */
@@ -223,11 +225,12 @@ static bool find_source(const struct field_copy *copy, struct pb_value message,
     return !copy->is_optional || pb_find(message, copy->source[depth]).number != 0;
 }
 
-static uint64_t copies_max_bytes(const struct maroon_on_failure *undo, struct pb_value response) {
+static uint64_t copies_max_bytes(const struct maroon_on_failure *compensation,
+                                 struct pb_value response) {
     struct attachment attachment;
     struct pb_value value;
     uint64_t bytes = 0;
-    pieces_read(module_current->runtime, undo->text, PIECE_ATTACHMENT, 0, &attachment,
+    pieces_read(module_current->runtime, compensation->text, PIECE_ATTACHMENT, 0, &attachment,
                 sizeof attachment);
     for (const struct field_copy *copy = attachment.copies;
          copy < attachment.copies + attachment.count; copy++)
@@ -240,14 +243,15 @@ bool tasks_attachments_fit(const struct maroon_task *task, uint64_t id, const vo
                            uint32_t response_bytes) {
     uint64_t total_bytes = task->undo_bytes;
     for (uint32_t number = 0; number < task->undos; number++) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, number, &undo);
-        if (tasks_attached_to(&undo) != id)
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, number, &compensation);
+        if (tasks_attached_to(&compensation) != id)
             continue;
 
-        const uint64_t bytes = copies_max_bytes(&undo, (struct pb_value){response_bytes, response});
+        const uint64_t bytes =
+            copies_max_bytes(&compensation, (struct pb_value){response_bytes, response});
         total_bytes += bytes;
-        if (undo.request_bytes + bytes > PARTS_MESSAGE_BYTES ||
+        if (compensation.request_bytes + bytes > PARTS_MESSAGE_BYTES ||
             total_bytes > COMPENSATIONS_MAX_BYTES)
             return false;
     }
@@ -255,18 +259,19 @@ bool tasks_attachments_fit(const struct maroon_task *task, uint64_t id, const vo
 }
 
 /* Merges the copies into the request, whose fields are in the order of their numbers. */
-static void complete(struct maroon_task *task, struct maroon_on_failure *undo,
+static void complete(struct maroon_task *task, struct maroon_on_failure *compensation,
                      struct pb_value response) {
     const struct runtime *runtime = module_current->runtime;
-    const uint32_t before_bytes = undo->request_bytes;
+    const uint32_t before_bytes = compensation->request_bytes;
     const uint64_t mark = module_scratch_mark();
     uint8_t *before = module_scratch(before_bytes + 1);
     struct attachment attachment;
-    pieces_read(runtime, undo->text, PIECE_ATTACHMENT, 0, &attachment, sizeof attachment);
-    pieces_read(runtime, undo->text, PIECE_ASK, undo->names_bytes, before, before_bytes);
+    pieces_read(runtime, compensation->text, PIECE_ATTACHMENT, 0, &attachment, sizeof attachment);
+    pieces_read(runtime, compensation->text, PIECE_ASK, compensation->names_bytes, before,
+                before_bytes);
 
     struct bytes rest = bytes_of(before, before_bytes);
-    undo->request_bytes = 0;
+    compensation->request_bytes = 0;
     for (const struct field_copy *copy = attachment.copies;
          copy < attachment.copies + attachment.count; copy++) {
         struct bytes kept = {rest.at, rest.at};
@@ -274,33 +279,33 @@ static void complete(struct maroon_task *task, struct maroon_on_failure *undo,
              pb_next(&field) && field.number <= copy->target; rest = field.rest)
             if (field.number < copy->target)
                 kept.end = field.rest.at;
-        append(undo, kept.at, pb_length(kept));
+        append(compensation, kept.at, pb_length(kept));
 
         struct pb_value value;
         if (find_source(copy, response, &value))
-            append_field(undo, copy->target, copy->wire_type, value);
+            append_field(compensation, copy->target, copy->wire_type, value);
     }
-    append(undo, rest.at, pb_length(rest));
+    append(compensation, rest.at, pb_length(rest));
     module_scratch_release(mark);
 
-    pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + before_bytes,
-               undo->names_bytes + undo->request_bytes);
-    task->undo_bytes += undo->request_bytes - before_bytes;
-    tasks_attachment_delete(undo);
-    compensation_set(undo, COMPENSATION_AWAITS_CALL, false);
-    maroon_on_failure_save(undo);
+    pieces_cut(compensation->text, PIECE_ASK, compensation->names_bytes + before_bytes,
+               compensation->names_bytes + compensation->request_bytes);
+    task->undo_bytes += compensation->request_bytes - before_bytes;
+    tasks_attachment_delete(compensation);
+    compensation_set(compensation, COMPENSATION_AWAITS_CALL, false);
+    maroon_on_failure_save(compensation);
 }
 
 void tasks_attachments_settle(struct maroon_task *task, uint64_t id, uint32_t code,
                               const void *response, uint32_t response_bytes) {
     for (uint32_t number = task->undos; number-- > 0;) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, number, &undo);
-        if (tasks_attached_to(&undo) != id)
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, number, &compensation);
+        if (tasks_attached_to(&compensation) != id)
             continue;
 
         if (code == MRN_CODE_OK || MUTANT(saga_attached_always_runs))
-            complete(task, &undo, (struct pb_value){response_bytes, response});
+            complete(task, &compensation, (struct pb_value){response_bytes, response});
         else if (number == task->undos - 1) /* renumbering newer ones could overflow the undo log */
             tasks_compensation_pop(task);
     }

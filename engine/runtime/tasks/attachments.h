@@ -23,14 +23,14 @@ struct bytes tasks_attachment_parse(const struct schema_method *compensation,
 /* When a step commits: the call at `place` has got its id, and then a compensation is about to be stored. */
 void tasks_attachments_bind(const struct task_step *step, uint32_t place, uint64_t id);
 void tasks_attachment_store(const struct task_step *step, const struct deferred_call *deferred,
-                            struct maroon_on_failure *undo);
+                            struct maroon_on_failure *compensation);
 /* For observers: a hash of its call and its fields, which is above 1. */
 uint64_t tasks_attachment_hash(const struct task_step *step, const struct deferred_call *deferred);
 
 /* Returns the id of the call for which the compensation waits, or 0. */
-uint64_t tasks_attached_to(const struct maroon_on_failure *undo);
+uint64_t tasks_attached_to(const struct maroon_on_failure *compensation);
 /* The compensation is about to be deleted. */
-void tasks_attachment_delete(const struct maroon_on_failure *undo);
+void tasks_attachment_delete(const struct maroon_on_failure *compensation);
 
 /* Whether the compensations stay within their size limits with the fields of this response. If not, an external
  * call is held, and a child's step fails as for any other limit. */

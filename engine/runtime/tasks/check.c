@@ -91,10 +91,11 @@ static const char *check_later(const struct runtime *runtime, uint64_t undos) {
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     uint64_t texts = 0, answers = 0, attachments = 0;
     for (uint64_t i = 0; i < runtime_generations_count(steps); i++) {
-        struct maroon_on_failure undo;
-        runtime_generations_at(steps, i, &undo);
-        attachments += compensation_get(&undo, COMPENSATION_AWAITS_CALL);
-        texts += pieces_room(undo.names_bytes + undo.request_bytes) / pieces_room(1);
+        struct maroon_on_failure compensation;
+        runtime_generations_at(steps, i, &compensation);
+        attachments += compensation_get(&compensation, COMPENSATION_AWAITS_CALL);
+        texts +=
+            pieces_room(compensation.names_bytes + compensation.request_bytes) / pieces_room(1);
     }
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside external;
@@ -172,9 +173,9 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     }
     const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
     for (uint64_t i = 0; i < runtime_generations_count(undos); i++) {
-        struct maroon_on_failure undo;
-        runtime_generations_at(undos, i, &undo);
-        if (!add_pin(runtime, sums, compensation_label(&undo)))
+        struct maroon_on_failure compensation;
+        runtime_generations_at(undos, i, &compensation);
+        if (!add_pin(runtime, sums, compensation_label(&compensation)))
             return "tasks: a compensation is pinned to no version";
     }
     const struct tasks_head *head = tasks_head(runtime);

@@ -111,19 +111,19 @@ void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *e
 /* A compensation without a counter would get its key from a place, so it gets a new number. */
 static void pin_compensations(const struct maroon_task *task, struct checkpoint *checkpoint) {
     for (uint32_t i = 0; i < task->undos; i++) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, i, &undo);
-        if (undo.names_bytes == 0)
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, i, &compensation);
+        if (compensation.names_bytes == 0)
             continue;
-        struct request_label label = compensation_label(&undo);
+        struct request_label label = compensation_label(&compensation);
         const uint64_t key = tasks_key_counts(label.key_counter)
                                  ? tasks_key_number(label.key_counter, 0)
                                  : checkpoint->next_key++;
-        pin_store(undo.text, (struct pin){key, task->code});
+        pin_store(compensation.text, (struct pin){key, task->code});
         label.key_counter |= 1;
         label.is_pinned = true;
-        compensation_set_label(&undo, label);
-        maroon_on_failure_save(&undo);
+        compensation_set_label(&compensation, label);
+        maroon_on_failure_save(&compensation);
     }
 }
 
@@ -133,36 +133,36 @@ void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) 
         return;
 
     for (uint32_t i = 0; i < task->undos; i++) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, i, &undo);
-        if (undo.names_bytes > 0)
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, i, &compensation);
+        if (compensation.names_bytes > 0)
             continue;
 
-        const struct schema_method *method =
-            tasks_method_in(runtime->deployment->codes[code - 1], undo.service, undo.method);
+        const struct schema_method *method = tasks_method_in(
+            runtime->deployment->codes[code - 1], compensation.service, compensation.method);
         const bool needs_pin =
             method == NULL || method->durable ||
-            misread_compensation(module_current->runtime, task, &undo, method) != NULL;
-        struct request_label label = compensation_label(&undo);
+            misread_compensation(module_current->runtime, task, &compensation, method) != NULL;
+        struct request_label label = compensation_label(&compensation);
         if (needs_pin == label.is_pinned)
             continue;
 
         if (needs_pin) {
-            pin_store(undo.text, (struct pin){.code = task->code});
+            pin_store(compensation.text, (struct pin){.code = task->code});
             label.is_pinned = true;
         } else {
             tasks_pin_delete(label);
             label.is_pinned = false;
         }
-        compensation_set_label(&undo, label);
-        maroon_on_failure_save(&undo);
+        compensation_set_label(&compensation, label);
+        maroon_on_failure_save(&compensation);
     }
 }
 
 uint32_t tasks_compensation_code(const struct runtime *runtime, const struct maroon_task *task,
-                                 const struct maroon_on_failure *undo) {
+                                 const struct maroon_on_failure *compensation) {
     struct pin pin = {.code = task->code};
-    (void)tasks_pin_read(runtime, compensation_label(undo), &pin);
+    (void)tasks_pin_read(runtime, compensation_label(compensation), &pin);
     return (uint32_t)pin.code;
 }
 

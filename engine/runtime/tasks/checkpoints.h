@@ -98,7 +98,7 @@ void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *e
 void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code);
 /* Returns the version that has the method of such a compensation. Anywhere. */
 uint32_t tasks_compensation_code(const struct runtime *runtime, const struct maroon_task *task,
-                                 const struct maroon_on_failure *undo);
+                                 const struct maroon_on_failure *compensation);
 /* Returns false if there is no pin. Anywhere. */
 bool tasks_pin_read(const struct runtime *runtime, struct request_label label, struct pin *ret_pin);
 void tasks_pin_delete(struct request_label label);

@@ -76,22 +76,22 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                               uint64_t text) {
     assert(deferred->undoes && deferred->outside == (deferred->names_bytes > 0));
     const struct schema_method *method = deferred->method;
-    struct maroon_on_failure undo = {.task = task->id,
-                                     .number = task->undos++,
-                                     .text = text,
-                                     .service =
-                                         tasks_destination_id(module_current->runtime, deferred),
-                                     .method = wire_name_id(method->name, strlen(method->name)),
-                                     .names_bytes = deferred->names_bytes,
-                                     .request_bytes = deferred->request_bytes};
+    struct maroon_on_failure compensation = {
+        .task = task->id,
+        .number = task->undos++,
+        .text = text,
+        .service = tasks_destination_id(module_current->runtime, deferred),
+        .method = wire_name_id(method->name, strlen(method->name)),
+        .names_bytes = deferred->names_bytes,
+        .request_bytes = deferred->request_bytes};
     if (deferred->outside)
         compensation_set_label(
-            &undo, tasks_take_key(module_current->runtime, task, text, deferred->position));
-    compensation_set(&undo, COMPENSATION_IS_CLEANUP, deferred->cleans);
+            &compensation, tasks_take_key(module_current->runtime, task, text, deferred->position));
+    compensation_set(&compensation, COMPENSATION_IS_CLEANUP, deferred->cleans);
     if (deferred->is_attached)
-        tasks_attachment_store(module_current->runtime->deployment->step, deferred, &undo);
-    task->undo_bytes += undo.names_bytes + undo.request_bytes;
-    maroon_on_failure_insert(&undo);
+        tasks_attachment_store(module_current->runtime->deployment->step, deferred, &compensation);
+    task->undo_bytes += compensation.names_bytes + compensation.request_bytes;
+    maroon_on_failure_insert(&compensation);
     if (!tasks_observed(module_current->runtime))
         return;
     char name[200];
@@ -109,64 +109,66 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                                          .detail = detail});
 }
 
-static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
-    task->undo_bytes -= undo->names_bytes + undo->request_bytes;
-    tasks_attachment_delete(undo);
-    tasks_pin_delete(compensation_label(undo));
-    pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, 0);
-    (void)maroon_on_failure_delete(task->id, undo->number);
+static void delete_row(struct maroon_task *task, const struct maroon_on_failure *compensation) {
+    task->undo_bytes -= compensation->names_bytes + compensation->request_bytes;
+    tasks_attachment_delete(compensation);
+    tasks_pin_delete(compensation_label(compensation));
+    pieces_cut(compensation->text, PIECE_ASK,
+               compensation->names_bytes + compensation->request_bytes, 0);
+    (void)maroon_on_failure_delete(task->id, compensation->number);
 }
 
 void tasks_compensation_pop(struct maroon_task *task) {
-    struct maroon_on_failure undo;
-    (void)maroon_on_failure_get(task->id, --task->undos, &undo);
-    delete_row(task, &undo);
+    struct maroon_on_failure compensation;
+    (void)maroon_on_failure_get(task->id, --task->undos, &compensation);
+    delete_row(task, &compensation);
 }
 
 /* The cleanups are renumbered to close the gaps. */
 void tasks_compensations_delete(struct maroon_task *task) {
-    struct maroon_on_failure undo;
+    struct maroon_on_failure compensation;
     for (uint32_t number = task->undos; number-- > 0;) {
-        (void)maroon_on_failure_get(task->id, number, &undo);
-        if (!compensation_get(&undo, COMPENSATION_IS_CLEANUP) ||
+        (void)maroon_on_failure_get(task->id, number, &compensation);
+        if (!compensation_get(&compensation, COMPENSATION_IS_CLEANUP) ||
             MUTANT(cleanup_skipped_on_success)) {
-            delete_row(task, &undo);
+            delete_row(task, &compensation);
             task->undos--;
         }
     }
     for (uint32_t number = 0, next = 0; next < task->undos; number++) {
-        if (!maroon_on_failure_get(task->id, number, &undo) || next++ == number)
+        if (!maroon_on_failure_get(task->id, number, &compensation) || next++ == number)
             continue;
         (void)maroon_on_failure_delete(task->id, number);
-        undo.number = next - 1;
-        maroon_on_failure_insert(&undo);
+        compensation.number = next - 1;
+        maroon_on_failure_insert(&compensation);
     }
 }
 
 static void write_name(const struct runtime *runtime, const struct maroon_task *task,
-                       const struct maroon_on_failure *undo,
+                       const struct maroon_on_failure *compensation,
                        char ret_name[RUNTIME_OUTSIDE_NAME_BYTES]) {
-    if (undo->names_bytes == 0)
-        tasks_method_name(runtime, tasks_compensation_code(runtime, task, undo), undo->service,
-                          undo->method, ret_name);
+    if (compensation->names_bytes == 0)
+        tasks_method_name(runtime, tasks_compensation_code(runtime, task, compensation),
+                          compensation->service, compensation->method, ret_name);
     else
-        runtime_outside_name(runtime, undo->text, undo->names_bytes, ret_name);
+        runtime_outside_name(runtime, compensation->text, compensation->names_bytes, ret_name);
 }
 
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts) {
     const struct runtime *runtime = module_current->context->runtime;
     for (uint32_t i = task->undos;
          i > 0 && facts->undo_count < sizeof facts->undo / sizeof facts->undo[0]; i--) {
-        struct maroon_on_failure undo;
+        struct maroon_on_failure compensation;
         struct maroon_undo *shown = &facts->undo[facts->undo_count++];
-        (void)maroon_on_failure_get(task->id, i - 1, &undo);
-        shown->step = undo.text;
-        shown->attached_to = tasks_attached_to(&undo);
-        shown->attempts = undo.attempts;
-        shown->due_us = undo.due_us != 0 ? undo.due_us + tasks_head(runtime)->leaped_us : 0;
-        snprintf(shown->message, sizeof shown->message, "%s", undo.message);
+        (void)maroon_on_failure_get(task->id, i - 1, &compensation);
+        shown->step = compensation.text;
+        shown->attached_to = tasks_attached_to(&compensation);
+        shown->attempts = compensation.attempts;
+        shown->due_us =
+            compensation.due_us != 0 ? compensation.due_us + tasks_head(runtime)->leaped_us : 0;
+        snprintf(shown->message, sizeof shown->message, "%s", compensation.message);
         char name[RUNTIME_OUTSIDE_NAME_BYTES];
-        write_name(runtime, task, &undo, name);
+        write_name(runtime, task, &compensation, name);
         snprintf(shown->method, sizeof shown->method, "%.200s", name);
     }
 }
@@ -176,8 +178,8 @@ void tasks_compensations_show(const struct maroon_task *task, struct maroon_task
 struct compensating {
     struct runtime *runtime;
     struct maroon_task task;
-    struct maroon_on_failure undo; /* the newest */
-    bool waits;                    /* for external calls or descendants */
+    struct maroon_on_failure compensation; /* the newest */
+    bool waits;                            /* for external calls or descendants */
     bool passes_orphans;
     char message[sizeof(((struct maroon_on_failure *)0)->message)];
 };
@@ -199,12 +201,13 @@ static void end(void *user) {
 }
 
 static void schedule_retry(struct runtime *runtime, struct maroon_task *task, const char *message) {
-    struct maroon_on_failure undo;
-    (void)maroon_on_failure_get(task->id, task->undos - 1, &undo);
-    undo.due_us = tasks_service_us(runtime) + tasks_pause_us(undo.attempts++);
-    (void)tasks_copy_message(undo.message, sizeof undo.message, message, strlen(message));
-    maroon_on_failure_save(&undo);
-    call_set_turn(runtime, task, turn_make(TURN_SERVICE, undo.due_us));
+    struct maroon_on_failure compensation;
+    (void)maroon_on_failure_get(task->id, task->undos - 1, &compensation);
+    compensation.due_us = tasks_service_us(runtime) + tasks_pause_us(compensation.attempts++);
+    (void)tasks_copy_message(compensation.message, sizeof compensation.message, message,
+                             strlen(message));
+    maroon_on_failure_save(&compensation);
+    call_set_turn(runtime, task, turn_make(TURN_SERVICE, compensation.due_us));
 }
 
 static void succeeded(void *user) {
@@ -237,19 +240,20 @@ static void pass_orphans(void *user) {
 /* Stores the compensation as an external call, for a gateway to claim. */
 static void ask(void *user) {
     struct compensating *u = user;
-    const struct maroon_on_failure *undo = &u->undo;
+    const struct maroon_on_failure *compensation = &u->compensation;
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
-    runtime_outside_name(u->runtime, undo->text, undo->names_bytes, name);
+    runtime_outside_name(u->runtime, compensation->text, compensation->names_bytes, name);
     uint64_t id = tasks_queue(u->runtime);
-    id = RUNTIME_CHOOSE(u->runtime, id, .kind = RUNTIME_CHOICE_EXTERNAL,
-                        wire_method_key(wire_name_id(name, strcspn(name, "/")), undo->method));
+    id = RUNTIME_CHOOSE(
+        u->runtime, id, .kind = RUNTIME_CHOICE_EXTERNAL,
+        wire_method_key(wire_name_id(name, strcspn(name, "/")), compensation->method));
     struct maroon_outside row = {.id = id,
-                                 .service = undo->service,
+                                 .service = compensation->service,
                                  .place = u->task.places++,
-                                 .undoes = tasks_compensation_attempt(undo),
-                                 .names_bytes = undo->names_bytes,
-                                 .request_bytes = undo->request_bytes};
-    external_set_label(&row, compensation_label(undo));
+                                 .undoes = tasks_compensation_attempt(compensation),
+                                 .names_bytes = compensation->names_bytes,
+                                 .request_bytes = compensation->request_bytes};
+    external_set_label(&row, compensation_label(compensation));
     external_create(&u->task, &row);
     call_set_turn(u->runtime, &u->task, TURN_NEVER);
 }
@@ -269,23 +273,24 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
 }
 
 void tasks_compensation_unsent(uint64_t task) {
-    struct maroon_on_failure undo;
-    (void)maroon_on_failure_get(task, tasks_get(module_current->runtime, task).undos - 1, &undo);
-    if (compensation_label(&undo).key_counter == 0)
+    struct maroon_on_failure compensation;
+    (void)maroon_on_failure_get(task, tasks_get(module_current->runtime, task).undos - 1,
+                                &compensation);
+    if (compensation_label(&compensation).key_counter == 0)
         return;
-    compensation_set(&undo, COMPENSATION_UNSENT_ATTEMPTS,
-                     compensation_get(&undo, COMPENSATION_UNSENT_ATTEMPTS) + 1);
-    maroon_on_failure_save(&undo);
+    compensation_set(&compensation, COMPENSATION_UNSENT_ATTEMPTS,
+                     compensation_get(&compensation, COMPENSATION_UNSENT_ATTEMPTS) + 1);
+    maroon_on_failure_save(&compensation);
 }
 
 static void report_abandoned(struct runtime *runtime, const struct maroon_task *task, uint64_t id) {
     for (uint32_t number = 0; number < task->undos; number++) {
-        struct maroon_on_failure undo;
+        struct maroon_on_failure compensation;
         char name[RUNTIME_OUTSIDE_NAME_BYTES];
-        (void)maroon_on_failure_get(task->id, number, &undo);
-        if (tasks_attached_to(&undo) != id)
+        (void)maroon_on_failure_get(task->id, number, &compensation);
+        if (tasks_attached_to(&compensation) != id)
             continue;
-        write_name(runtime, task, &undo, name);
+        write_name(runtime, task, &compensation, name);
         report_compensation_dropped(runtime, task, name,
                                     "an operator skipped the call that it is attached to");
     }
@@ -317,15 +322,15 @@ static bool awaits_external(const struct maroon_task *task) {
 }
 
 bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
-    struct maroon_on_failure undo;
+    struct maroon_on_failure compensation;
     if (call_has_ended(task)) /* its request may hold up a failed ancestor, or a queue */
         return tasks_has_rule(runtime, FEATURE_SETTLED_WRITES) && skip_outside(runtime, task, step);
     if (!tasks_is_compensating(task))
         return false;
     if (awaits_external(task))
         return skip_outside(runtime, task, step);
-    if (task->undos == 0 || !maroon_on_failure_get(task->id, task->undos - 1, &undo) ||
-        undo.text != step || undo.attempts == 0)
+    if (task->undos == 0 || !maroon_on_failure_get(task->id, task->undos - 1, &compensation) ||
+        compensation.text != step || compensation.attempts == 0)
         return false;
     tally_set(task, TALLY_SKIPPED, tally_get(task, TALLY_SKIPPED) + 1);
     done(runtime, task);
@@ -340,14 +345,15 @@ static enum mrn_code call(struct execution *execution, const struct compensating
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
     const struct method_entry *active =
-        runtime_method_find(runtime, u->undo.service, u->undo.method);
+        runtime_method_find(runtime, u->compensation.service, u->compensation.method);
     const bool is_unusable =
         active != NULL && active->schema != NULL &&
         (active->schema->durable ||
-         misread_compensation(runtime, &u->task, &u->undo, active->schema) != NULL);
-    struct maroon_task called = {.service = u->undo.service,
-                                 .method = u->undo.method,
-                                 .code = tasks_compensation_code(runtime, &u->task, &u->undo),
+         misread_compensation(runtime, &u->task, &u->compensation, active->schema) != NULL);
+    struct maroon_task called = {.service = u->compensation.service,
+                                 .method = u->compensation.method,
+                                 .code =
+                                     tasks_compensation_code(runtime, &u->task, &u->compensation),
                                  .steps = is_unusable};
     struct method_entry method;
     context->response_bytes = 0;
@@ -356,20 +362,21 @@ static enum mrn_code call(struct execution *execution, const struct compensating
     method.handler = runtime->module_call;
     uint64_t id = tasks_id(runtime);
     id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_COMPENSATION,
-                        wire_method_key(u->undo.service, u->undo.method));
+                        wire_method_key(u->compensation.service, u->compensation.method));
     runtime_context_begin(context, &method, id, execution->epoch->logical_time_us, execution->seed);
     context->counts_work = true;
-    uint8_t *request = mrn_alloc(context, u->undo.request_bytes + 1);
+    uint8_t *request = mrn_alloc(context, u->compensation.request_bytes + 1);
     if (request == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
-    pieces_read(runtime, u->undo.text, PIECE_ASK, 0, request, u->undo.request_bytes);
-    return recording_handle(context, request, u->undo.request_bytes);
+    pieces_read(runtime, u->compensation.text, PIECE_ASK, 0, request,
+                u->compensation.request_bytes);
+    return recording_handle(context, request, u->compensation.request_bytes);
 }
 
 static void run(struct execution *execution, struct compensating *u) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
-    const uint32_t version = tasks_compensation_code(runtime, &u->task, &u->undo);
+    const uint32_t version = tasks_compensation_code(runtime, &u->task, &u->compensation);
     runtime_state_transaction_begin(&runtime->state);
     enum mrn_code code = call(execution, u);
     if (code == MRN_CODE_OK)
@@ -380,8 +387,8 @@ static void run(struct execution *execution, struct compensating *u) {
     }
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
-    report_compensation(runtime, &u->task, u->undo.service, u->undo.method, code);
-    tasks_trace_compensation(runtime, &u->task, &u->undo, NULL, code);
+    report_compensation(runtime, &u->task, u->compensation.service, u->compensation.method, code);
+    tasks_trace_compensation(runtime, &u->task, &u->compensation, NULL, code);
     tasks_observe_method(
         runtime,
         (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_ENDED,
@@ -389,7 +396,7 @@ static void run(struct execution *execution, struct compensating *u) {
                                .code = (uint32_t)code,
                                .text = context->response + sizeof(uint32_t),
                                .text_bytes = code != MRN_CODE_OK ? context->response_bytes : 0},
-        version, u->undo.service, u->undo.method);
+        version, u->compensation.service, u->compensation.method);
     if (code == MRN_CODE_OK)
         return;
     failure_body_drop(context); /* a compensation has no client */
@@ -410,7 +417,7 @@ static void read_newest(void *user) {
     u->waits = (tasks_awaits_requests(&u->task) && awaits_external(&u->task)) ||
                (u->task.result != MRN_CODE_OK && tasks_awaits_descendants(&u->task));
     if (u->task.undos > 0)
-        (void)maroon_on_failure_get(u->task.id, u->task.undos - 1, &u->undo);
+        (void)maroon_on_failure_get(u->task.id, u->task.undos - 1, &u->compensation);
 }
 
 void tasks_compensate(struct execution *execution, const struct maroon_task *task) {
@@ -424,9 +431,9 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);
-    else if (compensation_get(&u.undo, COMPENSATION_AWAITS_CALL)) /* that call has not succeeded */
-        tasks_transact_turn(runtime, succeeded, &u);
-    else if (u.undo.names_bytes > 0)
+    else if (compensation_get(&u.compensation, COMPENSATION_AWAITS_CALL))
+        tasks_transact_turn(runtime, succeeded, &u); /* that call has not succeeded */
+    else if (u.compensation.names_bytes > 0)
         tasks_transact_turn(runtime, ask, &u);
     else
         run(execution, &u);

@@ -56,9 +56,10 @@ uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task 
                         const struct maroon_outside *external);
 
 /* Returns Outside.undoes for the next attempt of a compensation. */
-static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *undo) {
-    const uint32_t refused = undo->attempts - compensation_get(undo, COMPENSATION_UNSENT_ATTEMPTS);
-    return 1 + (compensation_label(undo).key_counter != 0 ? refused : 0);
+static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *compensation) {
+    const uint32_t refused =
+        compensation->attempts - compensation_get(compensation, COMPENSATION_UNSENT_ATTEMPTS);
+    return 1 + (compensation_label(compensation).key_counter != 0 ? refused : 0);
 }
 
 #endif

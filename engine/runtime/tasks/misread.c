@@ -52,12 +52,14 @@ const struct schema_field *misread_request(struct runtime *runtime, const struct
 
 const struct schema_field *misread_compensation(struct runtime *runtime,
                                                 const struct maroon_task *task,
-                                                const struct maroon_on_failure *undo,
+                                                const struct maroon_on_failure *compensation,
                                                 const struct schema_method *method) {
-    const struct schema *own = version_of(runtime, tasks_compensation_code(runtime, task, undo));
-    return compare_request(runtime,
-                           (struct stored_request){undo->text, PIECE_ASK, undo->request_bytes},
-                           tasks_method_in(own, undo->service, undo->method), method);
+    const struct schema *own =
+        version_of(runtime, tasks_compensation_code(runtime, task, compensation));
+    return compare_request(
+        runtime,
+        (struct stored_request){compensation->text, PIECE_ASK, compensation->request_bytes},
+        tasks_method_in(own, compensation->service, compensation->method), method);
 }
 
 /* ---- responses ---- */

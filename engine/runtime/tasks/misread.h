@@ -28,7 +28,7 @@ const struct schema_field *misread_request(struct runtime *runtime, const struct
  * Anywhere. */
 const struct schema_field *misread_compensation(struct runtime *runtime,
                                                 const struct maroon_task *task,
-                                                const struct maroon_on_failure *undo,
+                                                const struct maroon_on_failure *compensation,
                                                 const struct schema_method *method);
 
 /* The responses that the call would inherit if it continued in `target`, and its own response to a parent. They may

@@ -238,14 +238,14 @@ static inline uint32_t external_service(const struct maroon_outside *external) {
     FIELD(COMPENSATION_IS_CLEANUP, 63, 1)      /* cleanup.h */
 RECORD_WORD(compensation_field, COMPENSATION_FIELDS);
 
-static inline uint32_t compensation_get(const struct maroon_on_failure *undo,
+static inline uint32_t compensation_get(const struct maroon_on_failure *compensation,
                                         enum compensation_field field) {
-    return record_get(undo->later, field);
+    return record_get(compensation->later, field);
 }
 
-static inline void compensation_set(struct maroon_on_failure *undo, enum compensation_field field,
-                                    uint32_t value) {
-    undo->later = record_put(undo->later, field, value);
+static inline void compensation_set(struct maroon_on_failure *compensation,
+                                    enum compensation_field field, uint32_t value) {
+    compensation->later = record_put(compensation->later, field, value);
 }
 
 /* ---- the label of an external request, in Outside and in OnFailure ---- */
@@ -293,14 +293,15 @@ static inline void external_set_label(struct maroon_outside *external, struct re
     external->method = record_pack_label(label);
 }
 
-static inline struct request_label compensation_label(const struct maroon_on_failure *undo) {
-    return record_unpack_label(undo->text, undo->outside_place);
+static inline struct request_label
+compensation_label(const struct maroon_on_failure *compensation) {
+    return record_unpack_label(compensation->text, compensation->outside_place);
 }
 
-static inline void compensation_set_label(struct maroon_on_failure *undo,
+static inline void compensation_set_label(struct maroon_on_failure *compensation,
                                           struct request_label label) {
-    undo->text = label.text;
-    undo->outside_place = record_pack_label(label);
+    compensation->text = label.text;
+    compensation->outside_place = record_pack_label(label);
 }
 
 #endif

@@ -45,20 +45,22 @@ static enum mrn_code run(struct attempt *attempt, struct mrn_context *context, u
 static bool compensate(struct attempt *attempt, struct mrn_context *context) {
     const struct maroon_task *task = attempt->task;
     for (uint32_t number = task->undos; number-- > 0 && attempt->result.work < PLAYBACK_WORK_MAX;) {
-        struct maroon_on_failure undo;
-        (void)maroon_on_failure_get(task->id, number, &undo);
+        struct maroon_on_failure compensation;
+        (void)maroon_on_failure_get(task->id, number, &compensation);
         const struct method_entry *active =
-            runtime_method_find(context->runtime, undo.service, undo.method);
-        if (undo.names_bytes > 0 || compensation_get(&undo, COMPENSATION_AWAITS_CALL) ||
-            active == NULL || active->schema == NULL || active->schema->durable ||
-            misread_compensation(context->runtime, task, &undo, active->schema) != NULL)
+            runtime_method_find(context->runtime, compensation.service, compensation.method);
+        if (compensation.names_bytes > 0 ||
+            compensation_get(&compensation, COMPENSATION_AWAITS_CALL) || active == NULL ||
+            active->schema == NULL || active->schema->durable ||
+            misread_compensation(context->runtime, task, &compensation, active->schema) != NULL)
             continue;
 
         struct method_entry method = *active;
         method.lookahead_slot = 0;
         context->method = &method;
         context->id = tasks_id(context->runtime);
-        const enum mrn_code code = run(attempt, context, undo.text, PIECE_ASK, undo.request_bytes);
+        const enum mrn_code code =
+            run(attempt, context, compensation.text, PIECE_ASK, compensation.request_bytes);
         context->method = &attempt->target;
         if (code != MRN_CODE_OK) {
             note_error(attempt, context, "a compensation", code);

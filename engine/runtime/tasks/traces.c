@@ -168,7 +168,7 @@ void tasks_trace_end_turn(struct runtime *runtime) {
 }
 
 void tasks_trace_compensation(const struct runtime *runtime, const struct maroon_task *task,
-                              const struct maroon_on_failure *undo,
+                              const struct maroon_on_failure *compensation,
                               const struct maroon_outside *external, uint32_t code) {
     struct runtime_trace trace;
     char name[RUNTIME_OUTSIDE_NAME_BYTES];
@@ -177,7 +177,7 @@ void tasks_trace_compensation(const struct runtime *runtime, const struct maroon
     if (external != NULL)
         runtime_outside_name(runtime, external->text, external->names_bytes, name);
     else
-        tasks_method_name(runtime, task->code, undo->service, undo->method, name);
+        tasks_method_name(runtime, task->code, compensation->service, compensation->method, name);
     report(runtime, task,
            (struct runtime_span){.kind = RUNTIME_SPAN_COMPENSATION,
                                  .trace = &trace,

@@ -52,7 +52,7 @@ void tasks_trace_end_turn(struct runtime *runtime);
 
 /* Reports an attempt of the call's newest compensation. `external` is NULL unless it is an external call. */
 void tasks_trace_compensation(const struct runtime *runtime, const struct maroon_task *task,
-                              const struct maroon_on_failure *undo,
+                              const struct maroon_on_failure *compensation,
                               const struct maroon_outside *external, uint32_t code);
 
 #endif

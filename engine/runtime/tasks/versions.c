@@ -104,11 +104,11 @@ static void view_refresh(const struct runtime *runtime, struct row_application *
 static uint32_t next_version(const struct runtime *runtime, const struct maroon_task *task) {
     const struct generations *undos = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
     const struct maroon_on_failure key = {.task = task->id, .number = task->undos - 1};
-    struct maroon_on_failure undo;
-    if (call_state_of(task) != CALL_COMPENSATING || !runtime_generations_read(undos, &key, &undo) ||
-        undo.names_bytes > 0)
+    struct maroon_on_failure compensation;
+    if (call_state_of(task) != CALL_COMPENSATING ||
+        !runtime_generations_read(undos, &key, &compensation) || compensation.names_bytes > 0)
         return task->code;
-    return tasks_compensation_code(runtime, task, &undo);
+    return tasks_compensation_code(runtime, task, &compensation);
 }
 
 bool tasks_version_load(struct runtime *runtime, uint64_t id) {
