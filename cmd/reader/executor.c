@@ -64,8 +64,8 @@ static void close_module(void *machine) {
  * Returns why one cannot be compiled, or "" if it is still being compiled, or NULL if none is missing. */
 static const char *update_modules(struct executor *executor) {
     const struct runtime *runtime = executor->reader->runtime;
-    struct wire_hash hash, kept[RUNTIME_CODES_MAX];
-    struct runtime_code code;
+    struct wire_hash hash, kept[RUNTIME_VERSIONS_MAX];
+    struct runtime_version code;
     const char *problem = NULL;
     const void *file;
     uint32_t file_bytes, count = 0;
@@ -75,8 +75,8 @@ static const char *update_modules(struct executor *executor) {
     }
     if (!problem)
         machines_clean(executor->machines);
-    for (uint32_t place = 0; place < RUNTIME_CODES_MAX; place++)
-        if (runtime_code_at(runtime, place, &code))
+    for (uint32_t place = 0; place < RUNTIME_VERSIONS_MAX; place++)
+        if (runtime_version_at(runtime, place, &code))
             kept[count++] = code.hash;
     machines_keep_only(executor->machines, kept, count);
     return problem;

@@ -19,7 +19,7 @@
 #define PREPARED_ROWS 256 /* between two epochs: some 100 us */
 #define HANDOVER_AFTER_NS UINT64_C(200000000)
 
-static_assert(MACHINES_MAX >= RUNTIME_CODES_NEEDED_MAX + RUNTIME_CODES_MAX,
+static_assert(MACHINES_MAX >= RUNTIME_VERSIONS_NEEDED_MAX + RUNTIME_VERSIONS_MAX,
               "and for those that close");
 static_assert(CODES_TEXT_BYTES >= RUNTIME_OUTCOME_TEXT_BYTES, "told as it is");
 
@@ -96,17 +96,17 @@ static void want_machines(struct stage *s) {
 
 /* ---- what the control plane is told ---- */
 
-static enum codes_status status_of(const struct runtime_code *code) {
+static enum codes_status status_of(const struct runtime_version *code) {
     switch (code->status) {
-    case RUNTIME_CODE_OFFERED: return CODES_COMING;
-    case RUNTIME_CODE_STORED: return CODES_STORED;
-    case RUNTIME_CODE_ACTIVE: return CODES_ACTIVE;
-    case RUNTIME_CODE_REPLACED: return CODES_REPLACED;
+    case RUNTIME_VERSION_OFFERED: return CODES_COMING;
+    case RUNTIME_VERSION_STORED: return CODES_STORED;
+    case RUNTIME_VERSION_ACTIVE: return CODES_ACTIVE;
+    case RUNTIME_VERSION_REPLACED: return CODES_REPLACED;
     }
     return CODES_COMING;
 }
 
-static void list_code(struct stage *s, uint32_t place, const struct runtime_code *code) {
+static void list_code(struct stage *s, uint32_t place, const struct runtime_version *code) {
     const struct machines *machines = s->execute.deployed->machines;
     struct codes_entry entry = {
         .hash = code->hash,
@@ -134,12 +134,12 @@ static void list_code(struct stage *s, uint32_t place, const struct runtime_code
 static void list_codes(struct stage *s) {
     const uint64_t now_s = (uint64_t)clock_read(CLOCK_REALTIME).tv_sec;
     uint64_t unloaded_s = now_s;
-    struct runtime_code code;
-    for (uint32_t place = 0; place < runtime_code_slots(s->execute.runtime); place++) {
-        if (!runtime_code_at(s->execute.runtime, place, &code))
+    struct runtime_version code;
+    for (uint32_t place = 0; place < runtime_version_slots(s->execute.runtime); place++) {
+        if (!runtime_version_at(s->execute.runtime, place, &code))
             continue;
         list_code(s, place, &code);
-        if (code.calls && code.status == RUNTIME_CODE_REPLACED && !code.loaded &&
+        if (code.calls && code.status == RUNTIME_VERSION_REPLACED && !code.loaded &&
             code.changed_us / 1000000 < unloaded_s)
             unloaded_s = code.changed_us / 1000000;
     }
@@ -167,7 +167,7 @@ static void list_outcomes(struct stage *s, struct codes_page *page) {
 static void look(struct stage *s) {
     struct deployed *d = s->execute.deployed;
     struct codes *codes = mailbox_codes(s->setup.mailbox);
-    struct codes_page *page = codes_write_begin(codes, runtime_code_slots(s->execute.runtime));
+    struct codes_page *page = codes_write_begin(codes, runtime_version_slots(s->execute.runtime));
     d->changed = !page;
     if (!page && d->waits_since_ns) /* a slow reader must not hold up execution */
         want_machines(s);

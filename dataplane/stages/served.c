@@ -40,11 +40,11 @@ enum { PASS_ACTIVE, PASS_LOADED, PASS_OTHERS, PASSES };
 /* Its code names its descriptor set. */
 static bool deployed_at(const struct served *served, bool is_cut, uint32_t place,
                         struct wire_served *ret_entry, const void **ret_schema) {
-    struct runtime_code code;
-    const uint32_t slots = runtime_code_slots(served->runtime);
-    if (!runtime_code_at(served->runtime, place % slots, &code))
+    struct runtime_version code;
+    const uint32_t slots = runtime_version_slots(served->runtime);
+    if (!runtime_version_at(served->runtime, place % slots, &code))
         return false;
-    const bool older = code.status != RUNTIME_CODE_ACTIVE;
+    const bool older = code.status != RUNTIME_VERSION_ACTIVE;
     const uint32_t pass = !older ? PASS_ACTIVE : is_cut && code.loaded ? PASS_LOADED : PASS_OTHERS;
     if (pass != place / slots || (older && !code.calls))
         return false;
@@ -64,7 +64,7 @@ static bool deployed_at(const struct served *served, bool is_cut, uint32_t place
 static bool served_next(const struct served *served, bool is_cut, uint32_t *place,
                         struct wire_served *ret_entry, const void **ret_schema) {
     for (; *place >= served->application_count; ++*place) {
-        if (*place - served->application_count >= PASSES * runtime_code_slots(served->runtime))
+        if (*place - served->application_count >= PASSES * runtime_version_slots(served->runtime))
             return false;
         if (deployed_at(served, is_cut, *place - served->application_count, ret_entry,
                         ret_schema)) {

@@ -19,7 +19,7 @@ struct type {
     struct type *next;
     const struct schema_message *stored;
     uint32_t declared_count;
-    const struct schema_message *declared[RUNTIME_CODES_MAX];
+    const struct schema_message *declared[RUNTIME_VERSIONS_MAX];
 };
 
 struct describing {
@@ -184,7 +184,7 @@ static json_t *describe_fields(struct describing *d, const struct type *type) {
 /* ---- documents ---- */
 
 static json_t *describe_table(struct describing *d, const struct stored_table *table) {
-    const struct schema *versions[RUNTIME_CODES_MAX];
+    const struct schema *versions[RUNTIME_VERSIONS_MAX];
     struct type type = {.stored = table->stored->message};
     uint32_t count = runtime_version_schemas(table->runtime, table->application, versions);
     uint32_t place = (uint32_t)(table->stored - table->stored_schema->tables);

@@ -59,24 +59,24 @@ struct runtime_machine {
 };
 
 /* The number of applications, and below level 9 of modules. */
-#define RUNTIME_CODES_MAX 64
+#define RUNTIME_VERSIONS_MAX 64
 /* A slot that never holds a module. The slots of level 9 follow it. */
-#define RUNTIME_CODE_NONE RUNTIME_CODES_MAX
+#define RUNTIME_VERSION_NONE RUNTIME_VERSIONS_MAX
 /* A node needs the machine code of at most this many modules: each application's active, previous
  * and next version, those with durable calls, and the one that an epoch waits for. */
-#define RUNTIME_CODES_NEEDED_MAX (4 * RUNTIME_CODES_MAX + 1)
+#define RUNTIME_VERSIONS_NEEDED_MAX (4 * RUNTIME_VERSIONS_MAX + 1)
 
-enum runtime_code_status {
-    RUNTIME_CODE_OFFERED, /* pieces are missing */
-    RUNTIME_CODE_STORED,  /* complete, and never active */
-    RUNTIME_CODE_ACTIVE,
-    RUNTIME_CODE_REPLACED /* was active, and can be activated again */
+enum runtime_version_status {
+    RUNTIME_VERSION_OFFERED, /* pieces are missing */
+    RUNTIME_VERSION_STORED,  /* complete, and never active */
+    RUNTIME_VERSION_ACTIVE,
+    RUNTIME_VERSION_REPLACED /* was active, and can be activated again */
 };
 
 /* A module in the state. */
-struct runtime_code {
+struct runtime_version {
     struct wire_hash hash;
-    enum runtime_code_status status;
+    enum runtime_version_status status;
     const char *application; /* its name; "" until the upload is complete */
     uint64_t version;        /* numbered from 1 at activation; 0: never active */
     uint64_t changed_us;     /* logical time at which it got this status */
@@ -93,10 +93,11 @@ struct runtime_code {
 };
 
 /* Returns the number of slots for modules, which never decreases. */
-uint32_t runtime_code_slots(const struct runtime *runtime);
+uint32_t runtime_version_slots(const struct runtime *runtime);
 
 /* Describes the module in a slot. Returns false if the slot is empty, or does not exist. */
-bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code);
+bool runtime_version_at(const struct runtime *runtime, uint32_t place,
+                        struct runtime_version *ret_code);
 
 /* Finds the `nth` module that this node needs, and has neither compiled nor refused. Returns false
  * if there are no more. The bytes are valid until the next call. */

@@ -140,6 +140,6 @@ void runtime_visit_methods(const struct runtime *runtime, runtime_method_callbac
 /* Lists the schemas of a deployed application's versions that the state still has: the active one, then
  * the others, newest first, as many as fit. Returns their number. They live as long as a `struct stored_table`. */
 uint32_t runtime_version_schemas(const struct runtime *runtime, const char *application,
-                                 const struct schema *ret_schemas[RUNTIME_CODES_MAX]);
+                                 const struct schema *ret_schemas[RUNTIME_VERSIONS_MAX]);
 
 #endif

@@ -144,7 +144,7 @@ bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_ca
                                      .blocked = call_state_of(task) == CALL_BLOCKED};
     const struct catalogue *catalogue = runtime_catalogue(scan->table.runtime);
     const struct code_record *code =
-        task->code != 0 ? runtime_code_record(scan->table.runtime, task->code - 1) : NULL;
+        task->code != 0 ? runtime_version_record(scan->table.runtime, task->code - 1) : NULL;
     if (code != NULL && code->application != 0) {
         ret_call->application = catalogue->applications[code->application - 1].name;
         ret_call->version = code->version;

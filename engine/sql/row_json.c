@@ -153,7 +153,7 @@ static void add_hidden(const ProtobufCMessageDescriptor *stored, const json_t *f
 struct row_json {
     struct stored_table table;
     struct table_type stored, active;
-    struct table_type *earlier[RUNTIME_CODES_MAX]; /* opened when a hidden field needs one */
+    struct table_type *earlier[RUNTIME_VERSIONS_MAX]; /* opened when a hidden field needs one */
     struct wide_type *wide; /* made when a value is too wide for its version */
     bool wide_failed, hides_fields;
     struct stored_buffer buffer;
@@ -200,7 +200,7 @@ struct row_json *row_json_open(const struct stored_table *table) {
 void row_json_close(struct row_json *printer) {
     if (printer == NULL)
         return;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++) {
         if (printer->earlier[i] != NULL)
             type_close(printer->earlier[i]);
         free(printer->earlier[i]);
@@ -219,7 +219,7 @@ void row_json_close(struct row_json *printer) {
 static const struct table_type *declaring_type(struct row_json *printer,
                                                const struct schema_field *field) {
     const struct stored_table *table = &printer->table;
-    const struct schema *versions[RUNTIME_CODES_MAX];
+    const struct schema *versions[RUNTIME_VERSIONS_MAX];
     if (table->active != NULL && stored_active_field(table->active->message, field) != NULL)
         return &printer->active;
     const uint32_t count = runtime_version_schemas(table->runtime, table->application, versions);

@@ -27,7 +27,7 @@ struct cursor {
     uint32_t next, next_column; /* for the tables that are plain lists */
     const struct sql_table *table;
     const struct sql_column *column;
-    struct runtime_code code;
+    struct runtime_version code;
     struct stored_call call;
     struct stored_external_call external;
     struct stored_queue queue;
@@ -458,18 +458,18 @@ static const struct sql_column VERSION_COLUMNS[] = {
 };
 
 static int next_version(struct cursor *cursor) {
-    while (cursor->next < runtime_code_slots(cursor->catalog->runtime))
-        if (runtime_code_at(cursor->catalog->runtime, cursor->next++, &cursor->code))
+    while (cursor->next < runtime_version_slots(cursor->catalog->runtime))
+        if (runtime_version_at(cursor->catalog->runtime, cursor->next++, &cursor->code))
             return SQLITE_ROW;
     return SQLITE_DONE;
 }
 
 static void version_value(const struct cursor *cursor, sqlite3_context *context, int column) {
-    static const char *const STATUSES[] = {[RUNTIME_CODE_OFFERED] = "uploading",
-                                           [RUNTIME_CODE_STORED] = "stored",
-                                           [RUNTIME_CODE_ACTIVE] = "active",
-                                           [RUNTIME_CODE_REPLACED] = "replaced"};
-    const struct runtime_code *code = &cursor->code;
+    static const char *const STATUSES[] = {[RUNTIME_VERSION_OFFERED] = "uploading",
+                                           [RUNTIME_VERSION_STORED] = "stored",
+                                           [RUNTIME_VERSION_ACTIVE] = "active",
+                                           [RUNTIME_VERSION_REPLACED] = "replaced"};
+    const struct runtime_version *code = &cursor->code;
     char hash[2 * sizeof code->hash.bytes + 1];
     switch (column) {
     case VERSION_APPLICATION: result_text(context, code->application); break;

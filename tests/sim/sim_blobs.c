@@ -149,9 +149,9 @@ struct runtime_machine sim_blobs_machine(struct runtime_machine others) {
 
 static const struct version *active_version(const struct runtime *runtime) {
     for (uint32_t i = 0; i < 2; i++) {
-        uint32_t place = runtime_code_find(runtime, &versions[i].code);
-        if (place < RUNTIME_CODES_MAX &&
-            runtime_catalogue(runtime)->codes[place].status == RUNTIME_CODE_ACTIVE)
+        uint32_t place = runtime_version_find(runtime, &versions[i].code);
+        if (place < RUNTIME_VERSIONS_MAX &&
+            runtime_catalogue(runtime)->codes[place].status == RUNTIME_VERSION_ACTIVE)
             return &versions[i];
     }
     return NULL;

@@ -286,11 +286,12 @@ struct activation {
 
 static bool activate_other(const struct sim_calls *calls, struct runtime_epoch *epoch,
                            struct activation *activation) {
-    struct runtime_code code;
+    struct runtime_version code;
     uint32_t place = 0;
     if (sim_random_mix(epoch->seq) % EPOCHS_OF_VERSION)
         return false;
-    while (runtime_code_at(calls->runtime, place, &code) && code.status != RUNTIME_CODE_ACTIVE)
+    while (runtime_version_at(calls->runtime, place, &code) &&
+           code.status != RUNTIME_VERSION_ACTIVE)
         place++;
     bool second = !memcmp(&code.hash, &files[1].code, sizeof code.hash);
     activation->order = (struct wire_order_activate){

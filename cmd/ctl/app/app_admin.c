@@ -14,9 +14,9 @@
 
 /* Returns NULL before the first deployment, and for a native build. */
 static const struct app_version *find_active(const struct runtime *runtime, uint32_t *ret_slot) {
-    struct runtime_code code;
-    for (*ret_slot = 0; *ret_slot < runtime_code_slots(runtime); ++*ret_slot)
-        if (runtime_code_at(runtime, *ret_slot, &code) && code.status == RUNTIME_CODE_ACTIVE)
+    struct runtime_version code;
+    for (*ret_slot = 0; *ret_slot < runtime_version_slots(runtime); ++*ret_slot)
+        if (runtime_version_at(runtime, *ret_slot, &code) && code.status == RUNTIME_VERSION_ACTIVE)
             return app_versions_find(&code.hash);
     return NULL;
 }
@@ -27,9 +27,9 @@ static struct schema_plan *make_plan(const struct runtime *runtime, uint32_t act
                                      const struct schema *next) {
     struct schema_plan_version versions[APPLICATIONS_MAX];
     struct schema_plan_basis basis = {.versions = versions};
-    struct runtime_code code;
-    for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++) {
-        if (!runtime_code_at(runtime, slot, &code) || code.version == 0)
+    struct runtime_version code;
+    for (uint32_t slot = 0; slot < runtime_version_slots(runtime); slot++) {
+        if (!runtime_version_at(runtime, slot, &code) || code.version == 0)
             continue;
         const struct schema *schema = app_versions_find(&code.hash)->application->schema;
         versions[basis.version_count++] =

@@ -23,13 +23,13 @@ struct replay {
     struct history *history;
     struct history_version version;
     struct runtime *baseline, *candidate;
-    struct comparison *comparison; /* NULL: the baseline runs alone */
-    struct runtime_code recorded;  /* the baseline's active version; only `hash` and `version` */
-    bool is_refused;               /* the new version cannot follow that one */
-    bool is_cut;                   /* too much differed */
-    json_t *report;                /* of the parts of the window that are done, or NULL */
-    uint64_t deployment_count;     /* or prunes, within the window; each starts a new part */
-    uint64_t skipped_count;        /* of the calls in the window that no part covers */
+    struct comparison *comparison;   /* NULL: the baseline runs alone */
+    struct runtime_version recorded; /* the baseline's active version; only `hash` and `version` */
+    bool is_refused;                 /* the new version cannot follow that one */
+    bool is_cut;                     /* too much differed */
+    json_t *report;                  /* of the parts of the window that are done, or NULL */
+    uint64_t deployment_count;       /* or prunes, within the window; each starts a new part */
+    uint64_t skipped_count;          /* of the calls in the window that no part covers */
     uint64_t skipped_epoch, skipped_us; /* of the last of them */
     struct compare_window window;
     uint64_t first_epoch, first_us, last_epoch, last_us;
@@ -39,7 +39,7 @@ struct replay {
 /* ---- the candidate's epoch ---- */
 
 static uint32_t own_table(const struct replay *replay, uint32_t recorded_table) {
-    const struct schema *schemas[RUNTIME_CODES_MAX], *next = replay->version.schema;
+    const struct schema *schemas[RUNTIME_VERSIONS_MAX], *next = replay->version.schema;
     if (runtime_version_schemas(replay->baseline, next->name, schemas) == 0 ||
         recorded_table >= schemas[0]->table_count)
         return UINT32_MAX;
@@ -99,13 +99,13 @@ static void redirect_imports(struct replay *replay, struct runtime_epoch *epoch)
 /* Whether the epoch tries to activate a version of the application. */
 static bool activates(const struct replay *replay, const struct runtime_epoch *epoch) {
     struct wire_order_activate order;
-    struct runtime_code code;
+    struct runtime_version code;
     if (!epoch->order || wire_order_kind(epoch->order) != WIRE_ORDER_ACTIVATE)
         return false;
 
     memcpy(&order, epoch->order, sizeof order);
-    for (uint32_t slot = 0; slot < runtime_code_slots(replay->baseline); slot++)
-        if (runtime_code_at(replay->baseline, slot, &code) &&
+    for (uint32_t slot = 0; slot < runtime_version_slots(replay->baseline); slot++)
+        if (runtime_version_at(replay->baseline, slot, &code) &&
             memcmp(&code.hash, &order.code, sizeof code.hash) == 0)
             return strcmp(code.application, replay->version.schema->name) == 0;
     return false;
@@ -215,7 +215,7 @@ static void skip(struct replay *replay, uint64_t count, uint64_t epoch, uint64_t
 
 static void on_skipped_result(void *user, const struct runtime_result *result) {
     struct replay *replay = user;
-    const struct schema *schemas[RUNTIME_CODES_MAX];
+    const struct schema *schemas[RUNTIME_VERSIONS_MAX];
     if (result->ended ||
         runtime_version_schemas(replay->baseline, replay->version.schema->name, schemas) == 0)
         return;

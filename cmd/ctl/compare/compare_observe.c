@@ -30,7 +30,7 @@ static struct compare_method *add_method(struct observed_side *side,
 
 static void load_methods(struct observed_side *side) {
     const struct compare_map *methods = &side->comparison->methods;
-    const struct schema *schemas[RUNTIME_CODES_MAX];
+    const struct schema *schemas[RUNTIME_VERSIONS_MAX];
     const uint32_t count =
         runtime_version_schemas(side->runtime, side->comparison->application, schemas);
     for (size_t i = 0; i < methods->capacity; i++)

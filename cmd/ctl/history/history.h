@@ -96,7 +96,8 @@ bool history_version_build(const char *path, struct history_version *ret_version
 void history_version_free(struct history_version *version); /* accepts zeros */
 
 /* Returns zeros if the application is not deployed. */
-struct runtime_code history_active_version(const struct runtime *runtime, const char *application);
+struct runtime_version history_active_version(const struct runtime *runtime,
+                                              const char *application);
 
 /* Between epochs: compiles the versions that can run next. */
 bool history_compile(struct history *history, const struct runtime *runtime);

@@ -68,13 +68,14 @@ static bool order(struct history *history, struct runtime *runtime, const void *
                      reason_text(outcome.code, outcome.text, &reason)));
 }
 
-struct runtime_code history_active_version(const struct runtime *runtime, const char *application) {
-    struct runtime_code code;
-    for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++)
-        if (runtime_code_at(runtime, slot, &code) && code.status == RUNTIME_CODE_ACTIVE &&
+struct runtime_version history_active_version(const struct runtime *runtime,
+                                              const char *application) {
+    struct runtime_version code;
+    for (uint32_t slot = 0; slot < runtime_version_slots(runtime); slot++)
+        if (runtime_version_at(runtime, slot, &code) && code.status == RUNTIME_VERSION_ACTIVE &&
             !strcmp(code.application, application))
             return code;
-    return (struct runtime_code){0};
+    return (struct runtime_version){0};
 }
 
 bool history_activate(struct history *history, struct runtime *runtime,
@@ -85,7 +86,7 @@ bool history_activate(struct history *history, struct runtime *runtime,
     const struct wire_order_offer offer = {
         {WIRE_ORDER_OFFER, ctl_nonce()}, version->hash, (uint32_t)version->file_bytes};
     const struct wire_order_piece piece = {{WIRE_ORDER_PIECE, ctl_nonce()}, version->hash, 0};
-    const struct runtime_code active = history_active_version(runtime, version->schema->name);
+    const struct runtime_version active = history_active_version(runtime, version->schema->name);
     const struct wire_order_activate activate = {
         {WIRE_ORDER_ACTIVATE, ctl_nonce()}, version->hash, active.hash};
     if (active.version == 0)

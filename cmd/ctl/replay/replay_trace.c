@@ -186,7 +186,7 @@ static void end_step(struct replay_trace *trace) {
 }
 
 static void write_version(struct replay_trace *trace, const struct schema *schema) {
-    struct runtime_code code;
+    struct runtime_version code;
     if (!replay_find_version(trace->runtime, schema, &code))
         return;
     if (trace->changed && !memcmp(&code.hash, trace->changed, sizeof code.hash)) {

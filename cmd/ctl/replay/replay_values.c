@@ -71,11 +71,11 @@ static bool write_as(struct buffer *out, const struct schema *schema,
 
 static bool write_as_any(struct buffer *out, const struct runtime *runtime,
                          const struct replay_message *message, bool whole) {
-    const struct schema *schemas[RUNTIME_CODES_MAX];
-    struct runtime_code code;
+    const struct schema *schemas[RUNTIME_VERSIONS_MAX];
+    struct runtime_version code;
     uint32_t count;
-    for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++) {
-        if (!runtime_code_at(runtime, slot, &code) || code.status != RUNTIME_CODE_ACTIVE)
+    for (uint32_t slot = 0; slot < runtime_version_slots(runtime); slot++) {
+        if (!runtime_version_at(runtime, slot, &code) || code.status != RUNTIME_VERSION_ACTIVE)
             continue;
         count = runtime_version_schemas(runtime, code.application, schemas);
         for (uint32_t i = 0; i < count; i++)
@@ -238,15 +238,16 @@ void replay_write_changes(struct buffer *out, const char *before, const char *af
 
 /* runtime_version_schemas lists the active version, and then the others by descending number. */
 bool replay_find_version(const struct runtime *runtime, const struct schema *schema,
-                         struct runtime_code *ret_code) {
-    const struct schema *schemas[RUNTIME_CODES_MAX];
+                         struct runtime_version *ret_code) {
+    const struct schema *schemas[RUNTIME_VERSIONS_MAX];
     const uint32_t count = runtime_version_schemas(runtime, schema->name, schemas);
     uint64_t below = UINT64_MAX;
     for (uint32_t i = 0; i < count; i++) {
-        struct runtime_code code, best = {0};
-        for (uint32_t slot = 0; slot < runtime_code_slots(runtime); slot++)
-            if (runtime_code_at(runtime, slot, &code) && !strcmp(code.application, schema->name) &&
-                (code.status == RUNTIME_CODE_ACTIVE) == (i == 0) && code.version < below &&
+        struct runtime_version code, best = {0};
+        for (uint32_t slot = 0; slot < runtime_version_slots(runtime); slot++)
+            if (runtime_version_at(runtime, slot, &code) &&
+                !strcmp(code.application, schema->name) &&
+                (code.status == RUNTIME_VERSION_ACTIVE) == (i == 0) && code.version < below &&
                 code.version > best.version)
                 best = code;
         *ret_code = best;

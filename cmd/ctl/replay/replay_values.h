@@ -43,6 +43,6 @@ void replay_write_changes(struct buffer *out, const char *before, const char *af
 
 /* Finds the deployed version that has this schema. */
 bool replay_find_version(const struct runtime *runtime, const struct schema *schema,
-                         struct runtime_code *ret_code);
+                         struct runtime_version *ret_code);
 
 #endif

@@ -97,7 +97,7 @@ static uint32_t layout_add(struct runtime *runtime, uint32_t application,
 /* A rollback or a prune is how an operator empties a full state, so it may exceed state-bytes.
  * Since level 9, any deployment may. */
 static bool has_room(const struct runtime *runtime, const struct staged_version *staged) {
-    bool was_active = runtime_code_record(runtime, staged->code - 1)->version != 0;
+    bool was_active = runtime_version_record(runtime, staged->code - 1)->version != 0;
     return runtime_has(runtime, FEATURE_MANY_VERSIONS) ||
            (was_active && runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY)) ||
            runtime->state.budget_left_bytes >=
@@ -186,9 +186,9 @@ uint32_t runtime_system_tables_short(const struct runtime *runtime) {
 static int system_switch(struct runtime *runtime, struct schema *schema,
                          const struct schema_stored *made) {
     struct deployment *deployment = runtime->deployment;
-    struct schema *before = deployment->codes[RUNTIME_CODE_NONE];
+    struct schema *before = deployment->codes[RUNTIME_VERSION_NONE];
     const bool was_legacy = tasks_is_legacy(runtime);
-    deployment->codes[RUNTIME_CODE_NONE] = schema;
+    deployment->codes[RUNTIME_VERSION_NONE] = schema;
     deployment->applications[CATALOGUE_SYSTEM].staged.made = *made;
     int error = runtime_deployment_switch(runtime, CATALOGUE_SYSTEM);
     schema_close(before);
@@ -257,9 +257,10 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
                      uint64_t logical_time_us, struct runtime_order_outcome *outcome) {
     uint32_t place;
     int error = runtime_activation_check(runtime, order, UINT32_MAX, outcome, &place);
-    if (error != 0 || place == RUNTIME_CODE_NONE)
+    if (error != 0 || place == RUNTIME_VERSION_NONE)
         return error;
-    if (runtime_code_refused(runtime, &order->code)) { /* after what the state says: on each node */
+    /* This check follows those of the state, and each node makes it. */
+    if (runtime_version_refused(runtime, &order->code)) {
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT, RUNTIME_NO_APPLICATION);
         return 0;
     }
@@ -270,16 +271,17 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
     if (error != 0 || outcome->code != MRN_CODE_OK)
         return error;
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    struct code_record *code = runtime_code_record_change(runtime, place);
+    struct code_record *code = runtime_version_record_change(runtime, place);
     struct application_record *application = &catalogue->applications[code->application - 1];
     error = come(runtime, code->application - 1, outcome);
     if (error != 0 || outcome->code != MRN_CODE_OK)
         return error;
     runtime_prune_job_cancel(runtime, code->application - 1);
-    code->status = RUNTIME_CODE_ACTIVE;
+    code->status = RUNTIME_VERSION_ACTIVE;
     if (application->active != 0) {
-        struct code_record *replaced = runtime_code_record_change(runtime, application->active - 1);
-        replaced->status = RUNTIME_CODE_REPLACED;
+        struct code_record *replaced =
+            runtime_version_record_change(runtime, application->active - 1);
+        replaced->status = RUNTIME_VERSION_REPLACED;
         replaced->changed_us = logical_time_us;
         runtime_key_horizon_activate(runtime, runtime->deployment->codes[application->active - 1],
                                      runtime->deployment->codes[place]);
@@ -305,7 +307,7 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
 /* ---- the step to level 8 ---- */
 
 static bool older_calls_wait(const struct catalogue *catalogue, uint32_t application) {
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         if (catalogue->tasks.codes[i] > 0 && catalogue->codes[i].application == application + 1 &&
             catalogue->applications[application].active != i + 1)
             return true;
@@ -350,7 +352,7 @@ static int restore_indexes(struct runtime *runtime, uint32_t place) {
 int runtime_restore_kept_indexes(struct runtime *runtime) {
     int error = 0;
     tasks_views_close(runtime->deployment); /* they find their indexes by another rule now */
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX && error == 0; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX && error == 0; i++)
         if (older_calls_wait(runtime_catalogue(runtime), i))
             error = restore_indexes(runtime, i);
     return error;
@@ -361,11 +363,11 @@ int runtime_restore_kept_indexes(struct runtime *runtime) {
 /* Older versions have durable calls, whose tables and fields must not go. */
 static bool calls_go_on(const struct runtime *runtime, uint32_t application,
                         struct runtime_order_outcome *outcome) {
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
-        const struct code_record *record = runtime_code_record(runtime, i);
-        const uint32_t calls = runtime_code_calls(runtime, i);
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++) {
+        const struct code_record *record = runtime_version_record(runtime, i);
+        const uint32_t calls = runtime_version_calls(runtime, i);
         if (calls == 0 || record->application != application + 1 ||
-            record->status == RUNTIME_CODE_ACTIVE)
+            record->status == RUNTIME_VERSION_ACTIVE)
             continue;
         runtime_order_refuse(outcome, MRN_CODE_FAILED_PRECONDITION,
                              "%u durable calls still go on with version %llu: wait for their end, "
@@ -383,12 +385,12 @@ static bool calls_go_on(const struct runtime *runtime, uint32_t application,
 static void drop_versions(struct runtime *runtime, uint32_t application) {
     const uint32_t active = runtime_catalogue(runtime)->applications[application].active;
     const uint64_t offered =
-        active != 0 ? runtime_code_record(runtime, active - 1)->offered : UINT64_MAX;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
-        const struct code_record *record = runtime_code_record(runtime, i);
+        active != 0 ? runtime_version_record(runtime, active - 1)->offered : UINT64_MAX;
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++) {
+        const struct code_record *record = runtime_version_record(runtime, i);
         if (record->application == application + 1 && record->offered < offered &&
-            runtime_code_calls(runtime, i) == 0)
-            runtime_code_drop(runtime, i);
+            runtime_version_calls(runtime, i) == 0)
+            runtime_version_drop(runtime, i);
     }
 }
 
@@ -432,18 +434,18 @@ uint32_t runtime_application_find(const struct runtime *runtime,
                                   const char name[WIRE_APPLICATION_NAME_BYTES],
                                   struct runtime_order_outcome *outcome) {
     const struct application_record *records = runtime_catalogue(runtime)->applications;
-    for (uint32_t place = 0; place < RUNTIME_CODES_MAX && name[0] != '\0'; place++)
+    for (uint32_t place = 0; place < RUNTIME_VERSIONS_MAX && name[0] != '\0'; place++)
         if (strncmp(records[place].name, name, WIRE_APPLICATION_NAME_BYTES) == 0)
             return place;
     runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND, "there is no such application");
-    return RUNTIME_CODES_MAX;
+    return RUNTIME_VERSIONS_MAX;
 }
 
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome) {
     const bool incremental = runtime_has(runtime, FEATURE_MANY_VERSIONS);
     const uint32_t place = runtime_application_find(runtime, order->name, outcome);
-    if (place == RUNTIME_CODES_MAX)
+    if (place == RUNTIME_VERSIONS_MAX)
         return 0;
     if (runtime_prune_job(runtime, place) != NULL) {
         runtime_prune_job_adopt(runtime, place, outcome->nonce);

@@ -21,10 +21,10 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
     va_end(arguments);
 }
 
-bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code) {
+bool runtime_version_refused(const struct runtime *runtime, const struct wire_hash *code) {
     const struct runtime_machine *machine = &runtime->config.machine;
     const struct code_record *record =
-        runtime_code_record(runtime, runtime_code_find(runtime, code));
+        runtime_version_record(runtime, runtime_version_find(runtime, code));
     /* Never cached, unlike the machine's verdict: the next level may accept the file. */
     if (record->application != 0 &&
         wasm_needs_upgrade(runtime_blob_at(runtime, &record->file), record->file.length_bytes,
@@ -92,11 +92,12 @@ int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epo
     uint32_t code;
     memcpy(&order, epoch->order, sizeof order);
     int error = runtime_activation_check(runtime, &order, ROWS_AT_ONCE, &outcome, &code);
-    if (error == 0 && code != RUNTIME_CODE_NONE && runtime_code_machine(runtime, code) == NULL &&
-        !runtime_code_refused(runtime, &order.code))
+    if (error == 0 && code != RUNTIME_VERSION_NONE &&
+        runtime_version_machine(runtime, code) == NULL &&
+        !runtime_version_refused(runtime, &order.code))
         error = MRN_ERR_AGAIN;
     if (error == MRN_ERR_AGAIN)
-        runtime->deployment->awaited = runtime_code_find(runtime, &order.code) + 1;
+        runtime->deployment->awaited = runtime_version_find(runtime, &order.code) + 1;
     return error;
 }
 
@@ -127,7 +128,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         return 0;
     }
     if (kind == WIRE_ORDER_PIECE)
-        return runtime_code_piece(runtime, epoch, outcome);
+        return runtime_version_piece(runtime, epoch, outcome);
     if (kind == WIRE_ORDER_CALL || kind == WIRE_ORDER_CONFIGURE) {
         (kind == WIRE_ORDER_CALL ? tasks_order : runtime_app_config_order)(runtime, epoch, outcome);
         return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
@@ -144,7 +145,7 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         return runtime_prune(runtime, &order.prune, outcome);
     if (kind == WIRE_ORDER_REMOVE)
         return runtime_remove(runtime, &order.prune, outcome);
-    runtime_code_offer(runtime, &order.offer, outcome);
+    runtime_version_offer(runtime, &order.offer, outcome);
     return 0;
 }
 
@@ -240,21 +241,22 @@ uint32_t runtime_order_outcomes(const struct runtime *runtime,
     return catalogue != NULL ? CATALOGUE_OUTCOMES : 0;
 }
 
-bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code) {
-    if (place >= runtime_code_slots(runtime))
+bool runtime_version_at(const struct runtime *runtime, uint32_t place,
+                        struct runtime_version *ret_code) {
+    if (place >= runtime_version_slots(runtime))
         return false;
-    const struct code_record *record = runtime_code_record(runtime, place);
-    if (!runtime_code_is_module(record))
+    const struct code_record *record = runtime_version_record(runtime, place);
+    if (!runtime_version_is_module(record))
         return false;
     const uint32_t shared_bytes = runtime_engine_bytes(runtime, record);
-    *ret_code = (struct runtime_code){.hash = record->hash,
-                                      .status = (enum runtime_code_status)record->status,
-                                      .application = "",
-                                      .version = record->version,
-                                      .changed_us = record->changed_us,
-                                      .calls = runtime_code_calls(runtime, place),
-                                      .length_bytes = record->file.length_bytes + shared_bytes,
-                                      .received_bytes = record->received_bytes + shared_bytes};
+    *ret_code = (struct runtime_version){.hash = record->hash,
+                                         .status = (enum runtime_version_status)record->status,
+                                         .application = "",
+                                         .version = record->version,
+                                         .changed_us = record->changed_us,
+                                         .calls = runtime_version_calls(runtime, place),
+                                         .length_bytes = record->file.length_bytes + shared_bytes,
+                                         .received_bytes = record->received_bytes + shared_bytes};
     if (record->application == 0)
         return true;
     const uint32_t application = record->application - 1;
@@ -270,27 +272,27 @@ bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runti
     ret_code->loaded = runtime_version_is_loaded(runtime, place);
     if (staged->code == place + 1)
         ret_code->progress = staged->indexed_rows;
-    if (job != NULL && record->status == RUNTIME_CODE_ACTIVE)
+    if (job != NULL && record->status == RUNTIME_VERSION_ACTIVE)
         ret_code->progress += job->visited_rows;
     const bool indexed = staged->code == place + 1 && !staged->prune
                              ? runtime_staged_complete(staged)
-                             : record->status == RUNTIME_CODE_ACTIVE;
-    ret_code->ready = indexed && runtime_code_machine(runtime, place) != NULL;
+                             : record->status == RUNTIME_VERSION_ACTIVE;
+    ret_code->ready = indexed && runtime_version_machine(runtime, place) != NULL;
     return true;
 }
 
 /* ---- between epochs ---- */
 
-void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_CODES_MAX]) {
+void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_VERSIONS_MAX]) {
     const struct application_record *applications = runtime_catalogue(runtime)->applications;
-    uint64_t offered[RUNTIME_CODES_MAX];
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    uint64_t offered[RUNTIME_VERSIONS_MAX];
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++) {
         const uint32_t active = applications[i].active;
-        offered[i] = active != 0 ? runtime_code_record(runtime, active - 1)->offered : 0;
+        offered[i] = active != 0 ? runtime_version_record(runtime, active - 1)->offered : 0;
         ret_next[i] = 0;
     }
-    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
-        const struct code_record *record = runtime_code_record(runtime, i);
+    for (uint32_t i = 0, slots = runtime_version_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_version_record(runtime, i);
         if (record->application != 0 && record->offered > offered[record->application - 1]) {
             offered[record->application - 1] = record->offered;
             ret_next[record->application - 1] = i + 1;
@@ -302,14 +304,14 @@ void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME
  * most recently. */
 int runtime_prepare(struct runtime *runtime, uint32_t rows_max) {
     struct deployment *deployment = runtime->deployment;
-    uint32_t next[RUNTIME_CODES_MAX];
+    uint32_t next[RUNTIME_VERSIONS_MAX];
     if (deployment == NULL)
         return 0;
     runtime_next_codes(runtime, next);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++) {
         const struct prune_job *job = runtime_prune_job(runtime, i);
         if (deployment->awaited != 0 &&
-            runtime_code_record(runtime, deployment->awaited - 1)->application == i + 1) {
+            runtime_version_record(runtime, deployment->awaited - 1)->application == i + 1) {
             next[i] = deployment->awaited;
             job = NULL;
         } else if (job != NULL) {

@@ -11,7 +11,7 @@
 #define ARCHIVES_HEAD_OFFSET (OFFERS_OFFSET - sizeof(struct archives_head))
 #define HISTORIES_HEAD_OFFSET (ARCHIVES_HEAD_OFFSET - sizeof(struct histories_head))
 #define TICKS_END_OFFSET (HISTORIES_HEAD_OFFSET - sizeof(uint64_t))
-#define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
+#define LATER_FIRST (RUNTIME_VERSION_NONE + 1) /* slot */
 static_assert(sizeof(struct catalogue) <= TICKS_END_OFFSET, "all six fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
@@ -88,7 +88,7 @@ void runtime_ticks_extend(struct runtime *runtime, uint64_t end_us) {
 }
 
 uint32_t runtime_prune_count(const struct runtime *runtime, uint32_t code) {
-    const uint32_t application = runtime_code_record(runtime, code)->application - 1;
+    const uint32_t application = runtime_version_record(runtime, code)->application - 1;
     return runtime_catalogue(runtime)->applications[application].prunes;
 }
 
@@ -122,31 +122,31 @@ static uint64_t later_offset(const struct runtime *runtime, uint32_t code) {
 
 static const struct later_code *later_at(const struct runtime *runtime, uint32_t code) {
     static const struct later_code NONE;
-    return code == RUNTIME_CODE_NONE
+    return code == RUNTIME_VERSION_NONE
                ? &NONE
                : runtime_state_at(&runtime->state, later_offset(runtime, code));
 }
 
-uint32_t runtime_code_slots(const struct runtime *runtime) {
+uint32_t runtime_version_slots(const struct runtime *runtime) {
     if (head_of(runtime)->page == 0)
         return 0;
-    return later_count(runtime) > 0 ? LATER_FIRST + later_count(runtime) : RUNTIME_CODES_MAX;
+    return later_count(runtime) > 0 ? LATER_FIRST + later_count(runtime) : RUNTIME_VERSIONS_MAX;
 }
 
-const struct code_record *runtime_code_record(const struct runtime *runtime, uint32_t code) {
-    return code < RUNTIME_CODES_MAX ? &runtime_catalogue(runtime)->codes[code]
-                                    : &later_at(runtime, code)->record;
+const struct code_record *runtime_version_record(const struct runtime *runtime, uint32_t code) {
+    return code < RUNTIME_VERSIONS_MAX ? &runtime_catalogue(runtime)->codes[code]
+                                       : &later_at(runtime, code)->record;
 }
 
-struct code_record *runtime_code_record_change(struct runtime *runtime, uint32_t code) {
+struct code_record *runtime_version_record_change(struct runtime *runtime, uint32_t code) {
     runtime->deployment->unused_counted = false;
-    if (code < RUNTIME_CODES_MAX)
+    if (code < RUNTIME_VERSIONS_MAX)
         return &runtime_catalogue_change(runtime)->codes[code];
     return runtime_state_change(&runtime->state, later_offset(runtime, code),
                                 sizeof(struct code_record));
 }
 
-bool runtime_code_slots_add(struct runtime *runtime) {
+bool runtime_version_slots_add(struct runtime *runtime) {
     const struct blob old = runtime_versions_head(runtime)->later;
     struct blob larger;
     if (!runtime_blob_take(runtime, old.page != 0 ? 2 * old.length_bytes : STATE_PAGE_BYTES,
@@ -158,38 +158,38 @@ bool runtime_code_slots_add(struct runtime *runtime) {
     return true;
 }
 
-bool runtime_code_number_valid(const struct runtime *runtime, uint32_t number) {
-    return number <= runtime_code_slots(runtime) && number != CATALOGUE_SYSTEM_CODE;
+bool runtime_version_number_valid(const struct runtime *runtime, uint32_t number) {
+    return number <= runtime_version_slots(runtime) && number != CATALOGUE_SYSTEM_CODE;
 }
 
-uint32_t runtime_code_calls(const struct runtime *runtime, uint32_t code) {
-    return code < RUNTIME_CODES_MAX ? runtime_catalogue(runtime)->tasks.codes[code]
-                                    : later_at(runtime, code)->calls;
+uint32_t runtime_version_calls(const struct runtime *runtime, uint32_t code) {
+    return code < RUNTIME_VERSIONS_MAX ? runtime_catalogue(runtime)->tasks.codes[code]
+                                       : later_at(runtime, code)->calls;
 }
 
-void runtime_code_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
-                            int32_t more) {
+void runtime_version_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
+                               int32_t more) {
     uint32_t *calls =
-        code < RUNTIME_CODES_MAX
+        code < RUNTIME_VERSIONS_MAX
             ? &head->codes[code]
             : runtime_state_write(&runtime->state,
                                   later_offset(runtime, code) + offsetof(struct later_code, calls),
                                   sizeof *calls);
     *calls += (uint32_t)more;
-    if (*calls == 0 && runtime_code_record(runtime, code)->status != RUNTIME_CODE_ACTIVE)
+    if (*calls == 0 && runtime_version_record(runtime, code)->status != RUNTIME_VERSION_ACTIVE)
         runtime->deployment->unused_counted = false;
 }
 
 /* Nonlinear, so that moving calls between modules changes the sum. */
-uint64_t runtime_code_digest(uint32_t code) {
+uint64_t runtime_version_digest(uint32_t code) {
     uint64_t digest = (code + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
     return (digest ^ digest >> 29) * UINT64_C(0xbf58476d1ce4e5b9);
 }
 
-uint64_t runtime_code_calls_digest(const struct runtime *runtime) {
+uint64_t runtime_version_calls_digest(const struct runtime *runtime) {
     uint64_t sum = 0;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
-        sum += runtime_code_calls(runtime, i) * runtime_code_digest(i);
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
+        sum += runtime_version_calls(runtime, i) * runtime_version_digest(i);
     return sum;
 }
 
@@ -249,9 +249,9 @@ static bool blob_fits(const struct runtime *runtime, const struct blob *blob, ui
 }
 
 static bool engine_holds(const struct runtime *runtime, const struct code_record *code) {
-    if (code->application == 0 || !runtime_code_number_valid(runtime, code->engine))
+    if (code->application == 0 || !runtime_version_number_valid(runtime, code->engine))
         return false;
-    const struct code_record *engine = runtime_code_record(runtime, code->engine - 1);
+    const struct code_record *engine = runtime_version_record(runtime, code->engine - 1);
     return engine->file.page != 0 && engine->status == CATALOGUE_ENGINE &&
            wasm_code_section(runtime_blob_at(runtime, &code->file), code->file.length_bytes)
                    .length_bytes == WASM_EMPTY_SECTION_BYTES;
@@ -260,15 +260,15 @@ static bool engine_holds(const struct runtime *runtime, const struct code_record
 static bool code_holds(const struct runtime *runtime, const struct code_record *code) {
     bool complete = code->application != 0;
     if (code->file.page == 0)
-        return !complete && code->status == RUNTIME_CODE_OFFERED && code->engine == 0;
+        return !complete && code->status == RUNTIME_VERSION_OFFERED && code->engine == 0;
     if (!blob_fits(runtime, &code->file, code->received_bytes) ||
         (code->engine != 0 && !engine_holds(runtime, code)))
         return false;
     if (code->status == CATALOGUE_ENGINE)
         return !complete && code->file.length_bytes >= WASM_EMPTY_SECTION_BYTES;
-    return code->application <= RUNTIME_CODES_MAX && code->status <= RUNTIME_CODE_REPLACED &&
+    return code->application <= RUNTIME_VERSIONS_MAX && code->status <= RUNTIME_VERSION_REPLACED &&
            complete == (code->received_bytes == code->file.length_bytes) &&
-           complete == (code->status != RUNTIME_CODE_OFFERED);
+           complete == (code->status != RUNTIME_VERSION_OFFERED);
 }
 
 static bool versions_head_holds(const struct runtime *runtime) {
@@ -277,8 +277,8 @@ static bool versions_head_holds(const struct runtime *runtime) {
                  run_fits(runtime, head->later.page, runtime_pages_order(head->later.length_bytes));
     holds &= head->later.page == 0 || runtime_has(runtime, FEATURE_MANY_VERSIONS);
     for (uint32_t i = 0; holds && i < CATALOGUE_LOADED_MAX; i++)
-        holds = runtime_code_number_valid(runtime, head->loaded[i].code);
-    for (uint32_t i = 0; holds && i < RUNTIME_CODES_MAX; i++)
+        holds = runtime_version_number_valid(runtime, head->loaded[i].code);
+    for (uint32_t i = 0; holds && i < RUNTIME_VERSIONS_MAX; i++)
         holds =
             !(head->pruning >> i & 1) || (runtime_catalogue(runtime)->applications[i].active != 0 &&
                                           head->prunes[i].phase <= PRUNE_SWITCH &&
@@ -290,16 +290,16 @@ static bool versions_head_holds(const struct runtime *runtime) {
 static bool version_holds(const struct runtime *runtime, uint32_t application, uint32_t code) {
     if (application == CATALOGUE_SYSTEM)
         return code == 0 || code == CATALOGUE_SYSTEM_CODE;
-    return code == 0 || (runtime_code_number_valid(runtime, code) &&
-                         runtime_code_record(runtime, code - 1)->application == application + 1);
+    return code == 0 || (runtime_version_number_valid(runtime, code) &&
+                         runtime_version_record(runtime, code - 1)->application == application + 1);
 }
 
 static bool application_holds(const struct runtime *runtime, const struct catalogue *catalogue,
                               uint32_t place) {
     const struct application_record *application = &catalogue->applications[place];
     uint32_t codes = 0;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
-        codes += runtime_code_record(runtime, i)->application == place + 1;
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
+        codes += runtime_version_record(runtime, i)->application == place + 1;
     bool blobs_fit = application->newest < GENERATIONS_MAX;
     for (uint32_t i = 0; i < GENERATIONS_MAX; i++)
         blobs_fit &= blob_fits(runtime, &application->layouts[i], 0);
@@ -319,8 +319,8 @@ bool runtime_catalogue_holds(const struct runtime *runtime) {
     bool holds = catalogue != NULL && runtime_waste_holds(runtime) && versions_head_holds(runtime);
     const struct offers *offers = runtime_state_at(&runtime->state, runtime_offers_offset(runtime));
     holds &= offers->count <= (runtime_has(runtime, FEATURE_OFFERS) ? CATALOGUE_OFFERS_MAX : 0);
-    for (uint32_t i = 0; holds && i < runtime_code_slots(runtime); i++)
-        holds = code_holds(runtime, runtime_code_record(runtime, i));
+    for (uint32_t i = 0; holds && i < runtime_version_slots(runtime); i++)
+        holds = code_holds(runtime, runtime_version_record(runtime, i));
     for (uint32_t i = 0; holds && i < RUNTIME_APPLICATIONS_MAX; i++)
         holds = application_holds(runtime, catalogue, i);
     for (uint32_t i = 0; holds && i < REGION_TABLES_MAX; i++)
@@ -341,9 +341,9 @@ static void blobs_each(const struct runtime *runtime,
         return;
     if (later_count(runtime) > 0)
         callback(user, &runtime_versions_head(runtime)->later);
-    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++)
-        if (runtime_code_record(runtime, i)->file.page != 0)
-            callback(user, &runtime_code_record(runtime, i)->file);
+    for (uint32_t i = 0, slots = runtime_version_slots(runtime); i < slots; i++)
+        if (runtime_version_record(runtime, i)->file.page != 0)
+            callback(user, &runtime_version_record(runtime, i)->file);
     for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
         for (uint32_t k = 0; k < GENERATIONS_MAX; k++)
             if (catalogue->applications[i].layouts[k].page != 0)

@@ -4,8 +4,8 @@
  *   page 0:  header | table heads | struct growth | struct deployed_head
  *   region:  ... | struct catalogue, offers, versions_head | runs of pages with modules and schemas ...
  *
- * A module is known by its slot. The first RUNTIME_CODES_MAX slots are in struct catalogue. Since
- * level 9, any number more follow RUNTIME_CODE_NONE, in an array that doubles when it is full.
+ * A module is known by its slot. The first RUNTIME_VERSIONS_MAX slots are in struct catalogue. Since
+ * level 9, any number more follow RUNTIME_VERSION_NONE, in an array that doubles when it is full.
  *
  * Everything here is part of the state. Derived data is in runtime/deploy/deployment.h.
  *
@@ -18,14 +18,15 @@
 #include "runtime/state/segments.h"
 #include "runtime/tables/generations.h"
 
-#define CATALOGUE_TABLES_MAX 144           /* table numbers, including built-in applications' */
-#define CATALOGUE_SYSTEM RUNTIME_CODES_MAX /* slot of the application `maroon` (runtime/tasks/) */
-#define CATALOGUE_SYSTEM_CODE (RUNTIME_CODES_MAX + 1) /* used instead of a module's slot + 1 */
+#define CATALOGUE_TABLES_MAX 144 /* table numbers, including built-in applications' */
+#define CATALOGUE_SYSTEM \
+    RUNTIME_VERSIONS_MAX /* slot of the application `maroon` (runtime/tasks/) */
+#define CATALOGUE_SYSTEM_CODE (RUNTIME_VERSIONS_MAX + 1) /* used instead of a module's slot + 1 */
 #define RUNTIME_APPLICATIONS_MAX (CATALOGUE_SYSTEM + 1)
 #define CATALOGUE_OUTCOMES 16
 #define CATALOGUE_LOADED_MAX 32
 #define CATALOGUE_OFFERS_MAX 64
-#define CATALOGUE_ENGINE (RUNTIME_CODE_REPLACED + 1) /* a record's status: see engines.c */
+#define CATALOGUE_ENGINE (RUNTIME_VERSION_REPLACED + 1) /* a record's status: see engines.c */
 #define CATALOGUE_CHANGES UINT16_MAX /* as a table's `place`: it holds the last change number */
 
 struct deployed_head { /* in the state, page 0 */
@@ -43,7 +44,7 @@ struct code_record {
     struct blob file; /* page 0: the record is free */
     uint32_t received_bytes;
     uint32_t application; /* slot + 1; 0: unknown until the upload is complete */
-    uint32_t status;      /* enum runtime_code_status, or CATALOGUE_ENGINE */
+    uint32_t status;      /* enum runtime_version_status, or CATALOGUE_ENGINE */
     uint32_t engine;      /* slot + 1 of the code section that `file` lacks; 0: it lacks none */
     uint64_t version, changed_us;
     uint64_t offered; /* sequence number of its latest offer */
@@ -72,15 +73,15 @@ struct table_record {
 
 /* Counters of durable calls (runtime/tasks/). Like rows, they roll back with their transaction. */
 struct tasks_head {
-    uint64_t ids;                      /* ids allocated by tasks_id */
-    uint64_t queued;                   /* positions allocated by tasks_queue */
-    uint64_t leaped_us;                /* logical time less service time, modulo 2^64 */
-    uint64_t reserved_bytes;           /* reserved from state-bytes so that calls can end */
-    uint64_t living;                   /* calls that have not ended */
-    uint64_t undoing;                  /* living calls that are compensating */
-    uint64_t paused;                   /* 1: all calls are paused */
-    uint32_t codes[RUNTIME_CODES_MAX]; /* living calls per module; see runtime_code_calls */
-    uint64_t held;                     /* external calls; 0 below level 8 */
+    uint64_t ids;                         /* ids allocated by tasks_id */
+    uint64_t queued;                      /* positions allocated by tasks_queue */
+    uint64_t leaped_us;                   /* logical time less service time, modulo 2^64 */
+    uint64_t reserved_bytes;              /* reserved from state-bytes so that calls can end */
+    uint64_t living;                      /* calls that have not ended */
+    uint64_t undoing;                     /* living calls that are compensating */
+    uint64_t paused;                      /* 1: all calls are paused */
+    uint32_t codes[RUNTIME_VERSIONS_MAX]; /* living calls per module; see runtime_version_calls */
+    uint64_t held;                        /* external calls; 0 below level 8 */
     uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
     uint64_t restores;         /* since level 9 */
     uint64_t resumed_us;       /* logical time of the resume after a restore; UINT64_MAX: not yet */
@@ -99,7 +100,7 @@ struct tasks_head {
 
 struct catalogue {
     uint64_t offers; /* so far */
-    struct code_record codes[RUNTIME_CODES_MAX];
+    struct code_record codes[RUNTIME_VERSIONS_MAX];
     /* Each has a module, except the last: the system application, which is part of the node. */
     struct application_record applications[RUNTIME_APPLICATIONS_MAX];
     struct table_record tables[CATALOGUE_TABLES_MAX];
@@ -110,7 +111,7 @@ struct catalogue {
 
 /* ---- level 9; all zeros below it ---- */
 
-struct later_code { /* a slot after RUNTIME_CODE_NONE */
+struct later_code { /* a slot after RUNTIME_VERSION_NONE */
     struct code_record record;
     uint32_t calls, reserved;
 };
@@ -142,7 +143,7 @@ struct versions_head {
     struct loaded_code loaded[CATALOGUE_LOADED_MAX];
     uint64_t has_evicted; /* 0: `loaded` has always had every older version with durable calls */
     uint64_t pruning;     /* a bit for each application that has a job */
-    struct prune_job prunes[RUNTIME_CODES_MAX];
+    struct prune_job prunes[RUNTIME_VERSIONS_MAX];
 };
 
 struct offer { /* of one gateway, for the calls of one service (runtime/tasks/offers.h) */
@@ -210,28 +211,28 @@ uint64_t runtime_catalogue_bytes(const struct runtime *runtime);
 
 /* ---- modules ---- */
 
-/* `code` is a slot below runtime_code_slots. The pointers are valid until slots are added. */
-const struct code_record *runtime_code_record(const struct runtime *runtime, uint32_t code);
-struct code_record *runtime_code_record_change(struct runtime *runtime, uint32_t code);
+/* `code` is a slot below runtime_version_slots. The pointers are valid until slots are added. */
+const struct code_record *runtime_version_record(const struct runtime *runtime, uint32_t code);
+struct code_record *runtime_version_record_change(struct runtime *runtime, uint32_t code);
 
-static inline bool runtime_code_is_module(const struct code_record *record) {
+static inline bool runtime_version_is_module(const struct code_record *record) {
     return record->file.page != 0 && record->status != CATALOGUE_ENGINE;
 }
 
-/* Doubles the slots after RUNTIME_CODE_NONE. Returns false if the region is full. */
-bool runtime_code_slots_add(struct runtime *runtime);
+/* Doubles the slots after RUNTIME_VERSION_NONE. Returns false if the region is full. */
+bool runtime_version_slots_add(struct runtime *runtime);
 
 /* Whether this is the slot + 1 of a module, now or in the past, or 0. */
-bool runtime_code_number_valid(const struct runtime *runtime, uint32_t number);
+bool runtime_version_number_valid(const struct runtime *runtime, uint32_t number);
 
 /* Returns the number of a module's living calls. */
-uint32_t runtime_code_calls(const struct runtime *runtime, uint32_t code);
+uint32_t runtime_version_calls(const struct runtime *runtime, uint32_t code);
 /* Changes it. `head` comes from tasks_head_write, and the change rolls back with its transaction. */
-void runtime_code_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
-                            int32_t more);
-/* For checks: the sum of runtime_code_digest over all living calls, according to these counts. */
-uint64_t runtime_code_calls_digest(const struct runtime *runtime);
-uint64_t runtime_code_digest(uint32_t code);
+void runtime_version_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
+                               int32_t more);
+/* For checks: the sum of runtime_version_digest over all living calls, according to these counts. */
+uint64_t runtime_version_calls_digest(const struct runtime *runtime);
+uint64_t runtime_version_digest(uint32_t code);
 
 /* ---- blobs ---- */
 

@@ -114,7 +114,7 @@ static void check_room(const struct runtime *runtime, uint32_t application,
 }
 
 int runtime_staged_ready(struct runtime *runtime, uint32_t code, bool prune, uint32_t rows_max) {
-    uint32_t place = runtime_code_record(runtime, code)->application - 1;
+    uint32_t place = runtime_version_record(runtime, code)->application - 1;
     int error = runtime_staged_open(runtime, code, prune);
     if (error != 0)
         return error;
@@ -126,7 +126,7 @@ int runtime_staged_ready(struct runtime *runtime, uint32_t code, bool prune, uin
 
 void runtime_staged_check(const struct runtime *runtime, uint32_t code,
                           struct runtime_order_outcome *outcome) {
-    uint32_t place = runtime_code_record(runtime, code)->application - 1;
+    uint32_t place = runtime_version_record(runtime, code)->application - 1;
     char text[RUNTIME_OUTCOME_TEXT_BYTES];
     if (runtime_staged_allowed(runtime, &runtime->deployment->applications[place], text))
         check_room(runtime, place, outcome);
@@ -138,20 +138,20 @@ int runtime_activation_check(struct runtime *runtime, const struct wire_order_ac
                              uint32_t rows_max, struct runtime_order_outcome *outcome,
                              uint32_t *ret_code) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    uint32_t code = runtime_code_find(runtime, &order->code);
-    *ret_code = RUNTIME_CODE_NONE;
-    if (runtime_code_record(runtime, code)->application == 0) {
+    uint32_t code = runtime_version_find(runtime, &order->code);
+    *ret_code = RUNTIME_VERSION_NONE;
+    if (runtime_version_record(runtime, code)->application == 0) {
         runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND,
                              "the cluster does not have all of this code");
         return 0;
     }
-    uint32_t place = runtime_code_record(runtime, code)->application - 1;
+    uint32_t place = runtime_version_record(runtime, code)->application - 1;
     uint32_t active = catalogue->applications[place].active;
     struct wire_hash replaces = {{0}};
     if (active == code + 1)
         return 0;
     if (active != 0)
-        replaces = runtime_code_record(runtime, active - 1)->hash;
+        replaces = runtime_version_record(runtime, active - 1)->hash;
     if (memcmp(&replaces, &order->replaces, sizeof replaces) != 0) {
         runtime_order_refuse(outcome, MRN_CODE_ABORTED,
                              active != 0 ? "another version became active in the meantime"

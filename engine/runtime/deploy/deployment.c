@@ -156,8 +156,8 @@ static void *extend(void *array, size_t each_bytes, uint32_t count, uint32_t new
 
 bool runtime_deployment_fit(struct runtime *runtime) {
     struct deployment *d = runtime->deployment;
-    const uint32_t slots = runtime_code_slots(runtime);
-    const uint32_t count = slots > RUNTIME_CODE_NONE ? slots : RUNTIME_CODE_NONE + 1;
+    const uint32_t slots = runtime_version_slots(runtime);
+    const uint32_t count = slots > RUNTIME_VERSION_NONE ? slots : RUNTIME_VERSION_NONE + 1;
     bool done = true;
     d->codes = extend((void *)d->codes, sizeof(struct schema *), d->slot_count, count, &done);
     d->facts = extend(d->facts, sizeof *d->facts, d->slot_count, count, &done);
@@ -169,7 +169,7 @@ bool runtime_deployment_fit(struct runtime *runtime) {
 }
 
 void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schema *schema) {
-    const struct blob *blob = &runtime_code_record(runtime, code)->file;
+    const struct blob *blob = &runtime_version_record(runtime, code)->file;
     const uint8_t *file = runtime_blob_at(runtime, blob);
     char error[WASM_ERROR_BYTES];
     size_t schema_bytes = 0;
@@ -185,8 +185,8 @@ static int codes_open(struct runtime *runtime) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
     if (!runtime_deployment_fit(runtime))
         return MRN_ERR_NO_MEMORY;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
-        const struct code_record *code = runtime_code_record(runtime, i);
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++) {
+        const struct code_record *code = runtime_version_record(runtime, i);
         struct schema_error error = {.text = ""};
         if (code->application == 0)
             continue;
@@ -201,7 +201,7 @@ static int codes_open(struct runtime *runtime) {
     if (system != NULL && !legacy &&
         runtime_deployed_table(runtime, CATALOGUE_SYSTEM, TASKS_TABLE_QUEUE, 0) < REGION_TABLES_MAX)
         system->table_count = TASKS_TABLES;
-    runtime->deployment->codes[RUNTIME_CODE_NONE] = system;
+    runtime->deployment->codes[RUNTIME_VERSION_NONE] = system;
     return system != NULL ? 0 : MRN_ERR_NO_MEMORY;
 }
 

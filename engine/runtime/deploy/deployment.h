@@ -81,7 +81,7 @@ struct deployment {
     uint32_t awaited;            /* the module that the next epoch waits for: slot + 1; 0: none */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
     uint32_t slot_count;         /* of the next three arrays */
-    struct schema **codes;       /* of complete modules; at RUNTIME_CODE_NONE: the system's */
+    struct schema **codes;       /* of complete modules; at RUNTIME_VERSION_NONE: the system's */
     struct module_facts *facts;
     struct row_application **views; /* older versions that calls still run in */
     bool unused_counted;            /* `unused_count` is current */
@@ -114,7 +114,7 @@ struct row_table *runtime_deployed_rows(const struct deployed_application *appli
 /* Switches to the staged version, after the catalogue record has been updated. NO_MEMORY. */
 int runtime_deployment_switch(struct runtime *runtime, uint32_t application);
 
-/* Extends the arrays of modules to runtime_code_slots. Returns false without memory. */
+/* Extends the arrays of modules to runtime_version_slots. Returns false without memory. */
 bool runtime_deployment_fit(struct runtime *runtime);
 /* Takes ownership of a complete module's schema, and reads its facts. */
 void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schema *schema);
@@ -124,7 +124,7 @@ void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schem
 /* Looks up missing machine code. Returns false if the next epoch may need some that is not ready. */
 bool runtime_deployment_ready(struct runtime *runtime);
 /* As runtime_machine.find. */
-void *runtime_code_machine(const struct runtime *runtime, uint32_t code);
+void *runtime_version_machine(const struct runtime *runtime, uint32_t code);
 
 /* At the step to level 9: lists the versions that have durable calls. */
 void runtime_versions_begin(struct runtime *runtime);
@@ -132,7 +132,7 @@ void runtime_versions_begin(struct runtime *runtime);
 void runtime_version_keep_loaded(struct runtime *runtime, uint32_t code);
 /* Between transactions: returns whether this epoch can run the version. If not, the next one can. */
 bool runtime_version_load(struct runtime *runtime, uint32_t code);
-/* As runtime_code.loaded. */
+/* As runtime_version.loaded. */
 bool runtime_version_is_loaded(const struct runtime *runtime, uint32_t code);
 
 /* ---- row_migration.c ---- */
@@ -255,10 +255,10 @@ int runtime_deployment_work(struct runtime *runtime, const struct runtime_epoch 
 bool runtime_deployment_due(const struct runtime *runtime);
 
 /* For each application: the slot + 1 of the module offered most recently after its active one, or 0. */
-void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_CODES_MAX]);
+void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_VERSIONS_MAX]);
 
 /* runtime_machine.refused. */
-bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code);
+bool runtime_version_refused(const struct runtime *runtime, const struct wire_hash *code);
 #define RUNTIME_NO_APPLICATION                                                                   \
     "the file is no application that this cluster can run: `maroonctl app build` makes one, or " \
     "says "                                                                                      \
@@ -271,7 +271,7 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
 /* ---- compatibility.c ---- */
 
 /* Checks whether the module can be activated in the current state. *ret_code is its index, or
- * RUNTIME_CODE_NONE if it is refused or already active. Errors as runtime_staged_ready. */
+ * RUNTIME_VERSION_NONE if it is refused or already active. Errors as runtime_staged_ready. */
 int runtime_activation_check(struct runtime *runtime, const struct wire_order_activate *order,
                              uint32_t rows_max, struct runtime_order_outcome *outcome,
                              uint32_t *ret_code);
@@ -315,7 +315,7 @@ void runtime_prune_refuse_full(const struct runtime *runtime,
                                struct runtime_order_outcome *outcome);
 
 /* Returns the position of the application with this name. If there is none, refuses the command and
- * returns RUNTIME_CODES_MAX. */
+ * returns RUNTIME_VERSIONS_MAX. */
 uint32_t runtime_application_find(const struct runtime *runtime,
                                   const char name[WIRE_APPLICATION_NAME_BYTES],
                                   struct runtime_order_outcome *outcome);
@@ -328,9 +328,9 @@ int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order
 
 /* ---- collection.c ---- */
 
-/* Evicts modules until an upload fits, and returns a free slot, or RUNTIME_CODE_NONE. Since level 9,
+/* Evicts modules until an upload fits, and returns a free slot, or RUNTIME_VERSION_NONE. Since level 9,
  * the upload may exceed state-bytes, and the state may move in memory. */
-uint32_t runtime_code_make_room(struct runtime *runtime, uint32_t length_bytes);
+uint32_t runtime_version_make_room(struct runtime *runtime, uint32_t length_bytes);
 /* Whether an unused module should go. Usually O(1). */
 bool runtime_collection_due(const struct runtime *runtime);
 /* Requires runtime_collection_due. Evicts one module. */
@@ -349,15 +349,15 @@ const void *runtime_engine_join(const struct runtime *runtime, const struct code
 
 /* ---- upload.c ---- */
 
-/* Returns a free slot, adding slots if the level allows it, or RUNTIME_CODE_NONE. */
-uint32_t runtime_code_free_slot(struct runtime *runtime);
-/* Returns the module's slot, or RUNTIME_CODE_NONE. */
-uint32_t runtime_code_find(const struct runtime *runtime, const struct wire_hash *hash);
-void runtime_code_drop(struct runtime *runtime, uint32_t code);
-void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *order,
-                        struct runtime_order_outcome *outcome);
+/* Returns a free slot, adding slots if the level allows it, or RUNTIME_VERSION_NONE. */
+uint32_t runtime_version_free_slot(struct runtime *runtime);
+/* Returns the module's slot, or RUNTIME_VERSION_NONE. */
+uint32_t runtime_version_find(const struct runtime *runtime, const struct wire_hash *hash);
+void runtime_version_drop(struct runtime *runtime, uint32_t code);
+void runtime_version_offer(struct runtime *runtime, const struct wire_order_offer *order,
+                           struct runtime_order_outcome *outcome);
 /* 0 or NO_MEMORY. */
-int runtime_code_piece(struct runtime *runtime, const struct runtime_epoch *epoch,
-                       struct runtime_order_outcome *outcome);
+int runtime_version_piece(struct runtime *runtime, const struct runtime_epoch *epoch,
+                          struct runtime_order_outcome *outcome);
 
 #endif

@@ -7,8 +7,8 @@
 #include "runtime/internal.h"
 
 static bool is_pinned(const struct runtime *runtime, uint32_t code) {
-    return runtime_code_calls(runtime, code) > 0 &&
-           runtime_code_record(runtime, code)->status != RUNTIME_CODE_ACTIVE;
+    return runtime_version_calls(runtime, code) > 0 &&
+           runtime_version_record(runtime, code)->status != RUNTIME_VERSION_ACTIVE;
 }
 
 static const struct loaded_code *find_loaded(const struct runtime *runtime, uint32_t code) {
@@ -42,7 +42,7 @@ void runtime_version_keep_loaded(struct runtime *runtime, uint32_t code) {
 }
 
 void runtime_versions_begin(struct runtime *runtime) {
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         runtime_version_keep_loaded(runtime, i);
 }
 
@@ -63,10 +63,10 @@ bool runtime_version_is_loaded(const struct runtime *runtime, uint32_t code) {
 
 /* ---- machine code ---- */
 
-void *runtime_code_machine(const struct runtime *runtime, uint32_t code) {
+void *runtime_version_machine(const struct runtime *runtime, uint32_t code) {
     const struct runtime_machine *machine = &runtime->config.machine;
     return machine->find != NULL
-               ? machine->find(machine->user, &runtime_code_record(runtime, code)->hash)
+               ? machine->find(machine->user, &runtime_version_record(runtime, code)->hash)
                : NULL;
 }
 
@@ -74,28 +74,29 @@ bool runtime_deployment_ready(struct runtime *runtime) {
     bool ready = true;
     if (runtime->deployment == NULL || runtime->deployment->ready)
         return true;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++) {
         struct row_application *rows = &runtime->deployment->applications[i].rows;
         if (rows->schema == NULL || rows->instance != NULL)
             continue;
-        rows->instance = runtime_code_machine(runtime, rows->code - 1);
+        rows->instance = runtime_version_machine(runtime, rows->code - 1);
         ready &= rows->instance != NULL;
     }
-    for (uint32_t i = 0; ready && i < runtime_code_slots(runtime); i++)
-        ready = !runtime_version_is_loaded(runtime, i) || runtime_code_machine(runtime, i) != NULL;
+    for (uint32_t i = 0; ready && i < runtime_version_slots(runtime); i++)
+        ready =
+            !runtime_version_is_loaded(runtime, i) || runtime_version_machine(runtime, i) != NULL;
     return runtime->deployment->ready = ready;
 }
 
 struct needed {
     uint32_t count;
-    uint32_t codes[RUNTIME_CODES_NEEDED_MAX]; /* slot + 1 */
+    uint32_t codes[RUNTIME_VERSIONS_NEEDED_MAX]; /* slot + 1 */
 };
 
 static void need(struct needed *needed, uint32_t code) {
     for (uint32_t i = 0; i < needed->count && code != 0; i++)
         if (needed->codes[i] == code)
             return;
-    assert(code == 0 || needed->count < RUNTIME_CODES_NEEDED_MAX);
+    assert(code == 0 || needed->count < RUNTIME_VERSIONS_NEEDED_MAX);
     if (code != 0)
         needed->codes[needed->count++] = code;
 }
@@ -103,17 +104,17 @@ static void need(struct needed *needed, uint32_t code) {
 /* First those that execution waits for, then those that a deployment or a rollback would need. */
 static void list_needed(const struct runtime *runtime, struct needed *ret_needed) {
     const struct application_record *applications = runtime_catalogue(runtime)->applications;
-    uint32_t next[RUNTIME_CODES_MAX];
+    uint32_t next[RUNTIME_VERSIONS_MAX];
     ret_needed->count = 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         need(ret_needed, applications[i].active);
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
         need(ret_needed, runtime_version_is_loaded(runtime, i) ? i + 1 : 0);
     need(ret_needed, runtime->deployment->awaited);
     runtime_next_codes(runtime, next);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         need(ret_needed, next[i]);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         need(ret_needed, applications[i].before);
 }
 
@@ -124,9 +125,9 @@ bool runtime_code_wanted(const struct runtime *runtime, uint32_t nth, struct wir
         return false;
     list_needed(runtime, &needed);
     for (uint32_t i = 0; i < needed.count; i++) {
-        const struct code_record *record = runtime_code_record(runtime, needed.codes[i] - 1);
-        if (runtime_code_machine(runtime, needed.codes[i] - 1) != NULL ||
-            runtime_code_refused(runtime, &record->hash))
+        const struct code_record *record = runtime_version_record(runtime, needed.codes[i] - 1);
+        if (runtime_version_machine(runtime, needed.codes[i] - 1) != NULL ||
+            runtime_version_refused(runtime, &record->hash))
             continue;
         if (nth > 0) {
             nth--;

@@ -19,17 +19,17 @@
 #define BATCH_ROWS_IDLE 1000 /* in any other */
 #define AT_ONCE_ROWS 2000    /* a prune of no more rows needs no job */
 
-static_assert(SCHEMA_TABLES_MAX <= 128 && RUNTIME_CODES_MAX <= 64, "a bit for each");
+static_assert(SCHEMA_TABLES_MAX <= 128 && RUNTIME_VERSIONS_MAX <= 64, "a bit for each");
 
 const struct prune_job *runtime_prune_job(const struct runtime *runtime, uint32_t application) {
     const struct versions_head *head = runtime_versions_head(runtime);
-    return application < RUNTIME_CODES_MAX && (head->pruning >> application & 1)
+    return application < RUNTIME_VERSIONS_MAX && (head->pruning >> application & 1)
                ? &head->prunes[application]
                : NULL;
 }
 
 bool runtime_replay_is_pruning(const struct runtime *runtime, const char *application) {
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
         if (runtime_prune_job(runtime, i) != NULL &&
             strcmp(runtime_catalogue(runtime)->applications[i].name, application) == 0)
             return true;
@@ -236,10 +236,10 @@ static int advance(struct runtime *runtime, uint32_t place, uint32_t budget,
 
 /* ---- in an epoch ---- */
 
-/* Jobs run one at a time. Returns the application, or RUNTIME_CODES_MAX. */
+/* Jobs run one at a time. Returns the application, or RUNTIME_VERSIONS_MAX. */
 static uint32_t running(const struct runtime *runtime) {
     const uint64_t pruning = runtime_versions_head(runtime)->pruning;
-    return pruning != 0 ? (uint32_t)__builtin_ctzll(pruning) : RUNTIME_CODES_MAX;
+    return pruning != 0 ? (uint32_t)__builtin_ctzll(pruning) : RUNTIME_VERSIONS_MAX;
 }
 
 /* An epoch with controls may need another version staged. */

@@ -8,13 +8,13 @@
 #include "runtime/upcalls.h"
 
 static bool has_code(const struct runtime *runtime, uint32_t application, uint32_t code) {
-    return runtime_code_record(runtime, code)->application == application + 1;
+    return runtime_version_record(runtime, code)->application == application + 1;
 }
 
 static uint64_t count_calls(const struct runtime *runtime, uint32_t application) {
     uint64_t calls = 0;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
-        calls += has_code(runtime, application, i) ? runtime_code_calls(runtime, i) : 0;
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
+        calls += has_code(runtime, application, i) ? runtime_version_calls(runtime, i) : 0;
     return calls;
 }
 
@@ -32,7 +32,7 @@ static bool declares_service(const struct runtime *runtime, const struct schema 
 /* A gateway can send an external call with the schema of any version. */
 static bool any_version_declares(const struct runtime *runtime, uint32_t application,
                                  uint64_t service) {
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
         if (has_code(runtime, application, i) &&
             declares_service(runtime, runtime->deployment->codes[i], service))
             return true;
@@ -123,7 +123,7 @@ static void drop_tables(struct runtime *runtime, uint32_t application) {
 int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
                    struct runtime_order_outcome *outcome) {
     const uint32_t application = runtime_application_find(runtime, order->name, outcome);
-    if (application == RUNTIME_CODES_MAX || refuses(runtime, application, outcome) ||
+    if (application == RUNTIME_VERSIONS_MAX || refuses(runtime, application, outcome) ||
         tasks_archives_refuse(runtime, application, false, outcome))
         return 0;
     runtime_prune_job_cancel(runtime, application);
@@ -131,9 +131,9 @@ int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order
     int error = runtime_deployment_switch(runtime, application); /* to no version */
     if (error != 0)
         return error;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
         if (has_code(runtime, application, i))
-            runtime_code_drop(runtime, i); /* the last one takes the name with it */
+            runtime_version_drop(runtime, i); /* the last one takes the name with it */
     tasks_schedules_fit(runtime);
     tasks_queues_fit(runtime);
     tasks_archives_fit(runtime);

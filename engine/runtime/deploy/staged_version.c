@@ -127,12 +127,12 @@ static bool has_durable_method(const struct schema *schema) {
  * which calls wait, or indexes that are being built would be discarded again and again. */
 static uint32_t versions_keeping(const struct runtime *runtime, uint32_t code,
                                  const struct schema **ret_schemas) {
-    const uint32_t application = runtime_code_record(runtime, code)->application;
+    const uint32_t application = runtime_version_record(runtime, code)->application;
     uint32_t count = 0;
     if (!runtime_has(runtime, FEATURE_KEPT_INDEXES))
         return 0;
-    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
-        const struct code_record *record = runtime_code_record(runtime, i);
+    for (uint32_t i = 0, slots = runtime_version_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_version_record(runtime, i);
         if (i == code || record->application != application || record->version == 0 ||
             !has_durable_method(runtime->deployment->codes[i]))
             continue;
@@ -159,10 +159,10 @@ static bool make_pruned(const struct runtime *runtime, uint32_t place,
 static bool make_stored(const struct runtime *runtime, const struct staged_version *staged,
                         struct schema_stored *ret_made, struct schema_error *ret_error) {
     const uint32_t code = staged->code - 1;
-    const uint32_t place = runtime_code_record(runtime, code)->application - 1;
+    const uint32_t place = runtime_version_record(runtime, code)->application - 1;
     if (staged->prune)
         return make_pruned(runtime, place, ret_made, ret_error);
-    const struct schema **keeping = calloc(runtime_code_slots(runtime), sizeof(struct schema *));
+    const struct schema **keeping = calloc(runtime_version_slots(runtime), sizeof(struct schema *));
     *ret_error = (struct schema_error){.text = "", .no_memory = true};
     bool made = keeping != NULL &&
                 schema_stored_next_keeping(runtime->deployment->applications[place].stored,
@@ -202,7 +202,7 @@ static int staged_begin(struct runtime *runtime, struct deployed_application *ap
 }
 
 int runtime_staged_open(struct runtime *runtime, uint32_t code, bool prune) {
-    uint32_t place = runtime_code_record(runtime, code)->application - 1;
+    uint32_t place = runtime_version_record(runtime, code)->application - 1;
     struct deployed_application *application = &runtime->deployment->applications[place];
     struct staged_version *staged = &application->staged;
     uint32_t keeping = prune ? 0 : versions_keeping(runtime, code, NULL);

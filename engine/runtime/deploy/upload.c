@@ -6,43 +6,43 @@
 #include "wasm/limits.h"
 #include "wasm/wasm.h"
 
-uint32_t runtime_code_find(const struct runtime *runtime, const struct wire_hash *hash) {
-    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
-        const struct code_record *record = runtime_code_record(runtime, i);
-        if (runtime_code_is_module(record) && memcmp(&record->hash, hash, sizeof *hash) == 0)
+uint32_t runtime_version_find(const struct runtime *runtime, const struct wire_hash *hash) {
+    for (uint32_t i = 0, slots = runtime_version_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_version_record(runtime, i);
+        if (runtime_version_is_module(record) && memcmp(&record->hash, hash, sizeof *hash) == 0)
             return i;
     }
-    return RUNTIME_CODE_NONE;
+    return RUNTIME_VERSION_NONE;
 }
 
-uint32_t runtime_code_free_slot(struct runtime *runtime) {
-    const uint32_t slots = runtime_code_slots(runtime);
+uint32_t runtime_version_free_slot(struct runtime *runtime) {
+    const uint32_t slots = runtime_version_slots(runtime);
     for (uint32_t i = 0; i < slots; i++)
-        if (i != RUNTIME_CODE_NONE && runtime_code_record(runtime, i)->file.page == 0)
+        if (i != RUNTIME_VERSION_NONE && runtime_version_record(runtime, i)->file.page == 0)
             return i;
-    if (!runtime_has(runtime, FEATURE_MANY_VERSIONS) || !runtime_code_slots_add(runtime))
-        return RUNTIME_CODE_NONE;
+    if (!runtime_has(runtime, FEATURE_MANY_VERSIONS) || !runtime_version_slots_add(runtime))
+        return RUNTIME_VERSION_NONE;
     if (runtime_deployment_fit(runtime))
-        return slots + (slots == RUNTIME_CODE_NONE);
+        return slots + (slots == RUNTIME_VERSION_NONE);
     runtime->state.failed = true;
-    return RUNTIME_CODE_NONE;
+    return RUNTIME_VERSION_NONE;
 }
 
 /* ---- dropping ---- */
 
 /* Frees the application's record if it has no module left. */
 static void application_forget(struct runtime *runtime, uint32_t application) {
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
-        if (runtime_code_record(runtime, i)->application == application + 1)
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
+        if (runtime_version_record(runtime, i)->application == application + 1)
             return;
     runtime_catalogue_change(runtime)->applications[application] = (struct application_record){0};
 }
 
-void runtime_code_drop(struct runtime *runtime, uint32_t code) {
+void runtime_version_drop(struct runtime *runtime, uint32_t code) {
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    const struct code_record record = *runtime_code_record(runtime, code);
+    const struct code_record record = *runtime_version_record(runtime, code);
     runtime_blob_drop(runtime, &record.file, record.received_bytes);
-    *runtime_code_record_change(runtime, code) = (struct code_record){0};
+    *runtime_version_record_change(runtime, code) = (struct code_record){0};
     if (record.engine != 0)
         runtime_engine_release(runtime, record.engine - 1);
     tasks_views_close(runtime->deployment);
@@ -62,9 +62,9 @@ void runtime_code_drop(struct runtime *runtime, uint32_t code) {
 
 /* ---- upload ---- */
 
-void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *order,
-                        struct runtime_order_outcome *outcome) {
-    uint32_t code = runtime_code_find(runtime, &order->code);
+void runtime_version_offer(struct runtime *runtime, const struct wire_order_offer *order,
+                           struct runtime_order_outcome *outcome) {
+    uint32_t code = runtime_version_find(runtime, &order->code);
     struct blob file;
     if (order->length_bytes == 0 || order->length_bytes > WIRE_CODE_MAX_BYTES) {
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT,
@@ -72,9 +72,10 @@ void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *
                              WIRE_CODE_MAX_BYTES);
         return;
     }
-    if (code == RUNTIME_CODE_NONE) {
-        code = runtime_code_make_room(runtime, order->length_bytes);
-        if (code == RUNTIME_CODE_NONE || !runtime_blob_take(runtime, order->length_bytes, &file)) {
+    if (code == RUNTIME_VERSION_NONE) {
+        code = runtime_version_make_room(runtime, order->length_bytes);
+        if (code == RUNTIME_VERSION_NONE ||
+            !runtime_blob_take(runtime, order->length_bytes, &file)) {
             runtime_order_refuse(
                 outcome, MRN_CODE_RESOURCE_EXHAUSTED,
                 "the state has no room for %u bytes of code: raise state-bytes, or "
@@ -82,16 +83,16 @@ void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *
                 order->length_bytes);
             return;
         }
-        *runtime_code_record_change(runtime, code) =
+        *runtime_version_record_change(runtime, code) =
             (struct code_record){.hash = order->code, .file = file};
     }
-    struct code_record *record = runtime_code_record_change(runtime, code);
+    struct code_record *record = runtime_version_record_change(runtime, code);
     const uint32_t length_bytes = record->file.length_bytes + runtime_engine_bytes(runtime, record);
     if (length_bytes != order->length_bytes) {
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT,
                              "code of this hash was offered with %u bytes, not with %u",
                              length_bytes, order->length_bytes);
-    } else if (record->status != RUNTIME_CODE_ACTIVE) {
+    } else if (record->status != RUNTIME_VERSION_ACTIVE) {
         record->offered = ++runtime_catalogue_change(runtime)->offers;
         if (record->application != 0 &&
             !runtime_prune_job_deletes(runtime, record->application - 1))
@@ -99,18 +100,18 @@ void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *
     }
 }
 
-/* Finds or creates the application's record. Returns RUNTIME_CODES_MAX if all are in use, which needs
+/* Finds or creates the application's record. Returns RUNTIME_VERSIONS_MAX if all are in use, which needs
  * more modules than there can be below level 9. */
 static uint32_t application_record(struct runtime *runtime, const char *name) {
     struct application_record *records = runtime_catalogue_change(runtime)->applications;
-    uint32_t free = RUNTIME_CODES_MAX;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    uint32_t free = RUNTIME_VERSIONS_MAX;
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++) {
         if (strncmp(records[i].name, name, sizeof records[i].name) == 0)
             return i;
-        if (records[i].name[0] == '\0' && free == RUNTIME_CODES_MAX)
+        if (records[i].name[0] == '\0' && free == RUNTIME_VERSIONS_MAX)
             free = i;
     }
-    if (free < RUNTIME_CODES_MAX)
+    if (free < RUNTIME_VERSIONS_MAX)
         memcpy(records[free].name, name, strnlen(name, sizeof records[free].name - 1));
     return free;
 }
@@ -119,7 +120,7 @@ static uint32_t application_record(struct runtime *runtime, const char *name) {
  * the background, and a failure to compile matters only at activation. */
 static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_time_us,
                     struct runtime_order_outcome *outcome) {
-    struct code_record *record = runtime_code_record_change(runtime, code);
+    struct code_record *record = runtime_version_record_change(runtime, code);
     const void *file = runtime_blob_at(runtime, &record->file);
     struct wire_hash hash = wire_hash_blake2b(file, record->file.length_bytes);
     struct schema_error error = {.text = ""};
@@ -148,16 +149,16 @@ static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_tim
         return 0;
     }
     const uint32_t application = application_record(runtime, made->name);
-    if (application == RUNTIME_CODES_MAX) {
+    if (application == RUNTIME_VERSIONS_MAX) {
         runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED,
                              "the cluster has its limit of %d applications; delete one with "
                              "`maroonctl app remove`",
-                             RUNTIME_CODES_MAX);
+                             RUNTIME_VERSIONS_MAX);
         schema_close(made);
         return 0;
     }
     record->application = application + 1;
-    record->status = RUNTIME_CODE_STORED;
+    record->status = RUNTIME_VERSION_STORED;
     record->changed_us = logical_time_us;
     if (runtime_has(runtime, FEATURE_MANY_VERSIONS))
         runtime_engine_share(runtime, code);
@@ -165,17 +166,17 @@ static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_tim
     return 0;
 }
 
-int runtime_code_piece(struct runtime *runtime, const struct runtime_epoch *epoch,
-                       struct runtime_order_outcome *outcome) {
+int runtime_version_piece(struct runtime *runtime, const struct runtime_epoch *epoch,
+                          struct runtime_order_outcome *outcome) {
     struct wire_order_piece order;
     memcpy(&order, epoch->order, sizeof order);
     uint64_t end = (uint64_t)order.offset_bytes + epoch->order_bytes - sizeof order;
-    uint32_t code = runtime_code_find(runtime, &order.code);
-    if (code == RUNTIME_CODE_NONE) {
+    uint32_t code = runtime_version_find(runtime, &order.code);
+    if (code == RUNTIME_VERSION_NONE) {
         runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND, "this code was not offered");
         return 0;
     }
-    struct code_record *record = runtime_code_record_change(runtime, code);
+    struct code_record *record = runtime_version_record_change(runtime, code);
     const uint32_t shared_bytes = runtime_engine_bytes(runtime, record);
     const uint32_t from = record->received_bytes + shared_bytes;
     if (end > record->file.length_bytes + shared_bytes)
@@ -196,6 +197,6 @@ int runtime_code_piece(struct runtime *runtime, const struct runtime_epoch *epoc
     if (end == record->file.length_bytes)
         error = complete(runtime, code, epoch->logical_time_us, outcome);
     if (error == 0 && outcome->code != MRN_CODE_OK)
-        runtime_code_drop(runtime, code);
+        runtime_version_drop(runtime, code);
     return error;
 }

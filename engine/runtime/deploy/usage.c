@@ -49,12 +49,12 @@ void runtime_usage(const struct runtime *runtime, struct codes_usage *ret_usage)
 
 const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
                                   size_t *ret_length_bytes) {
-    if (place >= runtime_code_slots(runtime) ||
-        runtime_code_record(runtime, place)->status != RUNTIME_CODE_ACTIVE)
+    if (place >= runtime_version_slots(runtime) ||
+        runtime_version_record(runtime, place)->status != RUNTIME_VERSION_ACTIVE)
         return NULL;
     const struct application_record *application =
         &runtime_catalogue(runtime)
-             ->applications[runtime_code_record(runtime, place)->application - 1];
+             ->applications[runtime_version_record(runtime, place)->application - 1];
     const struct blob *layout = &application->layouts[application->newest];
     *ret_length_bytes = layout->length_bytes;
     return runtime_blob_at(runtime, layout);

@@ -15,7 +15,7 @@ struct runtime;
 void runtime_usage(const struct runtime *runtime, struct codes_usage *ret_usage);
 
 /* Returns the stored schema (schema/stored.h) of the application whose active version is the code at
- * `place` (runtime_code_at); NULL if that code is not active. */
+ * `place` (runtime_version_at); NULL if that code is not active. */
 const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
                                   size_t *ret_length_bytes);
 

@@ -75,7 +75,7 @@ static enum mrn_code describe(struct mrn_context *context, const void *bytes, si
 
     char error[WASM_ERROR_BYTES];
     size_t schema_bytes = 0;
-    const struct code_record *code = runtime_code_record(runtime, search.application->code - 1);
+    const struct code_record *code = runtime_version_record(runtime, search.application->code - 1);
     const uint8_t *schema = wasm_schema(runtime_blob_at(runtime, &code->file),
                                         code->file.length_bytes, &schema_bytes, error);
     if (request.schema_offset_bytes > schema_bytes)
@@ -155,8 +155,8 @@ enum mrn_code runtime_edit_rows(struct mrn_context *context,
 const struct row_application *runtime_active_application(const struct runtime *runtime,
                                                          const struct wire_hash *code) {
     const struct code_record *module =
-        runtime_code_record(runtime, runtime_code_find(runtime, code));
-    return module->status == RUNTIME_CODE_ACTIVE
+        runtime_version_record(runtime, runtime_version_find(runtime, code));
+    return module->status == RUNTIME_VERSION_ACTIVE
                ? &runtime->deployment->applications[module->application - 1].rows
                : NULL;
 }

@@ -151,7 +151,7 @@ const char *runtime_row_values_check(const struct runtime *runtime, runtime_slot
     struct checking c = {.invalid = false};
     for (uint32_t i = 0; i < runtime->rows.application_count; i++)
         check_application(&c, &runtime->rows.applications[i]);
-    for (uint32_t i = 0; runtime->deployment != NULL && i < RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; runtime->deployment != NULL && i < RUNTIME_VERSIONS_MAX; i++)
         check_application(&c, &runtime->deployment->applications[i].rows);
     if (runtime->deployment != NULL)
         discarded(runtime, check_blob, &c);

@@ -105,7 +105,7 @@ static bool can_restart(struct runtime *runtime, const struct maroon_task *task,
 static bool runs_in_active_version(const struct runtime *runtime, const struct maroon_task *task) {
     return !call_is_paused(task) &&
            (task->code == 0 ||
-            runtime_code_record(runtime, task->code - 1)->status == RUNTIME_CODE_ACTIVE);
+            runtime_version_record(runtime, task->code - 1)->status == RUNTIME_VERSION_ACTIVE);
 }
 
 /* Below level 10, a move also ends an operator's pause. */

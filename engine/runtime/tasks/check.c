@@ -50,7 +50,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->living++;
     sums->undoing += call_unpaused(runtime, task).stage == MAROON_STAGE_UNDOING;
     if (task->code != 0)
-        sums->codes_digest += runtime_code_digest(task->code - 1);
+        sums->codes_digest += runtime_version_digest(task->code - 1);
 }
 
 static uint64_t count(const struct runtime *runtime, uint32_t table) {
@@ -141,10 +141,10 @@ static bool add_pin(const struct runtime *runtime, struct sums *sums, struct req
     struct pin pin;
     if (!tasks_pin_read(runtime, label, &pin))
         return true;
-    if (pin.code > UINT32_MAX || !runtime_code_number_valid(runtime, (uint32_t)pin.code))
+    if (pin.code > UINT32_MAX || !runtime_version_number_valid(runtime, (uint32_t)pin.code))
         return false;
     sums->pins++;
-    sums->codes_digest += pin.code != 0 ? runtime_code_digest((uint32_t)pin.code - 1) : 0;
+    sums->codes_digest += pin.code != 0 ? runtime_version_digest((uint32_t)pin.code - 1) : 0;
     return true;
 }
 
@@ -154,7 +154,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     for (uint64_t i = 0; i < runtime_generations_count(tasks); i++) {
         struct maroon_task task;
         runtime_generations_at(tasks, i, &task);
-        if (!runtime_code_number_valid(runtime, task.code))
+        if (!runtime_version_number_valid(runtime, task.code))
             return "tasks: a call of no code";
         if (!tasks_caller_is_valid(runtime, &task))
             return "tasks: a call has an invalid caller";
@@ -187,7 +187,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         return "tasks: the counts of histories are wrong";
     if (sums->living != head->living || sums->undoing != head->undoing ||
         sums->reserved_bytes + sums->claimed_bytes != head->reserved_bytes || head->paused > 1 ||
-        sums->codes_digest != runtime_code_calls_digest(runtime))
+        sums->codes_digest != runtime_version_calls_digest(runtime))
         return "tasks: the head counts others";
     return NULL;
 }

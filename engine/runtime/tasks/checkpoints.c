@@ -49,7 +49,8 @@ const struct method_entry *tasks_target(const struct runtime *runtime,
 static void count_pin(const struct pin *pin, int32_t more) {
     struct runtime *runtime = module_current->runtime;
     if (pin->code != 0)
-        runtime_code_calls_add(runtime, tasks_head_write(runtime), (uint32_t)pin->code - 1, more);
+        runtime_version_calls_add(runtime, tasks_head_write(runtime), (uint32_t)pin->code - 1,
+                                  more);
 }
 
 static void pin_store(uint64_t text, struct pin pin) {

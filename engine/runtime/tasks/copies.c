@@ -14,7 +14,7 @@
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
     return task->code != 0 && history_bytes(task) > 0 &&
-           runtime_code_record(runtime, task->code - 1)->status != RUNTIME_CODE_ACTIVE;
+           runtime_version_record(runtime, task->code - 1)->status != RUNTIME_VERSION_ACTIVE;
 }
 
 static uint64_t stored_change(const struct row_table *table, const void *row) {

@@ -135,7 +135,7 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
 /* ---- one call ---- */
 
 static uint64_t version_of(const struct runtime *runtime, uint32_t code) {
-    return code != 0 ? runtime_code_record(runtime, code - 1)->version : 0;
+    return code != 0 ? runtime_version_record(runtime, code - 1)->version : 0;
 }
 
 /* A key may identify another user, so a client sees none. A transaction keeps an undo log; only the

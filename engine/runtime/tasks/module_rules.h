@@ -17,7 +17,7 @@ static inline bool tasks_keeps_level_9(const struct runtime *runtime,
                                        const struct maroon_task *task, uint32_t code) {
     if (code == 0)
         return false;
-    const struct blob *file = &runtime_code_record(runtime, code - 1)->file;
+    const struct blob *file = &runtime_version_record(runtime, code - 1)->file;
     return !wasm_expects_level_10(runtime_blob_at(runtime, file), file->length_bytes,
                                   call_get(task, CALL_IS_SALTED));
 }

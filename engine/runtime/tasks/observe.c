@@ -141,18 +141,18 @@ void runtime_visit_methods(const struct runtime *runtime, runtime_method_callbac
 }
 
 uint32_t runtime_version_schemas(const struct runtime *runtime, const char *application,
-                                 const struct schema *ret_schemas[RUNTIME_CODES_MAX]) {
-    uint64_t ranks[RUNTIME_CODES_MAX];
+                                 const struct schema *ret_schemas[RUNTIME_VERSIONS_MAX]) {
+    uint64_t ranks[RUNTIME_VERSIONS_MAX];
     uint32_t count = 0;
-    for (uint32_t place = 0; place < runtime_code_slots(runtime); place++) {
-        const struct code_record *code = runtime_code_record(runtime, place);
+    for (uint32_t place = 0; place < runtime_version_slots(runtime); place++) {
+        const struct code_record *code = runtime_version_record(runtime, place);
         const struct schema *schema = runtime->deployment->codes[place];
         if (schema == NULL || code->version == 0 || strcmp(schema->name, application) != 0)
             continue;
-        uint64_t rank = code->status == RUNTIME_CODE_ACTIVE ? UINT64_MAX : code->version;
-        if (count == RUNTIME_CODES_MAX && ranks[count - 1] > rank)
+        uint64_t rank = code->status == RUNTIME_VERSION_ACTIVE ? UINT64_MAX : code->version;
+        if (count == RUNTIME_VERSIONS_MAX && ranks[count - 1] > rank)
             continue;
-        count += count < RUNTIME_CODES_MAX; /* otherwise the oldest is left out */
+        count += count < RUNTIME_VERSIONS_MAX; /* otherwise the oldest is left out */
         uint32_t at = count - 1;
         for (; at > 0 && ranks[at - 1] < rank; at--) {
             ranks[at] = ranks[at - 1];

@@ -28,7 +28,7 @@ static bool is_current(const struct runtime *runtime, const struct maroon_task *
         (tasks_has_checkpoint(task) || !tasks_child_link(runtime, task->id, &link)))
         return true;
     return task->code == 0 ||
-           runtime_code_record(runtime, task->code - 1)->status == RUNTIME_CODE_ACTIVE;
+           runtime_version_record(runtime, task->code - 1)->status == RUNTIME_VERSION_ACTIVE;
 }
 
 /* Below level 10, a repair also ends an operator's pause. */
@@ -256,10 +256,10 @@ static void move_replayed(void *user) {
     struct replayed_move *wanted = user;
     struct runtime *runtime = module_current->runtime;
     struct maroon_task task;
-    struct runtime_code code;
+    struct runtime_version code;
     struct attempt attempt;
     if (!maroon_task_get(wanted->id, &task) || call_has_ended(&task) || tasks_is_ending(&task) ||
-        is_current(runtime, &task) || !runtime_code_at(runtime, task.code - 1, &code) ||
+        is_current(runtime, &task) || !runtime_version_at(runtime, task.code - 1, &code) ||
         strcmp(code.application, wanted->application) != 0)
         return;
 

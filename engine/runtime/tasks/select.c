@@ -78,7 +78,7 @@ void tasks_selector_check(const struct runtime *runtime, const char *selector,
     for (uint32_t i = 0; i <= runtime->method_mask; i++)
         if (runtime->methods[i].schema != NULL)
             check_method(selector, runtime->methods[i].schema, response);
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++) {
         const struct schema *schema = runtime->deployment->codes[i];
         for (uint32_t k = 0; schema != NULL && k < schema->method_count; k++)
             check_method(selector, &schema->methods[k], response);

@@ -122,7 +122,7 @@ static void report(const struct runtime *runtime, const struct maroon_task *task
     if (span.trace->state.unsampled)
         return;
     span.call = task->id;
-    span.version = task->code != 0 ? runtime_code_record(runtime, task->code - 1)->version : 0;
+    span.version = task->code != 0 ? runtime_version_record(runtime, task->code - 1)->version : 0;
     span.code = span.code < MRN_CODE_COUNT ? span.code : MRN_CODE_OK; /* TASKS_MOVED */
     span.end_us = region(runtime)->logical_time_us;
     span.epoch = region(runtime)->exec_seq + 1;

@@ -95,7 +95,7 @@ static void count_living(struct runtime *runtime, const struct maroon_task *task
     struct tasks_head *head = tasks_head_write(runtime);
     head->living += (uint64_t)more;
     if (task->code != 0)
-        runtime_code_calls_add(runtime, head, task->code - 1, more);
+        runtime_version_calls_add(runtime, head, task->code - 1, more);
 }
 
 void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code) {

@@ -58,7 +58,7 @@ static const struct row_table *table_today(const struct deployed_application *ap
 }
 
 static struct row_application *view_open(const struct runtime *runtime, uint32_t code) {
-    const struct code_record *record = runtime_code_record(runtime, code);
+    const struct code_record *record = runtime_version_record(runtime, code);
     const struct deployed_application *application =
         &runtime->deployment->applications[record->application - 1];
     const struct schema *schema = runtime->deployment->codes[code];
@@ -88,10 +88,10 @@ static struct row_application *view_open(const struct runtime *runtime, uint32_t
 
 /* What changes without another version: generations end, new indexes are made. */
 static void view_refresh(const struct runtime *runtime, struct row_application *view) {
-    const struct code_record *record = runtime_code_record(runtime, view->code - 1);
+    const struct code_record *record = runtime_version_record(runtime, view->code - 1);
     const struct deployed_application *application =
         &runtime->deployment->applications[record->application - 1];
-    view->instance = runtime_code_machine(runtime, view->code - 1);
+    view->instance = runtime_version_machine(runtime, view->code - 1);
     for (uint32_t i = 0; i < view->table_count; i++) {
         const struct row_table *today = table_today(application, view->schema, i);
         view->tables[i].rows = today->rows;

@@ -177,8 +177,8 @@ static void move_calls(void) {
                       sizeof order.head + protobuf_c_message_pack(&request.base, order.request));
 
             const struct maroon_task task = tasks_get(feed->runtime, line->id);
-            assert_int_equal(runtime_code_record(feed->runtime, task.code - 1)->status,
-                             RUNTIME_CODE_ACTIVE);
+            assert_int_equal(runtime_version_record(feed->runtime, task.code - 1)->status,
+                             RUNTIME_VERSION_ACTIVE);
             node_moved_count++;
         }
         list.after = page->after;

@@ -245,7 +245,8 @@ static void add_empty_call(void) {
 }
 
 struct runtime_order_outcome documents_deploy(enum documents_version version) {
-    if (runtime_code_find(documents_feed->runtime, &versions[version]->code) == RUNTIME_CODES_MAX)
+    if (runtime_version_find(documents_feed->runtime, &versions[version]->code) ==
+        RUNTIME_VERSIONS_MAX)
         orders_upload(documents_feed, versions[version]);
     assert_int_equal(orders_offer(documents_feed, versions[version]).code, MRN_CODE_OK);
     while (runtime_prepare(documents_feed->runtime, 1000) > 0)

@@ -13,20 +13,20 @@ static void test_code_comes_in_pieces(void **state) {
                                   version_new("shop", 0, 2), NULL};
     struct version *shop = versions[0], *other = versions[1];
     struct feed *feed = orders_feed(versions);
-    struct runtime_code code;
+    struct runtime_version code;
     assert_refused(orders_piece(feed, shop, 0, 10), MRN_CODE_NOT_FOUND, "not offered");
     assert_int_equal(orders_offer(feed, shop).code, MRN_CODE_OK);
     assert_refused(orders_piece(feed, shop, 10, 10), MRN_CODE_OUT_OF_RANGE, "from 0 on");
     assert_int_equal(orders_piece(feed, shop, 0, 100).code, MRN_CODE_OK);
     assert_int_equal(orders_piece(feed, shop, 50, 100).code, MRN_CODE_OK); /* half of it again */
-    assert_true(runtime_code_at(feed->runtime, 0, &code));
-    assert_int_equal(code.status, RUNTIME_CODE_OFFERED);
+    assert_true(runtime_version_at(feed->runtime, 0, &code));
+    assert_int_equal(code.status, RUNTIME_VERSION_OFFERED);
     assert_int_equal(code.received_bytes, 150);
     assert_refused(orders_activate(feed, shop, NULL), MRN_CODE_NOT_FOUND, "all of this code");
     assert_int_equal(orders_piece(feed, shop, 150, shop->file_bytes - 150).code, MRN_CODE_OK);
     assert_int_equal(orders_piece(feed, shop, 0, 100).code, MRN_CODE_OK); /* late */
-    assert_true(runtime_code_at(feed->runtime, 0, &code));
-    assert_int_equal(code.status, RUNTIME_CODE_STORED);
+    assert_true(runtime_version_at(feed->runtime, 0, &code));
+    assert_int_equal(code.status, RUNTIME_VERSION_STORED);
     assert_string_equal(code.application, "shop");
     assert_int_equal(code.length_bytes, shop->file_bytes);
 
@@ -34,7 +34,7 @@ static void test_code_comes_in_pieces(void **state) {
     other->file[other->file_bytes - 1] ^= 1;
     assert_refused(orders_piece(feed, other, 0, other->file_bytes), MRN_CODE_INVALID_ARGUMENT,
                    "not those");
-    assert_false(runtime_code_at(feed->runtime, 1, &code));
+    assert_false(runtime_version_at(feed->runtime, 1, &code));
     other->code = wire_hash_blake2b(other->file, 20); /* no schema */
     other->file_bytes = 20;
     assert_int_equal(orders_offer(feed, other).code, MRN_CODE_OK);
@@ -149,7 +149,7 @@ static void test_a_repeated_order_undoes_nothing(void **state) {
                                   NULL};
     struct feed *feed = orders_feed(versions);
     struct runtime_order_outcome outcome;
-    struct runtime_code code;
+    struct runtime_version code;
     orders_upload(feed, versions[0]);
     orders_upload(feed, versions[1]);
     assert_int_equal(orders_activate(feed, versions[0], NULL).code, MRN_CODE_OK);
@@ -162,15 +162,15 @@ static void test_a_repeated_order_undoes_nothing(void **state) {
     assert_true(runtime_order_outcome(feed->runtime, order.head.nonce, &outcome));
     assert_int_equal(outcome.code, MRN_CODE_OK);
     assert_int_equal(outcome.seq, seq);
-    assert_true(runtime_code_at(feed->runtime, 0, &code));
-    assert_int_equal(code.status, RUNTIME_CODE_ACTIVE);
+    assert_true(runtime_version_at(feed->runtime, 0, &code));
+    assert_int_equal(code.status, RUNTIME_VERSION_ACTIVE);
 
     struct wire_order_prune prune = {{WIRE_ORDER_PRUNE, order.head.nonce}, "shop"};
     assert_int_equal(orders_run(feed, &prune, sizeof prune).code, MRN_CODE_OK); /* another kind */
-    assert_false(runtime_code_at(feed->runtime, 1, &code));
+    assert_false(runtime_version_at(feed->runtime, 1, &code));
     orders_upload(feed, versions[1]);
     assert_int_equal(orders_try(feed, &prune, sizeof prune), 0);
-    assert_true(runtime_code_at(feed->runtime, 1, &code));
+    assert_true(runtime_version_at(feed->runtime, 1, &code));
     orders_end(feed, versions);
 }
 
@@ -181,7 +181,7 @@ static void test_tables_are_hidden_until_they_are_pruned(void **state) {
     struct feed *feed = orders_feed(versions);
     const struct version_request other = {VERSION_SAVE_OTHER, 1, 0, 5};
     struct wire_setting_fact before, after;
-    struct runtime_code code;
+    struct runtime_version code;
     orders_upload(feed, versions[1]);
     assert_int_equal(orders_activate(feed, versions[1], NULL).code, MRN_CODE_OK);
     assert_int_equal(orders_answer(feed, "shop", (struct version_request){VERSION_SAVE, 1, 2, 3}),
@@ -201,9 +201,9 @@ static void test_tables_are_hidden_until_they_are_pruned(void **state) {
 
     assert_refused(orders_prune(feed, "ship"), MRN_CODE_NOT_FOUND, "no such");
     assert_int_equal(orders_prune(feed, "shop").code, MRN_CODE_OK);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        assert_true(!runtime_code_at(feed->runtime, i, &code) ||
-                    code.status == RUNTIME_CODE_ACTIVE);
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
+        assert_true(!runtime_version_at(feed->runtime, i, &code) ||
+                    code.status == RUNTIME_VERSION_ACTIVE);
     runtime_setting_fact(feed->runtime, WIRE_SETTING_state_bytes, &after);
     assert_int_equal(before.least, after.least);
     orders_end(feed, versions);
@@ -213,10 +213,10 @@ static void test_offers_make_room_for_others(void **state) {
     (void)state;
     struct version *versions[] = {version_new("shop", 0, 1), version_new("shop", 0, 2), NULL};
     struct feed *feed = orders_feed(versions);
-    struct runtime_code code;
+    struct runtime_version code;
     orders_upload(feed, versions[0]);
     assert_int_equal(orders_activate(feed, versions[0], NULL).code, MRN_CODE_OK);
-    for (uint32_t i = 0; i < 3 * RUNTIME_CODES_MAX; i++) { /* of the 16 MiB each takes 4 */
+    for (uint32_t i = 0; i < 3 * RUNTIME_VERSIONS_MAX; i++) { /* of the 16 MiB each takes 4 */
         struct wire_order_offer order = {{WIRE_ORDER_OFFER, ++orders_nonce},
                                          wire_hash_blake2b(&i, sizeof i),
                                          WIRE_CODE_MAX_BYTES - i % 2};
@@ -224,8 +224,8 @@ static void test_offers_make_room_for_others(void **state) {
     }
     orders_upload(feed, versions[1]);
     assert_int_equal(orders_activate(feed, versions[1], versions[0]).code, MRN_CODE_OK);
-    assert_true(runtime_code_at(feed->runtime, 0, &code));
-    assert_int_equal(code.status, RUNTIME_CODE_REPLACED); /* one can go back */
+    assert_true(runtime_version_at(feed->runtime, 0, &code));
+    assert_int_equal(code.status, RUNTIME_VERSION_REPLACED); /* one can go back */
     orders_end(feed, versions);
 }
 

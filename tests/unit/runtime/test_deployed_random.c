@@ -166,10 +166,10 @@ static void use(struct feed *feed, const struct version *version) {
     struct wire_order_prune prune = {{WIRE_ORDER_PRUNE, 1}, "shop"};
     const struct wire_order_offer offer = {
         {WIRE_ORDER_OFFER, 2}, version->code, version->file_bytes};
-    struct runtime_code code;
+    struct runtime_version code;
     struct runtime_facts facts;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        (void)runtime_code_at(feed->runtime, i, &code);
+    for (uint32_t i = 0; i < RUNTIME_VERSIONS_MAX; i++)
+        (void)runtime_version_at(feed->runtime, i, &code);
     runtime_facts(feed->runtime, &facts);
     feed->seq = facts.exec_seq;
     feed->time_us = facts.logical_time_us;

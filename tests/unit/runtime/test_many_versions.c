@@ -9,15 +9,15 @@
 #define PINNED 140 /* more than the first array of later slots adds */
 
 static uint32_t module_count(const struct runtime *runtime) {
-    struct runtime_code code;
+    struct runtime_version code;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
-        count += runtime_code_at(runtime, i, &code);
+    for (uint32_t i = 0; i < runtime_version_slots(runtime); i++)
+        count += runtime_version_at(runtime, i, &code);
     return count;
 }
 
 static bool is_stored(const struct feed *feed, const struct version *version) {
-    return runtime_code_find(feed->runtime, &version->code) != RUNTIME_CODE_NONE;
+    return runtime_version_find(feed->runtime, &version->code) != RUNTIME_VERSION_NONE;
 }
 
 static bool is_due(const struct feed *feed) {
@@ -160,7 +160,7 @@ static struct version *with_engine(struct version *version, uint8_t fill) {
 }
 
 static void assert_file(struct feed *feed, struct version *version) {
-    struct runtime_code code;
+    struct runtime_version code;
     struct wire_hash hash;
     const void *file;
     uint32_t file_bytes;
@@ -168,7 +168,8 @@ static void assert_file(struct feed *feed, struct version *version) {
     assert_true(runtime_code_wanted(feed->runtime, 0, &hash, &file, &file_bytes));
     assert_int_equal(file_bytes, version->file_bytes);
     assert_memory_equal(file, version->file, file_bytes);
-    assert_true(runtime_code_at(feed->runtime, runtime_code_find(feed->runtime, &hash), &code));
+    assert_true(
+        runtime_version_at(feed->runtime, runtime_version_find(feed->runtime, &hash), &code));
     assert_true(code.length_bytes == file_bytes && code.received_bytes == file_bytes);
     version->ready = true;
 }
@@ -209,13 +210,13 @@ static void the_65th_application_is_refused(void **state) {
     struct version *none[] = {NULL};
     struct feed *feed = orders_feed(none);
     orders_raise_level(feed, LEVEL);
-    for (uint32_t i = 0; i <= RUNTIME_CODES_MAX; i++) {
+    for (uint32_t i = 0; i <= RUNTIME_VERSIONS_MAX; i++) {
         char name[16];
         snprintf(name, sizeof name, "shop%u", i);
         struct version *version = version_new(name, 0, 0);
         assert_int_equal(orders_offer(feed, version).code, MRN_CODE_OK);
         assert_int_equal(orders_piece(feed, version, 0, version->file_bytes).code,
-                         i < RUNTIME_CODES_MAX ? MRN_CODE_OK : MRN_CODE_RESOURCE_EXHAUSTED);
+                         i < RUNTIME_VERSIONS_MAX ? MRN_CODE_OK : MRN_CODE_RESOURCE_EXHAUSTED);
         version_free(version);
     }
     orders_end(feed, none);

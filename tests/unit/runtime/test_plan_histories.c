@@ -420,17 +420,17 @@ static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIO
     struct schema_plan_version versions[VERSIONS_MAX];
     struct schema_plan_basis basis = {.active = h->schemas[h->active], .versions = versions};
     struct codes_usage usage;
-    struct runtime_code code;
+    struct runtime_version code;
     size_t stored_bytes;
     for (uint32_t v = 0; v < h->version_count; v++) {
-        uint32_t place = runtime_code_find(runtime, &h->versions[v]->code);
-        if (!runtime_code_at(runtime, place, &code) || code.version == 0)
+        uint32_t place = runtime_version_find(runtime, &h->versions[v]->code);
+        if (!runtime_version_at(runtime, place, &code) || code.version == 0)
             continue;
         ret_versions[basis.version_count] = v;
         basis.versions[basis.version_count++] =
             (struct schema_plan_version){h->schemas[v], code.version, code.calls, false};
     }
-    uint32_t active = runtime_code_find(runtime, &h->versions[h->active]->code);
+    uint32_t active = runtime_version_find(runtime, &h->versions[h->active]->code);
     const void *bytes = runtime_stored_schema(runtime, active, &stored_bytes);
     struct schema *stored = schema_stored_open(bytes, stored_bytes, NULL);
     assert_non_null(stored);
@@ -603,8 +603,8 @@ static void prune(void) {
     counts.prunes += pruned;
     for (uint32_t v = 0; v < h->version_count; v++)
         h->available[v] &= pruned ? v == h->active
-                                  : runtime_code_find(h->feed->runtime, &h->versions[v]->code) !=
-                                        RUNTIME_CODE_NONE;
+                                  : runtime_version_find(h->feed->runtime, &h->versions[v]->code) !=
+                                        RUNTIME_VERSION_NONE;
     for (uint32_t k = 0; k < 2 * DRAFT_NUMBERS; k++) {
         struct draft_field *stored = &h->stored.fields[k / DRAFT_NUMBERS][k % DRAFT_NUMBERS];
         const struct draft_field *active =

@@ -200,9 +200,10 @@ static struct version logging_version(void) {
 }
 
 static struct version active_version(const struct feed *feed) {
-    struct runtime_code code;
+    struct runtime_version code;
     uint32_t index = 0;
-    while (!runtime_code_at(feed->runtime, index, &code) || code.status != RUNTIME_CODE_ACTIVE)
+    while (!runtime_version_at(feed->runtime, index, &code) ||
+           code.status != RUNTIME_VERSION_ACTIVE)
         index++;
     return (struct version){.code = code.hash};
 }

@@ -43,7 +43,7 @@ static void test_static_and_deployed(void **state) {
                                   version_new("shop", 0, 2), NULL};
     struct feed *feed = orders_feed(versions);
     struct wire_served entry;
-    struct runtime_code code;
+    struct runtime_version code;
     uint32_t count;
     size_t length_bytes;
     const struct mrn_application *const *applications = applications_list(&count);
@@ -60,7 +60,7 @@ static void test_static_and_deployed(void **state) {
     assert_int_equal(list(&served, count, &entry), count + 1);
     assert_string_equal(entry.name, "shop");
     assert_same_hash(entry.code, versions[0]->code);
-    assert_true(runtime_code_at(feed->runtime, 0, &code));
+    assert_true(runtime_version_at(feed->runtime, 0, &code));
     assert_schema(&served, &entry, code.schema);
 
     orders_upload(feed, versions[1]);
