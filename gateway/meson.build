@@ -60,7 +60,7 @@ gateway_server_sources = gateway_text_sources + gateway_transport_sources + file
   'server/waits.c',
 )
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')
-gateway_outside_text_sources = files('ini/ini.c', 'outside/judge.c', 'outside/pace.c', 'outside/services.c')
+gateway_outside_text_sources = files('ini/ini.c', 'outside/outcome.c', 'outside/pace.c', 'outside/services.c')
 gateway_outside_rest_sources = files('outside/form.c', 'outside/rest_request.c', 'outside/rest_response.c')
 gateway_outside_sources = gateway_outside_text_sources + gateway_outside_rest_sources + files('outside/oauth.c', 'outside/requests.c', 'outside/attempts.c', 'outside/claims.c', 'outside/destinations.c', 'outside/leases.c', 'outside/messages.c', 'outside/reports.c', 'outside/route_calls.c', 'outside/nodes.c', 'outside/offers.c', 'outside/outage_legacy.c', 'outside/outside.c', 'server/catalog.c')
 gateway_server_sources += gateway_outside_sources

@@ -112,9 +112,9 @@ static void update_age(struct outside_call *call) {
 /* The cluster's clock may lag after an outage, during which the service's keys expire anyway. Our own may
  * be the wrong one, so it only delays a retry. */
 static bool is_expired_by_own_clock(const struct outside_call *call) {
-    struct judge_call state = call->state;
+    struct outcome_call state = call->state;
     state.age_s = age_by_own_clock_s(call);
-    return judge_before(&state, &call->policy) != JUDGE_SEND;
+    return outcome_before_attempt(&state, &call->policy) != OUTCOME_SEND;
 }
 
 /* If logical time is ahead, both clocks would find the call too young after an outage. A small lead is not worth a
@@ -162,9 +162,9 @@ static void store_own_clock(struct outside_call *call) {
 /* ---- after an attempt ---- */
 
 /* Logs the first failure of a service, and its recovery. */
-static void log_service(struct outside_call *call, const struct judge_verdict *v) {
+static void log_service(struct outside_call *call, const struct outcome_verdict *v) {
     struct outside_queue *queue = call->queue;
-    bool away = (v->class == JUDGE_UNKNOWN && !v->unknowable) || v->class == JUDGE_NOT_STARTED;
+    bool away = (v->class == OUTCOME_UNKNOWN && !v->unknowable) || v->class == OUTCOME_NOT_STARTED;
     if (!queue->limit || away == queue->away)
         return;
     queue->away = away;
@@ -178,10 +178,10 @@ static void log_service(struct outside_call *call, const struct judge_verdict *v
 
 /* Logs where a failed request went. The path's values and the response may be private, so the line
  * has only the template and the status. A refusal is an ordinary result. */
-static void log_request(const struct outside_call *call, long status, enum judge_class class) {
+static void log_request(const struct outside_call *call, long status, enum outcome_class class) {
     struct services_entry *service = services_find(call->of->services, call->external->service);
     uint64_t now_ns = loop_now_ns(call->of->loop);
-    if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED || !service ||
+    if (class == OUTCOME_SUCCESS || class == OUTCOME_REFUSED || !service ||
         now_ns < call->queue->quiet_until_ns)
         return;
     call->queue->quiet_until_ns = now_ns + LOG_GAP_NS;
@@ -217,15 +217,15 @@ static void mask(struct outside_call *call, char *text) {
 }
 
 /* Returns the call to the nodes without an attempt. */
-static void postpone(struct outside_call *call, enum judge_action action,
-                     const struct judge_verdict *v) {
-    outside_call_report(call, action, v, judge_pause_ms(v, call->state.attempts, &call->policy));
+static void postpone(struct outside_call *call, enum outcome_action action,
+                     const struct outcome_verdict *v) {
+    outside_call_report(call, action, v, outcome_pause_ms(v, call->state.attempts, &call->policy));
 }
 
-static void decide(struct outside_call *call, struct judge_verdict *v) {
+static void decide(struct outside_call *call, struct outcome_verdict *v) {
     memcpy(call->last_failure, v->message, sizeof call->last_failure);
     update_age(call);
-    const struct judge_report report = judge_conclude(&call->state, &call->policy, v);
+    const struct outcome_report report = outcome_conclude(&call->state, &call->policy, v);
     call->attempts -= !report.counts;
     if (report.awaits_worker) {
         snprintf(v->message, sizeof v->message, ACTIONS_NO_WORKER "%.400s", call->last_failure);
@@ -233,13 +233,13 @@ static void decide(struct outside_call *call, struct judge_verdict *v) {
     }
 
     /* Below level 8, the nodes can neither count attempts nor pause between them. */
-    if (report.action == JUDGE_SEND && !call->external->level && may_send(call))
+    if (report.action == OUTCOME_SEND && !call->external->level && may_send(call))
         loop_timer_set(call->of->loop, &call->timer, report.retry_after_ms, attempt, call);
     else
         outside_call_report(call, report.action, v, report.retry_after_ms);
 }
 
-static void conclude(struct outside_call *call, struct judge_verdict *v) {
+static void conclude(struct outside_call *call, struct outcome_verdict *v) {
     struct outside_queue *queue = call->queue;
     outage_legacy_count(call, v);
     if (call->is_paced)
@@ -303,7 +303,7 @@ static void on_reply(void *context, const struct http_answer *a) {
     loop_timer_clear(call->of->loop, &call->timer);
     if (retry_with_new_token(call, a))
         return;
-    const struct judge_reply reply = {
+    const struct outcome_reply reply = {
         .error = a->error,
         .status = a->status,
         .type = masked_header(call, a, "Content-Type", type),
@@ -334,16 +334,16 @@ static void on_reply(void *context, const struct http_answer *a) {
         .has_queue_key = call->external->has_queue_key,
         .withheld = !http_call_was_sent(a->call)};
     const struct rest_head head = {a->status, header_at, a};
-    struct judge_verdict v;
-    judge_reply(&reply, &call->policy, &v);
-    if (v.class == JUDGE_SUCCESS)
+    struct outcome_verdict v;
+    outcome_classify(&reply, &call->policy, &v);
+    if (v.class == OUTCOME_SUCCESS)
         call->response = messages_response(
             &call->messages, a->body, a->body_bytes, &head, call->format,
             nodes_limits(call->of->nodes, call->external->level), &call->response_bytes, &v);
     outside_request_end_span(call,
-                             v.class == JUDGE_SUCCESS ? MRN_CODE_OK
-                             : v.code                 ? v.code
-                                                      : MRN_CODE_UNKNOWN,
+                             v.class == OUTCOME_SUCCESS ? MRN_CODE_OK
+                             : v.code                   ? v.code
+                                                        : MRN_CODE_UNKNOWN,
                              a->status);
     log_request(call, a->status, v.class);
     conclude(call, &v);
@@ -354,8 +354,8 @@ static void on_reply(void *context, const struct http_answer *a) {
 /* The durable call has ended, and its version with it. The request waits until some version declares
  * the method again; an error would reach nobody. */
 static void return_undeclared(struct outside_call *call) {
-    struct judge_verdict v = {.code = MRN_CODE_UNIMPLEMENTED,
-                              .retry_after_ms = call->policy.pause_max_ms};
+    struct outcome_verdict v = {.code = MRN_CODE_UNIMPLEMENTED,
+                                .retry_after_ms = call->policy.pause_max_ms};
     snprintf(v.message, sizeof v.message, "no application here declares %.100s/%.60s any more",
              call->external->service, call->external->method);
     mrn_log_warning("outside_not_declared",
@@ -363,9 +363,9 @@ static void return_undeclared(struct outside_call *call) {
                     " do=\"activate a version that declares it: the gateway needs its types\"",
                     call->external->service, call->external->method, call->external->task);
     if (call->external->level)
-        postpone(call, JUDGE_SEND, &v);
+        postpone(call, OUTCOME_SEND, &v);
     else
-        postpone(call, call->state.held ? JUDGE_KEEP_HELD : JUDGE_RETURN, &v);
+        postpone(call, call->state.held ? OUTCOME_KEEP_HELD : OUTCOME_RETURN, &v);
 }
 
 static void count_attempt(struct outside_call *call) {
@@ -375,7 +375,7 @@ static void count_attempt(struct outside_call *call) {
 
 /* Ends an attempt that sent nothing, and that a retry would not improve. */
 static void turn_away(struct outside_call *call, uint32_t code, const char *why) {
-    struct judge_verdict v = {.class = JUDGE_TURNED_AWAY, .code = code, .unsendable = true};
+    struct outcome_verdict v = {.class = OUTCOME_TURNED_AWAY, .code = code, .unsendable = true};
     snprintf(v.message, sizeof v.message, "cannot send %.100s/%.60s: %.300s",
              call->external->service, call->external->method, why);
     text_clean_string(v.message);
@@ -383,13 +383,13 @@ static void turn_away(struct outside_call *call, uint32_t code, const char *why)
     decide(call, &v);
 }
 
-static void on_token(void *context, const struct judge_verdict *failure) {
+static void on_token(void *context, const struct outcome_verdict *failure) {
     struct outside_call *call = context;
     if (!failure) {
         attempt(call);
         return;
     }
-    struct judge_verdict v = *failure;
+    struct outcome_verdict v = *failure;
     count_attempt(call);
     conclude(call, &v);
 }
@@ -408,9 +408,9 @@ static bool take_token(struct outside_call *call, const struct services_entry *s
 
 static void check_accepted(void *context) {
     struct outside_call *call = context;
-    struct judge_verdict v = {.class = JUDGE_NOT_STARTED,
-                              .code = MRN_CODE_UNAVAILABLE,
-                              .message = "the worker is unreachable, or a computation blocks it"};
+    struct outcome_verdict v = {.class = OUTCOME_NOT_STARTED,
+                                .code = MRN_CODE_UNAVAILABLE,
+                                .message = "the worker is unreachable, or a computation blocks it"};
     if (http_call_was_sent(call->http))
         return;
     outside_call_abort(call);
@@ -419,18 +419,18 @@ static void check_accepted(void *context) {
 
 static void on_probed(void *context, const struct http_answer *a) {
     struct outside_call *call = context;
-    const struct judge_reply reply = {.error = a->error,
-                                      .status = a->status,
-                                      .type = http_answer_header(a, "Content-Type"),
-                                      .retry_after = http_answer_header(a, "Retry-After"),
-                                      .outcome = http_answer_header(a, "Maroon-Outcome"),
-                                      .body = a->body,
-                                      .body_bytes = a->body_bytes,
-                                      .text = a->text,
-                                      .now_s = time(NULL)};
-    struct judge_verdict v;
+    const struct outcome_reply reply = {.error = a->error,
+                                        .status = a->status,
+                                        .type = http_answer_header(a, "Content-Type"),
+                                        .retry_after = http_answer_header(a, "Retry-After"),
+                                        .outcome = http_answer_header(a, "Maroon-Outcome"),
+                                        .body = a->body,
+                                        .body_bytes = a->body_bytes,
+                                        .text = a->text,
+                                        .now_s = time(NULL)};
+    struct outcome_verdict v;
     call->worker_probe = NULL;
-    call->worker_is_ready = judge_probe(&reply, &v);
+    call->worker_is_ready = outcome_classify_probe(&reply, &v);
     if (call->worker_is_ready) {
         attempt(call);
         return;
@@ -447,9 +447,10 @@ static void on_probed(void *context, const struct http_answer *a) {
 static void send_request(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request) {
     assert(may_send(call));
-    assert(!call->http && call->stage == OUTSIDE_SENDING);           /* one attempt at a time */
-    assert(judge_before(&call->state, &call->policy) == JUDGE_SEND); /* sending is safe */
-    const bool probes = judge_needs_probe(&call->state) && !call->worker_is_ready;
+    assert(!call->http && call->stage == OUTSIDE_SENDING); /* one attempt at a time */
+    assert(outcome_before_attempt(&call->state, &call->policy) ==
+           OUTCOME_SEND); /* sending is safe */
+    const bool probes = outcome_needs_probe(&call->state) && !call->worker_is_ready;
     if (probes ? outside_request_probe(call, service, request, on_probed)
                : outside_request_send(call, service, request, on_reply)) {
         turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
@@ -491,9 +492,9 @@ static void log_protocol(const struct outside_call *call, struct services_entry 
 
 /* Leaves the call to another gateway, or to this one after its file or its catalog has changed. */
 static void leave(struct outside_call *call, const char *why) {
-    struct judge_verdict v = {.code = MRN_CODE_UNAVAILABLE, .retry_after_ms = MISMATCH_PAUSE_MS};
+    struct outcome_verdict v = {.code = MRN_CODE_UNAVAILABLE, .retry_after_ms = MISMATCH_PAUSE_MS};
     snprintf(v.message, sizeof v.message, "%s", why);
-    postpone(call, JUDGE_SEND, &v);
+    postpone(call, OUTCOME_SEND, &v);
 }
 
 /* The error that a request in the wrong protocol gets could pass for a refusal of work that another
@@ -584,7 +585,7 @@ static bool join_pace(struct outside_call *call) {
         return true;
     call->is_paced =
         pace_begin(&call->queue->pace, wire_name_id(method, strlen(method)),
-                   judge_is_unrepeatable(&call->state), outside_now_ms(call->of), &call->paced);
+                   outcome_is_unrepeatable(&call->state), outside_now_ms(call->of), &call->paced);
     return call->is_paced;
 }
 
@@ -601,8 +602,8 @@ static void attempt(void *context) {
     else
         apply_settings(call, service);
     update_age(call);
-    enum judge_action action = judge_before(&call->state, &call->policy);
-    if (action != JUDGE_SEND)
+    enum outcome_action action = outcome_before_attempt(&call->state, &call->policy);
+    if (action != OUTCOME_SEND)
         outside_call_report(call, action, NULL, 0);
     else if (is_expired_by_own_clock(call))
         leave(call, "the call is older than retry-for-s by the gateway's clock, but not by the "
@@ -738,7 +739,7 @@ static void fetch_ask(void *context);
 
 /* Below level 8, with a low max-transaction-bytes, a method can make a request that no node can return. */
 static void fail_unfetched(struct outside_call *call) {
-    struct judge_verdict v = {.code = MRN_CODE_RESOURCE_EXHAUSTED};
+    struct outcome_verdict v = {.code = MRN_CODE_RESOURCE_EXHAUSTED};
     snprintf(
         v.message, sizeof v.message,
         "the external request is too large for a max-transaction-bytes of %u: raise it to 65536",
@@ -746,7 +747,7 @@ static void fail_unfetched(struct outside_call *call) {
     mrn_log_warning("outside_request_too_large", "why=%s", mrn_log_quote(v.message));
     call->external = maroon__v1__ask__unpack(NULL, 0, NULL);
     if (call->external)
-        outside_call_report(call, JUDGE_FAIL_IF_UNSENT, &v, 0);
+        outside_call_report(call, OUTCOME_FAIL_IF_UNSENT, &v, 0);
     else
         outside_call_end(call);
 }
@@ -770,12 +771,12 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
     }
     call->fetched_us = a->logical_time_us;
     call->fetched_ns = loop_now_ns(call->of->loop);
-    call->state = (struct judge_call){.id = call->id,
-                                      .in_doubt = external->level ? external->in_doubt
-                                                                  : external->unknown > 0,
-                                      .held = outside_hold_of(external),
-                                      .forced = external->released,
-                                      .attempts = external->attempts};
+    call->state = (struct outcome_call){.id = call->id,
+                                        .in_doubt = external->level ? external->in_doubt
+                                                                    : external->unknown > 0,
+                                        .held = outside_hold_of(external),
+                                        .forced = external->released,
+                                        .attempts = external->attempts};
     /* In the reason for a hold, this would suggest that the work was not done. */
     if (strncmp(external->message, ACTIONS_NO_WORKER, strlen(ACTIONS_NO_WORKER)) != 0)
         snprintf(call->last_failure, sizeof call->last_failure, "%s", external->message);

@@ -15,11 +15,11 @@
 #include "common/http/http_client.h"
 #include "common/http/otlp.h"
 #include "common/loop.h"
-#include "gateway/outside/judge.h"
 #include "gateway/outside/messages.h"
 #include "gateway/outside/nodes.h"
 #include "gateway/outside/oauth.h"
 #include "gateway/outside/outage_legacy.h"
+#include "gateway/outside/outcome.h"
 #include "gateway/outside/outside.h"
 #include "gateway/outside/pace.h"
 #include "gateway/outside/services.h"
@@ -41,7 +41,7 @@ struct outside_report { /* the fields of an AnswerRequest */
     uint64_t retry_after_ms;
     bool held;
     bool again; /* it was sent before, and may have arrived */
-    char message[JUDGE_MESSAGE_BYTES + 100];
+    char message[OUTCOME_MESSAGE_BYTES + 100];
 };
 
 enum outside_stage {
@@ -124,9 +124,9 @@ struct outside_call {
     struct oauth_waiter token_waiter;
     bool
         token_rejected; /* the last attempt got a 401, and the token was replaced for that reason */
-    struct judge_call state;
-    char last_failure[JUDGE_MESSAGE_BYTES]; /* under this claim or an earlier one */
-    uint32_t attempts;                      /* under this claim */
+    struct outcome_call state;
+    char last_failure[OUTCOME_MESSAGE_BYTES]; /* under this claim or an earlier one */
+    uint32_t attempts;                        /* under this claim */
     struct outside_report report;
     uint8_t *response;
     size_t response_bytes;
@@ -237,12 +237,12 @@ void outside_request_free(struct outside_request *request);
 /* ---- reports.c ---- */
 
 /* Returns the hold that the message of a claimed call records. */
-enum judge_hold outside_hold_of(const Maroon__V1__Ask *external);
+enum outcome_hold outside_hold_of(const Maroon__V1__Ask *external);
 /* Reports an action until the nodes have it, and then ends the call. `verdict` is that of the last
- * attempt, or NULL if the action comes from judge_before. SEND and RETURN leave the call with the nodes
+ * attempt, or NULL if the action comes from outcome_before_attempt. SEND and RETURN leave the call with the nodes
  * for `retry_after_ms`, which they ignore below level 8. */
-void outside_call_report(struct outside_call *call, enum judge_action action,
-                         const struct judge_verdict *verdict, uint64_t retry_after_ms);
+void outside_call_report(struct outside_call *call, enum outcome_action action,
+                         const struct outcome_verdict *verdict, uint64_t retry_after_ms);
 /* Aborts an undecided call and returns it to the nodes, so that no gateway waits for its lease. Like
  * the function above, it ends the call only later. */
 void outside_call_give_back(struct outside_call *call);

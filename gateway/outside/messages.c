@@ -149,7 +149,7 @@ static bool fits(const struct schema_message *bounds, const uint8_t *bytes, size
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
                            const struct rest_head *head, struct messages_format format,
                            struct messages_limits limits, size_t *ret_bytes,
-                           struct judge_verdict *v) {
+                           struct outcome_verdict *v) {
     _Static_assert(TRANSCODE_TEXT_BYTES <= SCHEMA_ERROR_BYTES, "one buffer takes both");
     const ProtobufCMessageDescriptor *type = messages->method->output;
     char why[SCHEMA_ERROR_BYTES] = "the gateway is out of memory";
@@ -181,7 +181,7 @@ uint8_t *messages_response(const struct messages *messages, const char *body, si
     else
         return bytes;
     text_clean_string(v->message);
-    v->class = JUDGE_UNUSABLE;
+    v->class = OUTCOME_UNUSABLE;
     v->code = error ? MRN_CODE_INTERNAL : MRN_CODE_RESOURCE_EXHAUSTED;
     free(bytes);
     *ret_bytes = 0;

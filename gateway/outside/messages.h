@@ -6,7 +6,7 @@
 #ifndef MAROON_OUTSIDE_MESSAGES_H
 #define MAROON_OUTSIDE_MESSAGES_H
 
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 #include "gateway/outside/rest.h"
 #include "gateway/server/catalog.h"
 #include "proto/tasks.pb-c.h"
@@ -51,6 +51,6 @@ struct messages_limits {
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
                            const struct rest_head *head, struct messages_format format,
                            struct messages_limits limits, size_t *ret_bytes,
-                           struct judge_verdict *verdict);
+                           struct outcome_verdict *verdict);
 
 #endif

@@ -63,7 +63,7 @@ void oauth_cancel(struct oauth_waiter *waiter) {
 }
 
 /* A waiter that starts waiting again from its callback waits for the next request. */
-static void wake(struct oauth *o, const struct judge_verdict *failure) {
+static void wake(struct oauth *o, const struct outcome_verdict *failure) {
     struct oauth_waiter *woken = o->waiters;
     o->waiters = NULL;
     if (woken)
@@ -136,8 +136,9 @@ static const char *take_token(struct oauth *o, const json_t *response) {
 
 /* `status` is 0 without a response. The message omits the URL's query, which may be private. */
 static void fail(struct oauth *o, long status, const char *why, uint64_t retry_after_ms) {
-    struct judge_verdict v = {
-        .class = JUDGE_NOT_STARTED, .code = MRN_CODE_UNAVAILABLE, .retry_after_ms = retry_after_ms};
+    struct outcome_verdict v = {.class = OUTCOME_NOT_STARTED,
+                                .code = MRN_CODE_UNAVAILABLE,
+                                .retry_after_ms = retry_after_ms};
     char status_text[40] = "";
     if (status && strncmp(why, STATUS, strlen(STATUS)) != 0)
         snprintf(status_text, sizeof status_text, STATUS "%ld: ", status);
@@ -150,19 +151,19 @@ static void fail(struct oauth *o, long status, const char *why, uint64_t retry_a
 
 static void on_failure(struct oauth *o, const struct http_answer *a) {
     const struct policy none = {0};
-    const struct judge_reply reply = {.error = a->error,
-                                      .status = a->status,
-                                      .type = http_answer_header(a, "Content-Type"),
-                                      .retry_after = http_answer_header(a, "Retry-After"),
-                                      .date = http_answer_header(a, "Date"),
-                                      .body = a->body,
-                                      .body_bytes = a->body_bytes,
-                                      .text = a->text,
-                                      .body_max_bytes = RESPONSE_MAX_BYTES,
-                                      .now_s = time(NULL),
-                                      .rest = true};
-    struct judge_verdict v;
-    judge_reply(&reply, &none, &v);
+    const struct outcome_reply reply = {.error = a->error,
+                                        .status = a->status,
+                                        .type = http_answer_header(a, "Content-Type"),
+                                        .retry_after = http_answer_header(a, "Retry-After"),
+                                        .date = http_answer_header(a, "Date"),
+                                        .body = a->body,
+                                        .body_bytes = a->body_bytes,
+                                        .text = a->text,
+                                        .body_max_bytes = RESPONSE_MAX_BYTES,
+                                        .now_s = time(NULL),
+                                        .rest = true};
+    struct outcome_verdict v;
+    outcome_classify(&reply, &none, &v);
     fail(o, a->status, v.message, v.retry_after_ms);
 }
 

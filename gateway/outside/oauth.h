@@ -10,7 +10,7 @@
 #define MAROON_OUTSIDE_OAUTH_H
 
 #include "common/http/http_client.h"
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 #include "gateway/outside/services.h"
 
 #define OAUTH_TOKEN_MAX_BYTES 16384
@@ -22,7 +22,7 @@ struct oauth;
 struct oauth_waiter {
     struct oauth_waiter *next, **link;
     /* `failure` is NULL if oauth_token is worth calling again. Its message is not masked yet. */
-    void (*done)(void *context, const struct judge_verdict *failure);
+    void (*done)(void *context, const struct outcome_verdict *failure);
     void *context;
 };
 

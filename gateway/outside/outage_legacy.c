@@ -14,14 +14,14 @@ void outage_legacy_end(struct outside_call *call) {
         call->queue->legacy.probe = NULL;
 }
 
-void outage_legacy_count(struct outside_call *call, const struct judge_verdict *verdict) {
+void outage_legacy_count(struct outside_call *call, const struct outcome_verdict *verdict) {
     struct outage_legacy *legacy = &call->queue->legacy;
     if (call->is_paced)
-        legacy->outage = (struct judge_outage){0};
+        legacy->outage = (struct outcome_outage){0};
     else
-        judge_outage_add(&legacy->outage, &call->policy,
-                         verdict->outdated ? JUDGE_TURNED_AWAY : verdict->class,
-                         outside_now_ms(call->of));
+        outcome_outage_add(&legacy->outage, &call->policy,
+                           verdict->outdated ? OUTCOME_TURNED_AWAY : verdict->class,
+                           outside_now_ms(call->of));
     if (!legacy->outage.probing)
         legacy->probe = NULL;
 }

@@ -7,12 +7,12 @@
 #ifndef MAROON_OUTSIDE_OUTAGE_LEGACY_H
 #define MAROON_OUTSIDE_OUTAGE_LEGACY_H
 
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 
 struct outside_call;
 
 struct outage_legacy {
-    struct judge_outage outage;
+    struct outcome_outage outage;
     struct outside_call *probe; /* NULL unless `outage.probing` */
 };
 
@@ -21,7 +21,7 @@ void outage_legacy_begin(struct outside_call *call);
 /* The call makes no further attempt under this claim. */
 void outage_legacy_end(struct outside_call *call);
 /* Counts an attempt. One that is still paced shows that the cluster is at level 10, and ends the outage. */
-void outage_legacy_count(struct outside_call *call, const struct judge_verdict *verdict);
+void outage_legacy_count(struct outside_call *call, const struct outcome_verdict *verdict);
 /* Returns how long the call must wait for its attempt. The probe is claimed ahead of its time, because the nodes
  * raise an alarm about a service whose calls no gateway has. */
 uint64_t outage_legacy_delay_ms(const struct outside_call *call);

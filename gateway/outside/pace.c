@@ -96,7 +96,7 @@ void pace_claimed(struct pace *pace, const struct pace_limit *limit, uint64_t no
     struct pace_method *method = method_of(pace, limit->method);
     method->line = limit->line;
     if (limit->taken > 0 && method->outage.probing) /* until the attempt's verdict sets the time */
-        method->outage.probe_ms = now_ms + JUDGE_OUTAGE_PAUSE_MAX_MS;
+        method->outage.probe_ms = now_ms + OUTCOME_OUTAGE_PAUSE_MAX_MS;
 }
 
 /* ---- attempts ---- */
@@ -163,7 +163,7 @@ static bool add_sample(struct pace_method *method, bool crowded, double took_ms)
 }
 
 void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struct policy *policy,
-              bool queuing, uint64_t now_ms, struct judge_verdict *v) {
+              bool queuing, uint64_t now_ms, struct outcome_verdict *v) {
     struct pace_method *method = method_of(pace, attempt->method);
     const bool raised = pace->limit > pace->least;
     pace_abandon(pace, attempt);
@@ -175,7 +175,7 @@ void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struc
         method->cut_ms = now_ms;
         if (raised && is_current(pace, attempt))
             cut(pace, now_ms);
-    } else if (v->class == JUDGE_SUCCESS || v->class == JUDGE_REFUSED) {
+    } else if (v->class == OUTCOME_SUCCESS || v->class == OUTCOME_REFUSED) {
         method->has_cut = false;
         const bool slow =
             add_sample(method, attempt->crowded, (double)(now_ms - attempt->begun_ms));
@@ -194,7 +194,8 @@ void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struc
 
     /* An outage would stop every key. A throttled key needs none, because its queue limits it. */
     const bool serves_others = v->outdated || v->of_key;
-    judge_outage_add(&method->outage, policy, serves_others ? JUDGE_TURNED_AWAY : v->class, now_ms);
+    outcome_outage_add(&method->outage, policy, serves_others ? OUTCOME_TURNED_AWAY : v->class,
+                       now_ms);
 
     /* While one request waits out a pause, the nodes know that some gateway calls the service. */
     if (method->outage.probing && now_ms + v->retry_after_ms < method->outage.probe_ms)

@@ -11,7 +11,7 @@
 #ifndef MAROON_OUTSIDE_PACE_H
 #define MAROON_OUTSIDE_PACE_H
 
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 
 #define PACE_LEAST 16 /* unless `at-once` is set; also the ceiling of unrepeatable requests */
 #define PACE_CEILING 1024
@@ -24,7 +24,7 @@ struct pace_method {
     bool has_cut; /* it has lowered the limit, at `cut_ms`, and has not succeeded since */
     uint64_t used_ms, cut_ms;
     uint64_t backs_off_until_ms;
-    struct judge_outage outage;
+    struct outcome_outage outage;
     uint32_t samples;
     double usual_ms, recent_ms; /* its response time under light load, and lately */
 };
@@ -82,9 +82,9 @@ bool pace_begin(struct pace *pace, uint32_t method, bool unrepeatable, uint64_t 
                 struct pace_attempt *ret_attempt);
 /* Ends an attempt that has no verdict. */
 void pace_abandon(struct pace *pace, const struct pace_attempt *attempt);
-/* Call before judge_after. `queuing`: requests wait at the nodes. Sets `verdict->excused`, and during
+/* Call before outcome_after_attempt. `queuing`: requests wait at the nodes. Sets `verdict->excused`, and during
  * an outage raises `verdict->retry_after_ms`. */
 void pace_end(struct pace *pace, const struct pace_attempt *attempt, const struct policy *policy,
-              bool queuing, uint64_t now_ms, struct judge_verdict *verdict);
+              bool queuing, uint64_t now_ms, struct outcome_verdict *verdict);
 
 #endif

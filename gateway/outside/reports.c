@@ -21,7 +21,7 @@
 /* In flight. Renewals of leases queue behind reports, so a burst of responses must not delay them for long. */
 #define REPORTS_MAX 256
 
-static_assert((int)JUDGE_OUTCOME_CRASHED == MAROON__V1__OUTCOME__OUTCOME_CRASHED, "the same enum");
+static_assert((int)OUTCOME_WIRE_CRASHED == MAROON__V1__OUTCOME__OUTCOME_CRASHED, "the same enum");
 
 static void resend_report(void *context);
 static void flush_reports(void *context);
@@ -30,11 +30,11 @@ static bool starts_with(const char *text, const char *prefix) {
     return !strncmp(text, prefix, strlen(prefix));
 }
 
-enum judge_hold outside_hold_of(const Maroon__V1__Ask *external) {
+enum outcome_hold outside_hold_of(const Maroon__V1__Ask *external) {
     if (!starts_with(external->message, HELD))
-        return JUDGE_NOT_HELD;
-    return starts_with(external->message, HELD_IN_DOUBT) ? JUDGE_HELD_IN_DOUBT
-                                                         : JUDGE_HELD_UNUSABLE;
+        return OUTCOME_NOT_HELD;
+    return starts_with(external->message, HELD_IN_DOUBT) ? OUTCOME_HELD_IN_DOUBT
+                                                         : OUTCOME_HELD_UNUSABLE;
 }
 
 /* ---- filling in the report ---- */
@@ -53,7 +53,7 @@ static void describe(struct outside_call *call, Maroon__V1__Outcome outcome, uin
 
 /* A service's own message must not pass for a hold: `on-unusable = empty` would report success. */
 static void describe_retry(struct outside_call *call, Maroon__V1__Outcome outcome,
-                           const struct judge_verdict *v) {
+                           const struct outcome_verdict *v) {
     describe(call, outcome, v->code, starts_with(v->message, HELD) ? "the service reported " : "",
              v->message);
 }
@@ -272,30 +272,30 @@ static void queue_report(struct outside_call *call) {
 
 /* ---- the interface ---- */
 
-void outside_call_report(struct outside_call *call, enum judge_action action,
-                         const struct judge_verdict *v, uint64_t retry_after_ms) {
+void outside_call_report(struct outside_call *call, enum outcome_action action,
+                         const struct outcome_verdict *v, uint64_t retry_after_ms) {
     const Maroon__V1__Outcome outcome =
-        (Maroon__V1__Outcome)judge_outcome_of(&call->state, action, v, call->external->level);
+        (Maroon__V1__Outcome)outcome_to_wire(&call->state, action, v, call->external->level);
     const char *last = *call->last_failure ? call->last_failure : "no result was recorded";
     switch (action) {
-    case JUDGE_DELIVER: describe(call, outcome, v->code, "", v->message); break;
-    case JUDGE_DELIVER_EMPTY: describe(call, outcome, MRN_CODE_OK, "", ""); break;
-    case JUDGE_SEND:
-    case JUDGE_RETURN:
-    case JUDGE_FAIL_IF_UNSENT: describe_retry(call, outcome, v); break;
-    case JUDGE_HOLD_UNUSABLE: describe_hold(call, HELD, last); break;
-    case JUDGE_HOLD_EXPIRED:
+    case OUTCOME_DELIVER: describe(call, outcome, v->code, "", v->message); break;
+    case OUTCOME_DELIVER_EMPTY: describe(call, outcome, MRN_CODE_OK, "", ""); break;
+    case OUTCOME_SEND:
+    case OUTCOME_RETURN:
+    case OUTCOME_FAIL_IF_UNSENT: describe_retry(call, outcome, v); break;
+    case OUTCOME_HOLD_UNUSABLE: describe_hold(call, HELD, last); break;
+    case OUTCOME_HOLD_EXPIRED:
         describe_hold(call, HELD_IN_DOUBT " for longer than retry-for-s; last attempt: ", last);
         break;
-    case JUDGE_HOLD_KEYLESS:
+    case OUTCOME_HOLD_KEYLESS:
         describe_hold(call,
                       call->messages.action
                           ? HELD_IN_DOUBT ", and the action is not IDEMPOTENT; last attempt: "
                           : HELD_IN_DOUBT ", and idempotency-header is none; last attempt: ",
                       last);
         break;
-    case JUDGE_HOLD_UNKNOWABLE: describe_hold(call, HELD_IN_DOUBT ": ", last); break;
-    case JUDGE_KEEP_HELD: describe_hold(call, "", call->external->message); break;
+    case OUTCOME_HOLD_UNKNOWABLE: describe_hold(call, HELD_IN_DOUBT ": ", last); break;
+    case OUTCOME_KEEP_HELD: describe_hold(call, "", call->external->message); break;
     }
     call->report.retry_after_ms = retry_after_ms;
     queue_report(call);

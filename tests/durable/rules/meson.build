@@ -46,7 +46,7 @@ rules_program = {
 rules_model = executable('model', kwargs: rules_program)
 
 executable('model-mutant', '../../cluster/helpers/revocation_mutant.c', rules_sources, queues_sources,
-  '../../../gateway/outside/judge.c', '../../../gateway/outside/pace.c',
+  '../../../gateway/outside/outcome.c', '../../../gateway/outside/pace.c',
   c_args: '-DMAROON_MUTANTS', include_directories: runtime_inc, build_by_default: false, kwargs: rules_program)
 
 foreach name, words : {'rules': ['--seeds', '1000', '--transitions'], 'rules_level_9': ['--level', '9', '--seeds', '1000'],

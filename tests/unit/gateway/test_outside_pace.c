@@ -23,10 +23,10 @@ static int reset(void **state) {
     return 0;
 }
 
-static struct judge_verdict verdict_of(struct judge_reply reply) {
-    struct judge_verdict v;
+static struct outcome_verdict verdict_of(struct outcome_reply reply) {
+    struct outcome_verdict v;
     reply.body = reply.text = "";
-    judge_reply(&reply, &policy, &v);
+    outcome_classify(&reply, &policy, &v);
     return v;
 }
 
@@ -38,7 +38,8 @@ static uint32_t run_round(uint32_t method, uint32_t admits, uint64_t takes_ms) {
     for (uint32_t i = 0; i < count; i++)
         assert_true(pace_begin(&pace, method, false, now_ms, &attempts[i]));
     for (uint32_t i = count; i-- > 0;) {
-        struct judge_verdict v = verdict_of((struct judge_reply){.status = i < admits ? 200 : 429});
+        struct outcome_verdict v =
+            verdict_of((struct outcome_reply){.status = i < admits ? 200 : 429});
         pace_end(&pace, &attempts[i], &policy, true, now_ms + (i < admits ? takes_ms : 0), &v);
         assert_true(admits == 0 || (v.excused == (i >= admits) && !pace_outages(&pace, now_ms)));
     }
@@ -82,7 +83,7 @@ static void test_an_outage_slows_one_method(void **state) {
     assert_true(plan.max == 64 && plan.limit_count == 1);
     assert_true(plan.limits[0].method == INDEX && plan.limits[0].max == 0);
 
-    now_ms += JUDGE_OUTAGE_PAUSE_MAX_MS;
+    now_ms += OUTCOME_OUTAGE_PAUSE_MAX_MS;
     pace_plan(&pace, 0, 0, now_ms, &plan);
     assert_int_equal(plan.limits[0].max, 1);
     pace_claimed(&pace, &(struct pace_limit){.method = INDEX, .taken = 1}, now_ms);
@@ -92,15 +93,15 @@ static void test_an_outage_slows_one_method(void **state) {
 
 static void test_a_throttled_key_is_no_outage(void **state) {
     (void)state;
-    struct judge_reply replies[] = {{.status = 429},
-                                    {.status = 403, .remaining = "0"},
-                                    {.status = 503, .retry_after = "1"},
-                                    {.error = MRN_ERR_UNAVAILABLE}};
+    struct outcome_reply replies[] = {{.status = 429},
+                                      {.status = 403, .remaining = "0"},
+                                      {.status = 503, .retry_after = "1"},
+                                      {.error = MRN_ERR_UNAVAILABLE}};
     for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
         replies[i].has_queue_key = true;
         for (uint32_t k = 0; k < 10; k++) {
             struct pace_attempt attempt;
-            struct judge_verdict v = verdict_of(replies[i]);
+            struct outcome_verdict v = verdict_of(replies[i]);
             assert_true(pace_begin(&pace, POST, false, now_ms, &attempt));
             pace_end(&pace, &attempt, &policy, true, now_ms, &v);
         }
@@ -110,16 +111,16 @@ static void test_a_throttled_key_is_no_outage(void **state) {
 
 static void test_retries_spread_out(void **state) {
     (void)state;
-    const struct judge_verdict v = verdict_of((struct judge_reply){.status = 429});
+    const struct outcome_verdict v = verdict_of((struct outcome_reply){.status = 429});
     uint32_t per_second[8] = {0};
     for (uint64_t id = 1; id <= 80; id++) {
-        struct judge_call call = {.id = id, .attempts = 6};
-        const uint64_t pause_s = judge_conclude(&call, &policy, &v).retry_after_ms / 1000;
+        struct outcome_call call = {.id = id, .attempts = 6};
+        const uint64_t pause_s = outcome_conclude(&call, &policy, &v).retry_after_ms / 1000;
         assert_in_range(pause_s, 16, 23);
         assert_true(++per_second[pause_s - 16] <= 15);
 
         call.attempts = 20;
-        assert_int_equal(judge_conclude(&call, &policy, &v).retry_after_ms, policy.pause_max_ms);
+        assert_int_equal(outcome_conclude(&call, &policy, &v).retry_after_ms, policy.pause_max_ms);
     }
 }
 
@@ -138,11 +139,11 @@ static void test_unrepeatable_requests_share_a_ceiling(void **state) {
 static void test_outcomes_by_level(void **state) {
     (void)state;
 #define OUTCOMES(old, new) \
-    { JUDGE_OUTCOME_##old, JUDGE_OUTCOME_##new }
+    { OUTCOME_WIRE_##old, OUTCOME_WIRE_##new }
     static const struct {
-        struct judge_call call;
-        struct judge_reply reply;
-        enum judge_outcome outcomes[2]; /* at levels 9 and 10 */
+        struct outcome_call call;
+        struct outcome_reply reply;
+        enum outcome_wire outcomes[2]; /* at levels 9 and 10 */
     } rows[] = {
         {{.reads = true}, {.status = 500}, OUTCOMES(ANSWERED, FAULT)},
         {{.reads = true}, {.status = 404}, OUTCOMES(ANSWERED, ANSWERED)},
@@ -156,27 +157,28 @@ static void test_outcomes_by_level(void **state) {
         {{0}, {.action = true, .status = 500, .outcome = "unknown"}, OUTCOMES(UNKNOWN, UNKNOWN)},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct judge_call call = rows[i].call;
-        const struct judge_verdict v = verdict_of(rows[i].reply);
+        struct outcome_call call = rows[i].call;
+        const struct outcome_verdict v = verdict_of(rows[i].reply);
         call.attempts++;
-        const enum judge_action action = judge_conclude(&call, &policy, &v).action;
+        const enum outcome_action action = outcome_conclude(&call, &policy, &v).action;
         for (uint32_t k = 0; k < 2; k++)
-            assert_int_equal(judge_outcome_of(&call, action, &v, 9 + k), rows[i].outcomes[k]);
+            assert_int_equal(outcome_to_wire(&call, action, &v, 9 + k), rows[i].outcomes[k]);
     }
 }
 
 static void test_only_a_ready_worker_passes_the_probe(void **state) {
     (void)state;
-    struct judge_verdict v;
-    assert_true(judge_needs_probe(&(struct judge_call){.action = true, .keyless = true}));
-    assert_true(judge_needs_probe(&(struct judge_call){.action = true}));
-    assert_true(judge_needs_probe(&(struct judge_call){.action = true, .reads = true}));
-    assert_false(judge_needs_probe(&(struct judge_call){.keyless = true}));
-    assert_true(judge_probe(&(struct judge_reply){.status = 501, .outcome = "outdated"}, &v));
-    assert_false(judge_probe(
-        &(struct judge_reply){.status = 503, .outcome = "not-started", .body = ""}, &v));
-    assert_false(judge_probe(&(struct judge_reply){.status = 502, .body = ""}, &v));
-    assert_int_equal(v.class, JUDGE_NOT_STARTED);
+    struct outcome_verdict v;
+    assert_true(outcome_needs_probe(&(struct outcome_call){.action = true, .keyless = true}));
+    assert_true(outcome_needs_probe(&(struct outcome_call){.action = true}));
+    assert_true(outcome_needs_probe(&(struct outcome_call){.action = true, .reads = true}));
+    assert_false(outcome_needs_probe(&(struct outcome_call){.keyless = true}));
+    assert_true(
+        outcome_classify_probe(&(struct outcome_reply){.status = 501, .outcome = "outdated"}, &v));
+    assert_false(outcome_classify_probe(
+        &(struct outcome_reply){.status = 503, .outcome = "not-started", .body = ""}, &v));
+    assert_false(outcome_classify_probe(&(struct outcome_reply){.status = 502, .body = ""}, &v));
+    assert_int_equal(v.class, OUTCOME_NOT_STARTED);
 }
 
 int main(void) {

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 #include "proto/refusals.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -27,29 +27,30 @@ static const struct policy defaults = {.attempts = 3,
                                        .retry_for_s = 100,
                                        .on_unusable = POLICY_UNUSABLE_HOLD};
 
-static struct judge_verdict verdict_with(struct judge_reply reply, const struct policy *policy) {
-    struct judge_verdict v;
+static struct outcome_verdict verdict_with(struct outcome_reply reply,
+                                           const struct policy *policy) {
+    struct outcome_verdict v;
     reply.body = reply.body ? reply.body : "";
     reply.body_bytes = strlen(reply.body);
     reply.text = "broken";
     reply.wanted_type = reply.wanted_type ? reply.wanted_type : JSON;
-    judge_reply(&reply, policy, &v);
+    outcome_classify(&reply, policy, &v);
     return v;
 }
 
-static struct judge_verdict verdict_of(struct judge_reply reply) {
+static struct outcome_verdict verdict_of(struct outcome_reply reply) {
     return verdict_with(reply, &defaults);
 }
 
 struct row {
-    struct judge_reply reply;
-    enum judge_class class;
+    struct outcome_reply reply;
+    enum outcome_class class;
     uint32_t code;
 };
 
 static void check_rows(const struct row *rows, size_t count, const struct policy *policy) {
     for (size_t i = 0; i < count; i++) {
-        struct judge_verdict v = verdict_with(rows[i].reply, policy);
+        struct outcome_verdict v = verdict_with(rows[i].reply, policy);
         if (v.class != rows[i].class || v.code != rows[i].code)
             fail_msg("row %zu, status %ld: class %d, code %s", i, rows[i].reply.status, v.class,
                      mrn_code_text(v.code));
@@ -64,46 +65,48 @@ static void check_rows(const struct row *rows, size_t count, const struct policy
 static void test_rest_classes(void **state) {
     (void)state;
     static const struct row rows[] = {
-        {{REST(200, "application/vnd.api+json; ext=a", "{}")}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{REST(200, "text/html", " \n")}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{REST(200, "text/plain", "OK")}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
+        {{REST(200, "application/vnd.api+json; ext=a", "{}")}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{REST(200, "text/html", " \n")}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{REST(200, "text/plain", "OK")}, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL},
         {{REST(400, JSON, "{\"code\":\"canceled\"}")},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_INVALID_ARGUMENT},
-        {{REST(400, JSON, "{}"), .replayed = "true"}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
-        {{REST(500, JSON, "{}"), .replayed = "true"}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{REST(400, JSON, "{}"), .replayed = "true"}, OUTCOME_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(500, JSON, "{}"), .replayed = "true"}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
         {{REST(200, "text/plain", "OK"), .unread = true, .ended_by_close = true},
-         JUDGE_SUCCESS,
+         OUTCOME_SUCCESS,
          MRN_CODE_OK},
         {{REST(201, JSON, "{"), .unread = true, .error = MRN_ERR_TOO_LARGE},
-         JUDGE_SUCCESS,
+         OUTCOME_SUCCESS,
          MRN_CODE_OK},
-        {{REST(500, "text/plain", "OK"), .unread = true}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
-        {{REST(402, JSON, "{}")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(500, "text/plain", "OK"), .unread = true}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{REST(402, JSON, "{}")}, OUTCOME_REFUSED, MRN_CODE_FAILED_PRECONDITION},
         {{REST(422, "application/problem+json", "[]")},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_INVALID_ARGUMENT},
-        {{REST(402, JSON, "{")}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
-        {{REST(402, "text/html", "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
-        {{REST(402, JSON, "{}"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
-        {{CODED(404, "not_found"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
+        {{REST(402, JSON, "{")}, OUTCOME_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(402, "text/html", "{}")}, OUTCOME_TURNED_AWAY, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(402, JSON, "{}"), .keyless = true},
+         OUTCOME_TURNED_AWAY,
+         MRN_CODE_FAILED_PRECONDITION},
+        {{CODED(404, "not_found"), .keyless = true}, OUTCOME_TURNED_AWAY, MRN_CODE_NOT_FOUND},
         {{CODED(409, "aborted"), .outcome = "refused", .keyless = true},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_ABORTED},
         {{REST(402, JSON, "{}"), .outcome = "none"},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_FAILED_PRECONDITION},
-        {{REST(404, JSON, "{\"code\":\"not_found\"}")}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
-        {{REST(409, JSON, "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
+        {{REST(404, JSON, "{\"code\":\"not_found\"}")}, OUTCOME_TURNED_AWAY, MRN_CODE_NOT_FOUND},
+        {{REST(409, JSON, "{}")}, OUTCOME_TURNED_AWAY, MRN_CODE_ABORTED},
         {{REST(409, JSON, "{\"code\":\"already_exists\"}"), .outcome = "refused"},
-         JUDGE_REFUSED,
+         OUTCOME_REFUSED,
          MRN_CODE_ALREADY_EXISTS},
-        {{REST(403, JSON, "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
+        {{REST(403, JSON, "{}")}, OUTCOME_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
         {{REST(500, JSON, "{\"code\":\"failed_precondition\"}")},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
         {{REST(400, "application/problem+json", "{"), .error = MRN_ERR_TOO_LARGE},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
     };
     check_rows(rows, COUNT(rows), &defaults);
@@ -114,33 +117,33 @@ static void test_wrong_partition(void **state) {
     (void)state;
     static const struct row rows[] = {
         {{CODED(421, "unimplemented"), .outcome = "none", .transaction = "7"},
-         JUDGE_NOT_STARTED,
+         OUTCOME_NOT_STARTED,
          MRN_CODE_UNAVAILABLE},
-        {{REST(421, JSON, "{}"), .outcome = "none"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE}};
+        {{REST(421, JSON, "{}"), .outcome = "none"}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE}};
     struct policy declares = defaults;
     declares.statuses[421 - POLICY_STATUS_FIRST] = 1 + MRN_CODE_NOT_FOUND;
     check_rows(rows, COUNT(rows), &defaults);
     check_rows(rows, COUNT(rows), &declares);
-    assert_int_equal(verdict_of((struct judge_reply){.status = 421}).class, JUDGE_TURNED_AWAY);
+    assert_int_equal(verdict_of((struct outcome_reply){.status = 421}).class, OUTCOME_TURNED_AWAY);
 }
 
 /* A proxy may have sent the request twice, and returned the second response. */
 static void test_a_partition_that_is_busy_leaves_the_call_in_doubt(void **state) {
     (void)state;
-    struct judge_reply replies[] = {
+    struct outcome_reply replies[] = {
         {CODED(421, "unimplemented"), .outcome = "none"},
         {CODED(429, "resource_exhausted"), .outcome = "none"},
         {CODED(503, "unavailable"), .outcome = "none", .retry_after = "1"}};
     for (size_t n = 0; n < 2 * COUNT(replies); n++) {
         const bool partition = replies[n / 2].partition = n % 2;
-        const struct judge_verdict v = verdict_of(replies[n / 2]);
-        struct judge_call call = {.attempts = defaults.attempts};
-        const enum judge_action action = judge_conclude(&call, &defaults, &v).action;
-        assert_int_equal(v.class, JUDGE_NOT_STARTED);
-        assert_int_equal(judge_outcome_of(&call, action, &v, 10),
-                         partition ? JUDGE_OUTCOME_UNKNOWN : JUDGE_OUTCOME_NOT_DONE);
+        const struct outcome_verdict v = verdict_of(replies[n / 2]);
+        struct outcome_call call = {.attempts = defaults.attempts};
+        const enum outcome_action action = outcome_conclude(&call, &defaults, &v).action;
+        assert_int_equal(v.class, OUTCOME_NOT_STARTED);
+        assert_int_equal(outcome_to_wire(&call, action, &v, 10),
+                         partition ? OUTCOME_WIRE_UNKNOWN : OUTCOME_WIRE_NOT_DONE);
     }
-    const struct judge_reply unreachable = {.error = MRN_ERR_UNAVAILABLE, .partition = true};
+    const struct outcome_reply unreachable = {.error = MRN_ERR_UNAVAILABLE, .partition = true};
     assert_false(verdict_of(unreachable).may_be_resent);
 }
 
@@ -153,14 +156,14 @@ static void test_unknowable_outcomes_are_held(void **state) {
     struct policy declares = defaults;
     declares.statuses[400 - POLICY_STATUS_FIRST] = 1 + MRN_CODE_INVALID_ARGUMENT;
     for (unsigned n = 0; n < 16; n++) {
-        const struct judge_reply reply = {.status = 400,
-                                          .type = JSON,
-                                          .body = bodies[n & 1],
-                                          .outcome = n & 2 ? "refused" : "none",
-                                          .rest = n & 4};
-        const struct judge_verdict v = verdict_with(reply, &declares);
-        struct judge_call call = {.attempts = 1, .in_doubt = n & 8};
-        assert_int_equal(judge_conclude(&call, &declares, &v).action, JUDGE_HOLD_UNKNOWABLE);
+        const struct outcome_reply reply = {.status = 400,
+                                            .type = JSON,
+                                            .body = bodies[n & 1],
+                                            .outcome = n & 2 ? "refused" : "none",
+                                            .rest = n & 4};
+        const struct outcome_verdict v = verdict_with(reply, &declares);
+        struct outcome_call call = {.attempts = 1, .in_doubt = n & 8};
+        assert_int_equal(outcome_conclude(&call, &declares, &v).action, OUTCOME_HOLD_UNKNOWABLE);
     }
 }
 
@@ -186,8 +189,8 @@ static void test_rest_messages(void **state) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct policy policy = defaults;
         snprintf(policy.error_message, sizeof policy.error_message, "%s", rows[i].path);
-        struct judge_verdict v =
-            verdict_with((struct judge_reply){REST(400, rows[i].type, rows[i].body)}, &policy);
+        struct outcome_verdict v =
+            verdict_with((struct outcome_reply){REST(400, rows[i].type, rows[i].body)}, &policy);
         assert_string_equal(v.message, rows[i].message);
     }
 }
@@ -197,43 +200,43 @@ static void test_rest_messages(void **state) {
 static void test_incomplete_responses(void **state) {
     (void)state;
     static const struct row rows[] = {
-        {{.error = MRN_ERR_UNAVAILABLE}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{.error = MRN_ERR_TIMEOUT}, JUDGE_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
-        {{.error = MRN_ERR_UNKNOWN_OUTCOME}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
-        {{.error = MRN_ERR_UNKNOWN_OUTCOME, .status = 200}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{.error = MRN_ERR_UNAVAILABLE}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{.error = MRN_ERR_TIMEOUT}, OUTCOME_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
+        {{.error = MRN_ERR_UNKNOWN_OUTCOME}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{.error = MRN_ERR_UNKNOWN_OUTCOME, .status = 200}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
         {{.error = MRN_ERR_UNKNOWN_OUTCOME, CODED(400, "not_found"), .outcome = "refused"},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
-        {{.status = 200, .ended_by_close = true}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{.status = 200, .ended_by_close = true}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
         {{.status = 200, .type = JSON, .body = "{\"a\":", .ended_by_close = true},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
         {{.status = 200,
           .type = PROTO,
           .wanted_type = PROTO,
           .body = "\x10\x01",
           .ended_by_close = true},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
         {{.status = 404, .body = "<html>", .ended_by_close = true},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
         {{.status = 200,
           .type = JSON,
           .body = "{\"a\":18446744073709551615}",
           .ended_by_close = true},
-         JUDGE_SUCCESS,
+         OUTCOME_SUCCESS,
          MRN_CODE_OK},
-        {{CODED(400, "aborted"), .ended_by_close = true}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
+        {{CODED(400, "aborted"), .ended_by_close = true}, OUTCOME_TURNED_AWAY, MRN_CODE_ABORTED},
         /* Too long to read. */
         {{.error = MRN_ERR_TOO_LARGE, .status = 201, .type = JSON},
-         JUDGE_UNUSABLE,
+         OUTCOME_UNUSABLE,
          MRN_CODE_RESOURCE_EXHAUSTED},
         {{.error = MRN_ERR_TOO_LARGE, .status = 404, .type = "text/html"},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_UNIMPLEMENTED},
         {{.error = MRN_ERR_TOO_LARGE, .status = 404, .type = JSON},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
     };
     check_rows(rows, COUNT(rows), &defaults);
@@ -246,18 +249,18 @@ static void test_explicit_outcomes(void **state) {
     policy.statuses[9] = 1 + MRN_CODE_ALREADY_EXISTS;
     policy.statuses[29] = 1 + MRN_CODE_RESOURCE_EXHAUSTED;
     static const struct row rows[] = {
-        {{CODED(503, "unavailable"), .outcome = "refused"}, JUDGE_REFUSED, MRN_CODE_UNAVAILABLE},
-        {{CODED(500, "internal"), .outcome = "Refused"}, JUDGE_REFUSED, MRN_CODE_INTERNAL},
-        {{CODED(499, "canceled"), .outcome = "refused"}, JUDGE_REFUSED, MRN_CODE_CANCELED},
-        {{.status = 500, .outcome = "refused"}, JUDGE_REFUSED, MRN_CODE_UNKNOWN},
-        {{.status = 200, .outcome = "refused"}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{.status = 404, .type = "text/html", .body = "<html>"}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{CODED(409, "unknown"), .retry_after = "1"}, JUDGE_REFUSED, MRN_CODE_ALREADY_EXISTS},
-        {{.status = 429}, JUDGE_REFUSED, MRN_CODE_RESOURCE_EXHAUSTED},
+        {{CODED(503, "unavailable"), .outcome = "refused"}, OUTCOME_REFUSED, MRN_CODE_UNAVAILABLE},
+        {{CODED(500, "internal"), .outcome = "Refused"}, OUTCOME_REFUSED, MRN_CODE_INTERNAL},
+        {{CODED(499, "canceled"), .outcome = "refused"}, OUTCOME_REFUSED, MRN_CODE_CANCELED},
+        {{.status = 500, .outcome = "refused"}, OUTCOME_REFUSED, MRN_CODE_UNKNOWN},
+        {{.status = 200, .outcome = "refused"}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{.status = 404, .type = "text/html", .body = "<html>"}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{CODED(409, "unknown"), .retry_after = "1"}, OUTCOME_REFUSED, MRN_CODE_ALREADY_EXISTS},
+        {{.status = 429}, OUTCOME_REFUSED, MRN_CODE_RESOURCE_EXHAUSTED},
         {{CODED(400, "invalid_argument"), .outcome = "none"},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_INVALID_ARGUMENT},
-        {{CODED(500, "data_loss"), .outcome = "none"}, JUDGE_UNKNOWN, MRN_CODE_DATA_LOSS},
+        {{CODED(500, "data_loss"), .outcome = "none"}, OUTCOME_UNKNOWN, MRN_CODE_DATA_LOSS},
     };
     check_rows(rows, COUNT(rows), &policy);
     assert_false(verdict_with(rows[5].reply, &policy).has_body);
@@ -267,18 +270,18 @@ static void test_successes(void **state) {
     (void)state;
     static const struct row rows[] = {
         {{.status = 200, .type = JSON ";charset=utf-8", .encoding = "identity", .body = "{}"},
-         JUDGE_SUCCESS,
+         OUTCOME_SUCCESS,
          MRN_CODE_OK},
-        {{.status = 204}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{.status = 202, .type = "text/plain"}, JUDGE_SUCCESS, MRN_CODE_OK},
-        {{.status = 200, .type = "text/html", .body = "ok"}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
-        {{.status = 200, .type = JSON "p", .body = "{}"}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
-        {{.status = 200, .body = "{}"}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
+        {{.status = 204}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{.status = 202, .type = "text/plain"}, OUTCOME_SUCCESS, MRN_CODE_OK},
+        {{.status = 200, .type = "text/html", .body = "ok"}, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL},
+        {{.status = 200, .type = JSON "p", .body = "{}"}, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL},
+        {{.status = 200, .body = "{}"}, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL},
         {{.status = 200, .type = JSON, .wanted_type = PROTO, .body = "{}"},
-         JUDGE_UNUSABLE,
+         OUTCOME_UNUSABLE,
          MRN_CODE_INTERNAL},
         {{.status = 200, .type = JSON, .encoding = "gzip", .body = "x"},
-         JUDGE_UNUSABLE,
+         OUTCOME_UNUSABLE,
          MRN_CODE_INTERNAL},
     };
     check_rows(rows, COUNT(rows), &defaults);
@@ -295,31 +298,31 @@ static void test_every_bare_status(void **state) {
     (void)state;
     static const long not_started[] = {408, 425, 429, 0}, away[] = {301, 307, 308, 501, 505, 0};
     for (long status = 200; status <= 599; status++) {
-        enum judge_class wanted = status < 300                 ? JUDGE_SUCCESS
-                                  : is_in(status, not_started) ? JUDGE_NOT_STARTED
-                                  : is_in(status, away) || (status / 100 == 4 && status != 499)
-                                      ? JUDGE_TURNED_AWAY
-                                      : JUDGE_UNKNOWN;
-        struct judge_verdict v = verdict_of((struct judge_reply){.status = status});
+        enum outcome_class wanted = status < 300                 ? OUTCOME_SUCCESS
+                                    : is_in(status, not_started) ? OUTCOME_NOT_STARTED
+                                    : is_in(status, away) || (status / 100 == 4 && status != 499)
+                                        ? OUTCOME_TURNED_AWAY
+                                        : OUTCOME_UNKNOWN;
+        struct outcome_verdict v = verdict_of((struct outcome_reply){.status = status});
         if (v.class != wanted || (v.code == MRN_CODE_OK) != (status < 300))
             fail_msg("%ld: class %d, code %u", status, v.class, v.code);
         assert_true(status < 300 || strstr(v.message, "HTTP status"));
     }
     static const struct row rows[] = {
-        {{.status = 400}, JUDGE_TURNED_AWAY, MRN_CODE_INTERNAL},
-        {{.status = 401}, JUDGE_TURNED_AWAY, MRN_CODE_UNAUTHENTICATED},
+        {{.status = 400}, OUTCOME_TURNED_AWAY, MRN_CODE_INTERNAL},
+        {{.status = 401}, OUTCOME_TURNED_AWAY, MRN_CODE_UNAUTHENTICATED},
         {{.status = 403, .type = PROTO, .body = "{\"code\":\"aborted\"}"},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_PERMISSION_DENIED},
-        {{.status = 404}, JUDGE_TURNED_AWAY, MRN_CODE_UNIMPLEMENTED},
-        {{.status = 409}, JUDGE_TURNED_AWAY, MRN_CODE_UNKNOWN},
-        {{.status = 409, .retry_after = "1"}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
-        {{.status = 408}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{.status = 503, .retry_after = "1"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{.status = 404}, OUTCOME_TURNED_AWAY, MRN_CODE_UNIMPLEMENTED},
+        {{.status = 409}, OUTCOME_TURNED_AWAY, MRN_CODE_UNKNOWN},
+        {{.status = 409, .retry_after = "1"}, OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN},
+        {{.status = 408}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{.status = 503, .retry_after = "1"}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
         {{.status = 503, .retry_after = "1", .transaction = "7"},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_UNAVAILABLE},
-        {{.status = 500, .retry_after = "1"}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
+        {{.status = 500, .retry_after = "1"}, OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN},
     };
     check_rows(rows, COUNT(rows), &defaults);
 }
@@ -327,32 +330,32 @@ static void test_every_bare_status(void **state) {
 static void test_every_code(void **state) {
     (void)state;
     static const struct row rows[] = {
-        {{CODED(499, "canceled")}, JUDGE_UNKNOWN, MRN_CODE_CANCELED},
-        {{CODED(500, "unknown")}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
-        {{CODED(400, "invalid_argument")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
-        {{CODED(504, "deadline_exceeded")}, JUDGE_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
-        {{CODED(404, "not_found")}, JUDGE_REFUSED, MRN_CODE_NOT_FOUND},
-        {{CODED(409, "already_exists")}, JUDGE_TURNED_AWAY, MRN_CODE_ALREADY_EXISTS},
-        {{CODED(403, "permission_denied")}, JUDGE_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
-        {{CODED(429, "resource_exhausted")}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{CODED(400, "failed_precondition")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
-        {{CODED(409, "aborted")}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
-        {{CODED(400, "out_of_range")}, JUDGE_TURNED_AWAY, MRN_CODE_OUT_OF_RANGE},
-        {{CODED(501, "unimplemented")}, JUDGE_TURNED_AWAY, MRN_CODE_UNIMPLEMENTED},
-        {{CODED(500, "internal")}, JUDGE_UNKNOWN, MRN_CODE_INTERNAL},
-        {{CODED(503, "unavailable")}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
-        {{CODED(500, "data_loss")}, JUDGE_UNKNOWN, MRN_CODE_DATA_LOSS},
-        {{CODED(401, "unauthenticated")}, JUDGE_TURNED_AWAY, MRN_CODE_UNAUTHENTICATED},
+        {{CODED(499, "canceled")}, OUTCOME_UNKNOWN, MRN_CODE_CANCELED},
+        {{CODED(500, "unknown")}, OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN},
+        {{CODED(400, "invalid_argument")}, OUTCOME_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{CODED(504, "deadline_exceeded")}, OUTCOME_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
+        {{CODED(404, "not_found")}, OUTCOME_REFUSED, MRN_CODE_NOT_FOUND},
+        {{CODED(409, "already_exists")}, OUTCOME_TURNED_AWAY, MRN_CODE_ALREADY_EXISTS},
+        {{CODED(403, "permission_denied")}, OUTCOME_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
+        {{CODED(429, "resource_exhausted")}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{CODED(400, "failed_precondition")}, OUTCOME_REFUSED, MRN_CODE_FAILED_PRECONDITION},
+        {{CODED(409, "aborted")}, OUTCOME_TURNED_AWAY, MRN_CODE_ABORTED},
+        {{CODED(400, "out_of_range")}, OUTCOME_TURNED_AWAY, MRN_CODE_OUT_OF_RANGE},
+        {{CODED(501, "unimplemented")}, OUTCOME_TURNED_AWAY, MRN_CODE_UNIMPLEMENTED},
+        {{CODED(500, "internal")}, OUTCOME_UNKNOWN, MRN_CODE_INTERNAL},
+        {{CODED(503, "unavailable")}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{CODED(500, "data_loss")}, OUTCOME_UNKNOWN, MRN_CODE_DATA_LOSS},
+        {{CODED(401, "unauthenticated")}, OUTCOME_TURNED_AWAY, MRN_CODE_UNAUTHENTICATED},
         /* The statuses of older Connect servers, and codes that contradict their status. */
-        {{CODED(412, "failed_precondition")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
-        {{CODED(408, "deadline_exceeded")}, JUDGE_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
-        {{CODED(400, "internal")}, JUDGE_UNKNOWN, MRN_CODE_INTERNAL},
-        {{CODED(503, "unknown"), .retry_after = "1"}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
-        {{CODED(400, "ok")}, JUDGE_TURNED_AWAY, MRN_CODE_INTERNAL},
-        {{CODED(400, "card_declined")}, JUDGE_TURNED_AWAY, MRN_CODE_INTERNAL},
+        {{CODED(412, "failed_precondition")}, OUTCOME_REFUSED, MRN_CODE_FAILED_PRECONDITION},
+        {{CODED(408, "deadline_exceeded")}, OUTCOME_UNKNOWN, MRN_CODE_DEADLINE_EXCEEDED},
+        {{CODED(400, "internal")}, OUTCOME_UNKNOWN, MRN_CODE_INTERNAL},
+        {{CODED(503, "unknown"), .retry_after = "1"}, OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN},
+        {{CODED(400, "ok")}, OUTCOME_TURNED_AWAY, MRN_CODE_INTERNAL},
+        {{CODED(400, "card_declined")}, OUTCOME_TURNED_AWAY, MRN_CODE_INTERNAL},
     };
     check_rows(rows, COUNT(rows), &defaults);
-    struct judge_verdict v = verdict_of((struct judge_reply){
+    struct outcome_verdict v = verdict_of((struct outcome_reply){
         .status = 400,
         .type = JSON "; charset=utf-8",
         .body = "{\"code\":\"failed_precondition\",\"message\":\"no \\u20ac\\u001b\"}"});
@@ -366,17 +369,20 @@ static void test_retryable_statuses(void **state) {
     struct policy policy = defaults;
     policy.statuses[503 - POLICY_STATUS_FIRST] = POLICY_NOT_STARTED;
     const struct row rows[] = {
-        {{REST(403, JSON, "{}"), .retry_after = "1"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{REST(400, JSON, "{}"), .retry_after = "1"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{REST(403, JSON, "{}"), .remaining = "0"}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{REST(403, JSON, "{}"), .remaining = "7"}, JUDGE_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
-        {{REST(404, JSON, "{}"), .remaining = "0"}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
-        {{.status = 503}, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE},
-        {{.status = 503, .transaction = "7"}, JUDGE_UNKNOWN, MRN_CODE_UNAVAILABLE},
-        {{.status = 529}, JUDGE_UNKNOWN, MRN_CODE_UNKNOWN},
+        {{REST(403, JSON, "{}"), .retry_after = "1"}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(400, JSON, "{}"), .retry_after = "1"}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(403, JSON, "{}"), .remaining = "0"}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{REST(403, JSON, "{}"), .remaining = "7"},
+         OUTCOME_TURNED_AWAY,
+         MRN_CODE_PERMISSION_DENIED},
+        {{REST(404, JSON, "{}"), .remaining = "0"}, OUTCOME_TURNED_AWAY, MRN_CODE_NOT_FOUND},
+        {{.status = 503}, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE},
+        {{.status = 503, .transaction = "7"}, OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE},
+        {{.status = 529}, OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN},
     };
     check_rows(rows, COUNT(rows), &policy);
-    struct judge_reply limited = {.status = 403, .remaining = "0", .reset = "1060", .now_s = 1000};
+    struct outcome_reply limited = {
+        .status = 403, .remaining = "0", .reset = "1060", .now_s = 1000};
     assert_int_equal(verdict_of(limited).retry_after_ms, 60000);
     limited.remaining = "1";
     assert_int_equal(verdict_of(limited).retry_after_ms, 0);
@@ -399,51 +405,51 @@ static void test_retry_after(void **state) {
                 {"-1", NULL, 0},
                 {"soon", NULL, 0}};
     for (size_t i = 0; i < COUNT(rows); i++) {
-        const struct judge_reply reply = {.status = 429,
-                                          .retry_after = rows[i].retry_after,
-                                          .date = rows[i].date,
-                                          .now_s = 1000000000}; /* 2001-09-09 01:46:40 */
+        const struct outcome_reply reply = {.status = 429,
+                                            .retry_after = rows[i].retry_after,
+                                            .date = rows[i].date,
+                                            .now_s = 1000000000}; /* 2001-09-09 01:46:40 */
         assert_int_equal(verdict_of(reply).retry_after_ms, rows[i].ms);
     }
 }
 
 static void test_backoff(void **state) {
     (void)state;
-    const struct judge_verdict none = {0}, later = {.retry_after_ms = 90000};
-    assert_int_equal(judge_pause_ms(&none, 1, &defaults), 500);
-    assert_int_equal(judge_pause_ms(&none, 3, &defaults), 2000);
-    assert_int_equal(judge_pause_ms(&none, 1000, &defaults), 60000);
-    assert_int_equal(judge_pause_ms(&later, 1, &defaults), 90000);
+    const struct outcome_verdict none = {0}, later = {.retry_after_ms = 90000};
+    assert_int_equal(outcome_pause_ms(&none, 1, &defaults), 500);
+    assert_int_equal(outcome_pause_ms(&none, 3, &defaults), 2000);
+    assert_int_equal(outcome_pause_ms(&none, 1000, &defaults), 60000);
+    assert_int_equal(outcome_pause_ms(&later, 1, &defaults), 90000);
 }
 
 /* ---- what follows ---- */
 
-static enum judge_action after(struct judge_call call, enum judge_class class) {
-    return judge_after(&call, &defaults, class);
+static enum outcome_action after(struct outcome_call call, enum outcome_class class) {
+    return outcome_after_attempt(&call, &defaults, class);
 }
 
 static void test_every_cell(void **state) {
     (void)state;
     static const struct {
-        enum judge_class class;
-        enum judge_action first, last, first_in_doubt, last_in_doubt, first_read, last_read;
+        enum outcome_class class;
+        enum outcome_action first, last, first_in_doubt, last_in_doubt, first_read, last_read;
     } rows[] = {
-        {JUDGE_UNKNOWN, JUDGE_SEND, JUDGE_RETURN, JUDGE_SEND, JUDGE_RETURN, JUDGE_SEND,
-         JUDGE_DELIVER},
-        {JUDGE_SUCCESS, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER,
-         JUDGE_DELIVER},
-        {JUDGE_REFUSED, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER, JUDGE_DELIVER,
-         JUDGE_DELIVER},
-        {JUDGE_UNUSABLE, JUDGE_HOLD_UNUSABLE, JUDGE_HOLD_UNUSABLE, JUDGE_HOLD_UNUSABLE,
-         JUDGE_HOLD_UNUSABLE, JUDGE_SEND, JUDGE_DELIVER},
-        {JUDGE_NOT_STARTED, JUDGE_SEND, JUDGE_FAIL_IF_UNSENT, JUDGE_SEND, JUDGE_RETURN, JUDGE_SEND,
-         JUDGE_DELIVER},
-        {JUDGE_TURNED_AWAY, JUDGE_FAIL_IF_UNSENT, JUDGE_FAIL_IF_UNSENT, JUDGE_SEND, JUDGE_RETURN,
-         JUDGE_DELIVER, JUDGE_DELIVER},
+        {OUTCOME_UNKNOWN, OUTCOME_SEND, OUTCOME_RETURN, OUTCOME_SEND, OUTCOME_RETURN, OUTCOME_SEND,
+         OUTCOME_DELIVER},
+        {OUTCOME_SUCCESS, OUTCOME_DELIVER, OUTCOME_DELIVER, OUTCOME_DELIVER, OUTCOME_DELIVER,
+         OUTCOME_DELIVER, OUTCOME_DELIVER},
+        {OUTCOME_REFUSED, OUTCOME_DELIVER, OUTCOME_DELIVER, OUTCOME_DELIVER, OUTCOME_DELIVER,
+         OUTCOME_DELIVER, OUTCOME_DELIVER},
+        {OUTCOME_UNUSABLE, OUTCOME_HOLD_UNUSABLE, OUTCOME_HOLD_UNUSABLE, OUTCOME_HOLD_UNUSABLE,
+         OUTCOME_HOLD_UNUSABLE, OUTCOME_SEND, OUTCOME_DELIVER},
+        {OUTCOME_NOT_STARTED, OUTCOME_SEND, OUTCOME_FAIL_IF_UNSENT, OUTCOME_SEND, OUTCOME_RETURN,
+         OUTCOME_SEND, OUTCOME_DELIVER},
+        {OUTCOME_TURNED_AWAY, OUTCOME_FAIL_IF_UNSENT, OUTCOME_FAIL_IF_UNSENT, OUTCOME_SEND,
+         OUTCOME_RETURN, OUTCOME_DELIVER, OUTCOME_DELIVER},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
-        enum judge_class class = rows[i].class;
-        struct judge_call first = {.attempts = 1}, last = {.attempts = defaults.attempts};
+        enum outcome_class class = rows[i].class;
+        struct outcome_call first = {.attempts = 1}, last = {.attempts = defaults.attempts};
         assert_int_equal(after(first, class), rows[i].first);
         assert_int_equal(after(last, class), rows[i].last);
         first.in_doubt = last.in_doubt = true;
@@ -451,7 +457,7 @@ static void test_every_cell(void **state) {
         assert_int_equal(after(last, class), rows[i].last_in_doubt);
         first.reads = last.reads = first.keyless = last.keyless = true;
         first.age_s = last.age_s = defaults.retry_for_s;
-        assert_int_equal(judge_before(&first, &defaults), JUDGE_SEND);
+        assert_int_equal(outcome_before_attempt(&first, &defaults), OUTCOME_SEND);
         assert_int_equal(after(first, class), rows[i].first_read);
         assert_int_equal(after(last, class), rows[i].last_read);
     }
@@ -461,35 +467,38 @@ static void test_holds_and_releases(void **state) {
     (void)state;
     enum { HOLD = POLICY_UNUSABLE_HOLD, EMPTY, RETRY };
     static const struct {
-        struct judge_call call;
+        struct outcome_call call;
         uint32_t on_unusable;
-        enum judge_action action;
+        enum outcome_action action;
     } rows[] = {
-        {{.age_s = 100, .keyless = true}, HOLD, JUDGE_SEND},
-        {{.in_doubt = true, .age_s = 99}, HOLD, JUDGE_SEND},
-        {{.in_doubt = true, .age_s = 100}, EMPTY, JUDGE_HOLD_EXPIRED},
-        {{.in_doubt = true, .keyless = true}, RETRY, JUDGE_HOLD_KEYLESS},
-        {{.in_doubt = true, .keyless = true, .age_s = 100, .forced = true}, HOLD, JUDGE_SEND},
-        {{.in_doubt = true, .held = JUDGE_HELD_UNUSABLE}, HOLD, JUDGE_KEEP_HELD},
-        {{.in_doubt = true, .held = JUDGE_HELD_UNUSABLE, .age_s = 100}, EMPTY, JUDGE_DELIVER_EMPTY},
-        {{.in_doubt = true, .held = JUDGE_HELD_UNUSABLE}, RETRY, JUDGE_SEND},
-        {{.in_doubt = true, .held = JUDGE_HELD_UNUSABLE, .age_s = 100}, RETRY, JUDGE_KEEP_HELD},
+        {{.age_s = 100, .keyless = true}, HOLD, OUTCOME_SEND},
+        {{.in_doubt = true, .age_s = 99}, HOLD, OUTCOME_SEND},
+        {{.in_doubt = true, .age_s = 100}, EMPTY, OUTCOME_HOLD_EXPIRED},
+        {{.in_doubt = true, .keyless = true}, RETRY, OUTCOME_HOLD_KEYLESS},
+        {{.in_doubt = true, .keyless = true, .age_s = 100, .forced = true}, HOLD, OUTCOME_SEND},
+        {{.in_doubt = true, .held = OUTCOME_HELD_UNUSABLE}, HOLD, OUTCOME_KEEP_HELD},
+        {{.in_doubt = true, .held = OUTCOME_HELD_UNUSABLE, .age_s = 100},
+         EMPTY,
+         OUTCOME_DELIVER_EMPTY},
+        {{.in_doubt = true, .held = OUTCOME_HELD_UNUSABLE}, RETRY, OUTCOME_SEND},
+        {{.in_doubt = true, .held = OUTCOME_HELD_UNUSABLE, .age_s = 100}, RETRY, OUTCOME_KEEP_HELD},
         /* Nobody knows that this call succeeded. Only a higher retry-for-s releases it. */
-        {{.in_doubt = true, .held = JUDGE_HELD_IN_DOUBT, .age_s = 100}, EMPTY, JUDGE_KEEP_HELD},
-        {{.in_doubt = true, .held = JUDGE_HELD_IN_DOUBT, .age_s = 99}, HOLD, JUDGE_SEND},
+        {{.in_doubt = true, .held = OUTCOME_HELD_IN_DOUBT, .age_s = 100}, EMPTY, OUTCOME_KEEP_HELD},
+        {{.in_doubt = true, .held = OUTCOME_HELD_IN_DOUBT, .age_s = 99}, HOLD, OUTCOME_SEND},
     };
     struct policy policy = defaults;
     for (size_t i = 0; i < COUNT(rows); i++) {
         policy.on_unusable = rows[i].on_unusable;
-        if (judge_before(&rows[i].call, &policy) != rows[i].action)
-            fail_msg("row %zu: action %d", i, judge_before(&rows[i].call, &policy));
+        if (outcome_before_attempt(&rows[i].call, &policy) != rows[i].action)
+            fail_msg("row %zu: action %d", i, outcome_before_attempt(&rows[i].call, &policy));
     }
-    const struct judge_call forced = {
+    const struct outcome_call forced = {
         .in_doubt = true, .forced = true, .age_s = 100, .attempts = 1};
-    assert_int_equal(after(forced, JUDGE_NOT_STARTED), JUDGE_HOLD_EXPIRED);
-    assert_int_equal(after((struct judge_call){.keyless = true}, JUDGE_UNKNOWN),
-                     JUDGE_HOLD_KEYLESS);
-    assert_int_equal(after((struct judge_call){.keyless = true}, JUDGE_NOT_STARTED), JUDGE_SEND);
+    assert_int_equal(after(forced, OUTCOME_NOT_STARTED), OUTCOME_HOLD_EXPIRED);
+    assert_int_equal(after((struct outcome_call){.keyless = true}, OUTCOME_UNKNOWN),
+                     OUTCOME_HOLD_KEYLESS);
+    assert_int_equal(after((struct outcome_call){.keyless = true}, OUTCOME_NOT_STARTED),
+                     OUTCOME_SEND);
 }
 
 static void test_waiting_for_a_service(void **state) {
@@ -497,32 +506,32 @@ static void test_waiting_for_a_service(void **state) {
     struct policy policy = defaults;
     policy.wait_for_s = 60;
     for (int reads = 0; reads < 2; reads++) {
-        enum judge_action fails = reads ? JUDGE_DELIVER : JUDGE_FAIL_IF_UNSENT;
-        struct judge_call call = {.reads = reads, .attempts = policy.attempts, .waited_s = 59};
-        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), JUDGE_SEND);
-        assert_int_equal(judge_after(&call, &policy, JUDGE_TURNED_AWAY), fails);
+        enum outcome_action fails = reads ? OUTCOME_DELIVER : OUTCOME_FAIL_IF_UNSENT;
+        struct outcome_call call = {.reads = reads, .attempts = policy.attempts, .waited_s = 59};
+        assert_int_equal(outcome_after_attempt(&call, &policy, OUTCOME_NOT_STARTED), OUTCOME_SEND);
+        assert_int_equal(outcome_after_attempt(&call, &policy, OUTCOME_TURNED_AWAY), fails);
         call.waited_s++;
-        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), fails);
+        assert_int_equal(outcome_after_attempt(&call, &policy, OUTCOME_NOT_STARTED), fails);
         call.attempts--;
-        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), JUDGE_SEND);
+        assert_int_equal(outcome_after_attempt(&call, &policy, OUTCOME_NOT_STARTED), OUTCOME_SEND);
     }
 }
 
 static void test_probes_during_an_outage(void **state) {
     (void)state;
     static const struct {
-        enum judge_class class;
+        enum outcome_class class;
         uint64_t now_ms, probe_ms; /* 0: it is not probing */
-    } rows[] = {{JUDGE_NOT_STARTED, 1000, 0},      {JUDGE_UNKNOWN, 1000, 0},
-                {JUDGE_NOT_STARTED, 2000, 0},      {JUDGE_NOT_STARTED, 2000, 0},
-                {JUDGE_NOT_STARTED, 2000, 0},      {JUDGE_NOT_STARTED, 2000, 0},
-                {JUDGE_NOT_STARTED, 2000, 2500},   {JUDGE_NOT_STARTED, 3000, 4000},
-                {JUDGE_NOT_STARTED, 61999, 64999}, {JUDGE_NOT_STARTED, 62000, 0}};
+    } rows[] = {{OUTCOME_NOT_STARTED, 1000, 0},      {OUTCOME_UNKNOWN, 1000, 0},
+                {OUTCOME_NOT_STARTED, 2000, 0},      {OUTCOME_NOT_STARTED, 2000, 0},
+                {OUTCOME_NOT_STARTED, 2000, 0},      {OUTCOME_NOT_STARTED, 2000, 0},
+                {OUTCOME_NOT_STARTED, 2000, 2500},   {OUTCOME_NOT_STARTED, 3000, 4000},
+                {OUTCOME_NOT_STARTED, 61999, 64999}, {OUTCOME_NOT_STARTED, 62000, 0}};
     struct policy policy = defaults;
-    struct judge_outage outage = {0};
+    struct outcome_outage outage = {0};
     policy.wait_for_s = 60;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        judge_outage_add(&outage, &policy, rows[i].class, rows[i].now_ms);
+        outcome_outage_add(&outage, &policy, rows[i].class, rows[i].now_ms);
         assert_int_equal(outage.probing ? outage.probe_ms : 0, rows[i].probe_ms);
     }
 }
@@ -531,24 +540,24 @@ static void test_probes_during_an_outage(void **state) {
  * one without a key. */
 static void test_no_sequence_loses_doubt(void **state) {
     (void)state;
-    const unsigned classes = JUDGE_TURNED_AWAY + 1;
+    const unsigned classes = OUTCOME_TURNED_AWAY + 1;
     struct policy policy = defaults;
     for (unsigned n = 0; n < 3 * 2 * classes * classes * classes * classes; n++) {
-        struct judge_call call = {.keyless = n % 2};
+        struct outcome_call call = {.keyless = n % 2};
         policy.on_unusable = POLICY_UNUSABLE_HOLD + n / 2 % 3;
-        enum judge_action action = JUDGE_SEND;
+        enum outcome_action action = OUTCOME_SEND;
         bool may_be_done = false;
         for (unsigned rest = n / 6; call.attempts < 4; rest /= classes) {
-            enum judge_class class = rest % classes;
+            enum outcome_class class = rest % classes;
             assert_false(may_be_done && call.keyless);
             call.attempts++;
-            action = judge_after(&call, &policy, class);
-            may_be_done |= class == JUDGE_UNKNOWN || class == JUDGE_UNUSABLE;
-            assert_false(may_be_done && action == JUDGE_FAIL_IF_UNSENT);
-            assert_int_equal(action == JUDGE_DELIVER,
-                             class == JUDGE_SUCCESS || class == JUDGE_REFUSED);
-            assert_true(action != JUDGE_DELIVER_EMPTY || class == JUDGE_UNUSABLE);
-            if (action != JUDGE_SEND && action != JUDGE_RETURN)
+            action = outcome_after_attempt(&call, &policy, class);
+            may_be_done |= class == OUTCOME_UNKNOWN || class == OUTCOME_UNUSABLE;
+            assert_false(may_be_done && action == OUTCOME_FAIL_IF_UNSENT);
+            assert_int_equal(action == OUTCOME_DELIVER,
+                             class == OUTCOME_SUCCESS || class == OUTCOME_REFUSED);
+            assert_true(action != OUTCOME_DELIVER_EMPTY || class == OUTCOME_UNUSABLE);
+            if (action != OUTCOME_SEND && action != OUTCOME_RETURN)
                 break;
         }
     }
@@ -559,24 +568,24 @@ static void test_no_sequence_loses_doubt(void **state) {
 static void test_action_classes(void **state) {
     (void)state;
     static const struct row rows[] = {
-        {{.action = true, .status = 200, .outcome = "done"}, JUDGE_SUCCESS, MRN_CODE_OK},
+        {{.action = true, .status = 200, .outcome = "done"}, OUTCOME_SUCCESS, MRN_CODE_OK},
         {{.action = true, CODED(500, "internal"), .outcome = "failed"},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_INTERNAL},
         {{.action = true, CODED(404, "not_found"), .outcome = "failed-final"},
-         JUDGE_REFUSED,
+         OUTCOME_REFUSED,
          MRN_CODE_NOT_FOUND},
         {{.action = true, CODED(404, "not_found"), .outcome = "failed-final", .keyless = true},
-         JUDGE_TURNED_AWAY,
+         OUTCOME_TURNED_AWAY,
          MRN_CODE_NOT_FOUND},
         {{.action = true, CODED(501, "unimplemented"), .outcome = "outdated"},
-         JUDGE_NOT_STARTED,
+         OUTCOME_NOT_STARTED,
          MRN_CODE_UNAVAILABLE},
         {{.action = true, CODED(503, "unavailable"), .outcome = "not-started"},
-         JUDGE_NOT_STARTED,
+         OUTCOME_NOT_STARTED,
          MRN_CODE_UNAVAILABLE},
         {{.action = true, CODED(400, "aborted"), .outcome = "of a later release"},
-         JUDGE_UNKNOWN,
+         OUTCOME_UNKNOWN,
          MRN_CODE_ABORTED},
     };
     check_rows(rows, COUNT(rows), &defaults);
@@ -585,14 +594,14 @@ static void test_action_classes(void **state) {
 static void test_only_a_worker_ends_an_action(void **state) {
     (void)state;
     for (long status = 200; status < 600; status++) {
-        struct judge_reply reply = {
+        struct outcome_reply reply = {
             .action = true, .unread = true, CODED(status, "failed_precondition")};
-        enum judge_class class = verdict_of(reply).class;
-        assert_true(class == JUDGE_UNKNOWN ||
-                    (class == JUDGE_NOT_STARTED && status > 300 && status != 500 && status != 502 &&
-                     status != 503 && status != 504));
+        enum outcome_class class = verdict_of(reply).class;
+        assert_true(class == OUTCOME_UNKNOWN ||
+                    (class == OUTCOME_NOT_STARTED && status > 300 && status != 500 &&
+                     status != 502 && status != 503 && status != 504));
         reply.withheld = true;
-        assert_int_equal(verdict_of(reply).class, JUDGE_NOT_STARTED);
+        assert_int_equal(verdict_of(reply).class, OUTCOME_NOT_STARTED);
     }
 }
 

@@ -1,4 +1,4 @@
-#include "gateway/outside/judge.h"
+#include "gateway/outside/outcome.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@
 #define OUTAGE_ATTEMPTS 5
 #define RETURN_PAUSE_MIN_MS 1000
 
-static void classify(struct judge_verdict *v, enum judge_class class, uint32_t code) {
+static void classify(struct outcome_verdict *v, enum outcome_class class, uint32_t code) {
     v->class = class;
     v->code = code;
 }
@@ -31,7 +31,7 @@ static bool type_is(const char *type, const char *wanted) {
 }
 
 /* REST services also use types such as application/problem+json. */
-static bool has_json_type(const struct judge_reply *r) {
+static bool has_json_type(const struct outcome_reply *r) {
     static const char suffix[] = "+json";
     size_t length = r->rest && r->type ? strcspn(r->type, "; \t") : 0;
     return type_is(r->type, "application/json") ||
@@ -62,18 +62,18 @@ static bool parse_date(const char *text, int64_t *ret_s) {
     return false;
 }
 
-static bool is_out_of_quota(const struct judge_reply *r) {
+static bool is_out_of_quota(const struct outcome_reply *r) {
     return (r->status == 403 || r->status == 429) && header_is(r->remaining, "0");
 }
 
 /* Services also use this header for a duration, or for milliseconds. Those are ignored. */
-static bool parse_reset(const struct judge_reply *r, int64_t *ret_s) {
+static bool parse_reset(const struct outcome_reply *r, int64_t *ret_s) {
     *ret_s = r->reset && is_out_of_quota(r) ? strtoll(r->reset, NULL, 10) : 0;
     return *ret_s > 0 && *ret_s <= UINT32_MAX;
 }
 
 /* A date is measured against the service's own Date header, so the two clocks need not agree. */
-static uint64_t retry_after_ms(const struct judge_reply *r) {
+static uint64_t retry_after_ms(const struct outcome_reply *r) {
     int64_t until_s, now_s = r->now_s;
     uint64_t seconds = 0;
     if (r->retry_after && *r->retry_after >= '0' && *r->retry_after <= '9')
@@ -88,7 +88,7 @@ static uint64_t retry_after_ms(const struct judge_reply *r) {
 /* ---- incomplete responses ---- */
 
 /* Returns the body's root if it is `expected` to be JSON, and is an object or an array. The caller frees `all` in any case. */
-static struct token *parse_body(const struct judge_reply *r, bool expected,
+static struct token *parse_body(const struct outcome_reply *r, bool expected,
                                 struct json_tokens *all) {
     if (!json_tokens_parse(all, r->body, expected ? r->body_bytes : 0, JSON_TOKENS_DEPTH_MAX))
         return NULL;
@@ -96,7 +96,7 @@ static struct token *parse_body(const struct judge_reply *r, bool expected,
                                                                                  : NULL;
 }
 
-static bool is_json(const struct judge_reply *r) {
+static bool is_json(const struct outcome_reply *r) {
     struct json_tokens all;
     bool valid = parse_body(r, true, &all) != NULL;
     json_tokens_free(&all);
@@ -112,7 +112,7 @@ static const char *tls_hint(const char *text) {
 }
 
 /* Returns true if the attempt ended without a complete response. */
-static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *v) {
+static bool judge_incomplete(const struct outcome_reply *r, struct outcome_verdict *v) {
     /* The status alone classifies a long response, except that a JSON error may hold a code. */
     if (r->error == MRN_ERR_TOO_LARGE && (is_success(r->status) || !has_json_type(r)))
         return false;
@@ -125,16 +125,17 @@ static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *
                  "HTTP status %ld: the response may be truncated, because it has neither a "
                  "Content-Length nor chunked encoding",
                  r->status);
-    classify(v, r->error == MRN_ERR_UNAVAILABLE || r->withheld ? JUDGE_NOT_STARTED : JUDGE_UNKNOWN,
+    classify(v,
+             r->error == MRN_ERR_UNAVAILABLE || r->withheld ? OUTCOME_NOT_STARTED : OUTCOME_UNKNOWN,
              r->error == MRN_ERR_TIMEOUT ? MRN_CODE_DEADLINE_EXCEEDED : MRN_CODE_UNAVAILABLE);
     return true;
 }
 
 /* ---- 2xx ---- */
 
-static void judge_success(const struct judge_reply *r, struct judge_verdict *v) {
+static void judge_success(const struct outcome_reply *r, struct outcome_verdict *v) {
     bool has_body = r->body_bytes > (r->rest && !r->raw ? strspn(r->body, " \t\r\n") : 0);
-    classify(v, JUDGE_UNUSABLE, MRN_CODE_INTERNAL);
+    classify(v, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL);
     if (r->error) {
         v->code = MRN_CODE_RESOURCE_EXHAUSTED;
         snprintf(v->message, sizeof v->message, "the response body is longer than %u bytes",
@@ -147,7 +148,7 @@ static void judge_success(const struct judge_reply *r, struct judge_verdict *v) 
         snprintf(v->message, sizeof v->message, "the response has Content-Type %.100s, not %s",
                  r->type ? r->type : "(none)", r->wanted_type);
     else {
-        classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
+        classify(v, OUTCOME_SUCCESS, MRN_CODE_OK);
         v->has_body = has_body;
     }
 }
@@ -192,13 +193,13 @@ static uint32_t code_in(struct token *body) {
     return code;
 }
 
-static void describe_status(const struct judge_reply *r, struct judge_verdict *v) {
+static void describe_status(const struct outcome_reply *r, struct outcome_verdict *v) {
     snprintf(v->message, sizeof v->message, "HTTP status %ld%s%.200s", r->status,
              r->location ? ", to " : "", r->location ? r->location : "");
 }
 
 /* Reads {"code": "...", "message": "..."}. */
-static struct error read_connect_error(const struct judge_reply *r, struct judge_verdict *v) {
+static struct error read_connect_error(const struct outcome_reply *r, struct outcome_verdict *v) {
     struct json_tokens all;
     struct token *body = parse_body(r, type_is(r->type, "application/json"), &all);
     if (all.duplicate)
@@ -253,8 +254,8 @@ static const char *string_at(struct token *value, const char *path) {
     return value && value->length_bytes ? token_string(value) : NULL;
 }
 
-static void read_rest_message(const struct judge_reply *r, struct token *body, const char *path,
-                              struct judge_verdict *v) {
+static void read_rest_message(const struct outcome_reply *r, struct token *body, const char *path,
+                              struct outcome_verdict *v) {
     /* Stripe and Google; RFC 9457; OAuth2; JSON:API; and the plain forms that many others use. */
     static const char *const paths[] = {
         "error.message",   "detail",           "error_description", "message",  "error",
@@ -273,8 +274,8 @@ static void read_rest_message(const struct judge_reply *r, struct token *body, c
 }
 
 /* A `code` in the body is the service's own, unless the service is a maroon cluster. */
-static struct error read_rest_error(const struct judge_reply *r, const struct policy *policy,
-                                    struct judge_verdict *v) {
+static struct error read_rest_error(const struct outcome_reply *r, const struct policy *policy,
+                                    struct outcome_verdict *v) {
     struct json_tokens all;
     struct token *body = parse_body(r, has_json_type(r), &all);
     uint32_t code = r->outcome ? code_in(body) : MRN_CODE_OK;
@@ -287,36 +288,36 @@ static struct error read_rest_error(const struct judge_reply *r, const struct po
 }
 
 /* 499 and a 409 with Retry-After mean that the request is, or was, being processed. */
-static bool is_rejected(const struct judge_reply *r) {
+static bool is_rejected(const struct outcome_reply *r) {
     return r->status >= 400 && r->status < 499 && !(r->status == 409 && r->retry_after);
 }
 
 /* A maroon gateway that is stopping also sends 503 with Retry-After for transactions in flight. */
-static bool is_not_started(const struct judge_reply *r) {
+static bool is_not_started(const struct outcome_reply *r) {
     return r->status == 408 || r->status == 425 || r->status == 429 || is_out_of_quota(r) ||
            (r->retry_after && !r->transaction && (r->status == 503 || is_rejected(r)));
 }
 
 /* The request has reached the wrong partition, which knows nothing of earlier attempts. No `status` can
  * make that final. */
-static bool is_misdirected(const struct judge_reply *r) {
+static bool is_misdirected(const struct outcome_reply *r) {
     return r->status == 421 && header_is(r->outcome, "none");
 }
 
 /* A maroon cluster has, or may have, executed a request with this key, and cannot return its result. No
  * `status` can make that final, nor the `refused` of older gateways. */
-static bool is_unknowable(const struct judge_reply *r, const char *message) {
+static bool is_unknowable(const struct outcome_reply *r, const char *message) {
     return r->outcome &&
            (!strcmp(message, REFUSAL_KEY_REUSED) || !strcmp(message, REFUSAL_KEY_FORGOTTEN) ||
             !strcmp(message, REFUSAL_KEY_OTHER_CALLER));
 }
 
 /* The service has stored this error under the key, so every attempt has had the same result. */
-static bool is_replayed(const struct judge_reply *r) {
+static bool is_replayed(const struct outcome_reply *r) {
     return is_rejected(r) && header_is(r->replayed, "true");
 }
 
-static bool is_turned_away(const struct judge_reply *r) {
+static bool is_turned_away(const struct outcome_reply *r) {
     long status = r->status;
     return status == 301 || status == 307 || status == 308 || status == 501 || status == 505 ||
            is_rejected(r);
@@ -324,43 +325,43 @@ static bool is_turned_away(const struct judge_reply *r) {
 
 /* Without a key, the service judges a retry afresh: it may refuse a second DELETE because the first one
  * succeeded. Such a refusal speaks for the latest attempt only. */
-static enum judge_class class_of_refusal(const struct judge_reply *r) {
-    return r->keyless ? JUDGE_TURNED_AWAY : JUDGE_REFUSED;
+static enum outcome_class class_of_refusal(const struct outcome_reply *r) {
+    return r->keyless ? OUTCOME_TURNED_AWAY : OUTCOME_REFUSED;
 }
 
-static void judge_error(const struct judge_reply *r, const struct policy *policy,
-                        struct judge_verdict *v) {
+static void judge_error(const struct outcome_reply *r, const struct policy *policy,
+                        struct outcome_verdict *v) {
     const struct error error = r->rest ? read_rest_error(r, policy, v) : read_connect_error(r, v);
     uint32_t code = error.code;
     long index = r->status - POLICY_STATUS_FIRST;
     uint32_t declared = index >= 0 && index < POLICY_STATUS_COUNT ? policy->statuses[index] : 0;
     v->unknowable = is_unknowable(r, v->message);
     if (v->unknowable)
-        classify(v, JUDGE_UNKNOWN, code);
+        classify(v, OUTCOME_UNKNOWN, code);
     else if (is_misdirected(r))
-        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+        classify(v, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (declared == 1 + MRN_CODE_OK || (r->status == 304 && r->conditional)) {
-        classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
+        classify(v, OUTCOME_SUCCESS, MRN_CODE_OK);
         *v->message = '\0';
     } else if (declared && declared != POLICY_NOT_STARTED)
-        classify(v, JUDGE_REFUSED, declared - 1);
+        classify(v, OUTCOME_REFUSED, declared - 1);
     else if (header_is(r->outcome, "refused"))
         classify(v, class_of_refusal(r), code);
     else if (error.leaves_outcome_open)
-        classify(v, JUDGE_UNKNOWN, code);
+        classify(v, OUTCOME_UNKNOWN, code);
     else if (is_not_started(r) || (declared && !r->transaction))
-        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+        classify(v, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if ((error.is_decision || is_replayed(r)) && !header_is(r->outcome, "none"))
         classify(v, class_of_refusal(r), code);
     else
-        classify(v, is_turned_away(r) ? JUDGE_TURNED_AWAY : JUDGE_UNKNOWN, code);
+        classify(v, is_turned_away(r) ? OUTCOME_TURNED_AWAY : OUTCOME_UNKNOWN, code);
 }
 
 /* ---- actions ---- */
 
 /* A response without one of the worker's outcomes comes from a proxy, or from another server. It can
  * prove that the action did not start, but it never ends a call. */
-static void judge_worker(const struct judge_reply *r, struct judge_verdict *v) {
+static void judge_worker(const struct outcome_reply *r, struct outcome_verdict *v) {
     if (header_is(r->outcome, "done")) {
         judge_success(r, v);
         return;
@@ -372,24 +373,24 @@ static void judge_worker(const struct judge_reply *r, struct judge_verdict *v) {
         header_is(r->outcome, "unknown") &&
         (strstr(v->message, REFUSAL_KEY_FORGOTTEN) || strstr(v->message, REFUSAL_KEY_OTHER_CALLER));
     if (r->withheld || v->outdated || header_is(r->outcome, "not-started"))
-        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+        classify(v, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (header_is(r->outcome, "failed"))
-        classify(v, JUDGE_TURNED_AWAY, error.code);
+        classify(v, OUTCOME_TURNED_AWAY, error.code);
     else if (header_is(r->outcome, "failed-final"))
         classify(v, class_of_refusal(r), error.code);
     else if (header_is(r->outcome, "unusable"))
-        classify(v, JUDGE_UNUSABLE, MRN_CODE_INTERNAL);
+        classify(v, OUTCOME_UNUSABLE, MRN_CODE_INTERNAL);
     else if (!r->outcome && (is_not_started(r) || is_turned_away(r)))
-        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+        classify(v, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else
-        classify(v, JUDGE_UNKNOWN, error.code);
+        classify(v, OUTCOME_UNKNOWN, error.code);
 }
 
-void judge_reply(const struct judge_reply *r, const struct policy *policy,
-                 struct judge_verdict *v) {
+void outcome_classify(const struct outcome_reply *r, const struct policy *policy,
+                      struct outcome_verdict *v) {
     memset(v, 0, sizeof *v);
     if (r->unread && is_success(r->status) && !r->action) {
-        classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
+        classify(v, OUTCOME_SUCCESS, MRN_CODE_OK);
         return;
     }
     bool complete = !judge_incomplete(r, v);
@@ -402,26 +403,26 @@ void judge_reply(const struct judge_reply *r, const struct policy *policy,
     v->retry_after_ms = retry_after_ms(r);
     text_clean_string(v->message);
 
-    const bool unknown = v->class == JUDGE_UNKNOWN;
+    const bool unknown = v->class == OUTCOME_UNKNOWN;
     v->throttled =
-        (unknown || v->class == JUDGE_NOT_STARTED) && (r->status == 429 || r->status == 503);
-    v->of_key = r->has_queue_key && complete && !r->action && v->class == JUDGE_NOT_STARTED;
+        (unknown || v->class == OUTCOME_NOT_STARTED) && (r->status == 429 || r->status == 503);
+    v->of_key = r->has_queue_key && complete && !r->action && v->class == OUTCOME_NOT_STARTED;
     /* Every partition is known to recognize a retry, so its calls need not trust the proxies on the way. */
-    v->may_be_resent = r->partition && r->outcome && !r->keyless && v->class == JUDGE_NOT_STARTED;
+    v->may_be_resent = r->partition && r->outcome && !r->keyless && v->class == OUTCOME_NOT_STARTED;
     v->timed_out = r->error == MRN_ERR_TIMEOUT;
     /* A proxy reports its own broken connection as 502 or 503. */
     v->crashed = r->action && unknown && !r->outcome &&
                  (r->error == MRN_ERR_UNKNOWN_OUTCOME || r->status == 502 || r->status == 503);
 }
 
-bool judge_probe(const struct judge_reply *r, struct judge_verdict *v) {
+bool outcome_classify_probe(const struct outcome_reply *r, struct outcome_verdict *v) {
     memset(v, 0, sizeof *v);
     if (r->outcome && !header_is(r->outcome, "not-started"))
         return true;
 
     if (!judge_incomplete(r, v))
         (void)read_connect_error(r, v);
-    classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+    classify(v, OUTCOME_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     v->retry_after_ms = retry_after_ms(r);
     text_clean_string(v->message);
     return false;
@@ -429,55 +430,56 @@ bool judge_probe(const struct judge_reply *r, struct judge_verdict *v) {
 
 /* ---- the call ---- */
 
-enum judge_action judge_before(const struct judge_call *call, const struct policy *policy) {
-    if (call->held == JUDGE_HELD_UNUSABLE && policy->on_unusable == POLICY_UNUSABLE_EMPTY)
-        return JUDGE_DELIVER_EMPTY;
+enum outcome_action outcome_before_attempt(const struct outcome_call *call,
+                                           const struct policy *policy) {
+    if (call->held == OUTCOME_HELD_UNUSABLE && policy->on_unusable == POLICY_UNUSABLE_EMPTY)
+        return OUTCOME_DELIVER_EMPTY;
     if (call->reads || call->forced || !call->in_doubt)
-        return JUDGE_SEND;
+        return OUTCOME_SEND;
     bool expired = call->age_s >= policy->retry_for_s;
     /* This hold stays as it is: it records that the work was done. */
-    if (call->held == JUDGE_HELD_UNUSABLE &&
+    if (call->held == OUTCOME_HELD_UNUSABLE &&
         (policy->on_unusable != POLICY_UNUSABLE_RETRY || expired || call->keyless))
-        return JUDGE_KEEP_HELD;
+        return OUTCOME_KEEP_HELD;
     if (!expired && !call->keyless)
-        return JUDGE_SEND;
+        return OUTCOME_SEND;
     if (call->held)
-        return JUDGE_KEEP_HELD;
-    return call->keyless ? JUDGE_HOLD_KEYLESS : JUDGE_HOLD_EXPIRED;
+        return OUTCOME_KEEP_HELD;
+    return call->keyless ? OUTCOME_HOLD_KEYLESS : OUTCOME_HOLD_EXPIRED;
 }
 
-enum judge_action judge_after(struct judge_call *call, const struct policy *policy,
-                              enum judge_class class) {
+enum outcome_action outcome_after_attempt(struct outcome_call *call, const struct policy *policy,
+                                          enum outcome_class class) {
     bool last = call->attempts >= policy->attempts;
-    bool waits = class == JUDGE_NOT_STARTED && call->waited_s < policy->wait_for_s;
-    bool fails = (last && !waits) || class == JUDGE_TURNED_AWAY;
-    call->held = JUDGE_NOT_HELD;
+    bool waits = class == OUTCOME_NOT_STARTED && call->waited_s < policy->wait_for_s;
+    bool fails = (last && !waits) || class == OUTCOME_TURNED_AWAY;
+    call->held = OUTCOME_NOT_HELD;
     call->forced = false;
-    if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED)
-        return JUDGE_DELIVER;
-    if (class == JUDGE_UNUSABLE && policy->on_unusable == POLICY_UNUSABLE_EMPTY)
-        return JUDGE_DELIVER_EMPTY;
+    if (class == OUTCOME_SUCCESS || class == OUTCOME_REFUSED)
+        return OUTCOME_DELIVER;
+    if (class == OUTCOME_UNUSABLE && policy->on_unusable == POLICY_UNUSABLE_EMPTY)
+        return OUTCOME_DELIVER_EMPTY;
     if (call->reads)
-        return fails ? JUDGE_DELIVER : JUDGE_SEND;
-    call->in_doubt |= class == JUDGE_UNKNOWN || class == JUDGE_UNUSABLE;
+        return fails ? OUTCOME_DELIVER : OUTCOME_SEND;
+    call->in_doubt |= class == OUTCOME_UNKNOWN || class == OUTCOME_UNUSABLE;
     if (!call->in_doubt)
-        return fails ? JUDGE_FAIL_IF_UNSENT : JUDGE_SEND;
-    enum judge_action next = judge_before(call, policy);
-    if (class == JUDGE_UNUSABLE &&
-        (policy->on_unusable != POLICY_UNUSABLE_RETRY || next != JUDGE_SEND))
-        return JUDGE_HOLD_UNUSABLE;
-    return next == JUDGE_SEND && last ? JUDGE_RETURN : next;
+        return fails ? OUTCOME_FAIL_IF_UNSENT : OUTCOME_SEND;
+    enum outcome_action next = outcome_before_attempt(call, policy);
+    if (class == OUTCOME_UNUSABLE &&
+        (policy->on_unusable != POLICY_UNUSABLE_RETRY || next != OUTCOME_SEND))
+        return OUTCOME_HOLD_UNUSABLE;
+    return next == OUTCOME_SEND && last ? OUTCOME_RETURN : next;
 }
 
-uint64_t judge_pause_ms(const struct judge_verdict *v, uint32_t attempts,
-                        const struct policy *policy) {
+uint64_t outcome_pause_ms(const struct outcome_verdict *v, uint32_t attempts,
+                          const struct policy *policy) {
     uint32_t doublings = attempts > 1 ? attempts - 1 : 0;
     uint64_t pause_ms = (uint64_t)policy->pause_ms << (doublings < 24 ? doublings : 24);
     pause_ms = pause_ms < policy->pause_max_ms ? pause_ms : policy->pause_max_ms;
     return v->retry_after_ms > pause_ms ? v->retry_after_ms : pause_ms;
 }
 
-bool judge_needs_probe(const struct judge_call *call) {
+bool outcome_needs_probe(const struct outcome_call *call) {
     return call->action && !MUTANT(saga_probe_skipped);
 }
 
@@ -485,76 +487,77 @@ bool judge_needs_probe(const struct judge_call *call) {
 
 /* The attempt does not count, and an operator's release stays valid. An outage limits the attempts while
  * workers are down; an outdated worker keeps serving other calls, so this one backs off by itself. */
-static struct judge_report await_worker(struct judge_call *call, const struct policy *policy,
-                                        const struct judge_verdict *v) {
+static struct outcome_report await_worker(struct outcome_call *call, const struct policy *policy,
+                                          const struct outcome_verdict *v) {
     const uint64_t pause_ms = v->outdated ? call->waited_s * 1000 / 4 : v->retry_after_ms;
-    const struct judge_verdict capped = {
+    const struct outcome_verdict capped = {
         .retry_after_ms = pause_ms < ACTIONS_PAUSE_MAX_MS ? pause_ms : ACTIONS_PAUSE_MAX_MS};
     call->attempts--;
-    return (struct judge_report){.action = JUDGE_SEND,
-                                 .awaits_worker = true,
-                                 .retry_after_ms = judge_pause_ms(&capped, 0, policy)};
+    return (struct outcome_report){.action = OUTCOME_SEND,
+                                   .awaits_worker = true,
+                                   .retry_after_ms = outcome_pause_ms(&capped, 0, policy)};
 }
 
 /* Lengthens the backoff by up to half. Calls that failed together would otherwise retry together, and
  * overload the service again after each pause. */
-static uint64_t jittered_pause_ms(const struct judge_call *call, const struct policy *policy,
-                                  const struct judge_verdict *v) {
+static uint64_t jittered_pause_ms(const struct outcome_call *call, const struct policy *policy,
+                                  const struct outcome_verdict *v) {
     const uint64_t share = (call->id * UINT64_C(0x9e3779b97f4a7c15)) >> 48; /* of 2^16 */
     struct policy own = *policy;
     own.pause_ms += (uint32_t)((policy->pause_ms / 2 * share) >> 16);
-    return judge_pause_ms(v, call->attempts, &own);
+    return outcome_pause_ms(v, call->attempts, &own);
 }
 
-struct judge_report judge_conclude(struct judge_call *call, const struct policy *policy,
-                                   const struct judge_verdict *v) {
-    if (call->action && v->class == JUDGE_NOT_STARTED && call->waited_s < policy->wait_for_s)
+struct outcome_report outcome_conclude(struct outcome_call *call, const struct policy *policy,
+                                       const struct outcome_verdict *v) {
+    if (call->action && v->class == OUTCOME_NOT_STARTED && call->waited_s < policy->wait_for_s)
         return await_worker(call, policy, v);
 
     call->attempts -= v->excused;
-    call->may_be_done |= !call->reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE ||
-                                          v->may_be_resent);
+    call->may_be_done |= !call->reads && (v->class == OUTCOME_UNKNOWN ||
+                                          v->class == OUTCOME_UNUSABLE || v->may_be_resent);
     call->in_doubt |= call->may_be_done;
-    struct judge_report report = {.action = judge_after(call, policy, v->class),
-                                  .counts = !v->excused};
+    struct outcome_report report = {.action = outcome_after_attempt(call, policy, v->class),
+                                    .counts = !v->excused};
     if (v->unknowable && !call->reads)
-        report.action = JUDGE_HOLD_UNKNOWABLE;
-    if (report.action == JUDGE_SEND || report.action == JUDGE_RETURN)
+        report.action = OUTCOME_HOLD_UNKNOWABLE;
+    if (report.action == OUTCOME_SEND || report.action == OUTCOME_RETURN)
         report.retry_after_ms = jittered_pause_ms(call, policy, v);
-    if (report.action == JUDGE_RETURN && report.retry_after_ms < RETURN_PAUSE_MIN_MS)
+    if (report.action == OUTCOME_RETURN && report.retry_after_ms < RETURN_PAUSE_MIN_MS)
         report.retry_after_ms = RETURN_PAUSE_MIN_MS;
     return report;
 }
 
-enum judge_outcome judge_outcome_of(const struct judge_call *call, enum judge_action action,
-                                    const struct judge_verdict *v, uint32_t level) {
-    const bool fault = v && level_has(level, FEATURE_DECISIONS) &&
-                       (v->unsendable || v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
-    const enum judge_outcome doubt = v && v->crashed && level_has(level, FEATURE_SETTLED_WRITES)
-                                         ? JUDGE_OUTCOME_CRASHED
-                                         : JUDGE_OUTCOME_UNKNOWN;
+enum outcome_wire outcome_to_wire(const struct outcome_call *call, enum outcome_action action,
+                                  const struct outcome_verdict *v, uint32_t level) {
+    const bool fault =
+        v && level_has(level, FEATURE_DECISIONS) &&
+        (v->unsendable || v->class == OUTCOME_UNKNOWN || v->class == OUTCOME_UNUSABLE);
+    const enum outcome_wire doubt = v && v->crashed && level_has(level, FEATURE_SETTLED_WRITES)
+                                        ? OUTCOME_WIRE_CRASHED
+                                        : OUTCOME_WIRE_UNKNOWN;
     switch (action) {
-    case JUDGE_SEND: return call->may_be_done ? doubt : JUDGE_OUTCOME_LEFT;
-    case JUDGE_RETURN: return doubt;
-    case JUDGE_DELIVER: return fault ? JUDGE_OUTCOME_FAULT : JUDGE_OUTCOME_ANSWERED;
-    case JUDGE_DELIVER_EMPTY: return JUDGE_OUTCOME_ANSWERED;
-    case JUDGE_FAIL_IF_UNSENT: return fault ? JUDGE_OUTCOME_FAULT : JUDGE_OUTCOME_NOT_DONE;
-    case JUDGE_HOLD_UNUSABLE:
-    case JUDGE_HOLD_EXPIRED:
-    case JUDGE_HOLD_KEYLESS:
-    case JUDGE_HOLD_UNKNOWABLE:
-    case JUDGE_KEEP_HELD: break;
+    case OUTCOME_SEND: return call->may_be_done ? doubt : OUTCOME_WIRE_LEFT;
+    case OUTCOME_RETURN: return doubt;
+    case OUTCOME_DELIVER: return fault ? OUTCOME_WIRE_FAULT : OUTCOME_WIRE_ANSWERED;
+    case OUTCOME_DELIVER_EMPTY: return OUTCOME_WIRE_ANSWERED;
+    case OUTCOME_FAIL_IF_UNSENT: return fault ? OUTCOME_WIRE_FAULT : OUTCOME_WIRE_NOT_DONE;
+    case OUTCOME_HOLD_UNUSABLE:
+    case OUTCOME_HOLD_EXPIRED:
+    case OUTCOME_HOLD_KEYLESS:
+    case OUTCOME_HOLD_UNKNOWABLE:
+    case OUTCOME_KEEP_HELD: break;
     }
-    return JUDGE_OUTCOME_UNKNOWN;
+    return OUTCOME_WIRE_UNKNOWN;
 }
 
 /* ---- outages ---- */
 
 /* The pause between probes equals the length of the outage so far, so it doubles. */
-void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
-                      enum judge_class class, uint64_t now_ms) {
-    if (class != JUDGE_NOT_STARTED) {
-        *outage = (struct judge_outage){0};
+void outcome_outage_add(struct outcome_outage *outage, const struct policy *policy,
+                        enum outcome_class class, uint64_t now_ms) {
+    if (class != OUTCOME_NOT_STARTED) {
+        *outage = (struct outcome_outage){0};
         return;
     }
     if (outage->attempts++ == 0)
@@ -562,7 +565,7 @@ void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
     uint64_t length_ms = now_ms - outage->since_ms;
     uint64_t pause_ms = length_ms > policy->pause_ms ? length_ms : policy->pause_ms;
     pause_ms = pause_ms < policy->pause_max_ms ? pause_ms : policy->pause_max_ms;
-    pause_ms = pause_ms < JUDGE_OUTAGE_PAUSE_MAX_MS ? pause_ms : JUDGE_OUTAGE_PAUSE_MAX_MS;
+    pause_ms = pause_ms < OUTCOME_OUTAGE_PAUSE_MAX_MS ? pause_ms : OUTCOME_OUTAGE_PAUSE_MAX_MS;
     outage->probing = outage->attempts >= OUTAGE_ATTEMPTS && length_ms / 1000 < policy->wait_for_s;
     outage->probe_ms = now_ms + pause_ms;
 }
