@@ -10,7 +10,7 @@
 #include "applications/applications.h"
 #include "common/clock.h"
 #include "config/config.h"
-#include "dataplane/stages/machines.h"
+#include "dataplane/stages/compiler.h"
 #include "reader/nodes.h"
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
@@ -30,7 +30,7 @@
 
 struct executor {
     struct reader *reader;
-    struct machines *machines;
+    struct compiler_thread *compiler;
     uint64_t modules_due_ms;
     bool prepares;
     uint64_t reclaim_due_ms;
@@ -43,16 +43,16 @@ struct executor {
 
 /* ---- modules ---- */
 
-static enum machines_verdict check_module(const void *file, size_t file_bytes,
-                                          char ret_error[MACHINES_ERROR_BYTES]) {
+static enum compiler_verdict check_module(const void *file, size_t file_bytes,
+                                          char ret_error[COMPILER_ERROR_BYTES]) {
     enum wasm_verdict verdict = wasm_check(file, file_bytes, ret_error);
-    return verdict == WASM_RIGHT   ? MACHINES_RIGHT
-           : verdict == WASM_WRONG ? MACHINES_REFUSED
-                                   : MACHINES_LATER;
+    return verdict == WASM_RIGHT   ? COMPILER_RIGHT
+           : verdict == WASM_WRONG ? COMPILER_REFUSED
+                                   : COMPILER_LATER;
 }
 
 static void *open_module(const void *file, size_t file_bytes, const char *directory,
-                         char ret_error[MACHINES_ERROR_BYTES]) {
+                         char ret_error[COMPILER_ERROR_BYTES]) {
     return wasm_open_as(file, file_bytes, directory, WASM_START_QUICK_THEN_OPTIMIZE, ret_error);
 }
 
@@ -70,15 +70,15 @@ static const char *update_modules(struct executor *executor) {
     const void *file;
     uint32_t file_bytes, count = 0;
     for (uint32_t i = 0; runtime_code_wanted(runtime, i, &hash, &file, &file_bytes); i++) {
-        machines_want(executor->machines, &hash, file, file_bytes);
-        problem = problem && *problem ? problem : machines_error(executor->machines, &hash);
+        compiler_want(executor->compiler, &hash, file, file_bytes);
+        problem = problem && *problem ? problem : compiler_error(executor->compiler, &hash);
     }
     if (!problem)
-        machines_clean(executor->machines);
+        compiler_clean(executor->compiler);
     for (uint32_t place = 0; place < RUNTIME_VERSIONS_MAX; place++)
         if (runtime_version_at(runtime, place, &code))
             kept[count++] = code.hash;
-    machines_keep_only(executor->machines, kept, count);
+    compiler_keep_only(executor->compiler, kept, count);
     return problem;
 }
 
@@ -116,7 +116,7 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
     config.configuration_id = head->configuration_id;
     config.genesis_hash = genesis_hash ? *genesis_hash : head->origin;
     config.applications = applications_list(&config.application_count);
-    config.machine = runtime_wasm_machine(machines_find, machines_refused, executor->machines);
+    config.machine = runtime_wasm_machine(compiler_find, compiler_refused, executor->compiler);
     config.key_files = executor->reader->key_files;
     int error = runtime_open(&config, ret_runtime);
     if (error) {
@@ -380,12 +380,12 @@ const struct wire_hash *executor_result_hash(const struct executor *executor, ui
 }
 
 struct executor *executor_open(struct reader *reader) {
-    static const struct machines_maker maker = {check_module, open_module, close_module,
+    static const struct compiler_maker maker = {check_module, open_module, close_module,
                                                 wasm_clean};
     char directory[sizeof reader->config->data_dir + sizeof "/code"];
     struct executor *executor = calloc(1, sizeof *executor);
     snprintf(directory, sizeof directory, "%s/code", reader->config->data_dir);
-    if (!executor || machines_open(&maker, directory, &executor->machines)) {
+    if (!executor || compiler_open(&maker, directory, &executor->compiler)) {
         free(executor);
         return NULL;
     }
@@ -409,6 +409,6 @@ void executor_close(struct executor *executor) {
         return;
     executor_unload(executor);
     key_files_close(executor->reader->key_files);
-    machines_close(executor->machines);
+    compiler_close(executor->compiler);
     free(executor);
 }

@@ -2,7 +2,7 @@
 reader_view_sources = files('nodes_view.c', 'membership.c', 'verifier.c')
 reader_sources = reader_view_sources + files('main.c', 'reader.c', 'nodes.c', 'follower.c', 'executor.c', 'checkpoints.c',
   'backfill.c', 'server.c', 'guard.c', 'request.c', 'room.c', 'routes.c', 'status.c', 'tracing.c',
-  '../../dataplane/stages/machines.c', '../../dataplane/stages/snapshots.c', '../../dataplane/stages/snapshot_plan.c')
+  '../../dataplane/stages/compiler.c', '../../dataplane/stages/snapshots.c', '../../dataplane/stages/snapshot_plan.c')
 reader_deps = [common_dep, controlplane_dep, config_dep, version_dep, runtime_dep, wasm_dep, security_dep]
 reader_sources += files('sql/child.c', 'sql/routes.c')
 reader_deps += sql_dep

@@ -7,8 +7,8 @@
 
 #include "common/clock.h"
 #include "common/codes.h"
+#include "dataplane/stages/compiler.h"
 #include "dataplane/stages/internal.h"
-#include "dataplane/stages/machines.h"
 #include "proto/reasons.h"
 #include "runtime/deploy/usage.h"
 #include "runtime/wasm_machine.h"
@@ -19,13 +19,13 @@
 #define PREPARED_ROWS 256 /* between two epochs: some 100 us */
 #define HANDOVER_AFTER_NS UINT64_C(200000000)
 
-static_assert(MACHINES_MAX >= RUNTIME_VERSIONS_NEEDED_MAX + RUNTIME_VERSIONS_MAX,
+static_assert(COMPILER_MODULES_MAX >= RUNTIME_VERSIONS_NEEDED_MAX + RUNTIME_VERSIONS_MAX,
               "and for those that close");
 static_assert(CODES_TEXT_BYTES >= RUNTIME_OUTCOME_TEXT_BYTES, "told as it is");
 
 struct deployed {
-    struct machines *machines;
-    uint32_t machines_news;
+    struct compiler_thread *compiler;
+    uint32_t compiler_news;
     bool has_modules;
     uint64_t look_at_ns, waits_since_ns;
     bool changed; /* since the control plane was told */
@@ -34,19 +34,19 @@ struct deployed {
 
 /* ---- machine code ---- */
 
-static enum machines_verdict machine_check(const void *file, size_t file_bytes,
-                                           char ret_error[MACHINES_ERROR_BYTES]) {
+static enum compiler_verdict machine_check(const void *file, size_t file_bytes,
+                                           char ret_error[COMPILER_ERROR_BYTES]) {
     switch (wasm_check(file, file_bytes, ret_error)) {
-    case WASM_RIGHT: return MACHINES_RIGHT;
-    case WASM_WRONG: return MACHINES_REFUSED;
+    case WASM_RIGHT: return COMPILER_RIGHT;
+    case WASM_WRONG: return COMPILER_REFUSED;
     case WASM_NO_MEMORY: break;
     }
-    return MACHINES_LATER;
+    return COMPILER_LATER;
 }
 
 static void *machine_open(const void *file, size_t file_bytes, const char *directory,
-                          char ret_error[MACHINES_ERROR_BYTES]) {
-    static_assert(MACHINES_ERROR_BYTES >= WASM_ERROR_BYTES, "a sentence of wasm fits");
+                          char ret_error[COMPILER_ERROR_BYTES]) {
+    static_assert(COMPILER_ERROR_BYTES >= WASM_ERROR_BYTES, "a sentence of wasm fits");
     return wasm_open_as(file, file_bytes, directory, WASM_START_QUICK_THEN_OPTIMIZE, ret_error);
 }
 
@@ -55,14 +55,14 @@ static void machine_close(void *machine) {
 }
 
 int stage_deployed_open(struct stage *s) {
-    static const struct machines_maker maker = {machine_check, machine_open, machine_close,
+    static const struct compiler_maker maker = {machine_check, machine_open, machine_close,
                                                 wasm_clean};
     char directory[512];
     struct deployed *d = calloc(1, sizeof *d);
     if (!d)
         return MRN_ERR_NO_MEMORY;
     snprintf(directory, sizeof directory, "%s/code", s->setup.config->data_dir);
-    int error = machines_open(&maker, directory, &d->machines);
+    int error = compiler_open(&maker, directory, &d->compiler);
     if (error)
         free(d);
     else
@@ -73,14 +73,14 @@ int stage_deployed_open(struct stage *s) {
 void stage_deployed_close(struct stage *s) {
     if (!s->execute.deployed)
         return;
-    machines_close(s->execute.deployed->machines);
+    compiler_close(s->execute.deployed->compiler);
     free(s->execute.deployed);
     s->execute.deployed = NULL;
 }
 
 void stage_deployed_machine(struct stage *s, struct runtime_machine *ret_machine) {
     *ret_machine =
-        runtime_wasm_machine(machines_find, machines_refused, s->execute.deployed->machines);
+        runtime_wasm_machine(compiler_find, compiler_refused, s->execute.deployed->compiler);
 }
 
 static void want_machines(struct stage *s) {
@@ -88,10 +88,10 @@ static void want_machines(struct stage *s) {
     const void *file;
     uint32_t file_bytes, count = 0;
     for (; runtime_code_wanted(s->execute.runtime, count, &code, &file, &file_bytes); count++)
-        machines_want(s->execute.deployed->machines, &code, file, file_bytes);
-    machines_keep_only(s->execute.deployed->machines, NULL, 0); /* all needed ones were looked up */
+        compiler_want(s->execute.deployed->compiler, &code, file, file_bytes);
+    compiler_keep_only(s->execute.deployed->compiler, NULL, 0); /* all needed ones were looked up */
     if (!count)
-        machines_clean(s->execute.deployed->machines);
+        compiler_clean(s->execute.deployed->compiler);
 }
 
 /* ---- what the control plane is told ---- */
@@ -107,7 +107,7 @@ static enum codes_status status_of(const struct runtime_version *code) {
 }
 
 static void list_code(struct stage *s, uint32_t place, const struct runtime_version *code) {
-    const struct machines *machines = s->execute.deployed->machines;
+    const struct compiler_thread *compiler = s->execute.deployed->compiler;
     struct codes_entry entry = {
         .hash = code->hash,
         .version = code->version,
@@ -123,10 +123,10 @@ static void list_code(struct stage *s, uint32_t place, const struct runtime_vers
         .ready = code->ready};
     entry.schema.stored =
         runtime_stored_schema(s->execute.runtime, place, &entry.schema.stored_bytes);
-    if (machines_busy(machines, &code->hash)) /* compilers have time limits of their own */
+    if (compiler_busy(compiler, &code->hash)) /* compilers have time limits of their own */
         entry.progress += s->execute.worker->now_ns / LOOK_INTERVAL_NS;
     snprintf(entry.application, sizeof entry.application, "%s", code->application);
-    snprintf(entry.error, sizeof entry.error, "%s", machines_error(machines, &code->hash));
+    snprintf(entry.error, sizeof entry.error, "%s", compiler_error(compiler, &code->hash));
     codes_write_entry(mailbox_codes(s->setup.mailbox), &entry);
 }
 
@@ -143,7 +143,7 @@ static void list_codes(struct stage *s) {
             code.changed_us / 1000000 < unloaded_s)
             unloaded_s = code.changed_us / 1000000;
     }
-    machines_keep_files(s->execute.deployed->machines, now_s - unloaded_s);
+    compiler_keep_files(s->execute.deployed->compiler, now_s - unloaded_s);
 }
 
 static void list_outcomes(struct stage *s, struct codes_page *page) {
@@ -174,7 +174,7 @@ static void look(struct stage *s) {
     if (!page)
         return;
     d->look_at_ns = s->execute.worker->now_ns + LOOK_INTERVAL_NS;
-    d->machines_news = machines_news(d->machines);
+    d->compiler_news = compiler_news(d->compiler);
     list_codes(s);
     want_machines(s);
     list_outcomes(s, page);
@@ -192,7 +192,7 @@ uint32_t stage_deployed_poll(struct stage *s) {
     struct deployed *d = s->execute.deployed;
     if (s->execute.handed_over || !runtime_has(s->execute.runtime, FEATURE_DEPLOYMENTS))
         return 0;
-    if (d->changed || d->machines_news != machines_news(d->machines) ||
+    if (d->changed || d->compiler_news != compiler_news(d->compiler) ||
         (d->has_modules && s->execute.worker->now_ns >= d->look_at_ns))
         look(s);
     if (!d->prepares)

@@ -23,7 +23,7 @@ test('stages_snapshots', executable('test_snapshots', 'test_snapshots.c', object
     include_directories: root_inc, dependencies: [runtime_test_dep, common_dep, threads_dep],
     link_args: ['-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlinkat']),
   suite: 'unit', timeout: 240)
-test('stages_machines', executable('test_machines', 'test_machines.c', objects: stages_lib.extract_objects('machines.c'), include_directories: root_inc,
+test('stages_compiler', executable('test_compiler', 'test_compiler.c', objects: stages_lib.extract_objects('compiler.c'), include_directories: root_inc,
     dependencies: [common_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 60)
 test('stages_long_calls', executable('test_long_calls', 'test_long_calls.c', objects: perf_cluster_objects,

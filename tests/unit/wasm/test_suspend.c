@@ -34,8 +34,8 @@ static uint8_t file[1 << 20];
 static size_t file_bytes;
 static char directory[] = "/tmp/maroon-test-XXXXXX";
 
-enum { MACHINES_MAX = 8 };
-static struct wasm_machine *machines[MACHINES_MAX]; /* of different compilers */
+enum { COMPILER_MODULES_MAX = 8 };
+static struct wasm_machine *machines[COMPILER_MODULES_MAX]; /* of different compilers */
 static uint32_t machine_count;
 
 struct saved {
@@ -77,8 +77,8 @@ static void save(struct wasm_machine *machine, struct saved *ret_saved) {
 /* Suspends the call in all machines, and goes on in another one each time: all save the same, and have
  * the same fuel left. Returns the code. */
 static uint32_t run_suspended(enum method method, uint64_t value, uint64_t other) {
-    static struct saved saved[MACHINES_MAX];
-    uint32_t codes[MACHINES_MAX] = {0};
+    static struct saved saved[COMPILER_MODULES_MAX];
+    uint32_t codes[COMPILER_MODULES_MAX] = {0};
     for (uint32_t i = 0; i < machine_count; i++)
         codes[i] = begin_call(machines[i], method, value, other);
     for (node_waits = 0; codes[0] == WASM_CALL_WAITS; node_waits++) {

@@ -1,4 +1,4 @@
-#include "dataplane/stages/machines.h"
+#include "dataplane/stages/compiler.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -28,13 +28,13 @@ struct machine {
     uint32_t file_bytes;
     void *made;
     bool refused; /* of one that FAILED */
-    bool used;    /* since machines_keep_only; always the stage's */
-    char error[MACHINES_ERROR_BYTES];
+    bool used;    /* since compiler_keep_only; always the stage's */
+    char error[COMPILER_ERROR_BYTES];
     time_t again_s;
 };
 
-struct machines {
-    struct machines_maker maker;
+struct compiler_thread {
+    struct compiler_maker maker;
     char *directory;
     pthread_t thread;
     sem_t work;
@@ -43,7 +43,7 @@ struct machines {
     _Atomic uint64_t files_extra_s;
     time_t clean_at_s;
     uint32_t end; /* the stage's: all places from here on are EMPTY */
-    struct machine all[MACHINES_MAX];
+    struct machine all[COMPILER_MODULES_MAX];
 };
 
 static enum state state_of(const struct machine *m) {
@@ -60,10 +60,10 @@ static time_t now_s(void) {
 
 /* ---- the thread ---- */
 
-static void make(struct machines *machines, struct machine *m) {
-    const struct machines_maker *maker = &machines->maker;
-    m->made = maker->open(m->file, m->file_bytes, machines->directory, m->error);
-    m->refused = !m->made && maker->check(m->file, m->file_bytes, m->error) == MACHINES_REFUSED;
+static void make(struct compiler_thread *compiler, struct machine *m) {
+    const struct compiler_maker *maker = &compiler->maker;
+    m->made = maker->open(m->file, m->file_bytes, compiler->directory, m->error);
+    m->refused = !m->made && maker->check(m->file, m->file_bytes, m->error) == COMPILER_REFUSED;
     if (m->made || m->refused) {
         free(m->file);
         m->file = NULL;
@@ -81,34 +81,34 @@ static void make(struct machines *machines, struct machine *m) {
         m->again_s = now_s() + AGAIN_S;
     }
     hand_over(m, m->made ? READY : FAILED);
-    atomic_fetch_add_explicit(&machines->news, 1, memory_order_release);
+    atomic_fetch_add_explicit(&compiler->news, 1, memory_order_release);
 }
 
-static void end(struct machines *machines, struct machine *m) {
+static void end(struct compiler_thread *compiler, struct machine *m) {
     if (m->made)
-        machines->maker.close(m->made);
+        compiler->maker.close(m->made);
     free(m->file);
     m->made = m->file = NULL;
     hand_over(m, EMPTY);
 }
 
 static void *run(void *argument) {
-    struct machines *machines = argument;
+    struct compiler_thread *compiler = argument;
     /* A deployment or the node's readiness waits for every compilation, so the thread and its
      * compilers keep the node's nice value. SCHED_BATCH only stops them from preempting a stage. */
     const struct sched_param batch = {0};
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &batch);
-    while (!atomic_load(&machines->stop)) {
-        for (uint32_t i = 0; i < MACHINES_MAX && !atomic_load(&machines->stop); i++) {
-            enum state state = state_of(&machines->all[i]);
+    while (!atomic_load(&compiler->stop)) {
+        for (uint32_t i = 0; i < COMPILER_MODULES_MAX && !atomic_load(&compiler->stop); i++) {
+            enum state state = state_of(&compiler->all[i]);
             if (state == WANTED)
-                make(machines, &machines->all[i]);
+                make(compiler, &compiler->all[i]);
             else if (state == OVER)
-                end(machines, &machines->all[i]);
+                end(compiler, &compiler->all[i]);
         }
-        if (atomic_exchange(&machines->clean, false))
-            machines->maker.clean(machines->directory, atomic_load(&machines->files_extra_s));
-        while (sem_wait(&machines->work)) {
+        if (atomic_exchange(&compiler->clean, false))
+            compiler->maker.clean(compiler->directory, atomic_load(&compiler->files_extra_s));
+        while (sem_wait(&compiler->work)) {
         } /* a signal */
     }
     return NULL;
@@ -116,9 +116,9 @@ static void *run(void *argument) {
 
 /* ---- the stage ---- */
 
-static struct machine *find(const struct machines *machines, const struct wire_hash *code) {
-    for (uint32_t i = 0; i < machines->end; i++) {
-        const struct machine *m = &machines->all[i];
+static struct machine *find(const struct compiler_thread *compiler, const struct wire_hash *code) {
+    for (uint32_t i = 0; i < compiler->end; i++) {
+        const struct machine *m = &compiler->all[i];
         enum state state = state_of(m);
         if (state != EMPTY && state != OVER && !memcmp(&m->code, code, sizeof *code))
             return (struct machine *)(uintptr_t)m;
@@ -126,19 +126,19 @@ static struct machine *find(const struct machines *machines, const struct wire_h
     return NULL;
 }
 
-static void want(struct machines *machines, struct machine *m) {
+static void want(struct compiler_thread *compiler, struct machine *m) {
     hand_over(m, WANTED);
-    sem_post(&machines->work);
+    sem_post(&compiler->work);
 }
 
-void machines_want(struct machines *machines, const struct wire_hash *code, const void *file,
+void compiler_want(struct compiler_thread *compiler, const struct wire_hash *code, const void *file,
                    uint32_t file_bytes) {
-    struct machine *m = find(machines, code);
+    struct machine *m = find(compiler, code);
     if (m && state_of(m) == FAILED && !m->refused && now_s() >= m->again_s)
-        want(machines, m);
-    for (uint32_t i = 0; !m && i < MACHINES_MAX; i++)
-        if (state_of(&machines->all[i]) == EMPTY)
-            m = &machines->all[i];
+        want(compiler, m);
+    for (uint32_t i = 0; !m && i < COMPILER_MODULES_MAX; i++)
+        if (state_of(&compiler->all[i]) == EMPTY)
+            m = &compiler->all[i];
     if (!m || state_of(m) != EMPTY)
         return; /* known; or others are being closed: asked again */
     m->file = malloc(file_bytes);
@@ -148,36 +148,37 @@ void machines_want(struct machines *machines, const struct wire_hash *code, cons
     m->file_bytes = file_bytes;
     m->code = *code;
     m->used = true;
-    machines->end += m == &machines->all[machines->end];
+    compiler->end += m == &compiler->all[compiler->end];
     m->error[0] = '\0';
-    want(machines, m);
+    want(compiler, m);
 }
 
-void *machines_find(void *user, const struct wire_hash *code) {
+void *compiler_find(void *user, const struct wire_hash *code) {
     struct machine *m = find(user, code);
     if (m)
         m->used = true;
     return m && state_of(m) == READY ? m->made : NULL;
 }
 
-bool machines_refused(void *user, const struct wire_hash *code) {
+bool compiler_refused(void *user, const struct wire_hash *code) {
     const struct machine *m = find(user, code);
     return m && state_of(m) == FAILED && m->refused;
 }
 
-const char *machines_error(const struct machines *machines, const struct wire_hash *code) {
-    const struct machine *m = find(machines, code);
+const char *compiler_error(const struct compiler_thread *compiler, const struct wire_hash *code) {
+    const struct machine *m = find(compiler, code);
     return m && state_of(m) == FAILED ? m->error : "";
 }
 
-bool machines_busy(const struct machines *machines, const struct wire_hash *code) {
-    const struct machine *m = find(machines, code);
+bool compiler_busy(const struct compiler_thread *compiler, const struct wire_hash *code) {
+    const struct machine *m = find(compiler, code);
     return m && state_of(m) == WANTED;
 }
 
-void machines_keep_only(struct machines *machines, const struct wire_hash *codes, uint32_t count) {
-    for (uint32_t i = 0; i < machines->end; i++) {
-        struct machine *m = &machines->all[i];
+void compiler_keep_only(struct compiler_thread *compiler, const struct wire_hash *codes,
+                        uint32_t count) {
+    for (uint32_t i = 0; i < compiler->end; i++) {
+        struct machine *m = &compiler->all[i];
         enum state state = state_of(m);
         bool kept = m->used || (state != READY && state != FAILED);
         m->used = false;
@@ -186,53 +187,53 @@ void machines_keep_only(struct machines *machines, const struct wire_hash *codes
         if (kept)
             continue;
         hand_over(m, OVER);
-        sem_post(&machines->work);
+        sem_post(&compiler->work);
     }
 }
 
-void machines_keep_files(struct machines *machines, uint64_t extra_s) {
-    atomic_store(&machines->files_extra_s, extra_s);
+void compiler_keep_files(struct compiler_thread *compiler, uint64_t extra_s) {
+    atomic_store(&compiler->files_extra_s, extra_s);
 }
 
-void machines_clean(struct machines *machines) {
+void compiler_clean(struct compiler_thread *compiler) {
     time_t now = now_s();
-    if (now < machines->clean_at_s)
+    if (now < compiler->clean_at_s)
         return;
-    machines->clean_at_s = now + CLEAN_S;
-    atomic_store(&machines->clean, true);
-    sem_post(&machines->work);
+    compiler->clean_at_s = now + CLEAN_S;
+    atomic_store(&compiler->clean, true);
+    sem_post(&compiler->work);
 }
 
-uint32_t machines_news(const struct machines *machines) {
-    return atomic_load_explicit(&machines->news, memory_order_acquire);
+uint32_t compiler_news(const struct compiler_thread *compiler) {
+    return atomic_load_explicit(&compiler->news, memory_order_acquire);
 }
 
-int machines_open(const struct machines_maker *maker, const char *directory,
-                  struct machines **ret_machines) {
-    struct machines *machines = calloc(1, sizeof *machines);
-    if (!machines)
+int compiler_open(const struct compiler_maker *maker, const char *directory,
+                  struct compiler_thread **ret_compiler) {
+    struct compiler_thread *compiler = calloc(1, sizeof *compiler);
+    if (!compiler)
         return MRN_ERR_NO_MEMORY;
-    machines->maker = *maker;
-    machines->directory = strdup(directory);
-    sem_init(&machines->work, 0, 0);
-    if (!machines->directory || pthread_create(&machines->thread, NULL, run, machines)) {
-        free(machines->directory);
-        free(machines);
+    compiler->maker = *maker;
+    compiler->directory = strdup(directory);
+    sem_init(&compiler->work, 0, 0);
+    if (!compiler->directory || pthread_create(&compiler->thread, NULL, run, compiler)) {
+        free(compiler->directory);
+        free(compiler);
         return MRN_ERR_NO_MEMORY;
     }
-    *ret_machines = machines;
+    *ret_compiler = compiler;
     return 0;
 }
 
-void machines_close(struct machines *machines) {
-    if (!machines)
+void compiler_close(struct compiler_thread *compiler) {
+    if (!compiler)
         return;
-    atomic_store(&machines->stop, true);
-    sem_post(&machines->work);
-    pthread_join(machines->thread, NULL);
-    for (uint32_t i = 0; i < MACHINES_MAX; i++)
-        end(machines, &machines->all[i]);
-    sem_destroy(&machines->work);
-    free(machines->directory);
-    free(machines);
+    atomic_store(&compiler->stop, true);
+    sem_post(&compiler->work);
+    pthread_join(compiler->thread, NULL);
+    for (uint32_t i = 0; i < COMPILER_MODULES_MAX; i++)
+        end(compiler, &compiler->all[i]);
+    sem_destroy(&compiler->work);
+    free(compiler->directory);
+    free(compiler);
 }

@@ -15,18 +15,18 @@
 
 #include <cmocka.h>
 
-#include "dataplane/stages/machines.h"
+#include "dataplane/stages/compiler.h"
 
 static _Atomic uint32_t made, closed, cleaned, priority, checked;
 
 /* '?' is no application, and for '!' there is no memory. */
-static enum machines_verdict check(const void *file, size_t file_bytes, char *ret_error) {
+static enum compiler_verdict check(const void *file, size_t file_bytes, char *ret_error) {
     char first = *(const char *)file;
     (void)file_bytes;
     atomic_fetch_add(&checked, 1);
     if (first == '?' || first == '!')
-        (void)snprintf(ret_error, MACHINES_ERROR_BYTES, "as it was told");
-    return first == '?' ? MACHINES_REFUSED : first == '!' ? MACHINES_LATER : MACHINES_RIGHT;
+        (void)snprintf(ret_error, COMPILER_ERROR_BYTES, "as it was told");
+    return first == '?' ? COMPILER_REFUSED : first == '!' ? COMPILER_LATER : COMPILER_RIGHT;
 }
 
 /* A file that begins with '-' cannot be translated. */
@@ -36,7 +36,7 @@ static void *make(const void *file, size_t file_bytes, const char *directory, ch
     assert_string_equal(directory, "/here");
     atomic_fetch_add(&made, 1);
     if (strchr("-?!", *(const char *)file)) {
-        (void)snprintf(ret_error, MACHINES_ERROR_BYTES, "no compiler");
+        (void)snprintf(ret_error, COMPILER_ERROR_BYTES, "no compiler");
         return NULL;
     }
     char *machine = malloc(file_bytes);
@@ -62,43 +62,43 @@ static void wait_for(const _Atomic uint32_t *count, uint32_t value) {
 
 static void test_made_once_and_closed(void **state) {
     (void)state;
-    const struct machines_maker maker = {check, make, end, clean};
+    const struct compiler_maker maker = {check, make, end, clean};
     const struct wire_hash a = {{1}}, b = {{2}};
-    struct machines *machines;
-    assert_int_equal(machines_open(&maker, "/here", &machines), 0);
-    assert_null(machines_find(machines, &a));
+    struct compiler_thread *compiler;
+    assert_int_equal(compiler_open(&maker, "/here", &compiler), 0);
+    assert_null(compiler_find(compiler, &a));
     char file[] = "code";
-    machines_want(machines, &a, file, sizeof file);
+    compiler_want(compiler, &a, file, sizeof file);
     file[0] = '-'; /* it was copied */
-    machines_want(machines, &a, file, sizeof file);
-    while (!machines_find(machines, &a))
+    compiler_want(compiler, &a, file, sizeof file);
+    while (!compiler_find(compiler, &a))
         (void)usleep(100);
-    assert_string_equal(machines_find(machines, &a), "code");
+    assert_string_equal(compiler_find(compiler, &a), "code");
     assert_int_equal(atomic_load(&checked), 0); /* opening has validated it */
     assert_int_equal((int)atomic_load(&priority), getpriority(PRIO_PROCESS, 0));
 
-    machines_want(machines, &b, "-", 2);
-    while (machines_news(machines) != 2)
+    compiler_want(compiler, &b, "-", 2);
+    while (compiler_news(compiler) != 2)
         (void)usleep(100);
-    assert_null(machines_find(machines, &b));
-    assert_string_equal(machines_error(machines, &b), "no compiler");
-    machines_want(machines, &b, "-", 2); /* again only after a while */
+    assert_null(compiler_find(compiler, &b));
+    assert_string_equal(compiler_error(compiler, &b), "no compiler");
+    compiler_want(compiler, &b, "-", 2); /* again only after a while */
     assert_int_equal(atomic_load(&made), 2);
 
-    machines_keep_only(machines, &b, 1);
-    assert_non_null(machines_find(machines, &a)); /* it was looked up before */
-    machines_keep_only(machines, &b, 1);
-    machines_keep_only(machines, &b, 1);
-    assert_null(machines_find(machines, &a));
+    compiler_keep_only(compiler, &b, 1);
+    assert_non_null(compiler_find(compiler, &a)); /* it was looked up before */
+    compiler_keep_only(compiler, &b, 1);
+    compiler_keep_only(compiler, &b, 1);
+    assert_null(compiler_find(compiler, &a));
     wait_for(&closed, 1);
-    machines_want(machines, &a, "code", 5); /* it can come back */
-    while (!machines_find(machines, &a))
+    compiler_want(compiler, &a, "code", 5); /* it can come back */
+    while (!compiler_find(compiler, &a))
         (void)usleep(100);
-    machines_keep_files(machines, 7);
-    machines_clean(machines);
+    compiler_keep_files(compiler, 7);
+    compiler_clean(compiler);
     wait_for(&cleaned, 1);
-    machines_clean(machines); /* again only after a while */
-    machines_close(machines);
+    compiler_clean(compiler); /* again only after a while */
+    compiler_close(compiler);
     assert_int_equal(atomic_load(&cleaned), 1);
     assert_int_equal(atomic_load(&closed), 2);
 }
@@ -106,21 +106,21 @@ static void test_made_once_and_closed(void **state) {
 /* A file that is wrong is told from one that nobody could look at. */
 static void test_what_is_refused_stays_so(void **state) {
     (void)state;
-    const struct machines_maker maker = {check, make, end, clean};
+    const struct compiler_maker maker = {check, make, end, clean};
     const struct wire_hash a = {{1}}, b = {{2}};
-    struct machines *machines;
-    assert_int_equal(machines_open(&maker, "/here", &machines), 0);
-    machines_want(machines, &a, "?", 2);
-    assert_false(machines_refused(machines, &b));
-    machines_want(machines, &b, "!", 2);
-    while (machines_news(machines) != 2)
+    struct compiler_thread *compiler;
+    assert_int_equal(compiler_open(&maker, "/here", &compiler), 0);
+    compiler_want(compiler, &a, "?", 2);
+    assert_false(compiler_refused(compiler, &b));
+    compiler_want(compiler, &b, "!", 2);
+    while (compiler_news(compiler) != 2)
         (void)usleep(100);
-    assert_true(machines_refused(machines, &a));
-    assert_false(machines_refused(machines, &b));
-    assert_null(machines_find(machines, &a));
-    assert_null(machines_find(machines, &b));
-    assert_string_equal(machines_error(machines, &a), "as it was told");
-    machines_close(machines);
+    assert_true(compiler_refused(compiler, &a));
+    assert_false(compiler_refused(compiler, &b));
+    assert_null(compiler_find(compiler, &a));
+    assert_null(compiler_find(compiler, &b));
+    assert_string_equal(compiler_error(compiler, &a), "as it was told");
+    compiler_close(compiler);
 }
 
 int main(void) {
