@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/config_lines.h"
 #include "common/http/http_handle.h"
-#include "common/lines.h"
 #include "security/identity.h"
 #include "sink/values.h"
 
@@ -34,9 +34,10 @@ struct transfer {
 
 static bool load_credentials(const struct sink_options *options, struct credentials *credentials,
                              char *ret_error) {
-    char why[LINES_WHY_BYTES];
+    char why[CONFIG_LINES_WHY_BYTES];
     if (options->token_file[0] != '\0' &&
-        lines_load_token(options->token_file, credentials->token, TOKEN_MAX_BYTES, why) != 0) {
+        config_lines_load_token(options->token_file, credentials->token, TOKEN_MAX_BYTES, why) !=
+            0) {
         snprintf(ret_error, FEED_ERROR_BYTES, "admin-token-file %.300s: %s", options->token_file,
                  why);
         return false;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "sink/database.h"
 #include "sink/memory.h"
 #include "sink/names.h"
@@ -110,7 +110,7 @@ static const char *get(enum key key) {
 static bool belongs_to_target(const char *value, const char *mark) {
     struct buffer before = {0};
     buffer_add(&before, value, (size_t)(mark - value));
-    const char *text = lines_trim((char *)buffer_text(&before));
+    const char *text = config_lines_trim((char *)buffer_text(&before));
     const char *last = text + strlen(text) - (*text != '\0');
     bool belongs =
         database_check_target(text) != NULL || *last == '\\' ||
@@ -121,13 +121,13 @@ static bool belongs_to_target(const char *value, const char *mark) {
 
 /* Messages don't quote a line, because it may be part of a connection string. */
 static void read_config(const char *path) {
-    char text[FILE_MAX_BYTES + 1], *rest = text, error[LINES_WHY_BYTES];
-    if (lines_load(path, text, FILE_MAX_BYTES, error) != 0)
+    char text[FILE_MAX_BYTES + 1], *rest = text, error[CONFIG_LINES_WHY_BYTES];
+    if (config_lines_load(path, text, FILE_MAX_BYTES, error) != 0)
         refuse("cannot read %s: %s", path, error);
     bool seen[KEY_COUNT] = {0};
     unsigned number = 0;
-    for (char *name; (name = lines_next(&rest, &number)) != NULL;) {
-        char *value = lines_split(name);
+    for (char *name; (name = config_lines_next(&rest, &number)) != NULL;) {
+        char *value = config_lines_split(name);
         if (value == NULL)
             refuse("%s:%u: expected `name = value`", path, number);
         enum key key = find_key(name, strlen(name));
@@ -136,7 +136,7 @@ static void read_config(const char *path) {
         if (seen[key])
             refuse("%s:%u: %s is set twice", path, number, keys[key].name);
         seen[key] = true;
-        const char *why = lines_value(value, key == KEY_TO ? belongs_to_target : NULL);
+        const char *why = config_lines_value(value, key == KEY_TO ? belongs_to_target : NULL);
         if (why != NULL)
             refuse("%s:%u: %s: %s", path, number, keys[key].name, why);
         if (values[key] == NULL)
@@ -171,7 +171,7 @@ static const char *get_list(enum key key) {
     char *list = values[key], *rest = list;
     size_t length = 0;
     for (char *item; (item = strsep(&rest, ",")) != NULL;) {
-        item = lines_trim(item);
+        item = config_lines_trim(item);
         size_t bytes = strlen(item);
         if (bytes > 0 && length > 0)
             list[length++] = ',';

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "maroon/error.h"
 
 #define HOST_BYTES 256
@@ -65,8 +65,8 @@ static bool is_page(const struct admin_caller *caller) {
 
 int admin_token_read(const char *path, char ret_token[ADMIN_TOKEN_BYTES],
                      char ret_why[ADMIN_ACCESS_BYTES]) {
-    char why[LINES_WHY_BYTES];
-    int error = lines_load_token(path, ret_token, ADMIN_TOKEN_BYTES - 1, why);
+    char why[CONFIG_LINES_WHY_BYTES];
+    int error = config_lines_load_token(path, ret_token, ADMIN_TOKEN_BYTES - 1, why);
     if (error) {
         snprintf(ret_why, ADMIN_ACCESS_BYTES, "admin-token-file %.300s: %s", path, why);
         return error;

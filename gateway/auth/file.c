@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "common/text.h"
 #include "gateway/auth/address.h"
 #include "schema/access.h"
@@ -57,7 +57,7 @@ static bool take_list(struct reading *r, const char *value, struct auth_list *li
         if (!item)
             return refuse(r, "no memory");
         list->items[list->count++] = item;
-        lines_trim(item);
+        config_lines_trim(item);
         for (uint32_t i = 0; i + 1 < list->count; i++)
             if (!strcmp(list->items[i], item))
                 return refuse(r, "\"%.60s\" is listed twice", item);
@@ -111,8 +111,8 @@ static bool split_claims(struct reading *r, struct auth_section *key) {
                 r, "\"%.60s\" is not NAME=VALUE; a key's claims look like org_id=7, plan=pro",
                 name);
         *equals = '\0';
-        lines_trim(name);
-        key->claim_values[i] = lines_trim(equals + 1);
+        config_lines_trim(name);
+        key->claim_values[i] = config_lines_trim(equals + 1);
         const char *gap = strpbrk(key->claim_values[i], BLANKS ";");
         if (!r->ini.quoted && gap && strchr(gap, '='))
             return refuse(r, "the claim %.60s looks like several claims: " SEPARATE_THEM, name);
@@ -419,7 +419,7 @@ static bool check_name(struct reading *r, enum auth_kind kind, const char *name)
 static bool take_section(void *user, char *title) {
     struct reading *r = user;
     struct auth_file *file = r->file;
-    title = lines_trim(title);
+    title = config_lines_trim(title);
     size_t length = strcspn(title, BLANKS);
     const char *name = title + length + strspn(title + length, BLANKS);
     title[length] = '\0';

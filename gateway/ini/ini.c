@@ -13,7 +13,7 @@
 
 #include <maroon/error.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 
 #define FILE_MAX_BYTES 65536
 #define SECRET_MAX_BYTES 8192
@@ -115,13 +115,13 @@ void ini_files_free(struct ini_files *s) {
 }
 
 static char *read_text(struct ini *ini, const char *path, size_t max_bytes) {
-    char *text = malloc(max_bytes + 1), why[LINES_WHY_BYTES];
+    char *text = malloc(max_bytes + 1), why[CONFIG_LINES_WHY_BYTES];
     if (!text || strlen(path) >= INI_PATH_BYTES || !watch(ini->files, path)) {
         (void)refuse_file(ini, path, "the path is too long, or there is no memory");
         free(text);
         return NULL;
     }
-    int error = lines_load(path, text, max_bytes, why);
+    int error = config_lines_load(path, text, max_bytes, why);
     if (!error)
         return text;
     (void)(error == MRN_ERR_IO ? refuse_unreadable(ini, path, errno) : refuse_file(ini, path, why));
@@ -271,12 +271,12 @@ static bool continues_header(const char *header, const char *at) {
 
 /* Removes a trailing comment, and quotes around the whole value. */
 static char *plain_value(struct ini *ini, const char *key, char *value) {
-    value = lines_trim(value);
-    ini->quoted = lines_unquote(value, true);
+    value = config_lines_trim(value);
+    ini->quoted = config_lines_unquote(value, true);
     if (ini->quoted)
         return value;
     bool header = !strcmp(key, "header");
-    char *comment = lines_comment(value, header ? continues_header : NULL);
+    char *comment = config_lines_comment(value, header ? continues_header : NULL);
     if (comment && header && (*comment == ';' || !strchr(BLANKS, comment[1])) && ini->warning &&
         !*ini->warning)
         snprintf(ini->warning, INI_TEXT_BYTES,
@@ -285,7 +285,7 @@ static char *plain_value(struct ini *ini, const char *key, char *value) {
                  ini->path, ini->line, *comment, *comment);
     if (comment)
         *comment = '\0';
-    return lines_trim(value);
+    return config_lines_trim(value);
 }
 
 /* Text copied from a web page has no-break spaces. */
@@ -318,7 +318,7 @@ static bool take_line(struct ini *ini, char *line, ini_on_section on_section, in
     if (!value) /* The line may be a secret, so the error does not show it. */
         return ini_refuse(ini, "not of the form key = value");
     *value++ = '\0';
-    const char *key = lines_trim(line);
+    const char *key = config_lines_trim(line);
     return on_key(user, key, plain_value(ini, key, value));
 }
 
@@ -336,7 +336,7 @@ bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_
     erase_text(ini->files->text);
     ini->files->text = strdup(text);
     bool good = ini->files->text || ini_refuse(ini, "no memory");
-    for (char *rest = text, *line; good && (line = lines_next(&rest, &ini->line));)
+    for (char *rest = text, *line; good && (line = config_lines_next(&rest, &ini->line));)
         good = take_line(ini, line, on_section, on_key, user);
     explicit_bzero(text, length);
     free(text);

@@ -8,7 +8,7 @@
 
 #include <maroon/code.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "gateway/outside/pace.h"
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
@@ -381,7 +381,7 @@ static bool take_section(void *user, char *title) {
     char *slash = strchr(title, '/');
     if (slash)
         *slash = '\0';
-    const char *name = lines_trim(title);
+    const char *name = config_lines_trim(title);
     r->method = NULL;
     r->service = services_find(r->services, name);
     if (r->service && !slash)
@@ -390,7 +390,7 @@ static bool take_section(void *user, char *title) {
         return begin_service(r, name);
     if (!r->service)
         return refuse(r, "first the section [%s], then those of its methods", name);
-    return begin_method(r, lines_trim(slash + 1));
+    return begin_method(r, config_lines_trim(slash + 1));
 }
 
 bool services_has_header(const struct services_entry *service, const char *name) {

@@ -1,6 +1,6 @@
 /* A config file as people and their tools save it: `key = value` or `key: value`, with comments,
  * quotes, blanks of any kind, and any end of line. What could mean two things is refused. */
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "config/config_internal.h"
 
 #include <string.h>
@@ -16,8 +16,8 @@ static bool is_semicolon(const char *value, const char *mark) {
 
 /* What could be meant otherwise is told, since a wrong password shows late. */
 static void secret_value(struct config_reader *reader, const char *name, char *value) {
-    char *comment = lines_comment(value, is_semicolon);
-    if (lines_comment(value, NULL) != comment)
+    char *comment = config_lines_comment(value, is_semicolon);
+    if (config_lines_comment(value, NULL) != comment)
         config_note(reader->config, "%s: the ; is part of %s; start a comment with #",
                     reader->where, name);
     if (comment != NULL && comment[1] != ' ' && comment[1] != '\t' && comment[1] != '\0')
@@ -26,7 +26,7 @@ static void secret_value(struct config_reader *reader, const char *name, char *v
                     reader->where, name);
     if (comment != NULL)
         *comment = '\0';
-    if (strcmp(lines_trim(value), "(set)") == 0)
+    if (strcmp(config_lines_trim(value), "(set)") == 0)
         config_note(reader->config,
                     "%s: %s = (set) is what --check-config shows in its place: put the value here",
                     reader->where, name);
@@ -36,13 +36,13 @@ static void secret_value(struct config_reader *reader, const char *name, char *v
 static int plain_value(struct config_reader *reader, const struct config_key *key, const char *name,
                        char *value) {
     if (key->form != CONFIG_FORM_SECRET) {
-        const char *why = lines_value(value, NULL);
+        const char *why = config_lines_value(value, NULL);
         return why == NULL
                    ? 0
                    : config_refuse(reader, MRN_ERR_INVALID, "%s: %s = %.80s: %s", reader->where,
                                    name, strchr(value, '@') ? "..." : value, why);
     }
-    if (lines_unquote(value, false))
+    if (config_lines_unquote(value, false))
         config_note(reader->config,
                     "%s: %s: the quotes around it are not part of it; if they are, put others "
                     "around them",
@@ -57,7 +57,7 @@ static int file_line(struct config_reader *reader, char *line, unsigned number) 
         return config_refuse(reader, MRN_ERR_INVALID,
                              "%s: \"%.80s\": there are no sections; a line is key = value",
                              reader->where, line);
-    char *value = lines_split(line);
+    char *value = config_lines_split(line);
     if (value == NULL) {
         line[strcspn(line, " \t")] = '\0'; /* what follows may be a password */
         return config_refuse(reader, MRN_ERR_INVALID,
@@ -84,7 +84,7 @@ static int file_line(struct config_reader *reader, char *line, unsigned number) 
 static int file_text(struct config_reader *reader, const char *path, char *text) {
     char where[300];
     unsigned number = 0;
-    for (char *line; (line = lines_next(&text, &number)) != NULL;) {
+    for (char *line; (line = config_lines_next(&text, &number)) != NULL;) {
         snprintf(where, sizeof where, "%s:%u", path, number);
         reader->where = where;
         int error = file_line(reader, line, number);
@@ -98,11 +98,11 @@ static int file_text(struct config_reader *reader, const char *path, char *text)
 }
 
 int config_file_read(struct config_reader *reader, const char *path) {
-    char text[FILE_MAX_BYTES + 1], why[LINES_WHY_BYTES];
+    char text[FILE_MAX_BYTES + 1], why[CONFIG_LINES_WHY_BYTES];
     if (strlen(path) >= sizeof reader->config->config_file)
         return config_refuse(reader, MRN_ERR_INVALID, "config file %.80s...: the path is too long",
                              path);
-    int error = lines_load(path, text, FILE_MAX_BYTES, why);
+    int error = config_lines_load(path, text, FILE_MAX_BYTES, why);
     if (error != 0)
         return config_refuse(reader, error, "config file %s: %s", path, why);
     strcpy(reader->config->config_file, path);

@@ -13,7 +13,7 @@ fuzzers = {
     'sources': [wire_sources, channel_world_sources, net_session_sources, files('../../proto/packet_cipher.c', '../../proto/peer_identity.c')]},
   'auth': {'seconds': 3, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [schema_proto_lib],
     'sources': [gateway_auth_check_sources, fuzz_common,
-      files('../../lib/common/lines.c', '../../gateway/ini/ini.c', '../../proto/caller.c',
+      files('../../lib/common/config_lines.c', '../../gateway/ini/ini.c', '../../proto/caller.c',
             '../../proto/wire_blake2b.c', '../../lib/schema/access.c', '../../lib/schema/places.c', '../../lib/transcode/json_tokens.c',
             '../../lib/transcode/json_write.c', '../../lib/transcode/base64.c', '../../lib/transcode/number.c', '../../lib/transcode/decimal.c')]},
   'http1': {'seconds': 3, 'options': ['-max_len=600', '-len_control=0'], 'flags': ['-O1'],

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/buffer.h"
-#include "common/lines.h"
+#include "common/config_lines.h"
 
 #define FILE_MAX_BYTES 65536
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -64,10 +64,10 @@ static bool is_semicolon(const char *value, const char *mark) {
 static const char *parse_value(char *text, char **ret_value) {
     char *close = is_quote(*text) ? closing_quote(text) : NULL;
     if (!close) {
-        char *comment = lines_comment(text, is_semicolon);
+        char *comment = config_lines_comment(text, is_semicolon);
         if (comment)
             *comment = '\0';
-        text = lines_trim(text);
+        text = config_lines_trim(text);
         if (!is_quote(*text)) {
             *ret_value = text;
             return strchr(text, '#') ? "the value includes its #, where dotenv would start a "
@@ -97,18 +97,18 @@ static const char *parse_entry(char *entry, struct variable *ret_variable) {
 
     *sign = '\0';
     const bool is_exported = !strncmp(entry, "export ", 7) || !strncmp(entry, "export\t", 7);
-    char *name = ret_variable->name = lines_trim(entry + (is_exported ? 7 : 0));
+    char *name = ret_variable->name = config_lines_trim(entry + (is_exported ? 7 : 0));
     if (*name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
         return "expected NAME=VALUE, with a name of letters, digits and underscores";
-    return parse_value(lines_trim(sign + 1), &ret_variable->value);
+    return parse_value(config_lines_trim(sign + 1), &ret_variable->value);
 }
 
 void app_env_load(const char *path) {
     static char text[FILE_MAX_BYTES + 1];
-    char why[LINES_WHY_BYTES];
+    char why[CONFIG_LINES_WHY_BYTES];
     if (access(path, F_OK))
         return;
-    if (lines_load(path, text, FILE_MAX_BYTES, why)) {
+    if (config_lines_load(path, text, FILE_MAX_BYTES, why)) {
         fprintf(stderr, "maroonctl: %s: %s\n", path, why);
         return;
     }
@@ -125,7 +125,7 @@ void app_env_load(const char *path) {
         *end = '\0';
 
         struct variable variable = {0};
-        const char *warning = parse_entry(lines_trim(entry), &variable);
+        const char *warning = parse_entry(config_lines_trim(entry), &variable);
         if (warning)
             fprintf(stderr, "maroonctl: %s:%u: %s\n", path, first_line, warning);
         if (variable.value)

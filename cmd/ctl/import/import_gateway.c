@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/config_lines.h"
 #include "common/http/http_handle.h"
-#include "common/lines.h"
 #include "ctl/import/import_reader.h"
 #include "proto/wire_import.h"
 #include <maroon/code.h>
@@ -38,10 +38,11 @@ struct import_gateway {
 
 /* ---- setting up ---- */
 
-static bool read_token(const char *path, char ret_token[LINES_TOKEN_MAX_BYTES + 1]) {
-    char why[LINES_WHY_BYTES] = "it must hold one token or API key";
+static bool read_token(const char *path, char ret_token[CONFIG_LINES_TOKEN_MAX_BYTES + 1]) {
+    char why[CONFIG_LINES_WHY_BYTES] = "it must hold one token or API key";
     const bool valid =
-        !lines_load_token(path, ret_token, LINES_TOKEN_MAX_BYTES, why) && !strchr(ret_token, ' ');
+        !config_lines_load_token(path, ret_token, CONFIG_LINES_TOKEN_MAX_BYTES, why) &&
+        !strchr(ret_token, ' ');
     if (!valid)
         fprintf(stderr, "maroonctl: --token-file %s: %s\n", path, why);
     return valid;
@@ -77,7 +78,7 @@ static void open_handle(struct http_handle *http, const char *token, const char 
 struct import_gateway *import_gateway_open(const struct ctl_import_flags *flags) {
     struct import_gateway *gateway = ctl_must(calloc(1, sizeof *gateway));
     gateway->multi = ctl_must(curl_multi_init());
-    char token[LINES_TOKEN_MAX_BYTES + 1] = "";
+    char token[CONFIG_LINES_TOKEN_MAX_BYTES + 1] = "";
     const bool valid = read_targets(gateway, flags->gateway ? flags->gateway : DEFAULT_GATEWAY) &&
                        (!flags->token_file || read_token(flags->token_file, token));
     for (uint32_t i = 0; valid && i < IMPORT_IN_FLIGHT; i++)

@@ -8,9 +8,9 @@
 #include <sys/random.h>
 
 #include "common/clock.h"
+#include "common/config_lines.h"
 #include "common/http/http_handle.h"
 #include "common/http/otlp_resource.h"
-#include "common/lines.h"
 #include "common/log.h"
 #include "common/metrics.h"
 #include "common/text.h"
@@ -27,7 +27,7 @@
 #define RESPONSE_MAX_BYTES 65536
 
 static struct {
-    char url[512], headers_text[LINES_TOKEN_MAX_BYTES + 1];
+    char url[512], headers_text[CONFIG_LINES_TOKEN_MAX_BYTES + 1];
     struct buffer resource; /* its attributes, as JSON */
     const char *headers[HEADERS_MAX + 1];
     otlp_progress_callback progress;
@@ -403,13 +403,13 @@ static void *run(void *user) {
 /* ---- starting and stopping ---- */
 
 static bool read_headers(const char *path, char *ret_error, size_t error_bytes) {
-    char why[LINES_WHY_BYTES], *rest = exporter.headers_text, *line;
+    char why[CONFIG_LINES_WHY_BYTES], *rest = exporter.headers_text, *line;
     unsigned number = 0, count = 0;
-    if (lines_load(path, exporter.headers_text, sizeof exporter.headers_text - 1, why)) {
+    if (config_lines_load(path, exporter.headers_text, sizeof exporter.headers_text - 1, why)) {
         snprintf(ret_error, error_bytes, "otlp-headers-file = %s: %s", path, why);
         return false;
     }
-    while ((line = lines_next(&rest, &number)) != NULL) {
+    while ((line = config_lines_next(&rest, &number)) != NULL) {
         const size_t name_bytes = strcspn(line, ":= \t");
         if (!name_bytes || line[name_bytes] != ':' || count == HEADERS_MAX) {
             snprintf(ret_error, error_bytes,

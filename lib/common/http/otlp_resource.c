@@ -9,7 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "common/log.h"
 #include "common/percent.h"
 #include "common/text.h"
@@ -40,7 +40,7 @@ static bool set(struct attributes *all, struct attribute attribute) {
 }
 
 static const char *decode(char *text) {
-    text = lines_trim(text);
+    text = config_lines_trim(text);
     (void)percent_decode(text, text, strlen(text));
     return text;
 }

@@ -8,15 +8,15 @@
 
 #include <cmocka.h>
 
-#include "common/lines.h"
+#include "common/config_lines.h"
 #include "common/log.h"
 #include "common/secrets.h"
 
 static void test_shared_cases(void **state) {
-    char text[8192], why[LINES_WHY_BYTES];
+    char text[8192], why[CONFIG_LINES_WHY_BYTES];
     unsigned number = 0;
-    assert_int_equal(lines_load(*state, text, sizeof text - 1, why), 0);
-    for (char *rest = text, *line; (line = lines_next(&rest, &number));) {
+    assert_int_equal(config_lines_load(*state, text, sizeof text - 1, why), 0);
+    for (char *rest = text, *line; (line = config_lines_next(&rest, &number));) {
         const char *kind = strsep(&line, "\t");
         if (strcmp(kind, "text") == 0) {
             const char *input = strsep(&line, "\t");

@@ -1,4 +1,4 @@
-#include "common/lines.h"
+#include "common/config_lines.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,7 +28,7 @@ static char *skip_blanks(char *text) {
     return text;
 }
 
-char *lines_trim(char *text) {
+char *config_lines_trim(char *text) {
     size_t blank;
     text = skip_blanks(text);
     char *end = text;
@@ -41,32 +41,32 @@ char *lines_trim(char *text) {
     return text;
 }
 
-char *lines_next(char **rest, unsigned *number) {
+char *config_lines_next(char **rest, unsigned *number) {
     while (*rest != NULL) {
         char *line = *rest, *end = line + strcspn(line, "\r\n");
         *rest = *end != '\0' ? end + 1 + (end[0] == '\r' && end[1] == '\n') : NULL;
         *end = '\0';
         ++*number;
-        line = lines_trim(line);
+        line = config_lines_trim(line);
         if (*line != '\0' && *line != '#' && *line != ';')
             return line;
     }
     return NULL;
 }
 
-char *lines_split(char *line) {
+char *config_lines_split(char *line) {
     char *sign = strpbrk(line, "=:");
-    const char *comment = lines_comment(line, NULL);
+    const char *comment = config_lines_comment(line, NULL);
     if (sign == NULL || (comment != NULL && comment < sign))
         return NULL;
     *sign = '\0';
-    (void)lines_trim(line);
-    return lines_trim(sign + 1);
+    (void)config_lines_trim(line);
+    return config_lines_trim(sign + 1);
 }
 
 /* ---- values ---- */
 
-bool lines_unquote(char *value, bool nests) {
+bool config_lines_unquote(char *value, bool nests) {
     char *end = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
     for (; end != NULL; end = nests ? strchr(end + 1, *value) : NULL) {
         const char *next = skip_blanks(end + 1);
@@ -81,7 +81,7 @@ bool lines_unquote(char *value, bool nests) {
     return false;
 }
 
-char *lines_comment(char *value, bool (*belongs)(const char *value, const char *mark)) {
+char *config_lines_comment(char *value, bool (*belongs)(const char *value, const char *mark)) {
     for (char *at = value; *at != '\0'; at++) {
         char *mark = at + blank_bytes(at);
         const bool starts =
@@ -94,16 +94,16 @@ char *lines_comment(char *value, bool (*belongs)(const char *value, const char *
     return NULL;
 }
 
-const char *lines_value(char *value, bool (*belongs)(const char *value, const char *mark)) {
-    if (lines_unquote(value, false))
+const char *config_lines_value(char *value, bool (*belongs)(const char *value, const char *mark)) {
+    if (config_lines_unquote(value, false))
         return NULL;
-    char *comment = lines_comment(value, belongs);
+    char *comment = config_lines_comment(value, belongs);
     if (comment != NULL && *comment == ';') /* it may separate the items of a list */
         return "start a comment with #, separate items with commas, or put quotes around a value "
                "that has a ;";
     if (comment != NULL)
         *comment = '\0';
-    (void)lines_trim(value);
+    (void)config_lines_trim(value);
     return *value == '"' || *value == '\'' ? "quotes go around the whole value" : NULL;
 }
 
@@ -121,22 +121,23 @@ static const char *other_encoding(const char *text, size_t length) {
     return zero != NULL ? "not text" : NULL;
 }
 
-int lines_load(const char *path, char *ret_text, size_t max_bytes, char ret_why[LINES_WHY_BYTES]) {
+int config_lines_load(const char *path, char *ret_text, size_t max_bytes,
+                      char ret_why[CONFIG_LINES_WHY_BYTES]) {
     const ssize_t got = io_read_file(path, ret_text, max_bytes + 1);
     if (got < 0) {
         const int error = errno;
-        snprintf(ret_why, LINES_WHY_BYTES, "%s", strerror(error));
+        snprintf(ret_why, CONFIG_LINES_WHY_BYTES, "%s", strerror(error));
         errno = error;
         return MRN_ERR_IO;
     }
     const size_t length = (size_t)got, mark_bytes = strlen(BYTE_ORDER_MARK);
     if (length > max_bytes) {
-        snprintf(ret_why, LINES_WHY_BYTES, "longer than %zu bytes", max_bytes);
+        snprintf(ret_why, CONFIG_LINES_WHY_BYTES, "longer than %zu bytes", max_bytes);
         return MRN_ERR_INVALID;
     }
     const char *encoding = other_encoding(ret_text, length);
     if (encoding != NULL) {
-        snprintf(ret_why, LINES_WHY_BYTES, "%s; save it as UTF-8", encoding);
+        snprintf(ret_why, CONFIG_LINES_WHY_BYTES, "%s; save it as UTF-8", encoding);
         return MRN_ERR_INVALID;
     }
     ret_text[length] = '\0';
@@ -145,16 +146,16 @@ int lines_load(const char *path, char *ret_text, size_t max_bytes, char ret_why[
     return 0;
 }
 
-int lines_load_token(const char *path, char *ret_token, size_t max_bytes,
-                     char ret_why[LINES_WHY_BYTES]) {
-    char text[LINES_TOKEN_MAX_BYTES + 1];
-    int error = lines_load(path, text, LINES_TOKEN_MAX_BYTES, ret_why);
-    const char *token = error == 0 ? lines_trim(text) : "";
+int config_lines_load_token(const char *path, char *ret_token, size_t max_bytes,
+                            char ret_why[CONFIG_LINES_WHY_BYTES]) {
+    char text[CONFIG_LINES_TOKEN_MAX_BYTES + 1];
+    int error = config_lines_load(path, text, CONFIG_LINES_TOKEN_MAX_BYTES, ret_why);
+    const char *token = error == 0 ? config_lines_trim(text) : "";
     size_t length = 0;
     while (token[length] >= ' ' && token[length] <= '~')
         length++;
     if (error == 0 && (length == 0 || length > max_bytes || token[length] != '\0')) {
-        snprintf(ret_why, LINES_WHY_BYTES,
+        snprintf(ret_why, CONFIG_LINES_WHY_BYTES,
                  "it must hold one token: one line of up to %zu letters, digits and signs",
                  max_bytes);
         error = MRN_ERR_INVALID;
