@@ -11,7 +11,7 @@
 
 #include "gateway/outside/form.h"
 #include "schema/patch.h"
-#include "transcode/give.h"
+#include "transcode/to_json.h"
 #include "transcode/unpack.h"
 #include <maroon/error.h>
 

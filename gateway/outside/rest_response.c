@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "common/text.h"
+#include "transcode/from_json.h"
 #include "transcode/number.h"
-#include "transcode/take.h"
 #include <maroon/error.h>
 
 /* NOLINTBEGIN(misc-no-recursion): the parser has bounded the depth */

@@ -9,7 +9,7 @@
 #include "common/percent.h"
 #include "gateway/rest/patch.h"
 #include "schema/descriptors.h"
-#include "transcode/take.h"
+#include "transcode/from_json.h"
 #include <maroon/error.h>
 
 #define PARAMETER_NAME_BYTES 512

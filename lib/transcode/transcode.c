@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "transcode/give.h"
-#include "transcode/take.h"
+#include "transcode/from_json.h"
+#include "transcode/to_json.h"
 #include "transcode/unpack.h"
 #include <maroon/error.h>
 

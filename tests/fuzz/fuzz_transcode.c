@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "schema/descriptors.h"
+#include "transcode/from_json.h"
 #include "transcode/number.h"
-#include "transcode/take.h"
 #include "transcode/transcode.h"
 #include "transcode/unpack.h"
 

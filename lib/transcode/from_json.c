@@ -1,4 +1,4 @@
-#include "transcode/take.h"
+#include "transcode/from_json.h"
 
 #include <stdio.h>
 #include <stdlib.h>

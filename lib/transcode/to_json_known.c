@@ -1,8 +1,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "transcode/give.h"
 #include "transcode/known.h"
+#include "transcode/to_json.h"
 #include "transcode/transcode.h"
 #include "transcode/unpack.h"
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "transcode/base64.h"
+#include "transcode/from_json.h"
 #include "transcode/number.h"
-#include "transcode/take.h"
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 

@@ -1,12 +1,12 @@
-/* give: a message of a plan's type as JSON text. Fields that can't be absent are printed when they
+/* to_json: a message of a plan's type as JSON text. Fields that can't be absent are printed when they
  * are zero, too. What has no form in JSON (text that is not UTF-8, a time out of range, an Any of a
  * type that the plan lacks) fails the text, except as plan_owner.raw_known allows.
  *
  * It reads the encoding in one pass, so messages must have passed unpack_ordered.
  *
  * Threads: any. */
-#ifndef MAROON_TRANSCODE_GIVE_H
-#define MAROON_TRANSCODE_GIVE_H
+#ifndef MAROON_TRANSCODE_TO_JSON_H
+#define MAROON_TRANSCODE_TO_JSON_H
 
 #include "transcode/json_write.h"
 #include "transcode/pb.h"

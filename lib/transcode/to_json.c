@@ -1,4 +1,4 @@
-#include "transcode/give.h"
+#include "transcode/to_json.h"
 
 #include <math.h>
 #include <string.h>

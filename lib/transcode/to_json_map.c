@@ -1,7 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "transcode/give.h"
+#include "transcode/to_json.h"
 
 struct entry {
     struct pb_value message, key;

@@ -1,9 +1,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "transcode/from_json.h"
 #include "transcode/known.h"
 #include "transcode/number.h"
-#include "transcode/take.h"
 #include <maroon/error.h>
 
 /* Seconds since 1970, up to the end of the year 9999. */

@@ -1,4 +1,4 @@
-/* take: encodes JSON tokens as a message of a plan's type.
+/* from_json: encodes JSON tokens as a message of a plan's type.
  *
  * The encoding is canonical, and must not change: idempotency keys compare its hash across gateway
  * versions. It is what protobuf-c packs: fields in order of their numbers, without zeros that have no
@@ -6,8 +6,8 @@
  *
  * Threads: any.
  * Errors: MALFORMED with a sentence for the client, NO_MEMORY. Check out.failed after a success. */
-#ifndef MAROON_TRANSCODE_TAKE_H
-#define MAROON_TRANSCODE_TAKE_H
+#ifndef MAROON_TRANSCODE_FROM_JSON_H
+#define MAROON_TRANSCODE_FROM_JSON_H
 
 #include "transcode/json_read.h"
 #include "transcode/json_write.h"
