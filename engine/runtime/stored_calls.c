@@ -1,4 +1,5 @@
 #include "runtime/stored_calls.h"
+#include "runtime/tasks/record.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -144,7 +145,9 @@ bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_ca
                                      .blocked = call_state_of(task) == CALL_BLOCKED};
     const struct catalogue *catalogue = runtime_catalogue(scan->table.runtime);
     const struct code_record *code =
-        task->code != 0 ? runtime_version_record(scan->table.runtime, task->code - 1) : NULL;
+        call_version(task) != 0
+            ? runtime_version_record(scan->table.runtime, call_version(task) - 1)
+            : NULL;
     if (code != NULL && code->application != 0) {
         ret_call->application = catalogue->applications[code->application - 1].name;
         ret_call->version = code->version;
@@ -198,7 +201,7 @@ void stored_call_text(const struct stored_call_scan *scan, enum stored_call_text
     ret_text[0] = '\0';
     switch (which) {
     case STORED_CALL_METHOD:
-        tasks_method_name(runtime, task->code, task->service, task->method, ret_text);
+        tasks_method_name(runtime, call_version(task), task->service, task->method, ret_text);
         break;
     case STORED_CALL_WAITS_FOR: write_waits_for(runtime, task, ret_text); break;
     case STORED_CALL_MESSAGE: write_message(runtime, task, ret_text); break;
@@ -231,7 +234,7 @@ const struct schema_method *stored_call_request(const struct stored_call_scan *s
         return NULL;
     pieces_read(scan->table.runtime, task->id, PIECE_TASK, 0, ret_request, task->request_bytes);
     *ret_bytes = task->request_bytes;
-    return tasks_method_of(scan->table.runtime, task->code, task->service, task->method);
+    return tasks_method_of(scan->table.runtime, call_version(task), task->service, task->method);
 }
 
 /* ---- external calls ---- */
@@ -336,7 +339,8 @@ static const char *compensation_problem(struct diagnosis *d, const struct maroon
         compensation.attempts == 0)
         return NULL;
     if (compensation.names_bytes == 0)
-        tasks_method_name(d->runtime, task->code, compensation.service, compensation.method, name);
+        tasks_method_name(d->runtime, call_version(task), compensation.service, compensation.method,
+                          name);
     else
         runtime_outside_name(d->runtime, compensation.text, compensation.names_bytes, name);
     snprintf(d->reason, sizeof d->reason, "compensation %s: %.1000s", name,

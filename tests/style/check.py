@@ -58,7 +58,7 @@ RULES = (
      rf"^({'|'.join(COMPONENTS)})/.*\.[ch]$"),
     (r"\bassert\(!\w+ [&|=<>]", "assert(!(a op b)): the ! binds to the first operand only", r"\.[ch]$"),
     (r"(?<=\w)(?<!facts)(\.|->)(children(?!\[)|answered|outside_place)\b|(?<!sizeof )\bexternal(\.|->)(method|code|room_bytes)\b|"
-     r"compensation(\.|->)later|\bRECORD_(STAGE|TURN|WOKEN)_",
+     r"(compensation|schedule)(\.|->)later|\b(task|child|parent)(\.|->)(code|cluster)\b|\bRECORD_(STAGE|TURN|WOKEN)_",
      "use the accessors of tasks/record.h", r"^engine/runtime/(?!tasks/(record\.h|transitions\.c)|leases\.c).*\.[ch]$"),
     (r"(?<!event)(?<!line)(?<!response)(?<=\w)(\.|->)(turn|stage|result|free_us) [-+|]?= |maroon_(task|outside)_(save|insert|delete)\(",
      "change the state with a function of tasks/transitions.h", r"^engine/runtime/tasks/(?!transitions\.c).*\.[ch]$"),

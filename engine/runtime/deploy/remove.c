@@ -5,6 +5,7 @@
 
 #include "proto/destinations.h"
 #include "runtime/internal.h"
+#include "runtime/tasks/record.h"
 #include "runtime/upcalls.h"
 
 static bool has_code(const struct runtime *runtime, uint32_t application, uint32_t code) {
@@ -52,7 +53,7 @@ static bool may_own_call(const struct runtime *runtime, uint32_t application, ui
     struct maroon_task task;
     if (!tasks_read(runtime, id, &task))
         return true;
-    if (!call_has_ended(&task) || task.code == 0)
+    if (!call_has_ended(&task) || call_version(&task) == 0)
         return false;
     for (uint32_t i = 0; i < CATALOGUE_SYSTEM; i++)
         if (implements_service(runtime->deployment->applications[i].rows.schema, task.service))

@@ -1,4 +1,5 @@
 #include "runtime/deploy/usage.h"
+#include "runtime/tasks/record.h"
 
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -108,9 +109,10 @@ static uint32_t census_table_id(const struct schema_table *table) {
 static void census_note_watch(const struct runtime *runtime, struct census *census,
                               const struct maroon_watch *watch) {
     struct maroon_task task;
-    const struct schema *schema = tasks_read(runtime, watch->task, &task) && task.code != 0
-                                      ? runtime->deployment->codes[task.code - 1]
-                                      : NULL;
+    const struct schema *schema =
+        tasks_read(runtime, watch->task, &task) && call_version(&task) != 0
+            ? runtime->deployment->codes[call_version(&task) - 1]
+            : NULL;
     if (schema != NULL && watch->table < schema->table_count)
         census_note(census, census_table_id(&schema->tables[watch->table]), 0);
 }

@@ -1,4 +1,5 @@
 #include "runtime/exec/report.h"
+#include "runtime/tasks/record.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -159,7 +160,7 @@ void runtime_report_read(struct runtime *runtime, uint32_t service, uint32_t met
 }
 
 static struct method_stats *task_stats(struct runtime *runtime, const struct maroon_task *task) {
-    return report_stats(runtime, task->code, task->service, task->method);
+    return report_stats(runtime, call_version(task), task->service, task->method);
 }
 
 /* ---- lines ---- */
@@ -384,7 +385,7 @@ static struct failure task_failure(struct runtime *runtime, const struct maroon_
                                    enum app_log_kind kind, uint32_t code) {
     struct failure failure = {
         .kind = kind, .call_id = task->id, .stats = task_stats(runtime, task), .code = code};
-    (void)find_names(runtime, task->code, ids_of(task), &failure.names);
+    (void)find_names(runtime, call_version(task), ids_of(task), &failure.names);
     return failure;
 }
 
@@ -443,7 +444,7 @@ void report_task_ended(struct runtime *runtime, const struct maroon_task *task) 
 void report_restored_ended(struct runtime *runtime, const struct maroon_task *task) {
     struct names names;
     char text[PREFIX_BYTES];
-    (void)find_names(runtime, task->code, ids_of(task), &names);
+    (void)find_names(runtime, call_version(task), ids_of(task), &names);
     struct app_log_line line = line_begin(runtime, &names, task->id, false);
     line.level = MRN_LOG_WARNING;
     line.text = text;
@@ -457,14 +458,14 @@ void report_restored_ended(struct runtime *runtime, const struct maroon_task *ta
 
 void report_compensation(struct runtime *runtime, const struct maroon_task *task, uint32_t service,
                          uint32_t method, enum mrn_code code) {
-    struct method_stats *stats = report_stats(runtime, task->code, service, method);
+    struct method_stats *stats = report_stats(runtime, call_version(task), service, method);
     report_time(runtime, stats, 1);
     report_count(stats, code);
     if (code == MRN_CODE_OK)
         return;
     struct failure failure = task_failure(runtime, task, APP_LOG_COMPENSATION, code);
     struct names compensation;
-    (void)find_names(runtime, task->code, (uint64_t)service << 32 | method, &compensation);
+    (void)find_names(runtime, call_version(task), (uint64_t)service << 32 | method, &compensation);
     snprintf(failure.prefix, sizeof failure.prefix, "compensation %s failed and will be retried",
              compensation.method);
     log_stored(runtime, failure, runtime->context.response + sizeof(uint32_t),

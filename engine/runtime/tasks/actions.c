@@ -27,7 +27,7 @@ bool tasks_may_be_action(const struct runtime *runtime, const struct maroon_outs
                         external_service(external)))
             return true;
     return tasks_read(runtime, external->task, &task) &&
-           has_actions(runtime, task.code, external_service(external));
+           has_actions(runtime, call_version(&task), external_service(external));
 }
 
 void tasks_note_missing_worker(struct runtime *runtime, const struct maroon_outside *external) {

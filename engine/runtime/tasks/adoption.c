@@ -73,9 +73,9 @@ static void adopt_compensation(const struct runtime *runtime, const struct maroo
                                const struct row_application *version,
                                struct maroon_on_failure *compensation) {
     struct request_label label = compensation_label(compensation);
-    struct pin pin = {.code = task->code};
+    struct pin pin = {.code = call_version(task)};
     const bool has_pin = tasks_pin_read(runtime, label, &pin);
-    if (pin.code != task->code)
+    if (pin.code != call_version(task))
         return;
 
     const struct schema_method *old = &tasks_schema_of(runtime, task)->outside[label.position];

@@ -104,8 +104,9 @@ static bool can_restart(struct runtime *runtime, const struct maroon_task *task,
 /* A restart would repeat the work of such a call in the same code. */
 static bool runs_in_active_version(const struct runtime *runtime, const struct maroon_task *task) {
     return !call_is_paused(task) &&
-           (task->code == 0 ||
-            runtime_version_record(runtime, task->code - 1)->status == RUNTIME_VERSION_ACTIVE);
+           (call_version(task) == 0 ||
+            runtime_version_record(runtime, call_version(task) - 1)->status ==
+                RUNTIME_VERSION_ACTIVE);
 }
 
 /* Below level 10, a move also ends an operator's pause. */

@@ -49,8 +49,8 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
         return;
     sums->living++;
     sums->undoing += call_unpaused(runtime, task).stage == MAROON_STAGE_UNDOING;
-    if (task->code != 0)
-        sums->codes_digest += runtime_version_digest(task->code - 1);
+    if (call_version(task) != 0)
+        sums->codes_digest += runtime_version_digest(call_version(task) - 1);
 }
 
 static uint64_t count(const struct runtime *runtime, uint32_t table) {
@@ -74,7 +74,7 @@ static bool has_valid_position(const struct runtime *runtime,
     const struct request_label label = external_label(external);
     struct maroon_task task;
     if (label.is_pinned || !runtime_has(runtime, FEATURE_REQUEST_KINDS) ||
-        !tasks_read(runtime, external->task, &task) || task.code == 0)
+        !tasks_read(runtime, external->task, &task) || call_version(&task) == 0)
         return true;
     if (call_has_ended(&task) || call_unpaused(runtime, &task).stage == MAROON_STAGE_UNDOING)
         return true;
@@ -154,7 +154,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     for (uint64_t i = 0; i < runtime_generations_count(tasks); i++) {
         struct maroon_task task;
         runtime_generations_at(tasks, i, &task);
-        if (!runtime_version_number_valid(runtime, task.code))
+        if (!runtime_version_number_valid(runtime, call_version(&task)))
             return "tasks: a call of no code";
         if (!tasks_caller_is_valid(runtime, &task))
             return "tasks: a call has an invalid caller";

@@ -39,7 +39,7 @@ const struct method_entry *tasks_target(const struct runtime *runtime,
         strcmp(target->application->schema->name, schema->name) != 0)
         return NULL;
     const struct schema_method *own =
-        tasks_method_of(runtime, task->code, task->service, task->method);
+        tasks_method_of(runtime, call_version(task), task->service, task->method);
     return own == NULL || strcmp(own->response->name, target->schema->response->name) == 0 ? target
                                                                                            : NULL;
 }
@@ -104,7 +104,7 @@ void tasks_pin_external(const struct maroon_task *task, struct maroon_outside *e
     struct request_label label = external_label(external);
     const uint64_t key = tasks_key_number(label.key_counter, external->place);
     pin_store(external->text,
-              (struct pin){key + MUTANT(workflow_checkpoint_changes_key), task->code});
+              (struct pin){key + MUTANT(workflow_checkpoint_changes_key), call_version(task)});
     label.is_pinned = true;
     external_set_label(external, label);
 }
@@ -120,7 +120,7 @@ static void pin_compensations(const struct maroon_task *task, struct checkpoint 
         const uint64_t key = tasks_key_counts(label.key_counter)
                                  ? tasks_key_number(label.key_counter, 0)
                                  : checkpoint->next_key++;
-        pin_store(compensation.text, (struct pin){key, task->code});
+        pin_store(compensation.text, (struct pin){key, call_version(task)});
         label.key_counter |= 1;
         label.is_pinned = true;
         compensation_set_label(&compensation, label);
@@ -149,7 +149,7 @@ void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) 
             continue;
 
         if (needs_pin) {
-            pin_store(compensation.text, (struct pin){.code = task->code});
+            pin_store(compensation.text, (struct pin){.code = call_version(task)});
             label.is_pinned = true;
         } else {
             tasks_pin_delete(label);
@@ -162,7 +162,7 @@ void tasks_pin_own_compensations(const struct maroon_task *task, uint32_t code) 
 
 uint32_t tasks_compensation_code(const struct runtime *runtime, const struct maroon_task *task,
                                  const struct maroon_on_failure *compensation) {
-    struct pin pin = {.code = task->code};
+    struct pin pin = {.code = call_version(task)};
     (void)tasks_pin_read(runtime, compensation_label(compensation), &pin);
     return (uint32_t)pin.code;
 }

@@ -122,7 +122,7 @@ static void give_up(struct runtime *runtime, struct maroon_task *parent,
         child.result != MRN_CODE_OK && !tasks_step_has_error(runtime, parent->id, link->place)) {
         char name[200], message[TASKS_MESSAGE_MAX_BYTES + 1] = "";
         struct reason_message formatted;
-        tasks_method_name(runtime, child.code, child.service, child.method, name);
+        tasks_method_name(runtime, call_version(&child), child.service, child.method, name);
         tasks_finished_message(runtime, &child, message);
         report_unreceived(runtime, parent, false, name, child.result,
                           reason_text(child.result, message, &formatted));
@@ -444,7 +444,7 @@ bool tasks_child_ended(struct runtime *runtime, const struct maroon_task *task) 
                                                 .call = link.parent,
                                                 .other = task->id,
                                                 .code = task->result},
-                         task->code, task->service, task->method);
+                         call_version(task), task->service, task->method);
     if ((link.canceled & CHILD_ATTACHED) && link.state != CHILD_RELEASED)
         settle_attachments(runtime, task, link.parent);
     if (link.state >= CHILD_RELEASED)
@@ -489,7 +489,7 @@ void tasks_children_text(const struct runtime *runtime, const struct maroon_task
         !(tasks_is_compensating(task) && tasks_awaited_orphan(task, &link)))
         return;
     struct maroon_task child = tasks_get(runtime, link.id);
-    tasks_method_name(runtime, child.code, child.service, child.method, name);
+    tasks_method_name(runtime, call_version(&child), child.service, child.method, name);
     snprintf(text, 160, "%schild call %" PRIu64 " %.100s%s",
              link.state >= CHILD_SETTLING ? "external calls of " : "", child.id, name,
              call_is_paused(&child) ? " (paused)" : "");
@@ -521,7 +521,8 @@ void tasks_children_show(const struct runtime *runtime, const struct maroon_task
             line->id = child.id;
             line->stage = (enum maroon_stage)child.stage;
             line->code = call_has_ended(&child) ? child.result : MRN_CODE_OK;
-            tasks_method_name(runtime, child.code, child.service, child.method, line->method);
+            tasks_method_name(runtime, call_version(&child), child.service, child.method,
+                              line->method);
         }
     }
 }

@@ -32,7 +32,7 @@ static const char *check_link(const struct runtime *runtime, const struct maroon
     if (ended != (link->state != CHILD_RUNNING) ||
         (ended && child.turn != TURN_NEVER && turn_kind(child.turn) != TURN_WOKEN))
         return "tasks: a child call and its link disagree about its end";
-    if (child.code != parent.code && !call_get(&child, CALL_IS_CHECKPOINTED) &&
+    if (call_version(&child) != call_version(&parent) && !call_get(&child, CALL_IS_CHECKPOINTED) &&
         !call_get(&parent, CALL_IS_CHECKPOINTED) && !runtime_has(runtime, FEATURE_HISTORIES))
         return "tasks: a child call does not run in its parent's version";
     if (call_unpaused(runtime, &parent).stage == MAROON_STAGE_UNDOING &&

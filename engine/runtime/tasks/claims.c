@@ -214,9 +214,10 @@ static bool needs_long_messages(const struct runtime *runtime,
         return false;
     if (external->request_bytes > tasks_part_bytes(runtime))
         return true;
-    const struct schema *schema = tasks_read(runtime, external->task, &task) && task.code != 0
-                                      ? runtime->deployment->codes[task.code - 1]
-                                      : NULL;
+    const struct schema *schema =
+        tasks_read(runtime, external->task, &task) && call_version(&task) != 0
+            ? runtime->deployment->codes[call_version(&task) - 1]
+            : NULL;
     return schema != NULL ? schema->abi == 2
                           : has_active_routes(runtime, external_service(external));
 }

@@ -29,8 +29,8 @@ void tasks_check_cleanup_allowed(void) {
 
 static bool is_of_application(const struct runtime *runtime, const struct maroon_task *task,
                               const struct row_application *application) {
-    if (task->code != 0 && application->code != 0)
-        return runtime_version_record(runtime, task->code - 1)->application ==
+    if (call_version(task) != 0 && application->code != 0)
+        return runtime_version_record(runtime, call_version(task) - 1)->application ==
                runtime_version_record(runtime, application->code - 1)->application;
     const struct method_entry *method = runtime_method_find(runtime, task->service, task->method);
     return method != NULL && method->application == application;

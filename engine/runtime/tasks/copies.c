@@ -13,8 +13,9 @@
 #define ADVICE ", perhaps by a child call; read the row and test the condition here"
 
 static bool is_in_older_version(const struct runtime *runtime, const struct maroon_task *task) {
-    return task->code != 0 && history_bytes(task) > 0 &&
-           runtime_version_record(runtime, task->code - 1)->status != RUNTIME_VERSION_ACTIVE;
+    return call_version(task) != 0 && history_bytes(task) > 0 &&
+           runtime_version_record(runtime, call_version(task) - 1)->status !=
+               RUNTIME_VERSION_ACTIVE;
 }
 
 static uint64_t stored_change(const struct row_table *table, const void *row) {

@@ -51,7 +51,7 @@ static void store_success(void *user) {
 
     /* Its first step, or the first after a checkpoint, has run in the active version. */
     const uint32_t version = e->runtime->context.method->application->code;
-    if (e->task->undos > 0 && version != e->task->code &&
+    if (e->task->undos > 0 && version != call_version(e->task) &&
         tasks_has_rule(e->runtime, FEATURE_KEPT_OUTCOMES))
         tasks_change_version(e->runtime, e->task, version);
 

@@ -70,7 +70,7 @@ void tasks_store_key(struct runtime *runtime, struct maroon_task *task, const vo
     if (!tasks_has_key(task) || !runtime_has(runtime, FEATURE_KEY_LOGS))
         return;
     const struct schema_method *method =
-        tasks_method_of(runtime, task->code, task->service, task->method);
+        tasks_method_of(runtime, call_version(task), task->service, task->method);
     struct stored_key stored = {.time_us = tasks_service_us(runtime),
                                 .method_key = wire_method_key(task->service, task->method),
                                 .code = task->result,

@@ -13,13 +13,14 @@
 uint64_t tasks_key_base(const struct runtime *runtime, const struct maroon_task *task,
                         const struct maroon_outside *external) {
     if (!call_get(task, CALL_IS_SALTED) || MUTANT(saga_restore_shifts_keys))
-        return task->cluster;
+        return call_salt(task);
 
     const uint32_t total_bytes = external->names_bytes + external->request_bytes;
     struct wire_digest_key salt = {{0}};
     uint8_t chunk[CHUNK_BYTES];
     uint64_t hash = 0;
-    memcpy(salt.bytes, &task->cluster, sizeof task->cluster);
+    const uint64_t word = call_salt(task);
+    memcpy(salt.bytes, &word, sizeof word);
     for (uint32_t at = 0; at < total_bytes; at += CHUNK_BYTES) {
         const uint32_t length_bytes =
             total_bytes - at < CHUNK_BYTES ? total_bytes - at : CHUNK_BYTES;

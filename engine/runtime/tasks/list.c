@@ -86,7 +86,7 @@ static void queue_text(const struct runtime *runtime, const struct maroon_task *
     if (*text == '\0' || shown == KEYS_ALL)
         return;
     const struct schema_method *method =
-        tasks_method_of(runtime, task->code, task->service, task->method);
+        tasks_method_of(runtime, call_version(task), task->service, task->method);
     const struct schema_field *key =
         method != NULL && method->queue != NULL ? method->queue->key : NULL;
     if (shown == KEYS_NONE || (key != NULL && secrets_is_name(key->name)))
@@ -157,11 +157,11 @@ static void write_line(const struct runtime *runtime, const struct maroon_task *
     line->stage = (enum maroon_stage)task->stage;
     line->begun_us = task->begun_us;
     line->changed_us = task->changed_us;
-    line->version = version_of(runtime, task->code);
+    line->version = version_of(runtime, call_version(task));
     line->steps = task->steps;
     line->restored = runtime_has(runtime, FEATURE_MARKED_CALLS) &&
                      call_state_of(task) != CALL_ENDED && tasks_holds_writes(runtime, task);
-    tasks_method_name(runtime, task->code, task->service, task->method, line->method);
+    tasks_method_name(runtime, call_version(task), task->service, task->method, line->method);
     if (call_has_ended(task)) {
         line->code = task->result;
         if (task->asks > 0 && runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
@@ -207,8 +207,9 @@ void tasks_describe_owner(const struct runtime *runtime, const struct maroon_out
     if (!tasks_read(runtime, external->task, &task) || call_has_ended(&task) ||
         !tasks_is_visible(runtime, &task))
         return;
-    external->task_version = version_of(runtime, task.code);
-    tasks_method_name(runtime, task.code, task.service, task.method, external->task_method);
+    external->task_version = version_of(runtime, call_version(&task));
+    tasks_method_name(runtime, call_version(&task), task.service, task.method,
+                      external->task_method);
 }
 
 static bool is_call(const struct maroon_task *task) {

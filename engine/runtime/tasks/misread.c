@@ -44,7 +44,7 @@ static const struct schema_field *compare_request(struct runtime *runtime,
 const struct schema_field *misread_request(struct runtime *runtime, const struct maroon_task *task,
                                            const struct method_entry *target) {
     const struct checkpoint start = tasks_checkpoint_of(runtime, task);
-    const struct schema *own = version_of(runtime, task->code);
+    const struct schema *own = version_of(runtime, call_version(task));
     return compare_request(runtime,
                            (struct stored_request){task->id, PIECE_TASK, task->request_bytes},
                            tasks_method_in(own, start.service, start.method), target->schema);
@@ -114,7 +114,7 @@ static const struct schema_field *compare_with_parent(const struct maroon_task *
 
 const struct schema_field *misread_response(const struct maroon_task *task,
                                             const struct method_entry *target) {
-    const struct schema *own = version_of(module_current->runtime, task->code);
+    const struct schema *own = version_of(module_current->runtime, call_version(task));
     const struct schema *next = target->application->schema;
     if (own == NULL || own == next)
         return NULL;

@@ -40,7 +40,7 @@ void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task 
         event.turn = RUNTIME_TURN_IDLE;
     else if (call_state_of(task) == CALL_COMPENSATING)
         event.turn = RUNTIME_TURN_COMPENSATION;
-    tasks_observe_method(runtime, event, task->code, task->service, task->method);
+    tasks_observe_method(runtime, event, call_version(task), task->service, task->method);
 }
 
 void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task *task) {

@@ -757,7 +757,7 @@ void tasks_queue_descendant_text(const struct runtime *runtime, uint64_t id, cha
         return;
     const struct maroon_task child =
         tasks_get(runtime, tasks_queue_has_call(runtime, ~row) ? ~row : row);
-    tasks_method_name(runtime, child.code, child.service, child.method, name);
+    tasks_method_name(runtime, call_version(&child), child.service, child.method, name);
     snprintf(text, 160, "child call %" PRIu64 " %.100s", child.id, name);
 }
 

@@ -1,4 +1,4 @@
-/* record: the packed fields of the rows Task, Outside and OnFailure, and the states that they encode.
+/* record: the packed fields of the rows Task, Schedule, Outside and OnFailure, and their states.
  *
  * Released levels have frozen the layout of these rows, so later levels share their words. Only this file
  * knows how, and only transitions.c changes a state; tests/style/check.py enforces both.
@@ -60,6 +60,25 @@ static inline uint32_t call_get(const struct maroon_task *task, enum call_field 
 
 static inline void call_set(struct maroon_task *task, enum call_field field, uint32_t value) {
     task->children = record_put(task->children, field, value);
+}
+
+/* The version that the call runs: its position in the catalogue + 1, or 0 for a configured module. */
+static inline uint32_t call_version(const struct maroon_task *task) {
+    return task->code;
+}
+
+/* Task.cluster holds the salt of the call's idempotency keys (keys.h). Without CALL_IS_SALTED, the salt
+ * is the cluster in which the call began. */
+static inline uint64_t call_salt(const struct maroon_task *task) {
+    return task->cluster;
+}
+
+static inline uint64_t call_first_cluster(const struct maroon_task *task) {
+    return task->cluster;
+}
+
+static inline void call_set_first_cluster(struct maroon_task *task, uint64_t cluster) {
+    task->cluster = cluster;
 }
 
 /* Task.skipped */
@@ -135,6 +154,17 @@ static inline bool call_is_paused(const struct maroon_task *task) {
 
 static inline bool call_is_canceled_by_code(const struct maroon_task *task) {
     return task->woken == RECORD_WOKEN_CANCELED_BY_CODE;
+}
+
+/* ---- Schedule ---- */
+
+/* The hash of the time zone in which the next run was computed. */
+static inline uint64_t schedule_zone_hash(const struct maroon_schedule *schedule) {
+    return schedule->later;
+}
+
+static inline void schedule_set_zone_hash(struct maroon_schedule *schedule, uint64_t hash) {
+    schedule->later = hash;
 }
 
 /* ---- Outside ---- */

@@ -27,8 +27,9 @@ static bool is_current(const struct runtime *runtime, const struct maroon_task *
     if (task->saved_bytes == 0 &&
         (tasks_has_checkpoint(task) || !tasks_child_link(runtime, task->id, &link)))
         return true;
-    return task->code == 0 ||
-           runtime_version_record(runtime, task->code - 1)->status == RUNTIME_VERSION_ACTIVE;
+    return call_version(task) == 0 ||
+           runtime_version_record(runtime, call_version(task) - 1)->status ==
+               RUNTIME_VERSION_ACTIVE;
 }
 
 /* Below level 10, a repair also ends an operator's pause. */
@@ -259,7 +260,8 @@ static void move_replayed(void *user) {
     struct runtime_version code;
     struct attempt attempt;
     if (!maroon_task_get(wanted->id, &task) || call_has_ended(&task) || tasks_is_ending(&task) ||
-        is_current(runtime, &task) || !runtime_version_at(runtime, task.code - 1, &code) ||
+        is_current(runtime, &task) ||
+        !runtime_version_at(runtime, call_version(&task) - 1, &code) ||
         strcmp(code.application, wanted->application) != 0)
         return;
 

@@ -80,7 +80,7 @@ uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *t
     if (tasks_is_unreconciled(task))
         pieces_read(runtime, task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
     else if (call_get(task, CALL_ERA) != tasks_era(runtime) &&
-             task->cluster != tasks_cluster(runtime) && tasks_reconciles(runtime))
+             call_first_cluster(task) != tasks_cluster(runtime) && tasks_reconciles(runtime))
         origin = task->id;
     return origin;
 }

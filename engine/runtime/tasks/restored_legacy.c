@@ -26,7 +26,7 @@ void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step) {
     if (!call_get(&step->task, CALL_HAS_RACED) || tasks_holds_writes(runtime, &step->task))
         return;
     const struct row_application *before = module_enter(tasks_application(runtime));
-    step->task.cluster = tasks_cluster(runtime);
+    call_set_first_cluster(&step->task, tasks_cluster(runtime));
     tasks_origin_store(&step->task, step->origin);
     (void)module_enter(before);
 }

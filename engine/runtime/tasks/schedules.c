@@ -1,5 +1,5 @@
 /* Methods that are called by the clock: (maroon.every). Each has a row among those of calls, whose turn is
- * its next time. Schedule.later holds the hash of its time zone. */
+ * its next time. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +44,7 @@ static void begin(struct runtime *runtime, const struct method_entry *method,
                   struct maroon_schedule *schedule) {
     memset(schedule->every, 0, sizeof schedule->every);
     memcpy(schedule->every, method->schema->every, strlen(method->schema->every));
-    schedule->later = schema_zone_hash(zone_of(runtime, schedule));
+    schedule_set_zone_hash(schedule, schema_zone_hash(zone_of(runtime, schedule)));
     uint64_t id = tasks_id(runtime);
     id = RUNTIME_CHOOSE(runtime, id, .kind = RUNTIME_CHOICE_SCHEDULE,
                         wire_method_key(schedule->service, schedule->method));
@@ -79,7 +79,7 @@ static void fit(void *user) {
             continue;
         if (!maroon_schedule_get((uint32_t)(method->ids >> 32), (uint32_t)method->ids, &schedule) ||
             strcmp(schedule.every, method->schema->every) != 0 ||
-            schedule.later != schema_zone_hash(zone_of(runtime, &schedule)))
+            schedule_zone_hash(&schedule) != schema_zone_hash(zone_of(runtime, &schedule)))
             begin(runtime, method, &schedule);
     }
 }

@@ -27,11 +27,11 @@ static bool selects_method(const char *selector, const struct schema_method *met
 static bool selects_task(const struct runtime *runtime, const char *selector,
                          const struct maroon_task *task) {
     const struct schema_method *method =
-        tasks_method_of(runtime, task->code, task->service, task->method);
+        tasks_method_of(runtime, call_version(task), task->service, task->method);
     if (method != NULL && !tasks_is_legacy_call())
         return selects_method(selector, method);
     char name[200];
-    tasks_method_name(runtime, task->code, task->service, task->method, name);
+    tasks_method_name(runtime, call_version(task), task->service, task->method, name);
     return tasks_is_legacy_call() ? tasks_legacy_selects(selector, name)
                                   : selects_name(selector, name);
 }

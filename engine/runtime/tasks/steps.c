@@ -179,7 +179,7 @@ static void suspend(void *user) {
     const uint8_t *buffer = step->continues ? (const uint8_t *)"" : save(s, &saved_bytes);
     if (!step->stored)
         tasks_step_accept(runtime, step);
-    else if (s->application->code != task->code) /* it has begun */
+    else if (s->application->code != call_version(task)) /* it has begun */
         tasks_change_version(runtime, task, s->application->code);
     if (step->loaded != NULL)
         pieces_update(task->id, PIECE_TASK, task->request_bytes, step->loaded, task->saved_bytes,
@@ -328,7 +328,7 @@ static enum mrn_code run_method(struct mrn_context *context, const void *request
     enum mrn_code code = MRN_CODE_OK;
     if (!resumes) {
         struct method_entry target = *context->method;
-        if (tasks_has_checkpoint(task) && target.application->code != task->code &&
+        if (tasks_has_checkpoint(task) && target.application->code != call_version(task) &&
             runtime_has(runtime, FEATURE_EXACT_HISTORIES))
             code = module_system(context, check_stored_messages, &target);
         note_start(runtime, step, context->method);
@@ -403,11 +403,12 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_caller_load(runtime, &step->task);
     if (tasks_is_traced(&step->task))
         tasks_trace_begin_turn(runtime, &step->task);
-    if (step->task.cluster != tasks_cluster(runtime) || tasks_is_unreconciled(&step->task))
+    if (call_first_cluster(&step->task) != tasks_cluster(runtime) ||
+        tasks_is_unreconciled(&step->task))
         step->origin = tasks_origin(runtime, &step->task);
     step->error_count = 0;
     step->fault_code = MRN_CODE_OK;
-    crash_note_step(id, step->task.code, step->task.service, step->task.method);
+    crash_note_step(id, call_version(&step->task), step->task.service, step->task.method);
     /* Timers run before woken calls, so a change may still be queued behind a pause or a backlog. */
     if (step->task.watches > 0 && woken == MRN_WAIT_OVER &&
         runtime_has(runtime, FEATURE_TIMELY_WAKES))
@@ -458,8 +459,9 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     }
     if (!waits)
         tasks_report_end(execution, id);
-    report_time(runtime,
-                report_stats(runtime, step->task.code, ret_step->service, ret_step->method), 1);
+    report_time(
+        runtime,
+        report_stats(runtime, call_version(&step->task), ret_step->service, ret_step->method), 1);
     crash_site.activity = CRASH_UPKEEP;
 }
 

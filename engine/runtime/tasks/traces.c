@@ -122,7 +122,9 @@ static void report(const struct runtime *runtime, const struct maroon_task *task
     if (span.trace->state.unsampled)
         return;
     span.call = task->id;
-    span.version = task->code != 0 ? runtime_version_record(runtime, task->code - 1)->version : 0;
+    span.version = call_version(task) != 0
+                       ? runtime_version_record(runtime, call_version(task) - 1)->version
+                       : 0;
     span.code = span.code < MRN_CODE_COUNT ? span.code : MRN_CODE_OK; /* TASKS_MOVED */
     span.end_us = region(runtime)->logical_time_us;
     span.epoch = region(runtime)->exec_seq + 1;
@@ -148,7 +150,7 @@ void tasks_trace_end_turn(struct runtime *runtime) {
         return;
     const bool stays = load(runtime, &task, &trace), ended = call_has_ended(&task);
     const bool paused = call_is_paused(&task);
-    tasks_method_name(runtime, task.code, task.service, task.method, name);
+    tasks_method_name(runtime, call_version(&task), task.service, task.method, name);
     if (before->stage == MAROON_STAGE_WAITING && !turn_is_parked(task.turn))
         report(runtime, &task,
                (struct runtime_span){.kind = RUNTIME_SPAN_STEP,
@@ -177,7 +179,8 @@ void tasks_trace_compensation(const struct runtime *runtime, const struct maroon
     if (external != NULL)
         runtime_outside_name(runtime, external->text, external->names_bytes, name);
     else
-        tasks_method_name(runtime, task->code, compensation->service, compensation->method, name);
+        tasks_method_name(runtime, call_version(task), compensation->service, compensation->method,
+                          name);
     report(runtime, task,
            (struct runtime_span){.kind = RUNTIME_SPAN_COMPENSATION,
                                  .trace = &trace,

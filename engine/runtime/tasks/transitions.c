@@ -94,8 +94,8 @@ void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t b
 static void count_living(struct runtime *runtime, const struct maroon_task *task, int32_t more) {
     struct tasks_head *head = tasks_head_write(runtime);
     head->living += (uint64_t)more;
-    if (task->code != 0)
-        runtime_version_calls_add(runtime, head, task->code - 1, more);
+    if (call_version(task) != 0)
+        runtime_version_calls_add(runtime, head, call_version(task) - 1, more);
 }
 
 void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
@@ -312,7 +312,7 @@ bool call_first_held_failure(const struct runtime *runtime, uint64_t *ret_id) {
 
 static void take_active_version(struct runtime *runtime, struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
-    if (active != NULL && active->application->code != task->code &&
+    if (active != NULL && active->application->code != call_version(task) &&
         misread_request(runtime, task, active) == NULL)
         tasks_change_version(runtime, task, active->application->code);
     tasks_child_unlink(runtime, task->id);

@@ -107,7 +107,7 @@ static uint32_t next_version(const struct runtime *runtime, const struct maroon_
     struct maroon_on_failure compensation;
     if (call_state_of(task) != CALL_COMPENSATING ||
         !runtime_generations_read(undos, &key, &compensation) || compensation.names_bytes > 0)
-        return task->code;
+        return call_version(task);
     return tasks_compensation_code(runtime, task, &compensation);
 }
 
@@ -164,8 +164,8 @@ const struct schema_method *tasks_method_of(const struct runtime *runtime, uint3
 
 const struct schema *tasks_schema_of(const struct runtime *runtime,
                                      const struct maroon_task *task) {
-    if (task->code != 0)
-        return runtime->deployment->codes[task->code - 1];
+    if (call_version(task) != 0)
+        return runtime->deployment->codes[call_version(task) - 1];
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
     return active != NULL && active->schema != NULL ? active->application->schema : NULL;
 }
@@ -174,7 +174,7 @@ const struct schema *tasks_schema_of(const struct runtime *runtime,
 static bool runs_in(struct runtime *runtime, const struct maroon_task *task,
                     const struct method_entry *active) {
     struct maroon_child link;
-    if (active->application->code == task->code)
+    if (active->application->code == call_version(task))
         return true;
     return task->steps == 0 && !tasks_child_link(runtime, task->id, &link) &&
            misread_request(runtime, task, active) == NULL;
@@ -199,11 +199,11 @@ bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
         *ret_method = *active;
         return true;
     }
-    if (task->code == 0)
+    if (call_version(task) == 0)
         return false;
-    struct row_application **view = &runtime->deployment->views[task->code - 1];
+    struct row_application **view = &runtime->deployment->views[call_version(task) - 1];
     if (*view == NULL)
-        *view = view_open(runtime, task->code - 1);
+        *view = view_open(runtime, call_version(task) - 1);
     if (*view == NULL) { /* others had the memory */
         runtime->state.failed = true;
         return false;
