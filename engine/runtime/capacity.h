@@ -17,7 +17,7 @@ struct runtime_capacity {
     uint64_t reserved_bytes; /* for their results and responses */
     uint64_t finished_bytes; /* finished calls, which are deleted once the state is half full */
     uint64_t parked_calls;   /* wait for room */
-    uint64_t histories_bytes, dropped_histories; /* runtime/tasks/history.h */
+    uint64_t histories_bytes, dropped_histories; /* runtime/tasks/repair/history.h */
     uint64_t keys, keys_bytes;
     /* Since the process started, modulo 2^64; zero below level 9. The last one adds up each key's
      * bytes times its span, so its rate per second is the size at which the store levels off. */

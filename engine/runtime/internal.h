@@ -128,7 +128,7 @@ struct mrn_context {
     uint32_t marked_code;      /* of the failure whose message was last given a mark */
     struct task_step *step;    /* of a durable method (runtime/tasks/); NULL: it may not wait */
     uint64_t spent;            /* the work of that */
-    struct playback *playback; /* the method runs against a history (runtime/tasks/playback.h) */
+    struct playback *playback; /* the method runs against a history (tasks/repair/playback.h) */
     uint64_t id, logical_time_us, random;
     ProtobufCAllocator allocator;
     const ProtobufCMessageDescriptor *flat_request, *flat_response; /* the last that were flat */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "runtime/exec/read.h"
-#include "runtime/tasks/offers.h"
+#include "runtime/tasks/external/offers.h"
 
 #define TASKS_SERVICE "maroon.v1.Tasks"
 

@@ -1,5 +1,5 @@
 /* leases: the external calls that the last epoch has leased to gateways without a Claim
- * (runtime/tasks/offers.h). The node that sends the epoch's results also sends these. They are not
+ * (runtime/tasks/external/offers.h). The node that sends the epoch's results also sends these. They are not
  * part of the state, and a gateway recovers those that are lost.
  *
  * Threads: as the runtime; only after runtime_execute_epoch has returned 0, and before any other call

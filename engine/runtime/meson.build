@@ -7,9 +7,9 @@ task_schema = custom_target('task_schema', input: task_proto, output: ['maroon.h
     '-I' + meson.project_source_root() / 'include', '@INPUT@'], depends: protoc_gen_maroon)
 task_schema_lib = static_library('task_schema', task_schema, c_args: ['-w', '-Dmrn_module=runtime_task_module'], include_directories: root_inc)
 # The same schema as levels 5 to 7 have it, as a descriptor set.
-task_legacy_set = custom_target('task_legacy_set', input: 'tasks/legacy.proto', output: 'legacy.pb',
+task_legacy_set = custom_target('task_legacy_set', input: 'tasks/legacy/legacy.proto', output: 'legacy.pb',
   depend_files: '../../include/maroon/options.proto',
-  command: [find_program('protoc'), '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@/tasks',
+  command: [find_program('protoc'), '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@/tasks/legacy',
     '-I' + meson.project_source_root() / 'include', '@INPUT@'])
 task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task_legacy_set.c', capture: true,
   command: [embed_py, 'task_legacy_set', '@INPUT@'])
@@ -36,18 +36,18 @@ runtime_lib = static_library('runtime',
   'tables/btree.c', 'tables/btree_check.c', 'tables/btree_nodes.c',
   'tables/generations.c', 'tables/indexes.c', 'tables/packed_leaf.c', 'tables/prefetch.c', 'tables/readahead.c',
   'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
-  'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
-  'tasks/actions.c', 'tasks/claims.c', 'tasks/cleanup.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
-  'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/markers.c', 'tasks/messages.c',
-  'tasks/ids.c', 'tasks/keys.c', 'tasks/past_runs.c', 'tasks/restored_legacy.c',
-  'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
+  'tasks/repair/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
+  'tasks/external/actions.c', 'tasks/external/claims.c', 'tasks/cleanup.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
+  'tasks/external/calls.c', 'tasks/external/holds.c', 'tasks/inline_steps.c', 'tasks/legacy/legacy.c', 'tasks/list.c', 'tasks/markers.c', 'tasks/messages.c',
+  'tasks/ids.c', 'tasks/external/keys.c', 'tasks/past_runs.c', 'tasks/legacy/restored_legacy.c',
+  'tasks/observe.c', 'tasks/external/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
-  'tasks/checkpoints.c', 'tasks/repair.c', 'tasks/traces.c', 'tasks/destinations.c',
-  'tasks/answers.c', 'tasks/archive.c', 'tasks/attachments.c', 'tasks/endings.c', 'tasks/transitions.c',
+  'tasks/repair/checkpoints.c', 'tasks/repair/repair.c', 'tasks/traces.c', 'tasks/external/destinations.c',
+  'tasks/external/answers.c', 'tasks/archive.c', 'tasks/attachments.c', 'tasks/endings.c', 'tasks/transitions.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
-  'tasks/adoption.c', 'tasks/history.c', 'tasks/history_values.c', 'tasks/playback.c', 'tasks/playback_rows.c', 'tasks/recording.c',
-  'tasks/copies.c', 'tasks/seen_rows.c', 'tasks/rehearsal.c', 'tasks/misread.c',
-  'tasks/lines.c', 'tasks/queues.c', 'tasks/queues_check.c', 'tasks/queues_deploy.c',
+  'tasks/repair/adoption.c', 'tasks/repair/history.c', 'tasks/repair/history_values.c', 'tasks/repair/playback.c', 'tasks/repair/playback_rows.c', 'tasks/repair/recording.c',
+  'tasks/repair/copies.c', 'tasks/repair/seen_rows.c', 'tasks/repair/rehearsal.c', 'tasks/repair/misread.c',
+  'tasks/external/lines.c', 'tasks/queues/queues.c', 'tasks/queues/check.c', 'tasks/queues/deploy.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
   task_legacy,
   task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
@@ -55,13 +55,13 @@ runtime_lib = static_library('runtime',
   dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
 # With planted bugs (lib/common/mutant.h) they are compiled anew, for the simulator.
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
-  'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
-repair_sources = files('tasks/blocked.c', 'tasks/checkpoints.c', 'tasks/children.c', 'tasks/external_calls.c', 'tasks/repair.c')
-rules_sources = repair_sources + files('tasks/adoption.c', 'tasks/attachments.c', 'tasks/cleanup.c', 'tasks/keys.c', 'tasks/orphans.c', 'tasks/restored.c')
-offers_sources = files('tasks/offers.c')
+  'tasks/external/calls.c', 'tasks/external/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+repair_sources = files('tasks/repair/blocked.c', 'tasks/repair/checkpoints.c', 'tasks/children.c', 'tasks/external/calls.c', 'tasks/repair/repair.c')
+rules_sources = repair_sources + files('tasks/repair/adoption.c', 'tasks/attachments.c', 'tasks/cleanup.c', 'tasks/external/keys.c', 'tasks/orphans.c', 'tasks/restored.c')
+offers_sources = files('tasks/external/offers.c')
 traces_sources = files('tasks/traces.c')
-destinations_sources = files('tasks/destinations.c')
-queues_sources = files('tasks/queues.c')
+destinations_sources = files('tasks/external/destinations.c')
+queues_sources = files('tasks/queues/queues.c')
 cleanup_sources = files('tasks/cleanup.c', 'tasks/compensations.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')

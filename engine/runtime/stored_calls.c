@@ -8,11 +8,11 @@
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
-#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
-#include "runtime/tasks/history.h"
+#include "runtime/tasks/repair/blocked.h"
+#include "runtime/tasks/repair/history.h"
 #include "runtime/tasks/tasks.h"
 #include "runtime/upcalls.h"
 

@@ -1,6 +1,6 @@
 #include "runtime/stored_queues.h"
 
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
 
 static_assert(sizeof(struct maroon_queue){0}.name == STORED_QUEUE_NAME_BYTES &&
                   sizeof(struct maroon_queue_key){0}.text == STORED_QUEUE_KEY_BYTES,

@@ -1,4 +1,4 @@
-/* stored_queues: read-only access to queues (runtime/tasks/queues.h), for SQL and metrics.
+/* stored_queues: read-only access to queues (runtime/tasks/queues/queues.h), for SQL and metrics.
  *
  * Threads: as the runtime, between epochs. It works at every level.
  * Positions count from 0 in an arbitrary order, which changes when the runtime executes. Each function

@@ -46,7 +46,7 @@ uint64_t tasks_key_time_us(const struct runtime *runtime);
  * paused. */
 int tasks_run_due(struct execution *execution);
 int tasks_run_woken(struct execution *execution);
-/* The epoch has transactions in this range, so the offers of its gateway stand (tasks/offers.h). */
+/* The epoch has transactions in this range, so the offers of its gateway stand (tasks/external/offers.h). */
 void tasks_offers_hear(struct runtime *runtime, uint64_t range, uint64_t owner);
 /* After the last step: leases the external calls that are due to the gateways whose offers stand. */
 void tasks_offers_serve(struct runtime *runtime);
@@ -77,7 +77,7 @@ const struct maroon_joined *tasks_joined(const struct runtime *runtime, const ui
 struct task_step *tasks_step_new(void);
 /* Whether the step belongs to a call that already has a row. */
 bool tasks_step_is_stored(const struct task_step *step);
-/* Whether the step's call is restartable (tasks/repair.h), and recording that it no longer is. */
+/* Whether the step's call is restartable (tasks/repair/repair.h), and recording that it no longer is. */
 bool tasks_step_is_restartable(const struct task_step *step);
 void tasks_step_has_effect(struct task_step *step);
 /* How many steps the call has committed before this one. */
@@ -119,7 +119,7 @@ bool tasks_queues_allow(const struct runtime *runtime, const struct schema *next
 /* Discards the cached views through which calls of older versions see the tables. */
 void tasks_views_close(struct deployment *deployment);
 
-/* ---- the schema of levels 5 to 7 (tasks/legacy.c) ---- */
+/* ---- the schema of levels 5 to 7 (tasks/legacy/legacy.c) ---- */
 
 /* Whether `maroon` still has the schema of levels 5 to 7, and with it their rules. Tables and stored
  * fields of level 8 may be used only if this is false. It is true below level 8, and at that level

@@ -1,7 +1,7 @@
 /* host: the imports through which a method learns about the state or changes it.
  *
  * They normally lead straight to the functions of maroon/module.h. For a step of a durable call, the runtime can
- * substitute its own, which record the call's history or play it back (runtime/tasks/history.h). Every import
+ * substitute its own, which record the call's history or play it back (runtime/tasks/repair/history.h). Every import
  * must be in one of the two lists below, or imports.c does not compile.
  *
  * Threads, errors: as maroon/module.h. */

@@ -107,9 +107,14 @@ def check_exempt():
             yield f"{repository.EXEMPT}: {name} does not exist; list the file's new name, or remove the line"
 
 
+def runtime_folder(name):
+    """The first folder of a path relative to runtime/, or "". A subfolder belongs to the layer of its parent."""
+    return name.partition("/")[0] if "/" in name else ""
+
+
 def runtime_layer(name):
     """The index in RUNTIME_LAYERS of a path relative to runtime/."""
-    return RUNTIME_LAYERS.index(RUNTIME_LAYER_OF.get(name, name.rpartition("/")[0]))
+    return RUNTIME_LAYERS.index(RUNTIME_LAYER_OF.get(name, runtime_folder(name)))
 
 
 def runtime_upward_calls(sources):
@@ -134,7 +139,7 @@ def check_runtime_layers(texts):
     """A file of runtime/ uses only its own layer and lower ones. Calls are checked as well as includes, because
     runtime/internal.h makes the declarations of several layers visible to all of them."""
     sources = {name.removeprefix("engine/runtime/"): text for name, text in texts.items() if re.fullmatch(r"engine/runtime/.*\.[ch]", name)}
-    unknown = {name.rpartition("/")[0] for name in sources} - set(RUNTIME_LAYERS)
+    unknown = {runtime_folder(name) for name in sources} - set(RUNTIME_LAYERS)
     if unknown:
         yield from (f"engine/runtime/{folder}: not a layer; add it to RUNTIME_LAYERS in tests/style/check.py" for folder in sorted(unknown))
         return

@@ -146,7 +146,7 @@ struct versions_head {
     struct prune_job prunes[RUNTIME_VERSIONS_MAX];
 };
 
-struct offer { /* of one gateway, for the calls of one service (runtime/tasks/offers.h) */
+struct offer { /* of one gateway, for the calls of one service (runtime/tasks/external/offers.h) */
     uint64_t gateway;
     uint64_t owner, range;    /* of the gateway's last transaction */
     uint64_t heard_us;        /* logical time of that transaction */
@@ -166,7 +166,7 @@ struct archives_head {
     uint32_t has_garbage;
 };
 
-struct histories_head {     /* level 10 (runtime/tasks/history.h) */
+struct histories_head {     /* level 10 (runtime/tasks/repair/history.h) */
     uint64_t bytes;         /* of state */
     uint64_t dropped_count; /* of the unfinished calls that have dropped theirs */
 };

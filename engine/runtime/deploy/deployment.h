@@ -79,7 +79,7 @@ struct deployment {
     bool ready;                  /* every module that an epoch can run is compiled */
     bool settled;                /* all rows have the newest layouts */
     uint32_t awaited;            /* the module that the next epoch waits for: slot + 1; 0: none */
-    struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
+    struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy/legacy.c) */
     uint32_t slot_count;         /* of the next three arrays */
     struct schema **codes;       /* of complete modules; at RUNTIME_VERSION_NONE: the system's */
     struct module_facts *facts;

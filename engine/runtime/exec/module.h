@@ -31,7 +31,7 @@ struct module_call {
     struct task_step *step; /* NULL: the method may not wait */
     uint64_t arena_bytes;   /* arena usage when the method started */
     /* The undo log size at which writes become limited. 0: the method is read-only, or its first write
-     * is to be recorded (runtime/tasks/repair.h). */
+     * is to be recorded (runtime/tasks/repair/repair.h). */
     uint64_t writes_below;
     enum mrn_code stopped;
     int32_t exempt_bytes;        /* growth that only wakes other calls (runtime/exec/admission.h) */

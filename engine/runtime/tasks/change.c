@@ -5,14 +5,14 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
-#include "runtime/tasks/blocked.h"
-#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/observe.h"
-#include "runtime/tasks/rehearsal.h"
-#include "runtime/tasks/repair.h"
+#include "runtime/tasks/repair/blocked.h"
+#include "runtime/tasks/repair/checkpoints.h"
+#include "runtime/tasks/repair/rehearsal.h"
+#include "runtime/tasks/repair/repair.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 

@@ -10,14 +10,14 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/attachments.h"
-#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/finished.h"
-#include "runtime/tasks/history.h"
 #include "runtime/tasks/ids.h"
 #include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
+#include "runtime/tasks/repair/checkpoints.h"
+#include "runtime/tasks/repair/history.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;

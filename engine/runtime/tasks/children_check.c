@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "runtime/tasks/children.h"
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
 
 static const char *check_orphan(const struct runtime *runtime, const struct maroon_child *link,
                                 const struct maroon_task *orphan) {

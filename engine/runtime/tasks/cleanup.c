@@ -5,10 +5,10 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/attachments.h"
-#include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
+#include "runtime/tasks/repair/blocked.h"
 #include "runtime/tasks/room.h"
 
 /* A tree of calls that exceeds one of these is not spared. */

@@ -9,11 +9,11 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
-#include "runtime/tasks/history.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/repair/history.h"
+#include "runtime/tasks/repair/seen_rows.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
-#include "runtime/tasks/seen_rows.h"
 
 struct ending {
     struct runtime *runtime;

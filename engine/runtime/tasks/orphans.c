@@ -5,7 +5,7 @@
 #include "common/mutant.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
 #include "runtime/tasks/restored.h"
 
 #define BATCH_LINKS 100

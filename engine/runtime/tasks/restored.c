@@ -7,8 +7,8 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/ids.h"
+#include "runtime/tasks/legacy/restored_legacy.h"
 #include "runtime/tasks/observe.h"
-#include "runtime/tasks/restored_legacy.h"
 
 #define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
 #define ERAS 1023

@@ -10,7 +10,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/past_runs.h"
-#include "runtime/tasks/queues.h"
+#include "runtime/tasks/queues/queues.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 

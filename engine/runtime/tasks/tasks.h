@@ -417,7 +417,7 @@ bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, 
 /* Returns the backoff after this many attempts: 1 s, doubling up to 1 h. */
 uint64_t tasks_pause_us(uint32_t attempts);
 
-/* ---- external_calls.c: within module_system, except tasks_external_ends_wait ---- */
+/* ---- external/calls.c: within module_system, except tasks_external_ends_wait ---- */
 
 /* Whether the outcome of `external` would end a wait with these flags. */
 bool tasks_external_is_awaited(const struct maroon_outside *external, uint32_t flags);

@@ -5,7 +5,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
-#include "runtime/tasks/keys.h"
+#include "runtime/tasks/external/keys.h"
 
 #define STATE_AT ((uint32_t)offsetof(struct runtime_trace, state))
 static_assert(STATE_AT == 40, "it is stored, and has no padding");

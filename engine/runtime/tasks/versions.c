@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "runtime/legacy.h"
-#include "runtime/tasks/checkpoints.h"
 #include "runtime/tasks/children.h"
-#include "runtime/tasks/misread.h"
+#include "runtime/tasks/repair/checkpoints.h"
+#include "runtime/tasks/repair/misread.h"
 #include "runtime/tasks/tasks.h"
 
 /* ---- older code ---- */

@@ -4,7 +4,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
-#include "runtime/tasks/copies.h"
+#include "runtime/tasks/repair/copies.h"
 
 __extension__ typedef unsigned __int128 wide;
 

@@ -10,7 +10,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/leases.h"
 #include "runtime/observer.h"
-#include "runtime/tasks/history.h"
+#include "runtime/tasks/repair/history.h"
 #include "runtime/wasm_machine.h"
 #include "tests/unit/runtime/orders.h"
 #include "wasm/limits.h"

@@ -2,7 +2,7 @@
  * Every epoch ends with the state check. BLOBS_SEEDS sets the number of random histories. */
 #include "documents.h"
 #include "runtime/tables/row_values.h"
-#include "runtime/tasks/blocked.h"
+#include "runtime/tasks/repair/blocked.h"
 #include "tests/unit/seed.h"
 
 #define MIB (UINT32_C(1) << 20)
