@@ -45,7 +45,7 @@ struct ctl_options {
     uint64_t count;                   /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
     uint64_t grace_s, window_s, wait_s;
-    uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
+    uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (changes/plan.h) */
     const char *key, *response, *refused;              /* task resolve; NULL: not given */
     const char *at, *request;                          /* task repair; NULL: not given */
     const char *reader;                                /* sql; NULL: not given */

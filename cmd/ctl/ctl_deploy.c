@@ -24,7 +24,7 @@
 #include "proto/levels.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 #include "wasm/level.h"
 #include "wasm/wasm.h"
 

@@ -5,7 +5,7 @@
 #include "common/text.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_security.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 
 #define GRACE_S 3600 /* objects of a dump in progress are younger */
 

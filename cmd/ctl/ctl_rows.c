@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "ctl/ctl.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 #include "sql/row_json.h"
 
 #define KEY_TEXT_BYTES 4096

@@ -7,7 +7,7 @@
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/dump/dump_object.h"
 #include "runtime/deploy/usage.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 #include "schema/stored.h"
 
 struct planning {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/secrets.h"
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/http_options.h"
 #include "schema/join.h"
 

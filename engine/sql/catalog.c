@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 #include "schema/join.h"
 #include "sql/lookup.h"
 #include "sql/row_json.h"

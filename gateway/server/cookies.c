@@ -4,8 +4,8 @@
 #include <strings.h>
 
 #include "gateway/server/server.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/descriptors.h"
-#include "schema/pb_reader.h"
 
 #define BLANKS " \t"
 

@@ -1,6 +1,6 @@
 #include "schema/app_config.h"
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 
 const struct schema_table *schema_config(const struct schema *schema) {
     for (uint32_t i = 0; schema->semantics >= 2 && i < schema->table_count; i++) {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/patch.h"
 #include "schema/places.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "schema/build.h"
-#include "schema/pb_reader.h"
+#include "schema/build/build.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/places.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 #include "schema/index_extended.h"
 #include "schema/stored.h"
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 
 #define MISFIT_LENGTH UINT16_MAX
 #define SIGN_32 (UINT64_C(1) << 31)

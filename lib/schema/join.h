@@ -2,7 +2,7 @@
 #ifndef MAROON_SCHEMA_JOIN_H
 #define MAROON_SCHEMA_JOIN_H
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 
 struct join_type; /* join_types.c */
 

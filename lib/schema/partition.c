@@ -1,8 +1,8 @@
 #include "schema/partition.h"
 
-#include "schema/build.h"
+#include "schema/build/build.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/join.h"
-#include "schema/pb_reader.h"
 
 static bool can_be_key(const struct schema_field *field) {
     return field->max_count == 0 && field->choice == 0 &&

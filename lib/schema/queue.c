@@ -1,8 +1,8 @@
 #include "schema/queue.h"
 
-#include "schema/build.h"
-#include "schema/bytes.h"
-#include "schema/pb_reader.h"
+#include "schema/build/build.h"
+#include "schema/codec/bytes.h"
+#include "schema/codec/pb_reader.h"
 
 #define RATE_MAX 1000000
 

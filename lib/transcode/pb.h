@@ -1,9 +1,9 @@
-/* Writes protobuf's wire format, without a schema. schema/pb_reader.h reads it. Pure. */
+/* Writes protobuf's wire format, without a schema. schema/codec/pb_reader.h reads it. Pure. */
 #ifndef MAROON_TRANSCODE_PB_H
 #define MAROON_TRANSCODE_PB_H
 
 #include "common/buffer.h"
-#include "schema/pb_reader.h"
+#include "schema/codec/pb_reader.h"
 
 static inline struct bytes buffer_bytes(const struct buffer *buffer) {
     return bytes_of(buffer->bytes, buffer->length_bytes);

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "sdk/generator/plugin.h"
 
 #define KEYWORD_MAX_BYTES 16

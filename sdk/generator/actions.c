@@ -1,5 +1,5 @@
 /* The option (maroon.actions). */
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/http_rule.h"
 #include "schema/route_actions.h"
 #include "sdk/generator/plugin.h"

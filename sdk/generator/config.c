@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "schema/app_config.h"
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "sdk/generator/plugin.h"
 
 enum { TYPE_BOOL = 8, TYPE_MESSAGE = 11, LABEL_OPTIONAL = 1, LABEL_REPEATED = 3 };

@@ -1,9 +1,9 @@
 /* Rewrites the tables of an ABI 2 schema before it is packed, so that nodes and generators see
- * only ordinary indexes and bounded fields. schema/build_tables.c reports what is still wrong. */
+ * only ordinary indexes and bounded fields. schema/build/tables.c reports what is still wrong. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "sdk/generator/plugin.h"
 
 #define DEFAULT_MAX_BYTES 64

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/descriptors.h"
 #include "sdk/generator/plugin.h"
 #include "transcode/json_tokens.h"

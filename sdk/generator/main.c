@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/watch.h"
 #include "sdk/generator/plugin.h"
 

@@ -1,5 +1,5 @@
 /* Reports the errors in (maroon.partition_key), which nodes ignore. */
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/partition.h"
 #include "sdk/generator/plugin.h"
 

@@ -1,7 +1,7 @@
 /* Reports the errors in (maroon.queue), which nodes ignore. */
 #include <string.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "schema/queue.h"
 #include "sdk/generator/plugin.h"
 

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/build.h"
-#include "schema/bytes.h"
+#include "schema/build/build.h"
+#include "schema/codec/bytes.h"
 #include "sdk/generator/rust.h"
 #include "transcode/pb.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "schema/app_config.h"
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "sdk/generator/ts.h"
 
 #define WELL_KNOWN "google.protobuf."

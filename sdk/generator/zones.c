@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "schema/build.h"
+#include "schema/build/build.h"
 #include "sdk/generator/plugin.h"
 #include "transcode/pb.h"
 

@@ -15,7 +15,7 @@
 #include "ctl/ctl_dry_run.h"
 #include "proto/reasons.h"
 #include "runtime/runtime.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
 #define HEAL_MAX_US UINT64_C(3700000000)          /* exceeds the longest pause between retries */

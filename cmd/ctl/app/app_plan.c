@@ -7,7 +7,7 @@
 
 #include "common/io.h"
 #include "ctl/ctl_app.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 #include "wasm/wasm.h"
 #include <maroon/module.h>
 

@@ -7,7 +7,7 @@
 #include "capture/note.h"
 #include "common/secrets.h"
 #include "common/text.h"
-#include "schema/changes.h"
+#include "schema/changes/changes.h"
 
 #define SHOWN_BYTES 32 /* of a string */
 #define SHOWN_BEFORE_BYTES 12

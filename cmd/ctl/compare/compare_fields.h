@@ -6,7 +6,7 @@
 #ifndef MAROON_CTL_COMPARE_FIELDS_H
 #define MAROON_CTL_COMPARE_FIELDS_H
 
-#include "schema/pb_reader.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/schema.h"
 
 #define COMPARE_PATH_BYTES 256

@@ -7,7 +7,7 @@
 
 #include "common/census.h"
 #include "common/codes.h"
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 
 struct runtime;
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "schema/varint.h"
+#include "schema/codec/varint.h"
 
 bool runtime_flat_descriptor(const ProtobufCMessageDescriptor *descriptor) {
     if (descriptor->n_fields > FLAT_FIELDS_MAX)

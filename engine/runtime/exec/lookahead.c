@@ -4,8 +4,8 @@
 
 #include "runtime/exec/callers.h"
 #include "runtime/internal.h"
-#include "schema/bytes.h"
-#include "schema/varint.h"
+#include "schema/codec/bytes.h"
+#include "schema/codec/varint.h"
 
 enum {
     FIELDS = 32,       /* higher field numbers are ignored */

@@ -5,7 +5,7 @@
 
 #include "common/mutant.h"
 #include "runtime/tables/row_values.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 
 #define BLOB_FUEL 200
 #define WRITTEN_BYTES_PER_FUEL 4

@@ -9,7 +9,7 @@
 #include "runtime/internal.h"
 #include "runtime/tables/words.h"
 #include "runtime/watch/hooks.h"
-#include "schema/varint.h"
+#include "schema/codec/varint.h"
 
 struct scan {
     struct mrn_scan head;

@@ -4,9 +4,9 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/join.h"
-#include "schema/pb_reader.h"
 
 #define COPIES_MAX 8
 #define PATH_DEPTH_MAX 4

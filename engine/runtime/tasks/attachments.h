@@ -11,7 +11,7 @@
 #define MAROON_RUNTIME_TASKS_ATTACHMENTS_H
 
 #include "runtime/tasks/tasks.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 
 /* Within the method: which fields the step's last attachment copies, by their numbers. */
 struct bytes tasks_attachment_copies(const struct task_step *step);

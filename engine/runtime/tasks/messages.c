@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "runtime/tasks/tasks.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
 
 static size_t character_bytes(uint8_t first) {
     return first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 #include "schema/stored.h"
 
 #define VERSIONS_MAX 200

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "schema/plan.h"
+#include "schema/changes/plan.h"
 #include "schema/stored.h"
 
 static const char *const *sets; /* files: first, second, third, reused; prompt, waiting */

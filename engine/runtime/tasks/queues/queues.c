@@ -12,9 +12,9 @@
 #include "runtime/tasks/module_rules.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/room.h"
-#include "schema/bytes.h"
+#include "schema/codec/bytes.h"
+#include "schema/codec/pb_reader.h"
 #include "schema/join.h"
-#include "schema/pb_reader.h"
 #include "schema/queue.h"
 
 #define CARRY_US 100000 /* of the rate that a late start has left unused */

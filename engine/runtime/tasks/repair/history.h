@@ -18,7 +18,7 @@
 #define MAROON_RUNTIME_TASKS_REPAIR_HISTORY_H
 
 #include "runtime/tasks/tasks.h"
-#include "schema/pb_reader.h"
+#include "schema/codec/pb_reader.h"
 #include "wasm/host.h"
 
 #define HISTORY_STATE_SHARE 16      /* all histories together take this fraction of state-bytes */

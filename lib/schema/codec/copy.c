@@ -1,0 +1,210 @@
+/* Flat structs of any kind into ones that have the same bytes when they say the same; texts. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "schema/codec/bytes.h"
+
+bool bytes_say(char error[SCHEMA_ERROR_BYTES], const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(error, SCHEMA_ERROR_BYTES, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+bool bytes_are_text(const uint8_t *at, size_t length_bytes) {
+    const uint8_t *end = at + length_bytes;
+    if (bytes_are_ascii(at, length_bytes))
+        return true;
+    while (at < end) {
+        uint8_t first = *at++;
+        if (first < 0x80) {
+            if (first == 0)
+                return false;
+            continue;
+        }
+        uint32_t more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
+        if (first < 0xc2 || first > 0xf4 || (size_t)(end - at) < more)
+            return false;
+        uint32_t code = first & (0x3fu >> more);
+        for (uint32_t i = 0; i < more; i++) {
+            if ((*at & 0xc0) != 0x80)
+                return false;
+            code = code << 6 | (*at++ & 0x3f);
+        }
+        if ((more == 2 && (code < 0x800 || (code >= 0xd800 && code < 0xe000))) ||
+            (more == 3 && (code < 0x10000 || code > 0x10ffff)))
+            return false;
+    }
+    return true;
+}
+
+bool bytes_are_utf8(const uint8_t *at, size_t length_bytes) {
+    const uint8_t *end = at + length_bytes;
+    while (at < end) {
+        uint64_t word;
+        for (; (size_t)(end - at) >= sizeof word; at += sizeof word) {
+            memcpy(&word, at, sizeof word);
+            if (word & UINT64_C(0x8080808080808080))
+                break;
+        }
+        while (at < end && *at < 0x80)
+            at++;
+        const uint8_t *first = at;
+        while (at < end && *at >= 0x80)
+            at++;
+        if (!bytes_are_text(first, (size_t)(at - first)))
+            return false;
+    }
+    return true;
+}
+
+/* Less than a word of them. */
+struct bytes_text bytes_text_rest(uint8_t *to, const uint8_t *from, uint32_t at, uint32_t end,
+                                  uint64_t seen) {
+    uint32_t length_bytes = at;
+    for (; at < end; at++) {
+        const uint8_t byte = at == length_bytes ? from[at] : 0;
+        to[at] = byte;
+        length_bytes += byte != 0;
+        seen |= byte & 0x80;
+    }
+    return (struct bytes_text){length_bytes, seen == 0};
+}
+
+static bool copy_text(const struct schema_field *field, uint8_t *to, const uint8_t *from) {
+    struct bytes_text text = bytes_text(to, from, field->max_bytes);
+    if (text.length_bytes == field->max_bytes && from[field->max_bytes] != 0)
+        return false;
+    return text.ascii || bytes_are_text(to, text.length_bytes);
+}
+
+static void copy_real(const struct schema_field *field, uint8_t *to, const uint8_t *from) {
+    uint64_t bits = 0;
+    memcpy(&bits, from, field->value_bytes);
+    bits = bytes_one_nan(field->kind, bits);
+    memcpy(to, &bits, field->value_bytes);
+}
+
+static const struct schema_field *copy_one(const struct schema_field *field, uint8_t *to,
+                                           const uint8_t *from, uint32_t length) {
+    switch (field->kind) {
+    case SCHEMA_BOOL: *to = *from != 0; return NULL;
+    case SCHEMA_MESSAGE: /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
+        return schema_copy(field->message, to, from);
+    case SCHEMA_TEXT: to[field->max_bytes] = 0; return copy_text(field, to, from) ? NULL : field;
+    case SCHEMA_BYTES: memcpy(to, from, length); return NULL;
+    case SCHEMA_INT32:
+    case SCHEMA_UINT32:
+    case SCHEMA_ENUM: memcpy(to, from, sizeof(uint32_t)); return NULL;
+    case SCHEMA_INT64:
+    case SCHEMA_UINT64: memcpy(to, from, sizeof(uint64_t)); return NULL;
+    case SCHEMA_FLOAT:
+    case SCHEMA_DOUBLE: copy_real(field, to, from); return NULL;
+    case SCHEMA_SPAN: memcpy(to, from, field->value_bytes); return NULL;
+    }
+    return field;
+}
+
+static void copy_key_bytes(const struct schema_field *field, uint8_t *to, const uint8_t *from) {
+    uint32_t length = bytes_length(field, from);
+    memcpy(to + field->length_offset, &length, sizeof length);
+    memcpy(to + field->offset, from + field->offset, length);
+}
+
+void schema_copy_key(const struct schema_table *table, void *to, const void *from) {
+    if (table->word_key) {
+        memcpy(to, from, sizeof(uint64_t));
+        return;
+    }
+    memset(to, 0, table->key_bytes);
+    for (uint32_t i = 0; i < table->key_count; i++) {
+        const struct schema_field *field = table->key[i];
+        uint8_t *into = (uint8_t *)to + field->offset;
+        const uint8_t *at = (const uint8_t *)from + field->offset;
+        if (field->kind == SCHEMA_TEXT)
+            (void)bytes_text(into, at, field->max_bytes);
+        else if (field->kind == SCHEMA_BYTES)
+            copy_key_bytes(field, to, from);
+        else if (field->value_bytes == sizeof(uint64_t))
+            memcpy(into, at, sizeof(uint64_t));
+        else if (field->value_bytes == sizeof(uint32_t))
+            memcpy(into, at, sizeof(uint32_t));
+        else
+            memcpy(into, at, field->value_bytes);
+    }
+}
+
+/* Of bytes that were copied whole: false when they say that they are longer. */
+static bool clear_behind(const struct schema_field *field, uint8_t *whole) {
+    uint32_t length;
+    memcpy(&length, whole + field->length_offset, sizeof length);
+    if (length < field->max_bytes)
+        memset(whole + field->offset + length, 0, field->max_bytes - length);
+    return length <= field->max_bytes;
+}
+
+/* All at once, and then what may differ from it. */
+static const struct schema_field *copy_plain(const struct schema_message *message, uint8_t *to,
+                                             const uint8_t *from) {
+    memcpy(to, from, message->bytes);
+    for (uint32_t i = 0; i < message->checked_count; i++) {
+        const struct schema_field *field = message->checked[i];
+        if (field->kind == SCHEMA_BOOL)
+            to[field->offset] = from[field->offset] != 0;
+        else if (field->kind >= SCHEMA_FLOAT) /* a plain message has no spans */
+            copy_real(field, to + field->offset, from + field->offset);
+        else if (field->kind == SCHEMA_BYTES
+                     ? !clear_behind(field, to)
+                     : !copy_text(field, to + field->offset, from + field->offset))
+            return field; /* the zero behind a text is in a hole */
+    }
+    for (uint32_t i = 0; i < message->hole_count; i++) {
+        uint64_t bytes;
+        memcpy(&bytes, to + message->holes[i].offset, sizeof bytes);
+        bytes &= message->holes[i].mask;
+        memcpy(to + message->holes[i].offset, &bytes, sizeof bytes);
+    }
+    return NULL;
+}
+
+const struct schema_field *schema_copy(const struct schema_message *message, void *to,
+                                       const void *from) {
+    uint8_t *into = to;
+    const uint8_t *out_of = from;
+    if (message->plain)
+        return copy_plain(message, to, from);
+    memset(to, 0, message->bytes);
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        uint32_t count = 1, length = 0;
+        if (field->has_offset != SCHEMA_NOWHERE) {
+            if (out_of[field->has_offset] == 0)
+                continue;
+            into[field->has_offset] = 1;
+        }
+        if (field->count_offset != SCHEMA_NOWHERE) {
+            memcpy(&count, out_of + field->count_offset, sizeof count);
+            if (count > field->max_count)
+                return field;
+            memcpy(into + field->count_offset, &count, sizeof count);
+        }
+        if (field->length_offset != SCHEMA_NOWHERE) {
+            memcpy(&length, out_of + field->length_offset, sizeof length);
+            if (length > field->max_bytes)
+                return field;
+            memcpy(into + field->length_offset, &length, sizeof length);
+        }
+        for (uint32_t n = 0; n < count; n++) {
+            size_t at = field->offset + (size_t)n * field->value_bytes;
+            const struct schema_field *wrong = /* NOLINTNEXTLINE(misc-no-recursion) */
+                copy_one(field, into + at, out_of + at, length);
+            if (wrong != NULL)
+                return wrong;
+        }
+    }
+    if (message->change_offset != SCHEMA_NOWHERE)
+        memcpy(into + message->change_offset, out_of + message->change_offset, sizeof(uint64_t));
+    return NULL;
+}
