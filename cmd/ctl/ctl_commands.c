@@ -122,6 +122,7 @@ const struct ctl_command ctl_commands[] = {
      .takes_paths = true,
      .run = ctl_app_build},
     {.name = "app generate",
+     .is_advanced = true,
      ARGUMENTS("[DIR]", 0, 1),
      .summary = "Generate code from the schema (used by build.rs)",
      .description = "Writes the generated code and the SDK of the Rust project in DIR (default: "
@@ -130,6 +131,7 @@ const struct ctl_command ctl_commands[] = {
      .takes_paths = true,
      .run = ctl_app_generate},
     {.name = "app wasm",
+     .is_advanced = true,
      ARGUMENTS("OUTPUT SOURCE...", 2, ANY),
      .summary = "Compile C files to a module (used by Makefiles)",
      .description = "Compiles and links the sources with clang and wasm-ld, and checks that a node "
@@ -138,6 +140,7 @@ const struct ctl_command ctl_commands[] = {
      .takes_paths = true,
      .run = ctl_app_wasm},
     {.name = "app sandbox",
+     .is_advanced = true,
      ARGUMENTS("FILE", 1, 1),
      .summary = "Run a module for a test library (used by TypeScript and Rust tests)",
      .description = "Runs the module with simulated time and mocked external services. It reads "
@@ -467,6 +470,7 @@ const struct ctl_command ctl_commands[] = {
           "Continue paused calls with this durable method instead, whatever they have done."},
          {"--request", "The request for that method. The default is each call's stored request."})},
     {.name = "task move",
+     .is_advanced = true,
      .summary = "Restart durable calls in the active version",
      .description = "Runs the calls' compensations, and then restarts each call from the beginning "
                     "in the active version, with the same ID and new idempotency keys. To continue "
@@ -536,6 +540,7 @@ const struct ctl_command ctl_commands[] = {
      ON_MEMBERS(TABLE),
      .run = ctl_leader},
     {.name = "epochs",
+     .is_advanced = true,
      .summary = "List the latest published epochs",
      .description = "Lists epochs with their term, logical time and hashes, from the first node "
                     "that responds.",
@@ -546,6 +551,7 @@ const struct ctl_command ctl_commands[] = {
      .sets = CTL_SET_NODES,
      .run = ctl_epochs},
     {.name = "ranges",
+     .is_advanced = true,
      .summary = "List the key ranges in use",
      .description = "Lists each node's key ranges with their owner and the counters of received, "
                     "committed and executed transactions.",
@@ -605,6 +611,7 @@ const struct ctl_command ctl_commands[] = {
      ON_MEMBERS(READY),
      .run = ctl_upgrade},
     {.name = "term-base",
+     .is_advanced = true,
      .summary = "Show the term base, or raise it after restoring etcd",
      .description =
          "Terms are derived from etcd's revision, so they would repeat after etcd is "
@@ -656,6 +663,7 @@ const struct ctl_command ctl_commands[] = {
      ON_MEMBERS(READY),
      .run = ctl_clock_rewind},
     {.name = "verify",
+     .is_advanced = true,
      ARGUMENTS("DIR", 1, 1),
      .summary = "Check a node's journal",
      .description = "Reads the journal in DIR without changing it, and reports any damage. From "
@@ -840,7 +848,7 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Show help for a command",
      .description = "Shows the same help as `maroonctl COMMAND --help`.",
      .examples = {"help app deploy"},
-     .flags = {{"--all", "Show the help of every command."},
+     .flags = {{"--all", "List the advanced commands too, and show the help of every command."},
                {"--markdown", "Print the complete reference as Markdown."}},
      .run = ctl_help},
     {.name = "completion",

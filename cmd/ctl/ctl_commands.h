@@ -44,6 +44,7 @@ struct ctl_command {
     uint32_t arguments_min, arguments_max;
     unsigned sets; /* enum ctl_flag_set, or-ed */
     enum ctl_follows follows;
+    bool is_advanced; /* few users need it, so the overview lists it only with --all */
     bool takes_paths; /* arguments complete to files and directories */
     bool raw_streams; /* it runs the user's code, which may use stdout and stderr in any way */
 };

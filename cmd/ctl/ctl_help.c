@@ -97,18 +97,25 @@ static void print_command(const struct ctl_command *command, FILE *out) {
     print_sets(command->sets, out);
 }
 
-void ctl_help_overview(FILE *out) {
+static void print_overview(bool lists_advanced, FILE *out) {
     fprintf(out, "Usage: maroonctl COMMAND [ARGUMENTS] [FLAGS]\n\n%s\n", PURPOSE);
     for (const struct ctl_command *command = ctl_commands; command->name; command++) {
         if (command->section)
             fprintf(out, "\n%s:\n", command->section);
-        fprintf(out, "  %-*s %s\n", NAME_COLUMNS, command->name, command->summary);
+        if (lists_advanced || !command->is_advanced)
+            fprintf(out, "  %-*s %s\n", NAME_COLUMNS, command->name, command->summary);
     }
     print_sets(CTL_SET_NODES | CTL_SET_GLOBAL, out);
     fputc('\n', out);
     print_wrapped(FLAG_RULES, 0, out);
     print_wrapped(EXIT_STATUS, 0, out);
     fputs("\nRun `maroonctl COMMAND --help` for a command's flags and examples.\n", out);
+    if (!lists_advanced)
+        fputs("Run `maroonctl help --all` to see the advanced commands too.\n", out);
+}
+
+void ctl_help_overview(FILE *out) {
+    print_overview(false, out);
 }
 
 void ctl_help_family(const char *family, FILE *out) {
@@ -238,7 +245,8 @@ static void markdown_set(enum ctl_flag_set set, const char *title) {
 
 static void print_markdown(void) {
     printf("# maroonctl\n\n%s This page lists its commands. `make docs` generates it from "
-           "`cmd/ctl/ctl_commands.c`. `maroonctl help` prints an overview, and `maroonctl COMMAND "
+           "`cmd/ctl/ctl_commands.c`. `maroonctl help` lists the common commands, "
+           "`maroonctl help --all` shows all of them, and `maroonctl COMMAND "
            "--help` adds examples.\n\n%s\n\n%s "
            "Long operations show their progress when standard error is a terminal.\n",
            PURPOSE, FLAG_RULES, EXIT_STATUS);
@@ -276,7 +284,7 @@ int ctl_help(const struct ctl_options *options) {
     }
     if (!options->all)
         return print_topic(options->words + 1, options->word_count - 1) ? 0 : 2;
-    ctl_help_overview(stdout);
+    print_overview(true, stdout);
     for (const struct ctl_command *command = ctl_commands; command->name; command++) {
         printf("\n\n");
         print_command(command, stdout);

@@ -13,7 +13,7 @@ int ctl_completion(const struct ctl_options *options);
 /* Handles --help, which always succeeds, whatever else is on the command line. */
 void ctl_help_for(int argc, char *const argv[]);
 
-/* Lists all commands by section. */
+/* Lists the common commands by section. */
 void ctl_help_overview(FILE *out);
 
 /* Lists the subcommands of a family, such as "app". */

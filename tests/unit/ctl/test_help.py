@@ -24,8 +24,20 @@ def complaints(*words, **variables):
     return ctl(*words, "--check-config", **variables).stderr
 
 
+def listed_commands(*words):
+    overview = ctl(*words).stdout.partition("\nConnection flags:")[0]
+    return re.findall(r"^  ([a-z][a-z-]*(?: [a-z]+)?) +[A-Z]", overview, re.M)
+
+
+def test_only_help_all_lists_advanced_commands():
+    advanced = set(listed_commands("help", "--all")) - set(listed_commands("help"))
+    assert advanced == {"app generate", "app wasm", "app sandbox", "bootstrap", "term-base", "epochs", "ranges", "verify",
+                        "task move"}, advanced
+    assert "maroonctl help --all" in ctl("help").stdout
+
+
 def test_every_command_has_help_and_valid_examples():
-    commands = re.findall(r"^  ([a-z][a-z-]*(?: [a-z]+)?) +[A-Z]", ctl("--help").stdout, re.M)
+    commands = listed_commands("help", "--all")
     assert {"status", "term-base", "app deploy", "task resolve", "dump prune", "completion"} <= set(commands), commands
     everything = ctl("help", "--all").stdout
     for command in commands:
