@@ -45,7 +45,7 @@ cluster_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTE
 alone = ['hugepages'] # the pool is the machine's: other nodes would take pages out of it
 # These run under ASan and UBSan instead of in the release build.
 sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk', 'sink', 'reader_port', 'row_counts_sanitized',
-  'random_commands']
+  'random_commands', 'random_commands_released']
 product_programs = [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon, get_variable('maroon_sink', [])]
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
@@ -358,6 +358,7 @@ foreach name, scenario : {
   'from_0_3_0': ['upgrades/from_0_3_0.py', 900, []],
   'config_upgrade': ['upgrades/config_upgrade.py', 600, []],
   'random_commands': ['operations/random_commands.py', 900, []],
+  'random_commands_released': ['operations/random_commands.py', 1200, ['--release', '4dc02d02']],
   'row_counts_sanitized': ['applications/row_counts.py', 400, ['1', '150000']],
 }
   suites = name in short ? ['cluster'] : ['cluster', 'long']

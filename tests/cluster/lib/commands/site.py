@@ -1,4 +1,4 @@
-"""A secured cluster with its level, settings, members and restarts. The last release creates it, so its level can be raised."""
+"""A secured cluster with its level, settings, members and restarts."""
 import itertools
 import json
 import shutil
@@ -16,22 +16,27 @@ SETTINGS = {"state-bytes": (64 << 20, 256 << 20), "results-kept": (1024, 65536),
 
 
 class Site:
-    def __init__(self, cluster, random):
+    def __init__(self, cluster, random, release=None):
+        """If a release is named, its nodes create the cluster, so that a step can raise the level."""
         self.cluster, self.random, self.store = cluster, random, f"dir:{cluster.workdir / 'store'}"
         self.keys = {**c.CALM, "store-url": self.store, "segment-bytes": "1M", "snapshot-bytes": "1M", "memory-budget": "256M",
                      "dump-interval-s": 0}
-        self.model = types.SimpleNamespace(is_upgraded=False, settings={"max-transaction-bytes": None})
+        self.model = types.SimpleNamespace(is_upgraded=not release, settings={"max-transaction-bytes": None})
         self.roles, self.revoked = dict.fromkeys(range(3), "voter"), set()  # a restore does not take these back
         self.turns = itertools.count()
         (cluster.workdir / "store").mkdir()
 
-        cluster.node_programs = dict.fromkeys(self.roles, released.programs("4dc02d02")[0])
+        self.first_level = released.LEVELS[release] if release else c.LEVEL
+        if release:
+            cluster.node_programs = dict.fromkeys(self.roles, released.programs(release)[0])
         cluster.start(nodes=3, gateways=1, etcd=1, node_keys=self.keys, gateway_keys={"http-import": "on"})
-        cluster.wait_level(0, released.LEVELS["4dc02d02"])
-        cluster.node_programs, self.gateway = {}, cluster.gateway_addresses[0]
-        for node in cluster.nodes:
-            node.command[0] = str(c.absolute(c.NODE))
-        cluster.restart()
+        cluster.wait_level(0, self.first_level)
+        self.gateway = cluster.gateway_addresses[0]
+        if release:
+            cluster.node_programs = {}
+            for node in cluster.nodes:
+                node.command[0] = str(c.absolute(c.NODE))
+            cluster.restart()
 
     def ctl(self, *words, status=0):
         """Gives each command the address of the next member."""
@@ -143,7 +148,7 @@ class Site:
     def check(self):
         self.cluster.wait_equal(120, self.roles)
         assert members.roles(self.cluster) == self.roles
-        assert self.cluster.status(min(self.roles))["level"] == (c.LEVEL if self.model.is_upgraded else released.LEVELS["4dc02d02"])
+        assert self.cluster.status(min(self.roles))["level"] == (c.LEVEL if self.model.is_upgraded else self.first_level)
         assert set(self.ctl("cert", "revoked").stdout.split()) == self.revoked
         settings = http.request(self.cluster.admin(min(self.roles)), "/v1/settings").json()["settings"]
         shown = {line["name"]: int(line["value"]) for line in settings}
