@@ -115,7 +115,7 @@ def check_full_keys(one, admin, node):
 
     def taken():
         return int(http.metric_sum(http.metrics(admin), "maroon_idempotency_keys"))
-    before = wait_until(lambda: (count := taken()) == 2 and count, 60, "order 1 and order 2 are counted")
+    before = wait_until(lambda: (count := taken()) == 6 and count, 60, "the keys of check_keys are counted")
     assert not http.request(admin, "/v1/status").json()["alarms"]
     for number in range(64 - before):
         assert deposit(f"fill {number}").status == 200

@@ -91,7 +91,8 @@ def main():
         subprocess.run([sys.argv[2], state], check=True)
         Node.state = state.read_bytes()
         module.write_bytes(MODULE)
-        Node.versions = [{"status": "coming", "receivedBytes": "1000"}, *[{"status": "stored"}] * 4, {"status": "stored", "ready": True}]
+        Node.versions = [*[{"status": "coming", "receivedBytes": "1000"}] * 2, *[{"status": "stored"}] * 4,
+                         {"status": "stored", "ready": True}]
         shown = on_terminal([*ctl, "app", "deploy", module, "--yes"])
     for line in ("Uploading [#####               ]  25%  1.0/4.0 kB", "100%  4.0/4.0 kB", "0%  0/1 nodes", "100%  1/1 nodes", "Activating"):
         assert line in shown, (line, shown)
