@@ -63,7 +63,7 @@ class Flags:
             text = subprocess.check_output([sys.executable, "-Bc", script], cwd=self.source / "tests/cluster", text=True)
         else:
             text = proto.read_text()
-        first_version = re.sub(r".*// v2$|// 1: ", "", text, flags=re.M)  # a test's schema may hold two versions
+        first_version = re.sub(r".*// v2$|^ *// 1: ", "", text, flags=re.M)  # a test's schema may hold two versions
         (self.build / folder / proto.name).write_text(first_version)
         done = subprocess.run(["protoc", "--plugin=./protoc-gen-maroon", f"--{plugin}_out={folder}", f"-I{self.source}/include",
                                f"-I{folder}", f"-I{proto.parent}", proto.name], cwd=self.build, capture_output=True, text=True)
