@@ -7,6 +7,7 @@ import lzma
 import pathlib
 import shutil
 import tempfile
+import threading
 
 from lib import cluster as c
 from lib import http, maroonctl, mock, scenario, typescript
@@ -29,14 +30,17 @@ def bike(n):
 
 
 class Payments(mock.Server):
+    """It responds only once `is_open` is set, because a response changes the stored rows."""
+
     def __init__(self, host):
         super().__init__(host=host)
-        self.requests = []
+        self.requests, self.is_open = [], threading.Event()
 
     def respond(self, request):
         key, message = request.headers["idempotency-key"], request.json()
         self.requests.append({"name": f"{request.path.rpartition('/')[2]}-{message['id']}", "key": key, "text": message.get("text", ""),
                               "trace": request.headers.get("tracestate")})
+        self.is_open.wait()
         request.reply(200, {"text": f"ch-{key}"})
 
     def received(self):
@@ -157,6 +161,7 @@ class Shop:
                 "id": n, "reading": 5, "token": token, "version": version}
 
     def finish_calls(self, fixed):
+        self.payments.is_open.set()
         self.finish_rents(fixed)
         self.finish_waits()
         self.finish_actions()
