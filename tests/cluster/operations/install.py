@@ -23,7 +23,8 @@ def man_pages(root):
         (path,) = root.glob(f"**/{page}")
         text = path.read_text().replace("\\-", "-")
         (binary,) = root.glob(f"**/*bin/{program}")
-        shown = subprocess.run([binary, "--help"], check=True, stdout=subprocess.PIPE, text=True).stdout
+        words = ["help", "--all"] if program == "maroonctl" else ["--help"]
+        shown = subprocess.run([binary, *words], check=True, stdout=subprocess.PIPE, text=True).stdout
         keys = re.findall(r"^  (--[a-z-]+)(?=$|  \[)", shown, re.M) if "bin/maroon-" in str(binary) else []
         for wanted in [f"\\fB{key}\\fR" for key in keys] or shown.splitlines():
             assert wanted.replace("'", "") in text.replace("'", ""), f"{wanted!r} is not in {page}"

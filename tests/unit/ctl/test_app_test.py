@@ -503,7 +503,7 @@ MRN_TEST(twice) {
 
 
 def strict_deletes(work):
-    """A write during the wait pauses the delete, unless the call reads the row again, or its own row is gone."""
+    """A write during the wait pauses the delete, unless the call has deleted the row before or reads it again, or its own row is gone."""
     folder = work / "wallets" / "probe"
     folder.parent.mkdir()
     subprocess.run([CTL, "app", "new", folder.name], cwd=folder.parent, check=True)
@@ -547,7 +547,7 @@ MRN_TEST(ways) {
         uint64_t call = mrn_begin(probe_close, &request);
         mrn_check_code(mrn_call(probe_touch, &request, &row), MRN_CODE_OK);
         mrn_time_skip(2 * MRN_SECOND);
-        mrn_check_equal(mrn_paused(call) != NULL, request.way < PROBE_REREAD);
+        mrn_check_equal(mrn_paused(call) != NULL, request.way < PROBE_DELETE);
     }
 }""")
     app_test(folder, 0)
