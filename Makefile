@@ -141,8 +141,8 @@ deps-long: deps-test
 	-@sh deploy/install-deps.sh browser
 	-@sh deploy/install-deps.sh servers
 
-test-long: deps-long ## all other tests: sanitizers, fuzzers, SDKs, upgrades and most scenarios; UNTIL=UNIX_SECONDS: a time limit
-	@sh tests/run.sh --long $(if $(UNTIL),--until $(UNTIL)) $(subst $(comma), ,$(SUITES))
+test-long: deps-long ## all other tests that CI runs: sanitizers, fuzzers, SDKs, upgrades and most scenarios
+	@sh tests/run.sh --long $(subst $(comma), ,$(SUITES))
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
 	@bash tests/deploy/fresh_root.sh $(FRESH) test $(if $(SUITES),SUITES=$(SUITES))
@@ -184,7 +184,7 @@ sim-mutants: build-test ## checks that the simulator catches every planted bug
 model: ## model-checks the protocol's core; takes up to 30 minutes and 6 GB
 	@sh tests/model/run.sh $(MODEL) $(abspath $(BUILD))/model
 
-soak: build-test deps-long ## runs all long tests, and then the scenarios at full size: ROUNDS (root); takes hours
+soak: build-test deps-long ## runs the slowest tests, and the scenarios at full size: ROUNDS (root); takes hours
 	@sh tests/soak.sh $(ROUNDS)
 
 trained: deps-test ## builds with profile-guided optimization, as for the packages, into build-trained
