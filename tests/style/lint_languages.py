@@ -84,7 +84,7 @@ def rust(work):
     names = copy_sources(work, "*.rs")
     shutil.copy(SOURCE / "sdk/rust/rustfmt.toml", work)
     for name in names:  # rustfmt follows `mod generated;`
-        if name.endswith("src/lib.rs"):
+        if name.endswith("/lib.rs"):
             (work / name).with_name("generated.rs").write_text("\n")
 
     def check():

@@ -62,7 +62,12 @@ impl Kinds for App {
 
     fn get(request: Rows) -> Result<Rows> {
         let key = request.keyed.unwrap_or_default();
-        Ok(Rows { id: 0, single: Single::get(request.id), plural: Plural::get(request.id), keyed: with_key!(Keyed::get, key) })
+        Ok(Rows {
+            id: 0,
+            single: Single::get(request.id),
+            plural: Plural::get(request.id),
+            keyed: with_key!(Keyed::get, key),
+        })
     }
 
     /// Changes only the time at which the rows expire.
@@ -160,7 +165,8 @@ impl Kinds for App {
     /// Reads from every source and writes copies, waits, and then reports what it has read.
     fn remember(task: &mut Task, job: Job) -> Result<Report> {
         let keyed = Keyed::by_id_from(job.id).next().unwrap();
-        let rows = Self::get(Rows { id: job.id, keyed: Some(keyed.clone()), ..Default::default() })?;
+        let rows =
+            Self::get(Rows { id: job.id, keyed: Some(keyed.clone()), ..Default::default() })?;
         let config = Some(shown(config()));
 
         Single { id: job.id + COPY_ID, ..rows.single.clone().unwrap() }.insert();
@@ -171,7 +177,15 @@ impl Kinds for App {
         let child = kinds::echo(task, &external)?;
         pass_gate(task, job.id);
         let (request, external, child) = (job.every, external.every, child.every);
-        Ok(Report { request, rows: Some(rows), scanned: vec![keyed], config, external, child, ..Default::default() })
+        Ok(Report {
+            request,
+            rows: Some(rows),
+            scanned: vec![keyed],
+            config,
+            external,
+            child,
+            ..Default::default()
+        })
     }
 
     /// Leaves two responses for Finish to inherit.
@@ -205,9 +219,30 @@ impl Kinds for App {
         let call = mirror::reflect::ask(task, &job);
         let part = job.every.and_then(|every| every.part).unwrap_or_default();
         for fields in [
-            from_response!(FIELD_ONE_INT32, FIELD_ONE_INT64, FIELD_ONE_SINT32, FIELD_ONE_SINT64, FIELD_ONE_SFIXED32, FIELD_ONE_SFIXED64),
-            from_response!(FIELD_ONE_UINT32, FIELD_ONE_UINT64, FIELD_ONE_FIXED32, FIELD_ONE_FIXED64, FIELD_ONE_BOOL, FIELD_ONE_FLOAT),
-            from_response!(FIELD_ONE_DOUBLE, FIELD_ONE_STRING, FIELD_ONE_BYTES, FIELD_ONE_COLOR, FIELD_ONE_TIMESTAMP, FIELD_ONE_DURATION),
+            from_response!(
+                FIELD_ONE_INT32,
+                FIELD_ONE_INT64,
+                FIELD_ONE_SINT32,
+                FIELD_ONE_SINT64,
+                FIELD_ONE_SFIXED32,
+                FIELD_ONE_SFIXED64
+            ),
+            from_response!(
+                FIELD_ONE_UINT32,
+                FIELD_ONE_UINT64,
+                FIELD_ONE_FIXED32,
+                FIELD_ONE_FIXED64,
+                FIELD_ONE_BOOL,
+                FIELD_ONE_FLOAT
+            ),
+            from_response!(
+                FIELD_ONE_DOUBLE,
+                FIELD_ONE_STRING,
+                FIELD_ONE_BYTES,
+                FIELD_ONE_COLOR,
+                FIELD_ONE_TIMESTAMP,
+                FIELD_ONE_DURATION
+            ),
         ] {
             mirror::refund::on_failure_of(task, &call, &part, &fields);
         }
@@ -233,9 +268,13 @@ impl Kinds for App {
         if id % 3 == 1 {
             kinds::store::on_failure(task, &parcel);
         }
-        let _response = (id % 3 == 2).then(|| mirror::weigh::ask(task, &Gate { id, ..Default::default() }));
+        let _response =
+            (id % 3 == 2).then(|| mirror::weigh::ask(task, &Gate { id, ..Default::default() }));
         pass_gate(task, id);
-        kinds::deliver::continue_with(task, &if id % 3 == 0 { parcel } else { Parcel { id, ..Default::default() } })
+        kinds::deliver::continue_with(
+            task,
+            &if id % 3 == 0 { parcel } else { Parcel { id, ..Default::default() } },
+        )
     }
 
     fn deliver(task: &mut Task, mut parcel: Parcel) -> Result<Gate> {
