@@ -153,7 +153,7 @@ def check_json_memory(gateway, address):
 
 def check_heads(address):
     """The limits on keys, headers, paths and queries. No request is executed and then left without a response."""
-    for length, status in ((1, 200), (64, 200), (65, 400)):
+    for length, status in ((1, 200), (255, 200), (256, 400)):
         assert post(address, ECHO, "{}", {**JSON, "idempotency-key": "k" * length}).status == status, length
     for length in list(range(9000, 13000, 100)) + [16384, *range(22800, 24800, 50), 65536]:
         status = status_of(address, ECHO, {"x-filler": "x" * length})

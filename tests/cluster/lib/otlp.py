@@ -27,12 +27,12 @@ class Collector(mock.Server):
 
     def __init__(self, host="127.0.0.1", forward_to=None):
         self.spans, self.requests, self.script, self.forward_to = [], [], [], forward_to
-        self.is_up = threading.Event()
+        self.arrivals_s, self.is_up = [], threading.Event()
         self.is_up.set()
         super().__init__(host=host)
 
     def respond(self, request):
-        request.arrived_s = time.monotonic()
+        self.arrivals_s.append(time.monotonic())
         self.requests.append(request)
         if not self.is_up.is_set():
             self.is_up.wait()

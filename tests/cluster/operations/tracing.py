@@ -270,8 +270,8 @@ def check_retry_after(solo, collector):
     trace, context = otlp.start_trace()
     echo(solo.address, context).expect(200)
     collector.expect(trace, "Echo")
-    refused, retry = collector.requests[count:count + 2]
-    assert retry.arrived_s - refused.arrived_s >= 2
+    refused_s, retried_s = collector.arrivals_s[count:count + 2]
+    assert retried_s - refused_s >= 2
 
 
 def check_resources(solo):
