@@ -7,6 +7,8 @@ import pathlib
 import subprocess
 import time
 
+import summary
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 RECENT_COMMITS = 10  # count as changed if no earlier run is known
 OVERDUE_RUNS = 5
@@ -20,10 +22,13 @@ def git(*words):
     return None
 
 
+def cache():
+    return pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
+
+
 class Record:
     def __init__(self):
-        cache = os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon"
-        self.path, self.head = pathlib.Path(cache, "test-record.json"), (git("rev-parse", "HEAD") or [""])[0]
+        self.path, self.head = cache() / "test-record.json", (git("rev-parse", "HEAD") or [""])[0]
         self.load()
 
     def load(self):
@@ -35,6 +40,10 @@ class Record:
 
     def duration_s(self, name, default_s):
         return self.tests.get(name, {}).get("wall_s", default_s)
+
+    def has_failed(self, name):
+        """Whether the test has failed since its last pass."""
+        return self.tests.get(name, {}).get("failed", False)
 
     def age_order(self, name):
         """Sorts the oldest pass first. The commit's hash orders the tests that have none, so a new machine starts with other tests."""
@@ -56,9 +65,11 @@ class Record:
             entry = self.tests.setdefault(name, {})
             entry["missed"] = entry.get("missed", 0) + 1
         for result in results:
-            if result["result"] == "OK":
+            if summary.has_failed(result) or ("first" in result and result["result"] != "OK"):
+                self.tests.setdefault(result["name"], {})["failed"] = True
+            elif result["result"] == "OK":
                 self.tests[result["name"]] = {"wall_s": result["wall_s"], "passed_s": time.time()}
-        if queued and all(result["result"] in ("OK", "SKIP", "BUILT", "CUT") for result in results):
+        if queued and not any(map(summary.has_failed, results)):
             self.commit = self.head
 
         with contextlib.suppress(OSError):

@@ -1,9 +1,12 @@
 """Builds and runs meson's tests from one queue. Unlike `meson test`, it mixes the tests of two build directories, measures CPU time, and
-fails a scenario if any of its processes wrote a sanitizer report. The logs of failed tests stay in BUILD/failed-tests.
+fails a scenario if any of its processes wrote a sanitizer report. The logs of failed tests stay in BUILD/failed-tests. They
+include the files that a test puts in the folder $MRN_LOGS.
 
 usage: runner.py BUILD [--sanitized BUILD_ASAN] [--until UNIX_SECONDS] [SUITE-OR-TEST...]
 Without --sanitized, it runs the tests of `make test`, and with it the long tests. Names select among them. The longest tests start first.
-With --until, the tests of what changed start first, and then the others, oldest pass first. No test starts after that time."""
+With --until, the tests that failed last time start first, then those of what changed, and then the others, oldest pass first. The queue
+ends at that time. After the queue, each long test that has failed runs once more, alone, unless it is a linter. Only a second failure
+counts, and flaky.py remembers the others."""
 import argparse
 import collections
 import contextlib
@@ -18,6 +21,7 @@ import sys
 import tempfile
 import time
 
+import flaky
 import subjects
 import summary
 from record import Record
@@ -28,6 +32,7 @@ POLL_S = 0.02
 SKIP_STATUS = 77
 TIMEOUT_STATUS = 124  # of timeout(1)
 FINISH_S = 420  # after --until, for the tests that are running
+SECOND_RUNS_S = 600  # after that, for second runs; the limit in .ci/run includes both
 
 
 def introspect(build, kind):
@@ -41,14 +46,22 @@ class Test:
         self.name = f"{self.suites[0]}{', sanitized' * sanitized} / {definition['name']}"
         self.limit_s = definition["timeout"] * TIMEOUT_FACTOR * (2 if "unit" in self.suites else 1)
         self.runs_alone = not definition["is_parallel"]
+        self.failed_logs = build / "failed-tests" / definition["name"]
         self.stopped_at_s, self.is_cut = None, False
+        self.may_run_again, self.first = False, None
+
+    def again(self, first):
+        """Returns the second run of this test, which has failed with the result `first`."""
+        second = Test(self.build, self.definition, self.sanitized)
+        second.runs_alone, second.first = True, first
+        return second
 
     def belongs(self, *names):
         return any(name in self.suites or name == self.definition["name"] for name in names)
 
     def start(self):
         self.logs = pathlib.Path(tempfile.mkdtemp(prefix="maroon-test."))
-        environment = {"MALLOC_PERTURB_": "165", **os.environ, **self.definition["env"]}
+        environment = {"MALLOC_PERTURB_": "165", **os.environ, "MRN_LOGS": str(self.logs), **self.definition["env"]}
         if self.sanitized:
             options = "detect_leaks=1"
             if "cluster" in self.suites:  # a scenario may not notice that a server which it stops or restarts has failed
@@ -91,12 +104,24 @@ class Test:
             report = path.read_text(errors="replace").partition("Shadow bytes around")[0]
             if "SUMMARY: " in report or "runtime error: " in report:
                 result, output = "SANITIZER", output + report
-        shutil.rmtree(self.logs)
-        result = "CUT" if self.is_cut else result
-        if result not in ("OK", "SKIP", "CUT"):
-            (self.build / "failed-tests").mkdir(exist_ok=True)
-            (self.build / f"failed-tests/{self.definition['name']}.log").write_text(output)
-        return {"name": self.name, "result": result, "output": output, "wall_s": duration_s, "cpu_s": usage.ru_utime + usage.ru_stime}
+        result = self.conclude("CUT" if self.is_cut else result, output, duration_s, usage.ru_utime + usage.ru_stime)
+        if summary.has_failed(result):
+            if not self.first:
+                shutil.rmtree(self.failed_logs, ignore_errors=True)
+            self.failed_logs.parent.mkdir(exist_ok=True)
+            shutil.move(self.logs, self.failed_logs / "second-run" if self.first else self.failed_logs)
+        else:
+            shutil.rmtree(self.logs)
+        return result
+
+    def conclude(self, verdict, output="", wall_s=0, cpu_s=0):
+        """Returns the result of this run, and remembers a first failure that it has not confirmed."""
+        result = {"name": self.name, "result": verdict, "output": output, "wall_s": wall_s, "cpu_s": cpu_s}
+        if self.first:
+            result["first"] = self.first
+            if not summary.has_failed(result):
+                flaky.remember(self.definition["name"], self.failed_logs, verdict == "OK")
+        return result
 
 
 def select(build, sanitized_build, names):
@@ -104,6 +129,8 @@ def select(build, sanitized_build, names):
     if sanitized_build:
         sanitized = [Test(sanitized_build, definition, True) for definition in introspect(sanitized_build, "tests")]
         tests = [test for test in tests if test.belongs("long")] + [test for test in sanitized if test.belongs("unit", "asan")]
+        for test in tests:
+            test.may_run_again = "style" not in test.suites
     elif not names:
         tests = [test for test in tests if not test.belongs("long", "slow", "asan")]
     return [test for test in tests if not names or test.belongs(*names)]
@@ -135,7 +162,8 @@ def make_queue(tests, record, is_limited):
     if not is_limited:
         return sorted(tests, key=lambda test: (test.runs_alone, -record.duration_s(test.name, test.definition["timeout"] / 8)))
     changed = subjects.of_files([test.definition for test in tests], record.changed_files())
-    return sorted(tests, key=lambda test: (test.definition["name"] not in changed, record.age_order(test.name)))
+    return sorted(tests, key=lambda test: (not record.has_failed(test.name), test.definition["name"] not in changed,
+                                           record.age_order(test.name)))
 
 
 def may_start(test, running, slots):
@@ -143,20 +171,30 @@ def may_start(test, running, slots):
 
 
 def run(queue, until_s):
-    """Yields the result of each test that has started."""
-    waiting, running, slots = collections.deque(queue), [], concurrency()
+    """Yields the result of each test that has started, and a second result for each failed test that may run again."""
+    first_runs, second_runs, running, slots = collections.deque(queue), collections.deque(), [], concurrency()
+    second_runs_end_s = until_s + FINISH_S + SECOND_RUNS_S
+
+    def due():
+        now_s = time.time()
+        return first_runs if first_runs and now_s < until_s else second_runs if now_s < second_runs_end_s else None
+
     try:
-        while running or (waiting and time.time() < until_s):
-            while waiting and time.time() < until_s and may_start(waiting[0], running, slots):
+        while running or due():
+            while (waiting := due()) and may_start(waiting[0], running, slots):
                 waiting[0].start()
                 running.append(waiting.popleft())
             time.sleep(POLL_S)
             for test in list(running):
                 if result := test.poll():
                     running.remove(test)
+                    if test.may_run_again and summary.has_failed(result):
+                        second_runs.append(test.again(result))
+                        until_s -= result["wall_s"]  # takes the time for the second run from the queue
                     yield result
-                elif time.time() > until_s + FINISH_S:
+                elif time.time() > (second_runs_end_s if test.first else until_s + FINISH_S):
                     test.cut()
+        yield from (test.conclude("CUT") for test in second_runs)
     finally:
         handlers = {number: signal.signal(number, signal.SIG_IGN) for number in (signal.SIGINT, signal.SIGTERM)}
         while running := [test for test in running if not test.poll()]:
@@ -181,23 +219,26 @@ def main(arguments=None):
         if not any(test.belongs(name) for test in tests):
             sys.exit(f"there is no test or suite {name}; `meson test -C {options.build} --list` names them")
 
-    results = []
+    results = {}  # by name, so that a second run replaces the first
     for build in dict.fromkeys(test.build for test in tests):
-        results.append(compile_for(build, [test for test in tests if test.build == build], options.until))
-        if results[-1]["result"] == "BROKEN":
-            return summary.report(results)
+        result = compile_for(build, [test for test in tests if test.build == build], options.until)
+        results[result["name"]] = result
+        if result["result"] == "BROKEN":
+            return summary.report(results.values())
 
     record, is_limited = Record(), options.until != math.inf
     names = {test.name for test in tests}
     try:
         with contextlib.closing(run(make_queue(tests, record, is_limited), options.until)) as ended:
             for count, result in enumerate(ended, 1):
-                print(f"{count:3}/{len(tests)}", "{name:60} {result:9} {wall_s:6.1f} s, {cpu_s:5.1f} s of CPU".format(**result), flush=True)
-                results.append(result)
+                print("2nd run" if "first" in result else f"{count:3}/{len(tests)}",
+                      "{name:60} {result:9} {wall_s:6.1f} s, {cpu_s:5.1f} s of CPU".format(**result), flush=True)
+                results[result["name"]] = result
     finally:
-        record.save(results, names if is_limited else ())
-    left_out = names - {result["name"] for result in results if result["result"] != "CUT"}
-    return summary.report(results, sorted(left_out), record.overdue(names) if is_limited else [])
+        record.save(results.values(), names if is_limited else ())
+    left_out = names - {name for name, result in results.items() if result["result"] != "CUT"}
+    return summary.report(results.values(), sorted(left_out), record.overdue(names) if is_limited else [],
+                          flaky.unfixed({definition["name"] for definition in introspect(options.build, "tests")}))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Reports the results of runner.py: the output of failed tests, the time of each suite, the slowest tests, every whole or partial skip,
-the tests that did not run, and last "N passed, N failed, N skipped". With SKIPS=fail, a skip is a failure unless allowed-skips.txt lists
-it."""
+the tests that did not run, the flaky tests, and last "N passed, N failed, N skipped". With SKIPS=fail, a skip is a failure unless
+allowed-skips.txt lists it. The result of a second run has that of the first under the key "first"."""
 import collections
 import os
 import pathlib
@@ -50,6 +50,21 @@ def is_allowed(test, skip):
     return os.environ.get("SKIPS") != "fail" or any(test["name"].endswith(f" / {name}") and text in skip for name, text in rules)
 
 
+def has_failed(test):
+    if test["result"] in ("OK", "SKIP"):
+        return not all(is_allowed(test, skip) for skip in skips(test))
+    return test["result"] not in ("BUILT", "CUT")
+
+
+def explain(label, test):
+    """Prints the output of a failed run, and returns its lines for the summary."""
+    name, result = test["name"], test["result"]
+    if result in ("OK", "SKIP"):
+        return [f"{label:8} {name}  (not in tests/allowed-skips.txt)  {skip}" for skip in skips(test) if not is_allowed(test, skip)]
+    show(f"{name} ({label})", test)
+    return [f"{label:8} {name}  ({result}, {test['wall_s']:.1f} s)", *(f"           {text[:300]}" for text in output(test)[-CAUSE_LINES:])]
+
+
 def show_times(results):
     suites = collections.defaultdict(collections.Counter)
     for test in results:
@@ -64,27 +79,26 @@ def list_names(title, names):
     return [f"{len(names)} {title}:", *(f"    {name}" for name in names)] if names else []
 
 
-def report(results, left_out=(), overdue=()):
-    """Prints the report, and returns the exit status. The time limit has left out some tests, which may have made them overdue."""
+def report(results, left_out=(), overdue=(), flaky=()):
+    """Prints the report, and returns the exit status. The time limit has left out some tests, which may have made them overdue.
+    `flaky` has the lines about flaky tests."""
     counts = {"passed": 0, "failed": 0, "skipped": 0}
     notes = []
     for test in results:
         name, result = test["name"], test["result"]
-        if result in ("OK", "SKIP"):
-            refused = [skip for skip in skips(test) if not is_allowed(test, skip)]
-            counts["failed" if refused else "passed" if result == "OK" else "skipped"] += 1
-            notes += [f"FAILED   {name}  (not in tests/allowed-skips.txt)  {skip}" if skip in refused else
-                      f"{'partial' if result == 'OK' else 'skipped'}  {name}  {skip}" for skip in skips(test)]
-        elif result not in ("BUILT", "CUT"):
+        if "first" in test:
+            notes += explain("1st run", test["first"])
+        if has_failed(test):
             counts["failed"] += 1
-            notes.append(f"FAILED   {name}  ({result}, {test['wall_s']:.1f} s)")
-            notes += [f"           {text[:300]}" for text in output(test)[-CAUSE_LINES:]]
-            show(name, test)
+            notes += explain("FAILED", test)
+        elif result in ("OK", "SKIP"):
+            counts["passed" if result == "OK" else "skipped"] += 1
+            notes += [f"{'partial' if result == 'OK' else 'skipped'}  {name}  {skip}" for skip in skips(test)]
     if sum(counts.values()) == 0 and not left_out:
         counts["failed"] = 1
         notes.append("FAILED   no test ran")
     show_times(results)
     notes = list_names("tests did not run for lack of time", left_out) + notes
-    print("\n".join(["", *notes, *list_names("tests have not passed in the last five runs", overdue)]))
+    print("\n".join(["", *notes, *list_names("tests have not passed in the last five runs", overdue), *flaky]))
     print("{passed} passed, {failed} failed, {skipped} skipped".format(**counts), flush=True)
     return 1 if counts["failed"] else 0

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds a fuzzer and runs it on its corpus, with its dictionary if it has one.
 #   run.sh BUILD NAME [LIBFUZZER_OPTION...]
-# A failing input is saved next to the fuzzer. After fixing the bug, add that input to corpus/NAME.
+# A failing input is saved with the test's logs, or else next to the fuzzer. After fixing the bug, add that input to corpus/NAME.
 set -eu
 here=$(dirname "$0")
 build=$1 name=$2
@@ -15,4 +15,5 @@ trap 'rm -rf "$found"' EXIT
 trap 'exit 130' INT TERM
 [ ! -f "$here/fuzz_$name.dict" ] || set -- -dict="$here/fuzz_$name.dict" "$@"
 # By default, libFuzzer reports a crash with status 77, which means "skipped" to our runners.
-"$build/$fuzzer" -error_exitcode=1 -artifact_prefix="$build/$fuzzer-" -print_final_stats=1 "$@" "$found" "$here/corpus/$name"
+"$build/$fuzzer" -error_exitcode=1 -artifact_prefix="${MRN_LOGS:-$build/tests/fuzz}/fuzz_$name-" -print_final_stats=1 \
+    "$@" "$found" "$here/corpus/$name"

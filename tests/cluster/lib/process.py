@@ -1,4 +1,5 @@
 """Child processes of a test: started with a log each, ended for certain."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -42,6 +43,10 @@ class Process:
         with open(self.log_path, "ab") as log:
             log.write(f"--- {' '.join(command)}\n".encode())
             log.flush()
+            # The link outlives the work directory, and tests/runner.py keeps it if the test fails. After a restart, it already exists.
+            if kept := os.environ.get("MRN_LOGS"):
+                with contextlib.suppress(OSError):
+                    os.link(self.log_path, f"{kept}/{self.log_path.stem}.{os.fstat(log.fileno()).st_ino}.log")
             self.popen = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.workdir,
                                           env=environment, start_new_session=self.own_session,
                                           process_group=None if self.own_session else 0)
