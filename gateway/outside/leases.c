@@ -20,8 +20,9 @@ struct outside_call *outside_leases_find(struct outside *o, uint64_t id) {
     return call;
 }
 
+/* `leased_ns` may come from the library's thread, and be later than the loop's clock. */
 bool outside_leases_overdue(const struct outside *o) {
-    return !LIST_EMPTY(&o->calls) && loop_now_ns(o->loop) - o->leased_ns > o->lease_ns;
+    return !LIST_EMPTY(&o->calls) && loop_now_ns(o->loop) > o->leased_ns + o->lease_ns;
 }
 
 bool outside_call_is_leased(const struct outside_call *call) {

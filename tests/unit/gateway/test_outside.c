@@ -648,12 +648,12 @@ static uint32_t lease(void) {
     return place;
 }
 
-static uint32_t deliver(uint32_t place, uint64_t age_us) {
+static uint32_t deliver(uint32_t place, int64_t age_us) {
     const struct wire_lease head = {
         .ask = place + 1, .service = wire_name_id("outside.v1.Shelf", 16), .number = place};
     const struct mrn_gateway_answer answer = {.bytes = (const uint8_t *)&head,
                                               .length_bytes = sizeof head};
-    nodes.leased(nodes.leased_user, &answer, clock_read_us(CLOCK_MONOTONIC) - age_us);
+    nodes.leased(nodes.leased_user, &answer, clock_read_us(CLOCK_MONOTONIC) - (uint64_t)age_us);
     return place;
 }
 
@@ -683,6 +683,20 @@ static void test_leases_count_once_in_order_and_within_the_limit(void **state) {
     assert_int_equal(nodes.offered, 1);
     stop();
     assert_int_equal(nodes.offered, 0);
+}
+
+/* The loop reads the clock once per pass, and a lease can begin during a pass. */
+static void test_a_lease_newer_than_the_loops_clock_is_valid(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", OK "{}", NULL};
+    struct shelf shelf;
+    start(shelf_open(&shelf, script), "");
+    set_level(level_of(FEATURE_OFFERS));
+    (void)answer_of(ask("outside.v1.Shelf", 0));
+    assert_int_equal(answer_of(deliver(lease(), -60000000))->outcome,
+                     MAROON__V1__OUTCOME__OUTCOME_ANSWERED);
+    shelf_close(&shelf);
+    stop();
 }
 
 static void test_no_offer_without_keys_or_below_level_9(void **state) {
@@ -744,6 +758,7 @@ int main(void) {
         cmocka_unit_test(test_what_nobody_needs_is_ended),
         cmocka_unit_test(test_late_answers_are_counted),
         cmocka_unit_test(test_leases_count_once_in_order_and_within_the_limit),
+        cmocka_unit_test(test_a_lease_newer_than_the_loops_clock_is_valid),
         cmocka_unit_test(test_no_offer_without_keys_or_below_level_9),
     };
     return cmocka_run_group_tests(tests, make, end);
