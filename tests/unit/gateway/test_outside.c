@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -74,6 +75,7 @@ static void *serve(void *context) {
     for (; s->script[s->count]; s->count++) {
         char request[REQUEST_BYTES] = "";
         int connection = accept(s->listener, NULL, NULL);
+        assert(connection >= 0);
         read_request(connection, request);
         const char *key = strstr(request, KEY), *answer = s->script[s->count];
         if (key)
@@ -96,6 +98,7 @@ static uint16_t shelf_open(struct shelf *s, const char *const *script) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t length = sizeof address;
     *s = (struct shelf){.script = script, .listener = socket(AF_INET, SOCK_STREAM, 0)};
+    assert(s->listener >= 0);
     assert_true(!bind(s->listener, (struct sockaddr *)&address, length) &&
                 !listen(s->listener, 9) &&
                 !getsockname(s->listener, (struct sockaddr *)&address, &length));
@@ -120,7 +123,7 @@ static char path[64];
 
 static void write_file(const char *text) {
     FILE *file = fopen(path, "we");
-    assert_non_null(file);
+    assert(file);
     assert_true(fputs(text, file) >= 0 && fclose(file) == 0);
 }
 
@@ -150,7 +153,7 @@ static bool know(uint32_t count) {
 /* The gateway, with a shelf at this port. */
 static void start(uint16_t port, const char *more) {
     FILE *file = fopen(path, "we");
-    assert_non_null(file);
+    assert(file);
     fprintf(file,
             "[outside.v1.Shelf]\nurl = http://127.0.0.1:%u/api\nheader = X-Key: ${env:TEST_KEY}\n"
             "pause-ms = 1\ntimeout-ms = 10000\n%s",
@@ -307,6 +310,7 @@ static void test_nobody_listens(void **state) {
     socklen_t length = sizeof address;
     int held =
         socket(AF_INET, SOCK_STREAM, 0); /* bound, so nobody else gets it; it does not listen */
+    assert(held >= 0);
     assert_true(!bind(held, (struct sockaddr *)&address, length) &&
                 !getsockname(held, (struct sockaddr *)&address, &length));
     start(ntohs(address.sin_port), "attempts = 3\n");
