@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LEVEL_NEWEST 11 /* programs read wire_level_newest, which a test can replace */
+#define LEVEL_NEWEST 12 /* programs read wire_level_newest, which a test can replace */
 
 /* A feature's value is its level. */
 enum level_feature {

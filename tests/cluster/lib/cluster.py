@@ -36,7 +36,7 @@ DIVERGING = BUILD / "tests/cluster/cluster-node-diverging"
 BLASTER = BUILD / "tests/cluster/cluster-blaster"
 
 SECURE = os.environ.get("SECURE") == "1"
-LEVEL = 11  # the newest, with which new clusters begin
+LEVEL = 12  # the newest, with which new clusters begin
 PORT = 3000
 ADMIN_PORT = 9100
 HTTP_PORT = 5000

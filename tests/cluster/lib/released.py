@@ -11,7 +11,7 @@ from . import paths, scenario
 from .cluster import ROOT, SECURE
 
 NAMES = ("maroon-node", "maroon-gateway")
-LEVELS = {"0744753": 3, "6cfbd354": 7, "ec82abc2": 8, "4dc02d02": 9, "408f406c": 10}  # the newest of each release
+LEVELS = {"0744753": 3, "6cfbd354": 7, "ec82abc2": 8, "4dc02d02": 9, "408f406c": 10, "321910fe": 11}  # the newest of each release
 
 AS_RELEASED = "-Dc_args=-fzero-init-padding-bits=unions"  # the releases were built by GCC 12, whose {0} clears a whole union
 
