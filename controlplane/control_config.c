@@ -90,6 +90,7 @@ void control_config_identity(const struct control_config *config, const struct a
     identity->digest_key = genesis->digest_key;
     identity->genesis_hash = arbiter_genesis_hash(genesis);
     identity->restored_seq = genesis->restored.seq;
+    identity->first_own_range = genesis->restored.first_range;
     identity->origin_hash =
         genesis->restored.seq ? genesis->restored.origin : identity->genesis_hash;
     identity->incarnation = arbiter_incarnation(arbiter);

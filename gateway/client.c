@@ -528,7 +528,6 @@ int gateway_open_polled(const struct mrn_gateway_config *config, struct net *net
     gateway_calls_reads_open(g);
     gateway_calls_tasks_open(g);
     struct gateway_core_config c = {.owner = g->owner,
-                                    .is_ordered = is_connection,
                                     .pinned_range = config->pinned_range,
                                     .node_count = (uint8_t)config->node_count,
                                     .parts_max = config->outstanding_max,

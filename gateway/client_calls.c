@@ -425,6 +425,7 @@ void gateway_calls_run(struct mrn_gateway *g, bool batches) {
 /* A timeout without an id promises that the call never executes. */
 static void time_out_outstanding(struct mrn_gateway *g, struct call *call) {
     if (call->id != MRN_GATEWAY_ID_NONE) {
+        call->is_id_told = true;
         gateway_core_keep_id(g->core, call->id);
         gateway_call_fail(g, call, MRN_ERR_TIMEOUT); /* it stays until its result comes */
         return;
@@ -525,6 +526,8 @@ void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *d
         observe(g, &event);
     }
     struct call *call = done->user;
+    if (call->is_id_told) /* after a deferral, it has executed under another id */
+        answer.id = call->id;
     if (call->next) /* results mostly arrive in order, and thousands of calls exceed the cache */
         cache_fetch(call->next, sizeof *call);
     gateway_schedule_done(g, call, done);
@@ -571,7 +574,8 @@ void gateway_calls_event(struct mrn_gateway *g, const struct gateway_core_event 
     switch (event->kind) {
     case GATEWAY_CORE_SENT:
         told.kind = MRN_GATEWAY_SENT;
-        call->id = event->id;
+        if (call->id == MRN_GATEWAY_ID_NONE)
+            call->id = event->id;
         call->cluster_mark = gateway_cluster_mark(g);
         break;
     case GATEWAY_CORE_COMMITTED:
@@ -579,14 +583,17 @@ void gateway_calls_event(struct mrn_gateway *g, const struct gateway_core_event 
         gateway_schedule_committed(g, call);
         break;
     case GATEWAY_CORE_SEALED:
+    case GATEWAY_CORE_DEFERRED:
         told.kind = MRN_GATEWAY_SEALED;
-        call->id = MRN_GATEWAY_ID_NONE;
+        g->deferred_count += event->kind == GATEWAY_CORE_DEFERRED;
+        if (!call->is_id_told)
+            call->id = MRN_GATEWAY_ID_NONE;
         break;
     }
     observe(g, &told);
     if (told.kind == MRN_GATEWAY_SENT && call->answer_when_sent && !call->answered) {
         struct mrn_gateway_answer answer = {.id = call->id, .outcome = WIRE_TX_PENDING};
-        gateway_core_keep_id(g->core, call->id);
+        call->is_id_told = gateway_core_keep_id(g->core, call->id);
         gateway_call_answer(g, call, &answer);
     }
 }

@@ -40,6 +40,7 @@ struct call {
     bool query, answer_when_sent, answer_when_accepted, answered, has_key;
     bool reads, never_ordered; /* mrn_gateway_read */
     bool system;               /* gateway_submit_system */
+    bool is_id_told;           /* somebody may ask for `id`, so it stays the call's name */
     bool traced;               /* a struct wire_trace_context follows `bytes` */
     bool awaits;               /* gateway_await_as */
     bool waits_for_reader;     /* a read that no node serves now is repeated, instead of ordered */
@@ -180,6 +181,7 @@ struct mrn_gateway {
 
     _Atomic bool fair; /* gateway_schedule_fairly */
     uint8_t caller_secret[16];
+    uint64_t deferred_count;  /* see gateway_deferred_count */
     uint64_t responses_bytes; /* the sum of the estimates for all calls that the core has taken */
     struct pacer pacer;
     struct fair_queue queue;

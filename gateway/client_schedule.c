@@ -15,7 +15,7 @@
 #define BATCH_WAIT_US 2000
 /* In the fair queue, each body of a call costs this much beside its method, since it takes a place in the window. */
 #define BODY_COST_NS 10000
-/* The nodes keep 64 MiB of results for all clients, and drop the oldest even if nobody has received them. */
+/* The nodes keep 64 MiB of results for all clients. Beyond that they defer calls, which then have to be sent again. */
 #define RESPONSES_MAX_BYTES (8 << 20)
 #define RESPONSE_UNKNOWN_BYTES (RESPONSES_MAX_BYTES / 16)
 
@@ -33,6 +33,10 @@ void gateway_schedule_fairly(struct mrn_gateway *g) {
 
 uint64_t gateway_work_us(const struct mrn_gateway *g) {
     return g->pacer.work_ns / 1000;
+}
+
+uint64_t gateway_deferred_count(const struct mrn_gateway *g) {
+    return g->deferred_count;
 }
 
 static struct pacer_method *method_of(struct mrn_gateway *g, const struct call *call) {

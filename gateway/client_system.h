@@ -49,6 +49,9 @@ void gateway_schedule_fairly(struct mrn_gateway *gateway);
 /* The estimated execution time of the calls in flight. Only from a guest. */
 uint64_t gateway_work_us(const struct mrn_gateway *gateway);
 
+/* How often a transaction was sent again because the nodes had no room for its result. Only from a guest. */
+uint64_t gateway_deferred_count(const struct mrn_gateway *gateway);
+
 /* Waits for the end of a durable call that mrn_gateway_query_as reported as running. The response
  * is that of a query, or TIMEOUT. The caller and errors are as for mrn_gateway_query_as. */
 int gateway_await_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,

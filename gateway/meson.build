@@ -1,5 +1,6 @@
 gateway_watch_core_sources = files('core/gateway_reads.c', 'core/read_pull.c', 'core/gateway_watches.c', 'core/watch_index.c')
-gateway_core_sources = files('core/gateway_core.c', 'core/core_ranges.c', 'core/core_release.c', 'core/core_results.c', 'core/core_members.c')
+gateway_core_sources = files('core/gateway_core.c', 'core/core_ranges.c', 'core/core_release.c', 'core/core_results.c', 'core/core_members.c',
+  'core/core_deferral.c')
 gateway_core_lib = static_library('gateway_core', gateway_core_sources, 'core/gateway_directory.c', gateway_watch_core_sources, 'core/gateway_tasks.c', 'core/task_state.c', include_directories: root_inc, dependencies: proto_dep)
 gateway_core_dep = declare_dependency(link_with: gateway_core_lib, include_directories: root_inc, dependencies: proto_dep)
 gateway_schedule_sources = files('schedule/fair_queue.c', 'schedule/pacer.c')

@@ -177,6 +177,11 @@ struct wire_hello {
  * first part. Refused below FEATURE_DECISIONS. */
 #define WIRE_BODY_GUEST_KEY 128
 #define WIRE_GUEST_KEY_BYTES 16
+/* `low_water` is exact, and the client understands WIRE_TX_STATE_DEFERRED. In return, nodes keep every result from that mark on. Both
+ * hold for the rest of the range. Refused below FEATURE_DEFERRAL, and dropped by builds that do not know it. */
+#define WIRE_BODY_DEFERRABLE 256
+/* Results are kept for this many offsets after their client has received them, if there is room, so that they can be found by id. */
+#define WIRE_RESULTS_LAG 1024
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -223,6 +228,7 @@ struct wire_body { /* then the body's bytes */
 #define WIRE_VECTOR_STALLED 4      /* as WIRE_PONG_STALLED */
 #define WIRE_VECTOR_TRACES 8       /* the step to FEATURE_TRACES is executed */
 #define WIRE_VECTOR_TRACE_STATE 16 /* the same for FEATURE_TRACE_STATE */
+#define WIRE_VECTOR_DEFERS 32      /* the same for FEATURE_DEFERRAL; also on a RANGE_GRANT */
 #define WIRE_VECTOR_ENDS 64        /* this node sets WIRE_RESULT_ENDED */
 /* To a gateway: an import has reserved its range, so it should move to another. */
 #define WIRE_VECTOR_RESERVED 0x80
@@ -423,6 +429,9 @@ enum wire_tx_outcome {
 /* With EXPIRED: the result is kept, but it is another caller's. The query's nonce replaces epoch_seq;
  * that of a TX_QUERY is 0. */
 #define WIRE_TX_STATE_WITHHELD 1
+/* With EXPIRED: the transaction was not executed, because there was no room for its result. The later ones of its range are deferred
+ * too, until one has its own offset as its low-water mark. */
+#define WIRE_TX_STATE_DEFERRED 2
 struct wire_tx_state {
     uint64_t id;
     uint64_t epoch_seq;       /* 0: not in an epoch known here */
@@ -721,7 +730,7 @@ static inline enum wire_drop wire_body_check(const void *body, size_t length_byt
     memcpy(&header, body, sizeof header);
     if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED |
                          WIRE_BODY_CALLER | WIRE_BODY_TRACE | WIRE_BODY_TRACE_STATE |
-                         WIRE_BODY_RETRIES_BUGS | WIRE_BODY_GUEST_KEY) ||
+                         WIRE_BODY_RETRIES_BUGS | WIRE_BODY_GUEST_KEY | WIRE_BODY_DEFERRABLE) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&

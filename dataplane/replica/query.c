@@ -89,6 +89,10 @@ void replica_query(struct replica *r, uint64_t id, uint64_t owner, uint32_t gate
         want_result(r, id, owner, gateway, offset_bytes, length_bytes);
         return;
     }
+    /* The history that a restore left out may have executed any id of an earlier range. */
+    if ((outcome == WIRE_TX_SEALED || outcome == WIRE_TX_EXPIRED) &&
+        wire_tx_range(id) < r->config.first_own_range)
+        outcome = WIRE_TX_UNKNOWN;
     struct replica_action *a = replica_action_new(r, REPLICA_ACTION_TX_STATE);
     a->id = id;
     a->owner = owner;

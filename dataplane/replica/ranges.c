@@ -405,6 +405,8 @@ static void progress_tell(struct replica *r, struct range *g) {
         a->frame_flags |= WIRE_VECTOR_TRACES;
     if (level_has(r->exec_level, FEATURE_TRACE_STATE))
         a->frame_flags |= WIRE_VECTOR_TRACE_STATE;
+    if (level_has(r->exec_level, FEATURE_DEFERRAL))
+        a->frame_flags |= WIRE_VECTOR_DEFERS;
     if (r->health.stalled)
         a->frame_flags |= WIRE_VECTOR_STALLED;
 }

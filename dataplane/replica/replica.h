@@ -121,6 +121,7 @@ struct replica_config {
     uint64_t cluster_id;
     uint64_t configuration_id;
     struct wire_hash genesis_hash; /* previous hash of epoch 1 */
+    uint64_t first_own_range;      /* lower key ranges may have been used before a restore */
     uint32_t epochs_in_flight;     /* W, 1..64 */
     uint32_t epoch_cap;            /* bodies per epoch, 1..WIRE_EPOCH_BODIES_MAX */
     uint32_t window;               /* offsets above committed that a gateway may send */

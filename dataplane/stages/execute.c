@@ -355,6 +355,10 @@ static void stage_execute_result(struct stage *s, const struct order *order) {
                                   order->owner_mark & RETIRED_MARK_MAX};
     struct answer answer = {
         .kind = ANSWER_TX_STATE, .length_bytes = sizeof state, .gateway = order->gateway};
+    if (outcome == RUNTIME_DEFERRED) {
+        answer.frame_flags = WIRE_TX_STATE_DEFERRED;
+        state.outcome = WIRE_TX_EXPIRED;
+    }
     if (outcome == RUNTIME_EXECUTED) {
         answer.frame_flags = WIRE_TX_STATE_WITHHELD;
         state.outcome = WIRE_TX_EXPIRED;

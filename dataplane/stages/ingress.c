@@ -261,10 +261,13 @@ static struct net_peer *gateway_of(struct ingress *in, uint32_t number) {
 /* The arbiter's answer goes to the gateway whose owner token it names. */
 static void send_grant(struct ingress *in, const struct wire_range_grant *grant) {
     struct net_sessions *sessions = in->port.sessions;
+    /* The gateway sends its first bodies before it has a vector. */
+    const bool defers = level_has(atomic_load(&in->stage->status->level), FEATURE_DEFERRAL);
     for (uint32_t i = 0; i < net_session_peer_max(sessions); i++) {
         struct net_peer *peer = net_session_peer(sessions, i);
         if (peer->role == WIRE_ROLE_GATEWAY && peer->incarnation == grant->owner)
-            send(in, peer, WIRE_RANGE_GRANT, grant, sizeof *grant, NULL, 0);
+            outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_RANGE_GRANT,
+                         defers ? WIRE_VECTOR_DEFERS : 0, grant, sizeof *grant, NULL, 0);
     }
 }
 

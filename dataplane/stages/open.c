@@ -27,6 +27,7 @@ static void replica_configure(const struct stage_setup *setup, struct replica_co
     c->cluster_id = identity->cluster_id;
     c->configuration_id = identity->configuration_id;
     c->genesis_hash = identity->genesis_hash;
+    c->first_own_range = identity->first_own_range;
     memcpy(c->ring, identity->ring, sizeof c->ring);
 }
 

@@ -68,7 +68,9 @@ struct range_record {
     uint32_t results_from; /* position: no result below is kept */
     uint32_t kept_count;
     uint32_t head_chunk, tail_chunk; /* chunk + 1 */
-    uint32_t chunk_count;
+    uint32_t chunk_count : 30;
+    uint32_t is_exact : 1;     /* it has had a body with WIRE_BODY_DEFERRABLE */
+    uint32_t is_deferring : 1; /* see WIRE_TX_STATE_DEFERRED */
     uint16_t head_at, tail_at; /* in the chunk's room */
 };
 
@@ -354,7 +356,17 @@ void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
 void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
                              struct range_record *range, struct result_record record,
                              uint64_t caller_hash, const void *bytes);
-/* Raises the low-water mark and drops what is below it. */
+/* Whether an exact range has room for its next transaction. The largest result must fit. The range's own results count twice, so that
+ * ranges with large results leave room for the others. */
+static inline bool runtime_results_have_room(const struct runtime *runtime,
+                                             const struct range_record *range) {
+    const uint32_t largest_chunks = runtime->context.response_max_bytes / RESULT_CHUNK_ROOM + 3;
+    return region(runtime)->chunk_used_count + range->chunk_count + largest_chunks <=
+           runtime->layout.chunk_count;
+}
+/* Makes that room by dropping results that clients have received. Returns false if there are too few of those. */
+bool runtime_results_make_room(struct runtime *runtime, uint64_t range_offset);
+/* Raises the low-water mark and drops what is below it, or WIRE_RESULTS_LAG below an exact one. */
 void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, uint32_t low_water);
 void runtime_results_drop_all(struct runtime *runtime, uint64_t range_offset);
 /* 1 and *ret_record and bytes, 0 when not kept. With RESULT_HAS_CALLER it also sets *ret_caller_hash,

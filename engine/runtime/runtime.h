@@ -40,6 +40,10 @@
  * (then the oldest go: of the range itself when it holds its fair share, else of the range that
  * holds most). A position below executed without a kept result answers EXPIRED.
  *
+ * Deferral: a range is exact from its first body with WIRE_BODY_DEFERRABLE on. A short pool takes
+ * none of its results from the mark on. If that leaves no room for the largest result, its next
+ * transaction is deferred: it takes its position, but has no effect, no result and no callback.
+ *
  * Idempotency keys: the first transaction under a key is executed and its result kept with the key
  * for idempotency_span_us of logical time; a repeat with the same request hash gets that code and
  * those bytes and executes nothing; with another hash it is failed_precondition. No free slot or
@@ -297,8 +301,9 @@ void runtime_pause(struct runtime *runtime);
 enum runtime_outcome {
     RUNTIME_UNKNOWN = 0,  /* not executed here yet, or of a range never opened */
     RUNTIME_EXECUTED = 1, /* *ret_result is set */
-    RUNTIME_EXPIRED = 2,  /* executed, its result no longer kept (or the id of a part) */
-    RUNTIME_SEALED = 3    /* at or above the end of a retired range: never executed */
+    RUNTIME_EXPIRED = 2,  /* ordered, its outcome no longer kept (or the id of a part) */
+    RUNTIME_SEALED = 3,   /* at or above the end of a retired range: never executed */
+    RUNTIME_DEFERRED = 4  /* ordered, but not executed (or the id of a part) */
 };
 
 /* What became of an id. EXECUTED: facts in *ret_result, and up to `room_bytes` of the result from

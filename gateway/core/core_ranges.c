@@ -21,9 +21,6 @@ static void tell_ranges(struct gateway_core *c) {
     const struct segment *s = segment_now(c);
     bool used = s && (s->live || c->low < s->first_number + (s->next_offset - s->first_offset));
     uint64_t ranges[2] = {used ? s->range : WIRE_RANGE_NONE, c->next_range};
-    /* Nodes take bodies only of these two, and an inherited range may still have some to send. */
-    if (c->segment_count > 1 && segment_at(c, 0)->live && !segment_at(c, 0)->given_up)
-        ranges[1] = segment_at(c, 0)->range;
     c->shell.ranges(c->shell.context, c->config.owner, ranges);
 }
 
@@ -38,6 +35,7 @@ static void segment_open(struct gateway_core *c, uint64_t range, uint32_t start)
     s->end_offset = offsets && offsets < left ? start + offsets : WIRE_RANGE_OFFSETS;
     s->limit = start < WIRE_RANGE_OFFSETS - 64 ? start + 64
                                                : WIRE_RANGE_OFFSETS; /* until a node says more */
+    s->deferred_from = UINT32_MAX;
     s->live = true;
     tell_ranges(c);
 }
@@ -46,9 +44,7 @@ static void segment_open(struct gateway_core *c, uint64_t range, uint32_t start)
  * that it leaves in its range, and what was sent in a lost range has ended in doubt. */
 static bool has_drained(const struct gateway_core *c) {
     const struct segment *s = segment_now(c);
-    if (!s || !s->live || c->low == c->placed || MUTANT(client_range_undrained))
-        return true;
-    return s->inherited && (!c->config.is_ordered || MUTANT(client_inherited_overtaken));
+    return !s || !s->live || c->low == c->placed || MUTANT(client_range_undrained);
 }
 
 static bool may_switch(const struct gateway_core *c) {
@@ -105,12 +101,16 @@ void gateway_ranges_place(struct gateway_core *c) {
 
 const char gateway_ranges_filler = 0;
 
+int gateway_ranges_fill(struct gateway_core *c, uint64_t now_us, uint64_t *ret_id) {
+    void *user = (void *)&gateway_ranges_filler;
+    return gateway_core_submit(c, now_us, 0, 0, "", 0, NULL, NULL, user, ret_id);
+}
+
 /* A call id of 0 means "no call" or "all calls", so no caller may get it. A range has no gaps, so an
  * empty transaction without a method takes that id. */
 static void fill_id_zero(struct gateway_core *c, uint64_t now_us) {
     uint64_t id = 0;
-    void *user = (void *)&gateway_ranges_filler;
-    int error = gateway_core_submit(c, now_us, 0, 0, "", 0, NULL, NULL, user, &id);
+    int error = gateway_ranges_fill(c, now_us, &id);
     assert(c->left || c->release != RELEASE_NONE || (error == 0 && id == 0));
 }
 
@@ -374,11 +374,6 @@ static void parts_swap(struct part *a, struct part *b) {
     *b = kept;
 }
 
-static void parts_reverse(struct gateway_core *c, uint64_t from, uint64_t to) {
-    while (from + 1 < to)
-        parts_swap(part_at(c, from++), part_at(c, --to));
-}
-
 /* A part whose id was told to somebody, or that reaches nobody, and is sealed off: with it the
  * transaction ends. */
 static void part_end(struct gateway_core *c, const struct part *p) {
@@ -391,19 +386,11 @@ static void part_end(struct gateway_core *c, const struct part *p) {
     report_done(c, &done);
 }
 
-/* Takes the ids of the numbers [from, to) away. They stay before all that still waits for an id.
- * Only an inherited segment has younger ones, whose numbers move down. */
-static void parts_uproot(struct gateway_core *c, uint32_t segment, uint64_t from, uint64_t to) {
-    const uint64_t count = to - from;
-    if (to < c->placed) {
-        parts_reverse(c, from, to);
-        parts_reverse(c, to, c->placed);
-        parts_reverse(c, from, c->placed);
-    }
-    for (uint32_t i = segment + 1; i < c->segment_count; i++)
-        segment_at(c, i)->first_number -= count;
-    c->sent = c->sent >= to ? c->sent - count : c->sent > from ? from : c->sent;
-    c->placed -= count;
+/* Takes the ids away from the numbers from `from` on, which are of the newest range. They stay before all that still waits for an
+ * id. */
+static void parts_uproot(struct gateway_core *c, uint64_t from) {
+    c->sent = c->sent > from ? from : c->sent;
+    c->placed = from;
     uint64_t end = c->end;
     c->end = c->placed;
     c->is_moving = true;
@@ -439,7 +426,8 @@ static void parts_uproot(struct gateway_core *c, uint32_t segment, uint64_t from
  * can. An id below the end is in a committed interval: it keeps its id and is asked for until
  * answered, never sent again under another. An end inside a transaction cannot come from the log
  * (intervals end where transactions do) and is refused. The owner never holds the range again, so a
- * late frame cannot be about a second life of these ids. */
+ * late frame cannot be about a second life of these ids. The seal of a restore proves none of this,
+ * and never gets here: gateway_core_change_cluster has ended the range. */
 enum wire_drop gateway_ranges_sealed(struct gateway_core *c, const struct wire_sealed *seal) {
     if (seal->owner_mark != own_mark(c))
         return WIRE_DROP_STALE; /* of who held the range before us, asked from our address */
@@ -449,28 +437,27 @@ enum wire_drop gateway_ranges_sealed(struct gateway_core *c, const struct wire_s
         tell_ranges(c);
         return WIRE_DROP_NONE;
     }
-    uint32_t index = 0;
-    while (index < c->segment_count && segment_at(c, index)->range != seal->range)
-        index++;
-    if (index == c->segment_count || !segment_at(c, index)->live)
+    struct segment *s = segment_of(c, seal->range);
+    if (!segment_is_usable(s))
         return WIRE_DROP_STALE;
-    struct segment *s = segment_at(c, index);
+    /* Deferred transactions are below the end, but were not executed either. */
+    const uint32_t end = seal->end < s->deferred_from ? seal->end : s->deferred_from;
     uint64_t to = s->first_number + (s->next_offset - s->first_offset), from = to;
-    if (seal->end < s->next_offset)
-        from = seal->end <= s->first_offset ? s->first_number
-                                            : s->first_number + (seal->end - s->first_offset);
+    if (end < s->next_offset)
+        from = end <= s->first_offset ? s->first_number : s->first_number + (end - s->first_offset);
     from = from < c->low ? c->low : from;
     if (from < to && !part_at(c, from)->first)
         return WIRE_DROP_FRAME_VALUE;
     s->live = false;
+    s->deferred_from = UINT32_MAX;
     c->sealed++;
-    ended_keep(c, s, seal->end);
+    ended_keep(c, s, end);
     if (from < to) {
         if (c->own.id != NO_ID && wire_tx_range(c->own.id) == s->range &&
-            wire_tx_offset(c->own.id) >= seal->end)
+            wire_tx_offset(c->own.id) >= end)
             c->own.id = NO_ID;
         s->next_offset = s->first_offset + (uint32_t)(from - s->first_number);
-        parts_uproot(c, index, from, to);
+        parts_uproot(c, from);
     }
     gateway_ranges_trim(c);
     gateway_ranges_place(c);
@@ -514,39 +501,37 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
     return to;
 }
 
-static void segment_lost(struct gateway_core *c, uint32_t index) {
-    struct segment *s = segment_at(c, index);
+static void segment_lost(struct gateway_core *c, struct segment *s, bool moved) {
     uint64_t to = s->first_number + (s->next_offset - s->first_offset);
     uint64_t from = s->first_number < c->low ? c->low : s->first_number;
+    if (s->live)
+        ended_keep(c, s, 0);
     s->live = false;
-    ended_keep(c, s, 0);
+    s->deferred_from = UINT32_MAX;
     if (c->own.id != NO_ID && wire_tx_range(c->own.id) == s->range)
         c->own.id = NO_ID;
-    from = from < to ? parts_doubt(c, from, to, s->inherited) : to;
+    from = from < to ? parts_doubt(c, from, to, moved) : to;
     if (from < to) { /* never sent: under another id */
         s->next_offset = s->first_offset + (uint32_t)(from - s->first_number);
-        parts_uproot(c, index, from, to);
+        parts_uproot(c, from);
     }
-    tell_ranges(c);
-    gateway_ranges_trim(c);
-    gateway_ranges_place(c);
 }
 
 void gateway_core_change_cluster(struct gateway_core *c) {
-    for (uint64_t n = c->low; n < c->end; n++) {
+    for (uint64_t n = c->sent; n < c->end; n++) {
         struct wire_body_header *header = (void *)part_at(c, n)->bytes;
         if (part_at(c, n)->first && header->flags & WIRE_BODY_SYSTEM)
             header->method = 0;
     }
-    for (uint32_t i = 0; i < c->segment_count; i++) {
-        segment_at(c, i)->inherited = true;
-        /* All wait for it, and a successor that neither seals nor denies it would never end it. */
-        segment_at(c, i)->given_up |= c->config.is_ordered;
-    }
-    gateway_ranges_close(c, CLOSE_AGAIN_US);
     c->next_range = WIRE_RANGE_NONE;
-    c->renew_at_us = 0;
+    c->defers = false;
+    for (uint32_t i = 0; i < c->segment_count && !MUTANT(client_restore_trusted); i++)
+        segment_lost(c, segment_at(c, i), true);
+    /* The next owner of a pinned range may use again the ids that the successor has left out. */
+    for (uint32_t i = 0; i < ENDED_MAX; i++)
+        c->ended[i].end = 0;
     tell_ranges(c);
+    gateway_ranges_trim(c);
 }
 
 static struct denial *denial_of(struct gateway_core *c, uint64_t range) {
@@ -599,9 +584,9 @@ enum wire_drop gateway_ranges_denied(struct gateway_core *c, uint64_t now_us, ui
         tell_ranges(c);
         return WIRE_DROP_NONE;
     }
-    uint32_t index = 0;
-    while (&segment_at(c, index)->denial != d)
-        index++;
-    segment_lost(c, index);
+    segment_lost(c, segment_of(c, answer->range), false);
+    tell_ranges(c);
+    gateway_ranges_trim(c);
+    gateway_ranges_place(c);
     return WIRE_DROP_NONE;
 }

@@ -5,6 +5,8 @@
 
 #include "proto/refusals.h"
 
+#define KEPT_RESULT_HEAD_BYTES 40 /* what nodes keep beside a result's bytes, at most */
+
 /* With which an id of this gateway is asked for. */
 static uint32_t mark_of(const struct gateway_core *c, uint64_t id) {
     uint32_t mark = own_mark(c);
@@ -111,7 +113,10 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
     for (uint32_t i = 0; i <= p->parts_following; i++)
         part_at(c, number + i)->answered = true;
     if (p->kept)
-        c->kept_until = c->end + GATEWAY_CORE_RESULTS_LAG;
+        c->kept_until = c->end + WIRE_RESULTS_LAG;
+    p->kept_bytes = KEPT_RESULT_HEAD_BYTES + r->total_bytes;
+    c->answered_us = now_us;
+    c->resume_wait_us = 0;
     parts_retire(c);
     c->answered++;
     if (c->own.id == p->id)
@@ -278,6 +283,14 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
     }
     struct part *p = own_part(c, t.id, t.owner_mark);
     if (p && t.outcome == WIRE_TX_EXPIRED) {
+        struct segment *s = segment_of(c, wire_tx_range(t.id));
+        /* Once the range has ended, later transactions may have overtaken this one. */
+        if (s->live && frame->flags & WIRE_TX_STATE_DEFERRED) {
+            gateway_deferral_note(c, now_us, s, p);
+            return_credit(c, UINT32_MAX);
+        }
+        if (wire_tx_offset(t.id) >= s->deferred_from)
+            return WIRE_DROP_NONE;
         struct wire_result r = {.id = t.id, .epoch_seq = t.epoch_seq};
         finish(c, now_us, p, &r, GATEWAY_CORE_EXPIRED, NULL);
         return WIRE_DROP_NONE;
@@ -295,6 +308,8 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
     }
     if (!is_queried(c, now_us, t.id, t.owner_mark))
         return WIRE_DROP_NONE;
+    if (frame->flags & WIRE_TX_STATE_DEFERRED) /* its client may send it again */
+        t.outcome = WIRE_TX_UNKNOWN;
     /* Whoever's: one that is behind does not know that the range went on. */
     if (t.outcome == WIRE_TX_EXPIRED || (t.outcome == WIRE_TX_SEALED && t.owner_mark)) {
         query_end(c, t.outcome);

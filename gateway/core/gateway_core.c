@@ -1,4 +1,4 @@
-/* Submitting, sending, resending; the rest is in core_ranges.c and core_results.c. */
+/* Submitting, sending, resending; the rest is in the files core_*.c. */
 #include "gateway/core/internal.h"
 
 #include <assert.h>
@@ -124,6 +124,7 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
     p->first = first;
     p->answered = p->committed = p->kept = p->stuck = p->was_skipped = false;
     p->try_count = 0;
+    p->kept_bytes = 0;
     p->since_us = now_us;
     p->user = user;
 }
@@ -180,7 +181,8 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         c->window_full++;
         return MRN_ERR_FULL;
     }
-    if (c->placed < c->end || !gateway_ranges_room(c, parts))
+    if (c->placed < c->end || !gateway_ranges_room(c, parts) ||
+        segment_is_deferring(segment_now(c)))
         return segment_is_usable(segment_now(c)) ? MRN_ERR_FULL : MRN_ERR_UNAVAILABLE;
     const uint8_t *at = payload;
     uint64_t number = c->end;
@@ -263,10 +265,10 @@ bool gateway_core_withdraw(struct gateway_core *c, const void *user) {
 
 /* ---- sending ---- */
 
-/* Everything below is answered, and long enough ago that nobody is expected to ask for it by its
- * id. */
+/* Everything below is answered. Nodes that do not defer drop those results at once, so the mark
+ * trails for them. */
 static uint32_t low_water(const struct gateway_core *c, const struct segment *s) {
-    uint64_t low = c->low > GATEWAY_CORE_RESULTS_LAG ? c->low - GATEWAY_CORE_RESULTS_LAG : 0;
+    const uint64_t lag = c->defers ? 0 : WIRE_RESULTS_LAG, low = c->low > lag ? c->low - lag : 0;
     return low <= s->first_number ? s->first_offset
                                   : s->first_offset + (uint32_t)(low - s->first_number);
 }
@@ -306,7 +308,12 @@ static void part_send_first(struct gateway_core *c, struct part *p, const struct
                             uint64_t now_us) {
     struct wire_body_header *header = (void *)p->bytes; /* a resend must be the same bytes */
     header->low_water = low_water(c, s);
-    header->flags &= (uint16_t)~WIRE_BODY_FOLDED; /* it may have been sent in another range */
+    /* It may have been sent in another range, or to another cluster. */
+    header->flags &= (uint16_t) ~(WIRE_BODY_FOLDED | WIRE_BODY_DEFERRABLE);
+    if (p->first) {
+        header->flags |= c->defers ? WIRE_BODY_DEFERRABLE : 0;
+        c->unreported_bytes = 0;
+    }
     if (s->folds && p->length_bytes >= FOLDED_FROM_BYTES)
         header->flags |= WIRE_BODY_FOLDED;
     if (goes_alone(c, p, now_us))
@@ -417,6 +424,8 @@ static void resend(struct gateway_core *c, uint64_t now_us) {
         struct segment *s = segment_of(c, wire_tx_range(p->id));
         if (p->answered || !s)
             continue;
+        if (wire_tx_offset(p->id) >= s->deferred_from && wire_tx_offset(p->id) < s->committed)
+            continue;
         bool due = now_us >= p->at_us && budget, asks = p->first && p->id != c->own.id;
         if (due && asks && !gateway_results_take_credit(c, now_us)) {
             asks = false;
@@ -518,6 +527,8 @@ enum wire_drop gateway_core_frame(struct gateway_core *c, uint64_t now_us, uint8
     assert(node < WIRE_NODES_MAX);
     note_time(c, now_us);
     c->heard_us[node] = now_us;
+    if (frame->kind == WIRE_VECTOR || frame->kind == WIRE_RANGE_GRANT)
+        c->defers |= (frame->flags & WIRE_VECTOR_DEFERS) != 0;
     if (frame->kind == WIRE_VECTOR) {
         vector(c, node, frame);
         return WIRE_DROP_NONE;
@@ -541,6 +552,7 @@ void gateway_core_tick(struct gateway_core *c, uint64_t now_us) {
     if (c->left)
         return;
     note_time(c, now_us);
+    gateway_deferral_tick(c, now_us);
     gateway_ranges_tick(c, now_us);
     send_new(c, now_us);
     resend_heads(c, now_us);
@@ -555,6 +567,7 @@ uint64_t gateway_core_deadline_us(const struct gateway_core *c) {
         return 0;
     uint64_t at_us = earlier(gateway_ranges_deadline_us(c), gateway_results_deadline_us(c));
     at_us = earlier(at_us, gateway_release_deadline_us(c));
+    at_us = earlier(at_us, gateway_deferral_deadline_us(c));
     if (c->low < c->sent && !MUTANT(client_resend_overslept))
         at_us = earlier(at_us, c->resend_at_us);
     for (uint32_t i = 0; i < c->segment_count; i++) {
@@ -611,8 +624,7 @@ const char *gateway_core_check(const struct gateway_core *c) {
             return "I2 ids follow numbers";
         if (n < c->sent && wire_tx_offset(p->id) >= s->limit)
             return "I3 nothing beyond the limit";
-        const bool may_be_overtaken = s->inherited && !c->config.is_ordered;
-        if (s->live && s != segment_now(c) && !may_be_overtaken && !MUTANT(client_range_undrained))
+        if (s->live && s != segment_now(c) && !MUTANT(client_range_undrained))
             return "I4 a range drains before the next is used";
     }
     return NULL;

@@ -6,11 +6,12 @@
  *   transaction:  submitted --window--> sent to every node, or to the leader alone
  *                     --resend to every node--> RESULT --> done, forgotten
  *                 sent --SEALED--> submitted again, under another id of the next range
+ *                 sent --deferred--> submitted again with all later ones, under the next ids
  *
  * Order: transactions that execute do so in the order of submission, except those that end in
  * doubt. Nodes execute a range in the order of its ids, so only a change of ranges could reorder.
  * The next range is therefore used only when the current one has drained: all of it is answered,
- * or it has ended. What a seal cuts off keeps its place in the order.
+ * or it has ended. What a seal cuts off or the nodes defer keeps its place in the order.
  *
  * Vocabulary
  *   part     one body of at most WIRE_BODY_SENT_BYTES; a transaction is one or more parts on
@@ -30,7 +31,7 @@
  *   I1  low <= sent <= placed <= end, end - low <= parts_max
  *   I2  no id is handed out twice
  *   I3  nothing is sent beyond its range's limit
- *   I4  only the newest range has transactions that may still be ordered (but see is_ordered) */
+ *   I4  only the newest range has transactions that may still be ordered */
 #ifndef MAROON_GATEWAY_CORE_H
 #define MAROON_GATEWAY_CORE_H
 
@@ -41,14 +42,12 @@
 #include "proto/caller.h"
 #include "proto/wire_trace.h"
 
-/* answered results that nodes go on keeping, for queries by id */
-#define GATEWAY_CORE_RESULTS_LAG 1024
-/* code of a transaction that was executed, its result no longer kept */
+/* code of a transaction that was ordered, but whose outcome is no longer kept */
 #define GATEWAY_CORE_EXPIRED UINT32_MAX
 /* Connect's "unknown", with a message and epoch_seq 0: its range is another's, nobody can tell */
 #define GATEWAY_CORE_DOUBT 2
 #define GATEWAY_CORE_MOVED_TEXT \
-    "the cluster was restored or replaced, so the outcome of this call is unknown; retry it"
+    "the cluster was restored or replaced, so the outcome of this call is unknown"
 #define GATEWAY_CORE_LOST_US 3000000 /* NOT_OWNER for so long: the range is lost */
 
 /* nodes take what was sent later, and not this: it is given up */
@@ -67,9 +66,6 @@ struct gateway_core_config {
     uint64_t lost_after_us;  /* 0: GATEWAY_CORE_LOST_US */
     uint64_t stuck_after_us; /* 0: GATEWAY_CORE_STUCK_US */
     uint32_t range_offsets;  /* how many ids of each range are used; 0: all */
-    /* The order also holds across gateway_core_change_cluster. New transactions then wait for those
-     * of the previous cluster, which can take lost_after_us. */
-    bool is_ordered;
 };
 
 struct gateway_core_done {
@@ -91,10 +87,11 @@ struct gateway_core_state { /* what became of an id that was asked for */
 };
 
 enum gateway_core_event_kind {
-    /* its first part went out under `id`; once more under another after SEALED */
+    /* its first part went out under `id`; once more under another after SEALED or DEFERRED */
     GATEWAY_CORE_SENT = 1,
-    GATEWAY_CORE_COMMITTED, /* a node says so, or it has a result; once, before done */
-    GATEWAY_CORE_SEALED     /* `id` never executes: done under another id, unless it is kept */
+    GATEWAY_CORE_COMMITTED, /* a node says so, or it has a result; once for each id, before done */
+    GATEWAY_CORE_SEALED,    /* `id` never executes: done under another id, unless it is kept */
+    GATEWAY_CORE_DEFERRED   /* `id` never executes: done under another id, even if it is kept */
 };
 
 struct gateway_core_event {
@@ -193,9 +190,9 @@ void gateway_core_reset_node(struct gateway_core *core, uint8_t node);
 /* A session with the node has begun, so earlier frames to it were lost: repeats those about ranges. */
 void gateway_core_node_began(struct gateway_core *core, uint8_t node);
 
-/* Call before the first frame of a successor cluster. New transactions wait for a range of that cluster.
- * Outstanding ones continue if it seals their range, and end in doubt if it denies that. Those of the
- * system lose their method, so they can only fail. */
+/* Call before the first frame of a successor cluster. Every transaction that was sent ends in doubt: the successor's seals say
+ * nothing about the history that it has left out. The others wait for a range of the successor. Those of the system lose
+ * their method, so they have no effect. */
 void gateway_core_change_cluster(struct gateway_core *core);
 
 /* Takes one checked frame from the member `node`. Returns WIRE_DROP_NONE, or why it was refused. */

@@ -58,6 +58,7 @@ struct part {
     bool kept;                       /* its id is: gateway_core_keep_id */
     bool stuck;                      /* it reaches nobody */
     bool was_skipped;                /* a piece of its result arrived, and could not be taken */
+    uint32_t kept_bytes;             /* what the nodes keep for its result, once it is answered */
     void *user;
     /* WIRE_BODY_SENT_BYTES, elsewhere: who looks through all parts reads a line each */
     uint8_t *bytes;
@@ -80,11 +81,11 @@ struct segment { /* numbers first_number .. of one range */
     uint64_t head_at_us;   /* when it goes again */
     uint64_t overtaken_us; /* since when a node holds what was sent after `head`, and nobody that */
     struct denial denial;
-    bool folds;     /* a node has said that long bodies may be WIRE_BODY_FOLDED */
-    bool reserved;  /* by an import: used only until the next range is granted */
-    bool inherited; /* from a previous cluster: it takes no new transactions */
-    bool given_up;  /* nothing is sent of it any more: it ends, and what waits moves on */
-    bool live;      /* held: renewed; false once it is sealed */
+    uint32_t deferred_from; /* the lowest offset that is known to be deferred; UINT32_MAX: none */
+    bool folds;             /* a node has said that long bodies may be WIRE_BODY_FOLDED */
+    bool reserved;          /* by an import: used only until the next range is granted */
+    bool given_up;          /* nothing is sent of it any more: it ends, and what waits moves on */
+    bool live;              /* held: renewed; false once it is sealed */
 };
 
 struct ended { /* a holding that is over: the ids [from, to) were given to transactions here */
@@ -127,6 +128,10 @@ struct gateway_core {
     bool had_range; /* a grant or EXHAUSTED came: the pinned range is never asked for again */
     bool is_asking; /* a request for a range is unanswered */
     bool is_moving; /* parts are leaving a range, and a submission would overtake them */
+    bool defers;    /* a node has said that bodies may be WIRE_BODY_DEFERRABLE */
+    uint64_t unreported_bytes;             /* kept_bytes below `low`, since a mark was last sent */
+    uint64_t answered_us;                  /* of the last result */
+    uint64_t resume_at_us, resume_wait_us; /* deferred parts wait until then; the next pause */
     enum release_phase release;
     uint64_t release_at_us; /* when that phase ends at the latest */
     uint64_t kept_until;    /* while `low` is below this, nodes have the result of a kept id */
@@ -176,6 +181,7 @@ static inline struct part *part_at(const struct gateway_core *c, uint64_t number
  * the cache, and that of all parts would not fit there. */
 static inline void parts_retire(struct gateway_core *c) {
     for (; c->low < c->sent && part_at(c, c->low)->answered; c->low++) {
+        c->unreported_bytes += part_at(c, c->low)->kept_bytes;
         poison(part_at(c, c->low)->bytes, WIRE_BODY_SENT_BYTES);
         c->warm = c->warm > c->end ? c->warm : c->end;
         if (c->warm - c->end >= WARM_PARTS_MAX)
@@ -197,7 +203,11 @@ static inline struct segment *segment_now(const struct gateway_core *c) {
 
 /* Accepts NULL. */
 static inline bool segment_is_usable(const struct segment *s) {
-    return s && s->live && !s->inherited;
+    return s && s->live;
+}
+
+static inline bool segment_is_deferring(const struct segment *s) {
+    return s->deferred_from != UINT32_MAX;
 }
 
 static inline struct segment *segment_of(const struct gateway_core *c, uint64_t range) {
@@ -235,6 +245,16 @@ static inline bool most_voters(const struct gateway_core *c, uint32_t nodes) {
     return wire_nodes_count((uint8_t)nodes & c->voters) >= wire_nodes_majority(c->voters);
 }
 
+/* ---- core_deferral.c ---- */
+
+/* A node has deferred the transaction that begins with `p`, which is of a range that is held. */
+void gateway_deferral_note(struct gateway_core *c, uint64_t now_us, struct segment *s,
+                           const struct part *p);
+
+/* Gives deferred transactions new ids, and reports the mark of an idle range. */
+void gateway_deferral_tick(struct gateway_core *c, uint64_t now_us);
+uint64_t gateway_deferral_deadline_us(const struct gateway_core *c);
+
 /* ---- core_members.c ---- */
 
 /* The next of `nodes`, which is not empty, in cyclic order. */
@@ -247,6 +267,9 @@ bool gateway_ranges_room(struct gateway_core *c, uint32_t parts);
 
 /* Gives ids to what waits for them, in order, as far as ranges have room. */
 void gateway_ranges_place(struct gateway_core *c);
+
+/* Submits a transaction without a method, of which the shell hears nothing. Returns as gateway_core_submit. */
+int gateway_ranges_fill(struct gateway_core *c, uint64_t now_us, uint64_t *ret_id);
 
 /* Drops the segments in which everything is answered, and gives their ranges back. */
 void gateway_ranges_trim(struct gateway_core *c);

@@ -306,7 +306,8 @@ static bool answer_call(struct request *r) {
     if (r->json && !a->code && !unchanged && !result_json(r, &json))
         return true;
     if (a->code == UINT32_MAX)
-        server_refuse(r, MRN_CODE_DATA_LOSS, 0, "executed, but its result is no longer kept");
+        server_refuse(r, MRN_CODE_DATA_LOSS, 0,
+                      "the cluster no longer keeps the result of this call");
     else if (a->code)
         answer_failure(r);
     else if (json)

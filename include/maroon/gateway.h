@@ -82,7 +82,7 @@ enum mrn_gateway_outcome {
     MRN_GATEWAY_OUTCOME_EXECUTED = 3,  /* `code` and `bytes` are its result */
     MRN_GATEWAY_OUTCOME_REJECTED = 4,  /* reserved: a refused call is EXECUTED, with a `code` */
     MRN_GATEWAY_OUTCOME_SEALED = 5,    /* it never executes: its range was sealed first */
-    MRN_GATEWAY_OUTCOME_EXPIRED = 6    /* executed, but its result is no longer kept */
+    MRN_GATEWAY_OUTCOME_EXPIRED = 6    /* ordered, but its outcome is no longer kept */
 };
 
 struct mrn_gateway_answer {
@@ -96,7 +96,7 @@ struct mrn_gateway_answer {
     uint64_t epoch_seq, logical_time_us, latency_us;
     int error;        /* 0: see code. MRN_ERR_TIMEOUT with an id: sent, no result yet; it goes on,
                          and mrn_gateway_query tells more. Any other, or no id: never sent */
-    uint32_t code;    /* enum mrn_code; UINT32_MAX: executed, its result is no longer kept. UNKNOWN
+    uint32_t code;    /* enum mrn_code; UINT32_MAX: ordered, its outcome is no longer kept. UNKNOWN
                          with epoch_seq 0: sent, and its range went to another gateway since */
     uint32_t outcome; /* mrn_gateway_query, answer_when_sent: enum mrn_gateway_outcome, or
                          enum mrn_gateway_lasting */

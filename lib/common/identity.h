@@ -25,6 +25,7 @@ struct control_identity {
     struct wire_hash genesis_hash; /* previous hash of the first epoch */
     struct wire_hash origin_hash;  /* runtime_config.origin_hash */
     uint64_t restored_seq;         /* the epoch from which it was restored; 0: none */
+    uint64_t first_own_range;      /* lower key ranges may have been used before the restore */
     uint64_t incarnation;          /* of our data directory */
     uint64_t process_token;        /* random, for this process */
     bool in_genesis;               /* our incarnation is listed: nothing to forget */

@@ -298,6 +298,7 @@ foreach name, scenario : {
   'browser': ['gateway/browser.py', 900, []],
   'web_pages': ['gateway/web_pages.py', 600, []],
   'generated_clients': ['tutorials/generated_clients.py', 900, []],
+  'kept_results': ['gateway/kept_results.py', 600, []],
   'gone_clients': ['gateway/gone_clients.py', 240, []],
   'node_urls': ['gateway/node_urls.py', 240, []],
   'starting': ['gateway/starting.py', 240, []],

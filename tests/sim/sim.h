@@ -49,6 +49,7 @@
 #define SIM_RANGES_MAX 128
 #define SIM_ROOMS 8         /* each twice the last */
 #define SIM_RESULTS_KEPT 64 /* unanswered offsets a gateway may span */
+#define SIM_SERVICE_LARGE 2 /* its transactions sometimes find no room for their results */
 #define SIM_ACCOUNTS 16
 #define SIM_REGISTERS 8
 #define SIM_TIMERS 32
@@ -194,7 +195,8 @@ enum sim_code {
     SIM_CODE_OK = 0,
     SIM_CODE_MALFORMED = 3,
     SIM_CODE_REFUSED = 9,
-    SIM_CODE_PART = 99 /* not the first part: has no result of its own */
+    SIM_CODE_DEFERRED = 98, /* not executed, and has no result */
+    SIM_CODE_PART = 99      /* not the first part: has no result of its own */
 };
 
 struct sim_result {
@@ -207,7 +209,7 @@ struct sim_runtime_range {
     uint64_t range, owner;
     uint32_t position, low_water;
     uint32_t retired; /* position of the last SEAL: results below it were dropped */
-    bool open, for_good;
+    bool open, for_good, is_deferring;
     struct sim_result results[SIM_RESULTS_KEPT];
 };
 
@@ -801,7 +803,9 @@ void sim_gateway_fill(struct sim *sim, struct sim_transaction *t);
 
 /* ---- sim_gateway_core.c: a gateway whose brain is gateway/core ---- */
 void sim_gateway_core_start(struct sim *sim, struct sim_gateway *gateway);
-void sim_gateway_core_change_cluster(struct sim *sim, struct sim_gateway *gateway);
+/* The successor answers with the seal that its restore has made. */
+void sim_gateway_core_change_cluster(struct sim *sim, struct sim_gateway *gateway,
+                                     const struct wire_sealed *seal);
 void sim_gateway_core_timer(struct sim *sim, struct sim_gateway *gateway);
 void sim_gateway_core_frame(struct sim *sim, struct sim_gateway *gateway, uint8_t node,
                             const struct wire_frame *frame);

@@ -86,9 +86,9 @@ void sim_node_send_result(struct sim *sim, struct sim_node *node, uint8_t gatewa
 }
 
 static void send_state(struct sim *sim, struct sim_node *node, uint8_t gateway, uint64_t owner,
-                       uint64_t id, uint32_t outcome) {
+                       uint64_t id, uint32_t outcome, uint8_t flags) {
     struct wire_tx_state state = {id, 0, (uint8_t)outcome, retired_mark(owner) & RETIRED_MARK_MAX};
-    sim_node_to_gateway(sim, node, gateway, WIRE_TX_STATE, &state, sizeof state);
+    to_gateway(sim, node, gateway, WIRE_TX_STATE, flags, &state, sizeof state);
 }
 
 /* ---- bodies ---- */
@@ -214,10 +214,11 @@ static void act_result_wanted(struct sim *sim, struct sim_node *node,
     if (!range || wire_tx_offset(a->id) >= range->position)
         sim_fail(sim, "action contract", "n%u wants the result of %llx, which is not executed",
                  node->index, (unsigned long long)a->id);
-    if (result)
+    if (result && result->code != SIM_CODE_DEFERRED)
         sim_node_send_result(sim, node, (uint8_t)a->gateway, a->owner, result);
     else
-        send_state(sim, node, (uint8_t)a->gateway, a->owner, a->id, WIRE_TX_EXPIRED);
+        send_state(sim, node, (uint8_t)a->gateway, a->owner, a->id, WIRE_TX_EXPIRED,
+                   result ? WIRE_TX_STATE_DEFERRED : 0);
 }
 
 static void act_progress(struct sim *sim, struct sim_node *node, const struct replica_action *a) {
@@ -248,7 +249,7 @@ static void act_gateway(struct sim *sim, struct sim_node *node, const struct rep
     if (a->gateway >= SIM_GATEWAYS_MAX)
         sim_fail(sim, "action contract", "n%u answers gateway %u", node->index, a->gateway);
     if (a->kind == REPLICA_ACTION_TX_STATE) {
-        send_state(sim, node, (uint8_t)a->gateway, a->owner, a->id, a->outcome);
+        send_state(sim, node, (uint8_t)a->gateway, a->owner, a->id, a->outcome, 0);
     } else if (a->kind == REPLICA_ACTION_SEALED) {
         struct wire_sealed sealed = {a->range, a->end, retired_mark(a->owner)};
         sim_check_sealed(sim, a->range, a->owner, a->end);

@@ -800,8 +800,8 @@ void sim_check_result(struct sim *sim, struct sim_gateway *gateway,
 void sim_check_expired(struct sim *sim, struct sim_gateway *gateway,
                        const struct sim_transaction *transaction) {
     uint64_t id = wire_tx_id(transaction->range, transaction->offset);
-    if (!fact_of(sim, id))
-        sim_fail(sim, "10.3 results", "g%u is told that %llx was executed", gateway->index, U(id));
+    if (!sim_map_get(&sim->checks.body_by_id, id))
+        sim_fail(sim, "10.3 results", "g%u is told that %llx was ordered", gateway->index, U(id));
     const struct sim_runtime_range *range =
         sim_runtime_range(sim->checks.reference, transaction->range);
     if (range && range->open && transaction->offset >= range->retired && !gateway->conflicting)

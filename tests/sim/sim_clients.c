@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/retired.h"
 #include <maroon/code.h>
 
 #define STUCK_SOON_US 30000 /* also gives up what would still get through */
@@ -25,6 +26,7 @@ void sim_clients_draw(struct sim_config *config, uint64_t seed) {
     config->clients.range_offsets = 8 + (uint32_t)sim_random_below(&random, transactions / 20 + 1);
     config->clients.pause_long = sim_random_chance(&random, 300000);
     config->clients.tick_at_deadline = sim_random_chance(&random, 700000);
+    config->clients.are_deferred = sim_random_chance(&random, 500000);
 }
 
 uint64_t sim_clients_stuck_us(const struct sim *sim) {
@@ -55,8 +57,25 @@ static void start_closing(struct sim *sim, struct sim_gateway *gateway) {
     gateway_core_release(gateway->core, sim->now_ns / 1000);
 }
 
+/* The simulated cluster goes on, as the outside world does after a restore: what has executed since the restore point has had its
+ * effect. If the client sends that work again, "10.3 exactly once" fails. */
+static void lose_replies(struct sim *sim, struct sim_gateway *gateway, struct sim_random *random) {
+    struct gateway_core_facts facts;
+    gateway_core_facts(gateway->core, sim->now_ns / 1000, &facts);
+    gateway->client.restore_ns = sim->now_ns + sim_random_between(random, 1, 50000) * 1000;
+    gateway->client.restore_seal =
+        (struct wire_sealed){facts.range, facts.committed, retired_mark(facts.owner)};
+}
+
+static void restore(struct sim *sim, struct sim_gateway *gateway) {
+    SIM_COUNT(sim, client_moved);
+    sim_gateway_core_change_cluster(sim, gateway, &gateway->client.restore_seal);
+    gateway->client.restore_ns = 0;
+}
+
 bool sim_client_fault(struct sim *sim, struct sim_gateway *gateway, struct sim_random *random) {
-    if (gateway->client.closing_ns || gateway->paused_until_ns > sim->now_ns)
+    if (gateway->client.closing_ns || gateway->client.restore_ns ||
+        gateway->paused_until_ns > sim->now_ns)
         return true;
     const uint64_t percent = sim_random_below(random, 100);
     if (percent < 25) {
@@ -65,8 +84,7 @@ bool sim_client_fault(struct sim *sim, struct sim_gateway *gateway, struct sim_r
     } else if (percent < 45) {
         keep_id(gateway, random);
     } else if (percent < 60) {
-        SIM_COUNT(sim, client_moved); /* to a successor that has the whole state */
-        sim_gateway_core_change_cluster(sim, gateway);
+        lose_replies(sim, gateway, random);
     } else if (percent < 90 && sim->config.clients.pause_long) {
         pause_long(sim, gateway, random);
     } else {
@@ -76,7 +94,7 @@ bool sim_client_fault(struct sim *sim, struct sim_gateway *gateway, struct sim_r
 }
 
 bool sim_client_buffers(struct sim *sim, struct sim_gateway *gateway, struct sim_packet *packet) {
-    if (gateway->client.is_deaf) {
+    if (gateway->client.is_deaf || gateway->client.restore_ns) {
         free(packet);
         return true;
     }
@@ -98,6 +116,8 @@ bool sim_client_resumes(struct sim *sim, struct sim_gateway *gateway) {
     const uint64_t gap_ns = sim->now_ns - client->polled_ns;
     client->attended_ns += gap_ns < SIM_SECOND ? gap_ns : SIM_SECOND;
     client->polled_ns = sim->now_ns;
+    if (client->restore_ns && sim->now_ns >= client->restore_ns)
+        restore(sim, gateway);
     if (!client->is_paused)
         return false;
 
@@ -226,7 +246,7 @@ bool sim_client_done(struct sim *sim, struct sim_gateway *gateway, const struct 
         return false;
     }
     if (done->code != MRN_CODE_ABORTED)
-        return client->closing_ns != 0; /* in doubt */
+        return client->closing_ns || client->restore_ns; /* in doubt */
 
     const bool was_kept = done->length_bytes == 0;
     if (was_kept || client->closing_ns) {

@@ -1,8 +1,8 @@
 /* sim_clients: what gateway/core promises to a connection of the client library.
  *
  * The checks of the order of submission and of the deadline apply to every seed that runs the core.
- * Client seeds add ranges of a few ids, and clients that close, keep ids, meet a successor cluster,
- * or are not polled for longer than every timer. */
+ * Client seeds add ranges of a few ids, and clients that close, keep ids, have transactions deferred,
+ * lose their replies until the cluster is restored, or are not polled for longer than every timer. */
 #ifndef MAROON_SIM_CLIENTS_H
 #define MAROON_SIM_CLIENTS_H
 
@@ -22,6 +22,7 @@ struct sim_clients_config {
     bool are_on;
     bool pause_long;        /* and the core has its default stuck_after_us */
     bool tick_at_deadline;  /* and never before */
+    bool are_deferred;      /* the nodes sometimes have no room for a result */
     uint32_t range_offsets; /* of gateway_core_config */
 };
 
@@ -33,6 +34,8 @@ struct sim_client {
     uint64_t resumed_ns;             /* into a healthy cluster; 0: not, or all is answered since */
     uint64_t closed_ranges[2];       /* of the newest RANGE_CLOSE frames, plus 1 */
     uint32_t buffer_packets;         /* room in the socket during this pause */
+    uint64_t restore_ns;             /* it receives nothing until that restore; 0: none is due */
+    struct wire_sealed restore_seal; /* at the point to which it goes back */
     bool is_deaf;                    /* it receives nothing while it closes */
     bool is_paused, has_kept_id;
     struct sim_client_executed {

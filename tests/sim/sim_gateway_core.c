@@ -104,6 +104,12 @@ static void on_state(void *context, const struct gateway_core_state *state) {
     (void)context, (void)state; /* nobody asks for single ids here */
 }
 
+static void on_event(void *context, const struct gateway_core_event *event) {
+    (void)context;
+    if (event->kind == GATEWAY_CORE_DEFERRED)
+        SIM_COUNT(current.sim, client_deferred);
+}
+
 static void on_ranges(void *context, uint64_t owner, const uint64_t ranges[2]) {
     struct sim_gateway *gateway = context;
     if (gateway->has_range && gateway->range != ranges[0] && gateway->open_count)
@@ -126,13 +132,13 @@ void sim_gateway_core_start(struct sim *sim, struct sim_gateway *gateway) {
                                          .result_max_bytes = 1024,
                                          .lost_after_us = 2000000,
                                          .stuck_after_us = sim_clients_stuck_us(sim),
-                                         .range_offsets = sim->config.clients.range_offsets,
-                                         .is_ordered = sim->config.clients.are_on};
+                                         .range_offsets = sim->config.clients.range_offsets};
     struct gateway_core_shell shell = {.context = gateway,
                                        .send = on_send,
                                        .done = on_done,
                                        .state = on_state,
-                                       .ranges = on_ranges};
+                                       .ranges = on_ranges,
+                                       .event = on_event};
     size_t bytes = (gateway_core_size(&config) + 63) / 64 * 64;
     void *memory = aligned_alloc(64, bytes);
     if (!bytes || !memory)
@@ -153,8 +159,9 @@ static bool submit(struct sim *sim, struct sim_gateway *gateway, struct sim_tran
     uint64_t id;
     memset(bytes, (int)(t->operation & 255), length);
     memcpy(bytes, &payload, sizeof payload);
-    if (gateway_core_submit(gateway->core, sim->now_ns / 1000, 1, t->kind, bytes, length, NULL,
-                            NULL, (void *)(uintptr_t)t->operation, &id))
+    const uint32_t service = sim->config.clients.are_deferred ? SIM_SERVICE_LARGE : 1;
+    if (gateway_core_submit(gateway->core, sim->now_ns / 1000, service, t->kind, bytes, length,
+                            NULL, NULL, (void *)(uintptr_t)t->operation, &id))
         return false;
     t->range = wire_tx_range(id);
     t->offset = wire_tx_offset(id);
@@ -213,10 +220,15 @@ void sim_gateway_core_frame(struct sim *sim, struct sim_gateway *gateway, uint8_
     struct wire_frame seen = *frame;
     if (frame->kind == WIRE_VECTOR && sim_client_range_is_reserved(sim, gateway))
         seen.flags |= WIRE_VECTOR_RESERVED;
+    if (frame->kind == WIRE_VECTOR && sim->config.clients.are_deferred)
+        seen.flags |= WIRE_VECTOR_DEFERS;
     gateway_core_frame(gateway->core, sim->now_ns / 1000, node, &seen);
 }
 
-void sim_gateway_core_change_cluster(struct sim *sim, struct sim_gateway *gateway) {
+void sim_gateway_core_change_cluster(struct sim *sim, struct sim_gateway *gateway,
+                                     const struct wire_sealed *seal) {
     current = (struct shell){sim, gateway};
     gateway_core_change_cluster(gateway->core);
+    const struct wire_frame frame = {WIRE_SEALED, 0, sizeof *seal, (const uint8_t *)seal};
+    gateway_core_frame(gateway->core, sim->now_ns / 1000, 0, &frame);
 }

@@ -15,6 +15,7 @@
 #define TIMED_EACH 24
 #define TIMER_MAX_US 300000u
 #define TIMERS_PER_EPOCH 3
+#define NO_ROOM_EACH 40
 
 static void chain_add(struct sim_runtime *runtime, uint64_t word) {
     uint64_t *c = runtime->chain;
@@ -136,6 +137,7 @@ static void control(struct sim_runtime *runtime, const struct wire_control *c) {
     for (int i = 0; i < SIM_RESULTS_KEPT; i++)
         range->results[i].id = UINT64_MAX; /* those of a retired range are dropped */
     range->low_water = range->retired = range->position;
+    range->is_deferring = false;
     chain_add(runtime, c->kind ^ c->range << 8);
     chain_add(runtime, c->value);
 }
@@ -199,15 +201,26 @@ static void keep(struct sim_runtime_range *range, const struct sim_result *resul
     range->position = wire_tx_offset(result->id) + 1;
 }
 
+/* Chance stands in for the pool of results. */
+static bool is_deferred(struct sim_runtime_range *range, const struct sim_body *body) {
+    const struct wire_body_header *header = (const void *)body->bytes;
+    range->is_deferring &= header->low_water != wire_tx_offset(body->id);
+    range->is_deferring |= header->flags & WIRE_BODY_DEFERRABLE &&
+                           header->service == SIM_SERVICE_LARGE &&
+                           sim_random_mix(body->id) % NO_ROOM_EACH == 0;
+    return range->is_deferring;
+}
+
 static void one_transaction(struct sim_runtime *runtime, struct sim_runtime_range *range,
                             const struct sim_body *at, uint32_t parts, sim_runtime_fn *each,
                             void *context) {
     const struct wire_body_header *header = (const void *)at[0].bytes;
-    const struct sim_payload *payload = whole(at, parts);
+    const bool defers = is_deferred(range, at);
+    const struct sim_payload *payload = defers ? NULL : whole(at, parts);
     struct sim_result result = {.id = at[0].id,
                                 .seq = runtime->exec_seq,
                                 .logical_time_us = runtime->logical_time_us,
-                                .code = SIM_CODE_MALFORMED};
+                                .code = defers ? SIM_CODE_DEFERRED : SIM_CODE_MALFORMED};
     if (payload)
         apply(runtime, payload, &result);
     if (payload && payload->operation % KEYED_EACH == 0)
@@ -233,7 +246,7 @@ static void one_transaction(struct sim_runtime *runtime, struct sim_runtime_rang
             memcpy(&word, at[i].bytes + b, sizeof word);
             chain_add(runtime, word);
         }
-    if (each)
+    if (each && !defers)
         each(context, &result, at);
 }
 

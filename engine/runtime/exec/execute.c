@@ -51,7 +51,8 @@ static enum mrn_code refuse(struct runtime *runtime, enum mrn_code code, const c
 /* Of a transaction's first part. */
 static uint16_t flags_known(const struct runtime *runtime) {
     return WIRE_BODY_EXTENDED | (runtime->deployment != NULL ? WIRE_BODY_SYSTEM : 0) |
-           (runtime_has(runtime, FEATURE_FOLDED_BODIES) ? WIRE_BODY_FOLDED : 0);
+           (runtime_has(runtime, FEATURE_FOLDED_BODIES) ? WIRE_BODY_FOLDED : 0) |
+           (runtime_has(runtime, FEATURE_DEFERRAL) ? WIRE_BODY_DEFERRABLE : 0);
 }
 
 /* For a first part with flags beyond flags_known. Only a caller may be among them; it becomes the
@@ -362,7 +363,6 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
 static enum mrn_code execute_request(struct execution *execution, uint64_t id,
                                      struct request *request) {
     struct runtime *runtime = execution->runtime;
-    runtime->context.response_bytes = 0;
     if (request->malformed != NULL) {
         runtime->counters.malformed++;
         return refuse(runtime, MRN_CODE_INVALID_ARGUMENT, request->malformed);
@@ -434,6 +434,29 @@ static inline void keep_expiry_up(struct execution *execution) {
     report_time_start(execution->runtime); /* no method is charged for it */
 }
 
+/* Takes the request's low-water mark, and decides whether it is deferred. Once one transaction is, all later ones are, so that they
+ * keep their order. A mark at the request's own offset shows that the client knows, and has started again. */
+static bool is_deferred(struct runtime *runtime, const struct interval *interval, uint64_t id,
+                        const struct request *request) {
+    struct range_record *range = interval->range;
+    if (request->malformed == NULL) {
+        range->is_exact |= (request->header.flags & WIRE_BODY_DEFERRABLE) != 0;
+        range->is_deferring &= request->header.low_water != wire_tx_offset(id);
+        if (request->header.low_water > range->low_water)
+            runtime_results_low_water(runtime, interval->range_offset, request->header.low_water);
+    }
+    if (range->is_exact && !range->is_deferring)
+        range->is_deferring = !runtime_results_make_room(runtime, interval->range_offset);
+    return range->is_deferring;
+}
+
+/* A transaction without a method only reports its mark, or fills a gap in the range. It is no failed call. */
+static bool is_filler(const struct request *request) {
+    const struct wire_body_header *header = &request->header;
+    return request->malformed == NULL && header->service == 0 && header->method == 0 &&
+           (header->flags & WIRE_BODY_DEFERRABLE);
+}
+
 /* The transaction that begins at bodies[0]; `count`: bodies left in the epoch. Returns the number of its
  * bodies; 0: the system refused memory. */
 static uint32_t execute_any(struct execution *execution, struct interval *interval,
@@ -450,20 +473,25 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
             at + runtime_lookahead_read_keys(runtime, bodies, count);
     request_make(runtime, bodies, count, flags_known(runtime), &request);
     crash_note_method(CRASH_TRANSACTION, request.header.service, request.header.method);
-    if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
-        runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);
-    enum mrn_code code = execute_request(execution, bodies->id, &request);
+    const bool defers = is_deferred(runtime, interval, bodies->id, &request);
+    const bool is_call = !defers && !is_filler(&request);
+    runtime->context.response_bytes = 0;
+    enum mrn_code code = is_call ? execute_request(execution, bodies->id, &request) : MRN_CODE_OK;
     runtime->context.traced = false;
     if (runtime->state.failed) {
         runtime_caller_end(&runtime->context);
         return 0;
     }
     struct method_stats *stats =
-        report_stats(runtime, 0, request.header.service, request.header.method);
+        is_call ? report_stats(runtime, 0, request.header.service, request.header.method) : NULL;
     report_count(stats, code);
-    finish(execution, interval, bodies->id,
-           request.malformed ? 0 : wire_method_key(request.header.service, request.header.method),
-           code, runtime->context.caller_bytes > 0);
+    if (defers)
+        runtime_caller_end(&runtime->context);
+    else
+        finish(execution, interval, bodies->id,
+               request.malformed ? 0
+                                 : wire_method_key(request.header.service, request.header.method),
+               code, runtime->context.caller_bytes > 0);
     report_time(runtime, stats, 1);
     if (request.bytes == runtime->parts)
         poison_arena(runtime->parts, 0, request.length_bytes);
@@ -473,10 +501,11 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
 }
 
 /* Of the method, if bodies with this header pass all checks of execute_any but those of their length,
- * low-water mark and partition, and call it at once. Else NULL. */
+ * low-water mark, room and partition, and call it at once. Else NULL. */
 static const struct method_entry *plain_method(const struct runtime *runtime,
                                                const struct wire_body_header *header) {
-    if (header->parts_following != 0 || header->flags & ~WIRE_BODY_FOLDED ||
+    if (header->parts_following != 0 ||
+        header->flags & ~(WIRE_BODY_FOLDED | WIRE_BODY_DEFERRABLE) ||
         header->flags & ~flags_known(runtime))
         return NULL;
     const struct method_entry *method =
@@ -497,6 +526,9 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
     if (bodies->length_bytes < sizeof first)
         return 0;
     memcpy(&first, bodies->bytes, sizeof first);
+    const bool is_exact = interval->range->is_exact;
+    if (is_exact ? interval->range->is_deferring : first.flags & WIRE_BODY_DEFERRABLE)
+        return 0;
     crash_note_method(CRASH_TRANSACTION, first.service, first.method);
     const struct method_entry *method = plain_method(runtime, &first);
     const uint32_t method_key = wire_method_key(first.service, first.method);
@@ -522,6 +554,8 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
             cache_fetch(body[BODIES_AHEAD].bytes, body[BODIES_AHEAD].length_bytes);
         if (header.low_water > interval->range->low_water)
             runtime_results_low_water(runtime, interval->range_offset, header.low_water);
+        if (is_exact && !runtime_results_have_room(runtime, interval->range))
+            break;
         transaction_begin(execution, method, id);
         enum mrn_code code = runtime_handle(&runtime->context, request, length_bytes);
         runtime_transaction_end(runtime, code);

@@ -97,7 +97,8 @@ void runtime_results_drop_all(struct runtime *runtime, uint64_t range_offset) {
         chunk = next;
     }
     region_change(runtime)->results_kept -= range->kept_count;
-    range->head_chunk = range->tail_chunk = range->chunk_count = range->kept_count = 0;
+    range->head_chunk = range->tail_chunk = range->kept_count = 0;
+    range->chunk_count = 0;
     range->head_at = range->tail_at = 0;
     range->results_from = range->executed;
 }
@@ -118,6 +119,8 @@ static void drop_oldest(struct runtime *runtime, uint64_t range_offset, struct r
     uint64_t length_bytes = sizeof *record + record->length_bytes;
     if (range->kept_count == 1) {
         runtime_results_drop_all(runtime, range_offset);
+        if (range->is_exact) /* the offsets after it are known to be deferred */
+            range->results_from = record->offset + 1;
         return;
     }
     range->results_from = record->offset + 1;
@@ -166,6 +169,8 @@ void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, u
     if (low_water <= range->low_water)
         return;
     range->low_water = low_water;
+    if (range->is_exact)
+        low_water = low_water > WIRE_RESULTS_LAG ? low_water - WIRE_RESULTS_LAG : 0;
     while (range->kept_count > 0) {
         struct result_record record;
         drop_within_chunk(runtime, range, low_water);
@@ -178,14 +183,22 @@ void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, u
         range->results_from = low_water;
 }
 
-/* Offset of the record of the range that holds most chunks; equal: the first in the table. */
+static bool may_drop_oldest(const struct runtime *runtime, const struct range_record *range) {
+    if (range->kept_count == 0 || !range->is_exact)
+        return range->kept_count > 0;
+    struct result_record record;
+    read_oldest(runtime, range, &record);
+    return record.offset < range->low_water;
+}
+
+/* Offset of the record of the range that holds most chunks and may drop a result; equal: the first in the table. 0: none. */
 static uint64_t greatest_holder(const struct runtime *runtime) {
     uint64_t best = 0;
     uint32_t best_count = 0;
     for (uint32_t i = 0; i < runtime_table_count(&runtime->ranges); i++) {
         uint64_t at = runtime_segments_at(&runtime->ranges.entries, i) + runtime->ranges.value_at;
         const struct range_record *range = runtime_state_at(&runtime->state, at);
-        if (range->chunk_count > best_count) {
+        if (range->chunk_count > best_count && may_drop_oldest(runtime, range)) {
             best = at;
             best_count = range->chunk_count;
         }
@@ -197,22 +210,30 @@ static uint32_t chunks_free(const struct runtime *runtime) {
     return runtime->layout.chunk_count - region(runtime)->chunk_used_count;
 }
 
-/* Makes `count` chunks free for this range: its own oldest go while it holds more than an equal
- * share, else those of the greatest holder. */
-static void make_room(struct runtime *runtime, uint64_t range_offset, uint32_t count) {
-    uint32_t share = runtime->layout.chunk_count / runtime_table_count(&runtime->ranges);
-    while (chunks_free(runtime) < count) {
-        const struct range_record *own = runtime_state_at(&runtime->state, range_offset);
-        uint64_t victim = own->kept_count > 0 && own->chunk_count + count > share
-                              ? range_offset
-                              : greatest_holder(runtime);
-        assert(victim != 0); /* the pool holds the greatest result: bounds_hold */
-        struct range_record *range = runtime_state_change(&runtime->state, victim, sizeof *range);
-        struct result_record record;
-        read_oldest(runtime, range, &record);
-        runtime->counters.results_evicted++;
-        drop_oldest(runtime, victim, range, &record);
-    }
+/* Drops a result for a range that needs `count` more chunks: its own oldest if it would hold more than an
+ * equal share, else that of the greatest holder. Returns false if none may be dropped. */
+static bool evict_one(struct runtime *runtime, uint64_t range_offset, uint32_t count) {
+    const uint32_t share = runtime->layout.chunk_count / runtime_table_count(&runtime->ranges);
+    const struct range_record *own = runtime_state_at(&runtime->state, range_offset);
+    const uint64_t victim = own->chunk_count + count > share && may_drop_oldest(runtime, own)
+                                ? range_offset
+                                : greatest_holder(runtime);
+    if (victim == 0)
+        return false;
+    struct range_record *range = runtime_state_change(&runtime->state, victim, sizeof *range);
+    struct result_record record;
+    read_oldest(runtime, range, &record);
+    runtime->counters.results_evicted++;
+    drop_oldest(runtime, victim, range, &record);
+    return true;
+}
+
+bool runtime_results_make_room(struct runtime *runtime, uint64_t range_offset) {
+    const struct range_record *range = runtime_state_at(&runtime->state, range_offset);
+    while (!runtime_results_have_room(runtime, range))
+        if (!evict_one(runtime, range_offset, 0))
+            return false;
+    return true;
 }
 
 /* ---- keeping ---- */
@@ -258,8 +279,16 @@ __attribute__((noinline)) static void keep_any(struct runtime *runtime, uint64_t
     }
     uint64_t length_bytes = sizeof *record + record->length_bytes;
     uint32_t count = (uint32_t)((length_bytes + RESULT_CHUNK_ROOM - 1) / RESULT_CHUNK_ROOM) + 1;
-    if (chunks_free(runtime) < count)
-        make_room(runtime, range_offset, count);
+    while (chunks_free(runtime) < count) {
+        if (evict_one(runtime, range_offset, count))
+            continue;
+        /* Exact ranges hold the pool. They make room before they execute, so this is an older client's. */
+        assert(!range->is_exact && range->kept_count == 0);
+        range->results_from = record->offset + 1;
+        return;
+    }
+    range->kept_count++;
+    region_change(runtime)->results_kept++;
     chain_append(runtime, range, record, sizeof *record);
     uint32_t hash_bytes = caller_hash != NULL ? sizeof *caller_hash : 0;
     if (caller_hash != NULL)
@@ -278,12 +307,12 @@ void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
         range->tail_at = (uint16_t)(range->tail_at + length_bytes);
         to->record = record;
         copy_bytes(to + 1, bytes, record.length_bytes);
+        range->kept_count++;
+        region_change(runtime)->results_kept++;
     } else {
         const struct result_record whole = record; /* only here does it need a place in memory */
         keep_any(runtime, range_offset, range, &whole, NULL, bytes);
     }
-    range->kept_count++;
-    region_change(runtime)->results_kept++;
 }
 
 void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
@@ -292,8 +321,6 @@ void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
     record.code |= RESULT_HAS_CALLER;
     record.length_bytes += (uint32_t)sizeof caller_hash;
     keep_any(runtime, range_offset, range, &record, &caller_hash, bytes);
-    range->kept_count++;
-    region_change(runtime)->results_kept++;
 }
 
 int runtime_results_find(const struct runtime *runtime, const struct range_record *range,
@@ -381,7 +408,8 @@ const char *runtime_results_check(const struct runtime *runtime) {
         const struct range_record *range =
             (const void *)(runtime_table_at(&runtime->ranges, i) + runtime->ranges.value_at);
         if (range->executed > WIRE_RANGE_OFFSETS || range->low_water > range->executed ||
-            range->results_from > range->executed || range->results_from < range->low_water)
+            range->results_from > range->executed ||
+            (range->results_from < range->low_water && !range->is_exact))
             return "ranges: positions";
         const char *broken = chain_check(runtime, range, &used);
         if (broken != NULL)

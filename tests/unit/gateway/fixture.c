@@ -102,8 +102,7 @@ void world_restart(struct world *w, uint64_t pinned_range, uint32_t parts_max) {
                                          .node_count = 3,
                                          .parts_max = parts_max,
                                          .transaction_max_bytes = 20000,
-                                         .result_max_bytes = 300000,
-                                         .is_ordered = w->is_ordered};
+                                         .result_max_bytes = 300000};
     struct gateway_core_shell shell = {w, on_send, on_done, on_state, on_ranges, on_event};
     free(w->memory);
     size_t bytes = gateway_core_size(&config);
@@ -175,8 +174,11 @@ const struct sent *world_last(const struct world *w, enum wire_kind kind) {
 
 enum wire_drop world_frame(struct world *w, uint8_t node, enum wire_kind kind, const void *bytes,
                            uint32_t length) {
-    struct wire_frame frame = {(uint8_t)kind, kind == WIRE_VECTOR ? w->vector_flags : 0,
-                               (uint16_t)length, bytes};
+    struct wire_frame frame = {(uint8_t)kind, 0, (uint16_t)length, bytes};
+    if (kind == WIRE_VECTOR || kind == WIRE_RANGE_GRANT)
+        frame.flags = w->vector_flags;
+    if (kind == WIRE_TX_STATE)
+        frame.flags = w->state_flags;
     enum wire_drop drop = gateway_core_frame(w->core, w->now_us, node, &frame);
     check(w);
     return drop;

@@ -44,10 +44,10 @@ struct world {
     uint64_t ranges[2], owner;
     uint64_t other_id; /* the last one asked for under another mark than the owner's */
     uint32_t other_mark;
-    uint8_t leader; /* as vectors say */
-    bool passes_on; /* and whether it offers that */
-    uint8_t vector_flags;
-    bool is_ordered; /* of the next world_restart */
+    uint8_t leader;       /* as vectors say */
+    bool passes_on;       /* and whether it offers that */
+    uint8_t vector_flags; /* also of grants */
+    uint8_t state_flags;
 };
 
 /* cmocka's set-up and tear-down: *state is a struct world with three nodes, 64 parts, no range. */

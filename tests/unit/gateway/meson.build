@@ -1,5 +1,6 @@
 gateway_fixture = static_library('gateway_fixture', 'fixture.c', dependencies: [gateway_core_dep, cmocka_dep])
-foreach name : ['core', 'core_watch', 'core_alone', 'core_system', 'core_results', 'core_callers', 'core_members', 'core_lost', 'core_client']
+foreach name : ['core', 'core_watch', 'core_alone', 'core_system', 'core_results', 'core_callers', 'core_members', 'core_lost', 'core_client',
+  'core_deferral']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', link_with: gateway_fixture,
     dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach

@@ -190,8 +190,7 @@ static void the_low_water_mark_stays_behind(void **state) {
         world_tick(w, 1);
         const struct sent *tx = world_last(w, WIRE_TX);
         assert_true(tx->id == ID(i));
-        assert_int_equal(tx->body.low_water,
-                         i > GATEWAY_CORE_RESULTS_LAG ? i - GATEWAY_CORE_RESULTS_LAG : 0);
+        assert_int_equal(tx->body.low_water, i > WIRE_RESULTS_LAG ? i - WIRE_RESULTS_LAG : 0);
         world_result(w, ID(i), 0);
         w->sent_count = 0;
     }

@@ -56,23 +56,33 @@ static void a_second_seal_keeps_the_order_of_what_waits(void **state) {
         assert_int_equal(user_of(w, wire_tx_id(7, i)), 2 + i);
 }
 
-static void an_ordered_core_ends_the_range_of_a_previous_cluster_first(void **state) {
+static void the_seal_of_a_restore_proves_nothing(void **state) {
     struct world *w = *state;
-    w->is_ordered = true;
-    world_restart(w, WIRE_RANGE_NONE, 64);
     world_grant(w, R, 0);
     world_submit(w, 1, 1);
     world_tick(w, 1);
+    world_submit(w, 1, 2); /* not sent yet */
     gateway_core_change_cluster(w->core);
-    world_grant(w, 9, 0);
-    assert_int_equal(world_submit(w, 1, 2), MRN_ERR_UNAVAILABLE);
-    assert_true(was_closed(w, R));
+    assert_int_equal(world_sealed(w, R, 0), WIRE_DROP_STALE);
+    assert_true(w->done_count == 1 && w->done[0].user == 1);
+    assert_int_equal(w->done[0].code, GATEWAY_CORE_DOUBT);
 
-    world_sealed(w, R, 0);
-    assert_int_equal(world_submit(w, 1, 2), 0);
+    world_grant(w, 9, 0);
+    assert_int_equal(world_submit(w, 1, 3), 0);
     world_tick(w, 1);
-    assert_int_equal(user_of(w, wire_tx_id(9, 0)), 1);
-    assert_int_equal(user_of(w, wire_tx_id(9, 1)), 2);
+    assert_int_equal(user_of(w, wire_tx_id(9, 0)), 2);
+    assert_int_equal(user_of(w, wire_tx_id(9, 1)), 3);
+}
+
+static void a_restore_also_ends_the_calls_of_a_sealed_range(void **state) {
+    struct world *w = *state;
+    world_grant(w, R, 0);
+    world_submit(w, 1, 1);
+    world_tick(w, 1);
+    world_sealed(w, R, 1);
+    gateway_core_change_cluster(w->core);
+    assert_true(w->done_count == 1 && w->done[0].code == GATEWAY_CORE_DOUBT);
+    assert_int_equal(world_facts(w).outstanding_parts, 0);
 }
 
 static void a_new_range_is_announced_until_the_leader_knows_it(void **state) {
@@ -245,7 +255,8 @@ static void the_result_of_a_kept_id_outlasts_the_release(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_second_seal_keeps_the_order_of_what_waits),
-        TEST(an_ordered_core_ends_the_range_of_a_previous_cluster_first),
+        TEST(the_seal_of_a_restore_proves_nothing),
+        TEST(a_restore_also_ends_the_calls_of_a_sealed_range),
         TEST(a_new_range_is_announced_until_the_leader_knows_it),
         TEST(the_first_node_with_a_session_is_asked_at_once),
         TEST(only_an_unsent_transaction_can_be_withdrawn),

@@ -59,29 +59,6 @@ static void a_lost_range_ends_what_was_sent_and_moves_the_rest(void **state) {
     assert_int_equal(world_facts(w).outstanding_parts, 0);
 }
 
-static void new_calls_do_not_wait_for_the_range_of_a_previous_cluster(void **state) {
-    struct world *w = *state;
-    world_grant(w, R, 0);
-    world_submit(w, 10, 1);
-    world_submit(w, 3000, 2);
-    world_tick(w, 1);
-    gateway_core_change_cluster(w->core);
-    world_tick(w, 5000000);
-    assert_true(world_facts(w).range == WIRE_RANGE_NONE && w->done_count == 0);
-
-    world_grant(w, 9, 0);
-    world_submit(w, 10, 3);
-    world_tick(w, 1);
-    assert_int_equal(world_result(w, wire_tx_id(9, 0), 0), WIRE_DROP_NONE);
-    for (uint32_t i = 0; i < 4; i++)
-        deny(w, i % 2, R, 99, i == 2 ? GATEWAY_CORE_LOST_US : 1);
-    assert_int_equal(w->done_count, 3);
-    for (uint32_t i = 1; i < 3; i++)
-        assert_true(w->done[i].code == GATEWAY_CORE_DOUBT && w->done[i].user == i);
-    assert_int_equal(world_facts(w).outstanding_parts, 0);
-    assert_true(w->ranges[0] == 9 && w->ranges[1] == WIRE_RANGE_NONE);
-}
-
 /* Of a range that is opened for nobody the leader sends no VECTOR: its denial says that it leads.
  * What it said before it led counts for no more than any node's. */
 static void a_range_is_lost_on_the_word_of_a_leader_that_sent_no_vector(void **state) {
@@ -140,7 +117,6 @@ static void a_range_is_not_lost_on_the_word_of_few_or_of_those_who_know_less(voi
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_lost_range_ends_what_was_sent_and_moves_the_rest),
-        TEST(new_calls_do_not_wait_for_the_range_of_a_previous_cluster),
         TEST(a_range_is_lost_on_the_word_of_a_leader_that_sent_no_vector),
         TEST(a_range_is_not_lost_on_the_word_of_few_or_of_those_who_know_less),
     };

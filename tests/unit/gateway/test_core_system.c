@@ -28,11 +28,9 @@ static void a_successor_gets_the_calls_of_clients_but_not_of_the_system(void **s
     world_grant(w, 5, 0);
     assert_int_equal(gateway_core_submit_system(w->core, w->now_us, 1, 2, "", 0, NULL, &id), 0);
     world_submit(w, 10, 1);
-    world_tick(w, 1);
     gateway_core_change_cluster(w->core);
     world_tick(w, 1000000);
     world_grant(w, 9, 0);
-    assert_int_equal(world_sealed(w, 5, 0), WIRE_DROP_NONE);
 
     w->sent_count = 0;
     world_tick(w, 1);

@@ -160,6 +160,21 @@ static uint32_t outcome_of(struct bench *b, uint64_t range, uint32_t offset, uin
     return a->outcome;
 }
 
+static void test_ids_from_before_a_restore_are_not_called_sealed(void **state) {
+    (void)state;
+    static struct bench b;
+    struct replica_config config = config_of(16, 64);
+    config.first_own_range = 10;
+    bench_open(&b, &config);
+    bench_lead(&b);
+    live_and_die(&b, 9, 501, 0, 3);
+    live_and_die(&b, 10, 502, 0, 3);
+    assert_int_equal(outcome_of(&b, 9, 4, 501), WIRE_TX_UNKNOWN);
+    assert_int_equal(outcome_of(&b, 9, 4, 0), WIRE_TX_UNKNOWN);
+    assert_int_equal(outcome_of(&b, 9, 2, 501), WIRE_TX_EXECUTED);
+    assert_int_equal(outcome_of(&b, 10, 4, 502), WIRE_TX_SEALED);
+}
+
 /* The same id meant one transaction to an owner who was sealed off, and is another's now: who asks
  * for his is told nothing of that, neither while the next one holds the range nor later. */
 static void test_nobody_is_told_of_anothers_transaction(void **state) {
@@ -548,6 +563,7 @@ int main(void) {
         cmocka_unit_test(test_progress_waits_for_the_arbiters_word),
         cmocka_unit_test(test_a_denial_outlives_the_rest_of_a_range),
         cmocka_unit_test(test_no_progress_of_a_sealed_range),
+        cmocka_unit_test(test_ids_from_before_a_restore_are_not_called_sealed),
         cmocka_unit_test(test_nobody_is_told_of_anothers_transaction),
         cmocka_unit_test(test_refuses_when_no_more_can_be_remembered),
         cmocka_unit_test(test_places_of_the_silent_come_free),

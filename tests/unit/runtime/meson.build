@@ -1,6 +1,6 @@
 runtime_test_lib = static_library('runtime_test', 'support.c', dependencies: [runtime_dep, cmocka_dep])
 runtime_test_dep = declare_dependency(link_with: runtime_test_lib, dependencies: [runtime_dep, cmocka_dep])
-foreach name : ['bank', 'btree', 'execute', 'flat', 'growth', 'level', 'pauses', 'results', 'snapshot', 'table', 'zero_pages']
+foreach name : ['bank', 'btree', 'deferral', 'execute', 'flat', 'growth', 'level', 'pauses', 'results', 'snapshot', 'table', 'zero_pages']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep,
     link_args: name == 'growth' ? '-Wl,--wrap=mremap' : []), suite: name == 'growth' ? slow_unit + ['long'] : 'unit', timeout: 120)
 endforeach
