@@ -93,7 +93,7 @@ static int ensure_eal(const struct net *net, char *ret_error) {
 }
 
 /* net_ports_open reports a device that did not attach. */
-static int attach_devices(const struct net *net, char *ret_error) {
+static int attach_devices(struct net *net, char *ret_error) {
     if (net->config.fabric == NET_FABRIC_PCI) {
         if (!rte_eal_has_pci()) {
             net_text(ret_error, "DPDK's environment runs without PCI devices: open the "
@@ -181,18 +181,12 @@ static void close_xdp_socket(ino_t inode) {
 
 /* Also removes devices whose ports failed to start. Returns the number of buffers still in use. */
 static uint32_t close_ports(struct net *net) {
-    struct rte_device *devices[NET_PORTS_MAX] = {NULL};
-    for (uint32_t i = 0; i < net->config.port_count; i++) {
-        struct rte_eth_dev_info info;
-        uint16_t id;
-        if (net_port_find(net, i, &id) && rte_eth_dev_info_get(id, &info) == 0)
-            devices[i] = info.device;
-    }
+    for (uint32_t i = net->port_count; i < net->config.port_count; i++)
+        (void)net_port_find(net, i);
     net_ports_close(net);
     net->port_count = 0;
-    for (uint32_t i = 0; i < NET_PORTS_MAX; i++)
-        if (devices[i])
-            (void)rte_dev_remove(devices[i]);
+    for (uint32_t i = 0; i < net->config.port_count; i++)
+        net_port_remove_device(&net->ports[i]);
     if (net->xdp_inode)
         close_xdp_socket(net->xdp_inode);
     return net_pool_close(net);

@@ -27,6 +27,8 @@
 #define NET_VDEV_BYTES (NET_DEVICE_BYTES + NET_ARGUMENTS_BYTES + 128)
 #define NET_XDP_BUFFER_BYTES 4096 /* with its headers; the kernel allows no more */
 
+struct rte_device;
+
 /* One ethdev port. On a port with one peer no addresses are resolved: whatever is sent arrives. */
 struct net_port {
     uint16_t id;
@@ -34,6 +36,8 @@ struct net_port {
     bool checksums;     /* the port computes them for what is sent */
     uint32_t peer_ipv4; /* 0: a segment */
     struct rte_ether_addr mac;
+    struct rte_device
+        *device; /* kept, because the driver of a dead port may not report it; NULL: none */
     int packet_fds[NET_QUEUES_MAX]; /* of the driver: the kernel counts there; -1: none */
     uint64_t down_since_us;         /* memif, its link; 0: up */
 };
@@ -243,13 +247,16 @@ void net_links_settle(const struct net *net);
 /* ports.c */
 int net_ports_arguments(const struct net *net, char text[][NET_VDEV_BYTES],
                         const char **ret_arguments);
-bool net_port_find(const struct net *net, uint32_t number, uint16_t *ret_id);
+/* Stores the port's id and device. Returns false if DPDK has no such port. */
+bool net_port_find(struct net *net, uint32_t number);
+/* Of a port that is closed. Until then, DPDK refuses to probe the device again. */
+void net_port_remove_device(struct net_port *port);
 int net_ports_open(struct net *net, char *ret_error);
 void net_ports_close(struct net *net);
 /* Configures and starts a port that is stopped. */
 int net_port_start(struct net *net, uint32_t number, char *ret_error);
 /* For a PCI card: these release the device, and take it again. */
-void net_port_probe(const struct net *net); /* unless DPDK has the device already */
+void net_port_probe(struct net *net); /* unless DPDK has the device already */
 void net_port_detach(struct net *net);
 int net_port_attach(struct net *net, char *ret_error);
 

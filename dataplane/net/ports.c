@@ -21,7 +21,7 @@
 
 #define QUEUE_DEFAULT 512
 #define LINKS_MAX 32
-#define LINK_WAIT_MS 5000 /* a card takes one to three seconds to agree with its switch */
+#define LINK_WAIT_MS 15000 /* DPDK allows nine seconds for a copper link of 10 Gbit/s */
 #define LINK_STEP_MS 20
 
 static uint32_t queue_count(const struct net_config *c) {
@@ -256,20 +256,31 @@ static void wait_for_link(const struct net *net) {
         usleep(LINK_STEP_MS * 1000);
 }
 
-bool net_port_find(const struct net *net, uint32_t number, uint16_t *ret_id) {
+bool net_port_find(struct net *net, uint32_t number) {
+    struct net_port *p = &net->ports[number];
+    struct rte_eth_dev_info info;
     char name[64];
     if (net->config.fabric == NET_FABRIC_PCI)
         snprintf(name, sizeof name, "%.63s", net->config.ports[number].device);
     else
         device_name(net, number, name);
-    return rte_eth_dev_get_port_by_name(name, ret_id) == 0;
+    if (rte_eth_dev_get_port_by_name(name, &p->id) != 0)
+        return false;
+    if (rte_eth_dev_info_get(p->id, &info) == 0)
+        p->device = info.device;
+    return true;
 }
 
-static int find_port(const struct net *net, uint32_t number, uint16_t *ret_id, char *ret_error) {
+void net_port_remove_device(struct net_port *p) {
+    if (p->device && rte_dev_remove(p->device) == 0)
+        p->device = NULL;
+}
+
+static int find_port(struct net *net, uint32_t number, char *ret_error) {
     const struct net_config *c = &net->config;
     if (c->fabric == NET_FABRIC_RING)
-        return ring_port(c, number, ret_id, ret_error);
-    if (!net_port_find(net, number, ret_id)) {
+        return ring_port(c, number, &net->ports[number].id, ret_error);
+    if (!net_port_find(net, number)) {
         net_text(ret_error, "DPDK finds no port for %s%s: %s", c->ports[number].device,
                  c->ports[number].arguments,
                  c->fabric == NET_FABRIC_PCI
@@ -380,18 +391,17 @@ int net_port_start(struct net *net, uint32_t number, char *ret_error) {
     return 0;
 }
 
-void net_port_probe(const struct net *net) {
+void net_port_probe(struct net *net) {
     const struct net_port_config *p = &net->config.ports[0];
     char text[NET_VDEV_BYTES];
-    uint16_t id;
     snprintf(text, sizeof text, "%s%s", p->device, p->arguments);
-    if (!net_port_find(net, 0, &id))
+    if (!net_port_find(net, 0))
         (void)rte_dev_probe(text);
 }
 
 int net_port_attach(struct net *net, char *ret_error) {
     net_port_probe(net);
-    const int error = find_port(net, 0, &net->ports[0].id, ret_error);
+    const int error = find_port(net, 0, ret_error);
     if (error) {
         net_device_explain(net->config.ports[0].device, ret_error);
         return error;
@@ -410,13 +420,9 @@ static void close_port(struct net_port *p) {
 }
 
 void net_port_detach(struct net *net) {
-    struct rte_eth_dev_info info;
-    const bool has_device =
-        net->ports[0].is_attached && rte_eth_dev_info_get(net->ports[0].id, &info) == 0;
     net_recovery_unwatch(net);
     close_port(&net->ports[0]);
-    if (has_device)
-        (void)rte_dev_remove(info.device);
+    net_port_remove_device(&net->ports[0]);
 }
 
 static int open_port(struct net *net, uint32_t number, char *ret_error) {
@@ -424,7 +430,7 @@ static int open_port(struct net *net, uint32_t number, char *ret_error) {
     const char *device = net->config.ports[number].device;
     int error = net->config.fabric == NET_FABRIC_AF_XDP ? check_xdp(device, ret_error) : 0;
     if (!error)
-        error = find_port(net, number, &p->id, ret_error);
+        error = find_port(net, number, ret_error);
     if (!error)
         error = read_mtu(net, p, device, ret_error);
     if (error)

@@ -6,6 +6,7 @@
 #include <setjmp.h>
 
 #include <cmocka.h>
+#include <dlfcn.h>
 #include <rte_ethdev.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -18,6 +19,7 @@
 #define CARD "net_null0"
 #define PEER UINT32_C(0x0a000002)
 #define PATIENCE_MS 120000
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 
 /* Only drivers have declarations of these. */
 struct rte_eth_dev *rte_eth_dev_allocated(const char *name);
@@ -27,7 +29,36 @@ int rte_eth_dev_callback_process(struct rte_eth_dev *device, enum rte_eth_event_
 static struct net *net;
 static struct net_config config;
 static _Atomic uint32_t frames_by_queue[2];
-static _Atomic bool is_stuck;
+static _Atomic bool is_stuck, is_mute;
+static _Atomic int64_t link_delay_us;
+
+/* After a failed reset, the driver iavf answers no question until its port is closed. */
+int rte_eth_dev_info_get(uint16_t port_id, struct rte_eth_dev_info *dev_info) {
+    return is_mute ? -EIO : REAL(rte_eth_dev_info_get)(port_id, dev_info);
+}
+
+int rte_eth_dev_close(uint16_t port_id) {
+    is_mute = false;
+    return REAL(rte_eth_dev_close)(port_id);
+}
+
+int rte_eth_dev_reset(uint16_t port_id) {
+    return is_mute ? -EIO : REAL(rte_eth_dev_reset)(port_id);
+}
+
+int rte_eth_link_get_nowait(uint16_t port_id, struct rte_eth_link *link) {
+    (void)port_id;
+    *link = (struct rte_eth_link){.link_status = link_delay_us <= 0};
+    return 0;
+}
+
+/* The wait for a link takes no real time. */
+int usleep(useconds_t useconds) {
+    if (link_delay_us <= 0)
+        return REAL(usleep)(useconds);
+    link_delay_us -= useconds;
+    return 0;
+}
 
 /* A ring that is full takes no frame. */
 static uint16_t on_send(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t count,
@@ -121,12 +152,34 @@ static void a_removed_card_is_attached_again(void **state) {
     assert_sends();
 }
 
+static void a_card_whose_driver_is_mute_is_attached_again(void **state) {
+    (void)state;
+    is_mute = true;
+    raise_event(RTE_ETH_EVENT_INTR_RESET);
+    wait_for(NET_PORT_WORKING, 4);
+    assert_sends();
+}
+
 static void a_second_net_cannot_take_the_card(void **state) {
     (void)state;
     char text[NET_TEXT_BYTES];
     struct net *other;
     assert_int_equal(net_start(&config, &other, text), MRN_ERR_AGAIN);
     assert_sends();
+}
+
+static void a_start_waits_for_a_slow_link(void **state) {
+    (void)state;
+    char text[NET_TEXT_BYTES];
+    struct net_link link;
+    assert_int_equal(net_stop(net), 0);
+    assert_int_equal(rte_dev_probe("net_null2,no-rx=1"), 0);
+    snprintf(config.ports[0].device, sizeof config.ports[0].device, "net_null2");
+    link_delay_us = 10000000;
+    assert_int_equal(net_start(&config, &net, text), 0);
+    net_link(net, &link);
+    link_delay_us = 0;
+    assert_false(link.lost);
 }
 
 /* The driver refuses the new net's argument, so the card stays away once it has been removed. */
@@ -180,7 +233,9 @@ int main(void) {
         cmocka_unit_test(a_ring_that_stays_full_is_reset),
         cmocka_unit_test(a_requested_reset_is_done),
         cmocka_unit_test(a_removed_card_is_attached_again),
+        cmocka_unit_test(a_card_whose_driver_is_mute_is_attached_again),
         cmocka_unit_test(a_second_net_cannot_take_the_card),
+        cmocka_unit_test(a_start_waits_for_a_slow_link),
         cmocka_unit_test(a_card_that_stays_away_fails),
     };
     return cmocka_run_group_tests(tests, open_net, close_net);
