@@ -84,6 +84,15 @@ void net_backlog_flush(struct net_endpoint *counted, struct net_tx_queue *queue)
     atomic_store_explicit(&queue->has_backlog, is_left, memory_order_relaxed);
 }
 
+/* Drivers free sent frames only during a later burst, and an empty one will do. */
+void net_backlog_reclaim(const struct net *net, const struct net_tx_queue *queue) {
+    struct rte_mbuf *none = NULL;
+    net_burst_begin(net);
+    for (uint32_t i = 0; i < net->port_count; i++)
+        (void)rte_eth_tx_burst(net->ports[i].id, queue->id, &none, 0);
+    net_burst_end(net);
+}
+
 void net_backlog_retry(struct net_endpoint *e) {
     struct net_tx_queue *queue = e->tx_queue;
     if (!atomic_load_explicit(&queue->has_backlog, memory_order_relaxed) ||

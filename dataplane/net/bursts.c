@@ -1,9 +1,14 @@
-/* The driver of memif copies packets from and to memory that it unmaps on a thread of its own as soon as
- * the other side ends (DPDK 22.11): a burst under way then ends the process. It marks the port as not
- * connected before, so it is enough that unmapping waits until no burst is under way. The driver calls
- * this munmap, since a program's own functions come before those of its libraries. libmaroon must not
- * replace munmap for its whole program, so it redirects only the driver's calls. */
+/* Corrects what DPDK's drivers do around a burst, by redirecting their calls of the C library. The rest of
+ * the process is not affected.
+ *
+ * memif copies packets from and to memory that it unmaps on a thread of its own as soon as the other side
+ * ends (DPDK 22.11), which crashes a burst in progress. It first marks the port as not connected, so it is
+ * enough that unmapping waits for the bursts.
+ *
+ * af_xdp wakes the kernel's receive path with a poll() that sleeps for up to a second. af_packet sleeps in
+ * poll() while its transmit ring is full. Both also work if that call returns at once. */
 #include <link.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -32,11 +37,25 @@ static int unmap_between_bursts(void *address, size_t length_bytes) {
     return (int)syscall(SYS_munmap, address, length_bytes);
 }
 
-int munmap(void *address, size_t length_bytes) {
-    return unmap_between_bursts(address, length_bytes);
+static int poll_without_sleeping(struct pollfd *fds, nfds_t count, int timeout_ms) {
+    (void)timeout_ms;
+    return poll(fds, count, 0);
 }
 
 /* ---- redirecting the driver's calls ---- */
+
+struct redirection {
+    enum net_fabric fabric;
+    const char *library, *function;
+    void (*replacement)(void);
+};
+
+static const struct redirection REDIRECTIONS[] = {
+    {NET_FABRIC_MEMIF, "librte_net_memif.so", "munmap", (void (*)(void))unmap_between_bursts},
+    {NET_FABRIC_AF_XDP, "librte_net_af_xdp.so", "poll", (void (*)(void))poll_without_sleeping},
+    {NET_FABRIC_AF_PACKET, "librte_net_af_packet.so", "poll",
+     (void (*)(void))poll_without_sleeping},
+};
 
 /* NOLINTBEGIN(performance-no-int-to-ptr): the loader describes objects by numeric addresses */
 
@@ -55,22 +74,22 @@ static uintptr_t dynamic_value(const struct dl_phdr_info *object, int64_t tag) {
     return entry->d_tag == tag ? entry->d_un.d_val : 0;
 }
 
-static void redirect_slot(const struct dl_phdr_info *object, uintptr_t slot) {
+static void redirect_slot(const struct dl_phdr_info *object, uintptr_t slot, uintptr_t target) {
     const uintptr_t page_bytes = (uintptr_t)sysconf(_SC_PAGESIZE), page = slot & -page_bytes;
     const Elf64_Phdr *relro = segment_of(object, PT_GNU_RELRO);
     const bool was_read_only =
         relro && page + page_bytes <= object->dlpi_addr + relro->p_vaddr + relro->p_memsz;
     if (mprotect((void *)page, page_bytes, PROT_READ | PROT_WRITE) != 0)
         return;
-    atomic_store((_Atomic uintptr_t *)slot, (uintptr_t)unmap_between_bursts);
+    atomic_store((_Atomic uintptr_t *)slot, target);
     if (was_read_only)
         (void)mprotect((void *)page, page_bytes, PROT_READ);
 }
 
 static int redirect_driver(struct dl_phdr_info *object, size_t object_bytes, void *context) {
+    const struct redirection *redirection = context;
     (void)object_bytes;
-    (void)context;
-    if (!strstr(object->dlpi_name, "librte_net_memif.so"))
+    if (!strstr(object->dlpi_name, redirection->library))
         return 0;
     const Elf64_Rela *calls = (void *)dynamic_value(object, DT_JMPREL);
     const Elf64_Sym *symbols = (void *)dynamic_value(object, DT_SYMTAB);
@@ -79,13 +98,17 @@ static int redirect_driver(struct dl_phdr_info *object, size_t object_bytes, voi
     if (!calls || !symbols || !names)
         return 1;
     for (size_t i = 0; i < count; i++)
-        if (strcmp(names + symbols[ELF64_R_SYM(calls[i].r_info)].st_name, "munmap") == 0)
-            redirect_slot(object, object->dlpi_addr + calls[i].r_offset);
+        if (strcmp(names + symbols[ELF64_R_SYM(calls[i].r_info)].st_name, redirection->function) ==
+            0)
+            redirect_slot(object, object->dlpi_addr + calls[i].r_offset,
+                          (uintptr_t)redirection->replacement);
     return 1;
 }
 
 /* NOLINTEND(performance-no-int-to-ptr) */
 
-void net_bursts_guard_driver(void) {
-    (void)dl_iterate_phdr(redirect_driver, NULL);
+void net_bursts_guard_driver(const struct net *net) {
+    for (size_t i = 0; i < RTE_DIM(REDIRECTIONS); i++)
+        if (REDIRECTIONS[i].fabric == net->config.fabric)
+            (void)dl_iterate_phdr(redirect_driver, (void *)&REDIRECTIONS[i]);
 }

@@ -108,8 +108,6 @@ static int attach_devices(struct net *net, char *ret_error) {
     const int count = net_ports_arguments(net, texts, arguments);
     for (int i = 0; i < count; i++)
         (void)rte_dev_probe(arguments[i] + strlen("--vdev="));
-    if (net->config.fabric == NET_FABRIC_MEMIF)
-        net_bursts_guard_driver();
     return 0;
 }
 

@@ -74,6 +74,7 @@ struct net_recovery {
     _Atomic uint32_t death_count;
     bool is_watching;
     int interface_index;
+    uint32_t starved_looks; /* in a row, at which the pool was empty */
     struct net_progress progress;
     uint32_t attempt_count;              /* since the port last worked for long */
     uint64_t attempt_ms;                 /* when the last one ended */
@@ -152,7 +153,8 @@ int net_open_dpdk(struct net *net, char *ret_error);
 
 /* pool.c */
 bool net_pool_open(struct net *net);
-uint32_t net_pool_close(struct net *net); /* returns the number of buffers that were in use */
+uint32_t net_pool_close(struct net *net);      /* returns the number of buffers that were in use */
+bool net_pool_is_empty(const struct net *net); /* it cannot supply a burst; any thread */
 
 /* eal.c: like net_eal_start, but it leaves no runtime directory and sets no environment variable. */
 int net_eal_start_embedded(const struct net_eal_config *config, char *ret_error);
@@ -230,8 +232,8 @@ void net_guard_rearm(struct net_endpoint *endpoint); /* what comes from now on m
 /* bursts.c: around each burst of a port. What it touches stays mapped until it ends. */
 void net_burst_begin(const struct net *net);
 void net_burst_end(const struct net *net);
-/* A shared library must call this once the memif driver is loaded. */
-void net_bursts_guard_driver(void);
+/* Call this once the fabric's driver is loaded, and before the first burst. */
+void net_bursts_guard_driver(const struct net *net);
 
 /* links.c: removes what dead processes left where this one serves, and waits (up to 20 s) until
  * the others' sockets are served. Links must not form a circle; lower to higher index never do. */
@@ -304,6 +306,8 @@ void net_backlog_put(struct net_endpoint *counted, struct net_tx_queue *queue,
 void net_backlog_flush(struct net_endpoint *counted, struct net_tx_queue *queue);
 /* Outside the gate: sends as much as the ports take. */
 void net_backlog_retry(struct net_endpoint *endpoint);
+/* Returns the buffers of sent frames to the pool. Inside the gate, or while the queues are suspended. */
+void net_backlog_reclaim(const struct net *net, const struct net_tx_queue *queue);
 
 /* lcores.c */
 int net_lcores_open(struct net *net);

@@ -321,10 +321,20 @@ uint32_t net_rx(struct net_endpoint *e, uint64_t now_us, struct net_packet *ret_
     return count;
 }
 
+static struct rte_mbuf *reclaim_buffer(const struct net_endpoint *e) {
+    if (!e->tx_queue || !net_gate_enter(&e->tx_queue->gate))
+        return NULL;
+    net_backlog_reclaim(e->net, e->tx_queue);
+    net_gate_leave(&e->tx_queue->gate);
+    return rte_pktmbuf_alloc(e->net->pool);
+}
+
 bool net_packet_alloc(struct net_endpoint *e, struct net_packet *ret_packet) {
     struct rte_mempool *pool = e->net->pool;
     struct rte_mbuf *m =
         likely(pool != NULL) ? rte_pktmbuf_alloc(pool) : net_buffers_take(e->net->buffers);
+    if (unlikely(!m))
+        m = reclaim_buffer(e);
     if (!m) {
         e->counters.no_buffer++;
         return false;

@@ -9,8 +9,10 @@
 
 #define PACKETS_DEFAULT 1024
 #define QUEUE_DEFAULT 512
-#define SLACK_MB 24
-#define LONG_IN_BLOCK 28 /* they fill 63 pages */
+#define SLACK_MB 24         /* for EAL, and for a driver's rings and tables */
+#define XDP_SLACK_MB 8      /* this driver's rings are the kernel's memory */
+#define XDP_RING_COUNT 2048 /* of its fill ring and its completion ring, whatever the queues are */
+#define LONG_IN_BLOCK 28    /* they fill 63 pages */
 
 void net_text(char *text, const char *format, ...) {
     va_list arguments;
@@ -143,6 +145,15 @@ static void plan_xdp_buffers(struct net_memory *m) {
     m->pool_bytes = (uint64_t)m->mbuf_count * (m->mbuf_bytes + 2 * sizeof(void *));
 }
 
+/* The most buffers that one port's driver keeps, for receiving and of what it has sent. */
+static uint32_t driver_buffer_count(const struct net_config *c, uint32_t queue) {
+    return queue + (c->fabric == NET_FABRIC_AF_XDP ? 2 * XDP_RING_COUNT : net_queues(c) * queue);
+}
+
+static uint64_t slack_bytes(const struct net_config *c) {
+    return (uint64_t)(c->fabric == NET_FABRIC_AF_XDP ? XDP_SLACK_MB : SLACK_MB) << 20;
+}
+
 void net_memory_plan(const struct net_config *c, struct net_memory *m) {
     uint32_t queue = c->queue_count ? c->queue_count : QUEUE_DEFAULT;
     uint32_t held = c->packet_count ? c->packet_count : PACKETS_DEFAULT;
@@ -150,7 +161,7 @@ void net_memory_plan(const struct net_config *c, struct net_memory *m) {
     uint32_t ports = c->port_count ? c->port_count : 1, foreign = 0;
     for (uint32_t i = 0; i < c->endpoint_count; i++)
         foreign += c->fabric != NET_FABRIC_UDP && c->endpoints[i].lcore != c->endpoints[0].lcore;
-    m->mbuf_count = held + ports * (net_queues(c) + 1) * queue +
+    m->mbuf_count = held + ports * driver_buffer_count(c, queue) +
                     foreign * (NET_LCORES_RING_COUNT + queue) +
                     c->endpoint_count * (2 * NET_BURST_COUNT + NET_FIFO_COUNT);
     m->rings_bytes = (uint64_t)foreign * NET_LCORES_RING_COUNT * sizeof(struct net_packet);
@@ -162,7 +173,7 @@ void net_memory_plan(const struct net_config *c, struct net_memory *m) {
     if (c->fabric == NET_FABRIC_AF_XDP)
         plan_xdp_buffers(m);
     m->other_bytes = c->other_bytes;
-    m->slack_bytes = (uint64_t)SLACK_MB << 20;
+    m->slack_bytes = slack_bytes(c);
     struct net_packet_ring ring = net_packet_ring(c);
     m->kernel_bytes = c->fabric == NET_FABRIC_AF_PACKET
                           ? net_queues(c) * 2 * (uint64_t)ring.count * ring.frame_bytes

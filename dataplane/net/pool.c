@@ -44,8 +44,9 @@ static bool populate(struct rte_mempool *pool, const struct net *net) {
     const struct net_config *config = &net->config;
     struct rte_pktmbuf_pool_private sizes = {.mbuf_data_room_size =
                                                  (uint16_t)net->memory.data_bytes};
-    /* The thread that resets a card uses the pool too. */
-    const bool has_one_user = config->embedding.is_embedded && config->fabric != NET_FABRIC_PCI;
+    /* The thread that revives a dead port uses the pool too. */
+    const bool has_one_user = config->embedding.is_embedded && config->fabric != NET_FABRIC_PCI &&
+                              !net_on_kernel_interface(net);
     if (rte_mempool_set_ops_byname(pool, has_one_user ? "ring_sp_sc" : "ring_mp_mc", NULL) ||
         net_pool_poison(pool))
         return false;
@@ -72,6 +73,11 @@ bool net_pool_open(struct net *net) {
     rte_mempool_mem_iter(pool, lock_chunk, net);
     net->pool = pool;
     return true;
+}
+
+/* The buffers in one thread's cache are of no use to the others, so they do not count. */
+bool net_pool_is_empty(const struct net *net) {
+    return rte_mempool_get_ops(net->pool->ops_index)->get_count(net->pool) < NET_BURST_COUNT;
 }
 
 uint32_t net_pool_close(struct net *net) {

@@ -462,6 +462,7 @@ int net_ports_open(struct net *net, char *ret_error) {
     }
     if (!net->config.prefix_bits)
         net->config.prefix_bits = 24;
+    net_bursts_guard_driver(net);
     for (uint32_t i = 0; !error && i < net->config.port_count; i++) {
         error = open_port(net, i, ret_error);
         net->port_count += !error;

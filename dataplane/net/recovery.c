@@ -1,11 +1,11 @@
 /* Notices a dead port, and resets it in place. The carrier's thread does this, because a driver may
  * take seconds.
  *
- *   WORKING --a reset request, a removal or a stall--> RESETTING --the port starts--> WORKING
+ *   WORKING --a reset request, a removal, a stall or an empty pool--> RESETTING --the port starts--> WORKING
  *   RESETTING --ATTEMPTS_MAX attempts without lasting success--> FAILED --the port starts--> WORKING
  *
- * With af_packet and af_xdp, the kernel resets the card. Their port dies only when its interface is removed,
- * and it cannot be revived, because its sockets belong to that interface. */
+ * With af_packet and af_xdp, the kernel resets the card. Their port dies while its pool is empty, and when its
+ * interface is removed. The latter is final, because its sockets belong to that interface. */
 #define ALLOW_EXPERIMENTAL_API /* device events, until DPDK 23.11 */
 #include <errno.h>
 #include <net/if.h>
@@ -18,10 +18,12 @@
 
 #define STALL_US 2000000 /* far longer than the flow control of a working switch pauses a card */
 #define SILENT_LOOKS 12  /* three seconds; some cards update their counters only once a second */
+#define STARVED_LOOKS 12
 #define RETRY_MS 1000
 #define ATTEMPTS_MAX 10
 #define LASTING_MS 10000 /* a port that has worked for this long has recovered */
 
+static const char STARVED[] = "all packet buffers stay in use";
 static const enum rte_eth_event_type EVENTS[] = {RTE_ETH_EVENT_INTR_RESET, RTE_ETH_EVENT_INTR_RMV,
                                                  RTE_ETH_EVENT_RECOVERY_FAILED};
 
@@ -118,15 +120,28 @@ static bool is_silent(struct net *net) {
     return recovery->progress.silent_looks >= SILENT_LOOKS;
 }
 
+/* Without buffers, a port can neither send nor receive. */
+static bool is_starved(struct net *net) {
+    struct net_recovery *recovery = &net->recovery;
+    recovery->starved_looks = net_pool_is_empty(net) ? recovery->starved_looks + 1 : 0;
+    return recovery->starved_looks >= STARVED_LOOKS;
+}
+
+static bool is_interface_removed(struct net *net) {
+    struct net_recovery *recovery = &net->recovery;
+    const int index = interface_index(net);
+    if (recovery->interface_index > 0 && index >= 0 && index != recovery->interface_index)
+        atomic_store(&recovery->is_removed, true);
+    return atomic_load(&recovery->is_removed);
+}
+
 /* Returns NULL while the port works. */
 static const char *cause_of_death(struct net *net) {
     struct net_recovery *recovery = &net->recovery;
-    if (net_on_kernel_interface(net)) {
-        const int index = interface_index(net);
-        const bool is_gone =
-            recovery->interface_index > 0 && index >= 0 && index != recovery->interface_index;
-        return is_gone ? "the interface was removed" : NULL;
-    }
+    if (is_starved(net))
+        return STARVED;
+    if (net_on_kernel_interface(net))
+        return is_interface_removed(net) ? "the interface was removed" : NULL;
     if (atomic_load(&recovery->is_removed))
         return "the card was removed";
     if (atomic_load(&recovery->wants_reset))
@@ -152,13 +167,23 @@ static bool attach_again(struct net *net, char *ret_error) {
     return !net_port_attach(net, ret_error) && !net_port_start(net, 0, ret_error);
 }
 
-/* A plain reset is tried only once. Attaching the device again also lets the kernel reset it. */
-static bool revive(struct net *net, char *ret_error) {
-    struct net_recovery *recovery = &net->recovery;
-    if (net_on_kernel_interface(net)) {
+static bool revive_interface(struct net *net, char *ret_error) {
+    if (is_interface_removed(net)) {
         net_text(ret_error, "only a restart can open a new interface");
         return false;
     }
+    net_backlog_reclaim(net, &net->port_queues->tx[0]); /* its only queue */
+    if (!net_pool_is_empty(net))
+        return true;
+    net_text(ret_error, "%s", STARVED);
+    return false;
+}
+
+/* A plain reset is tried only once. Attaching the device again also lets the kernel reset it. */
+static bool revive(struct net *net, char *ret_error) {
+    struct net_recovery *recovery = &net->recovery;
+    if (net_on_kernel_interface(net))
+        return revive_interface(net, ret_error);
     atomic_store(&recovery->wants_reset, false);
     const bool is_removed = atomic_exchange(&recovery->is_removed, false);
     net_devices_lock();
@@ -202,6 +227,7 @@ bool net_recovery_look(struct net *net) {
     recovery->attempt_ms = clock_now_ms();
     if (revived) {
         recovery->progress = (struct net_progress){0};
+        recovery->starved_looks = 0;
         net_queues_resume(net);
         atomic_fetch_add(&net->carrier.returns, 1);
         set_state(net, NET_PORT_WORKING, "");

@@ -1,14 +1,15 @@
-"""Fabric af_xdp between two network namespaces: packets to and fro, every byte checked, and what a start refuses; then a node and a
-gateway that answer. A kernel without such sockets skips it, and says so."""
+"""Fabric af_xdp between two network namespaces: packets to and fro, every byte checked, and what a start refuses; a card in zero-copy
+mode (xdp_card.c); then a node and a gateway that answer. A kernel without such sockets skips it, and says so."""
 import os
 import pathlib
 import shutil
 import socket
+import subprocess
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-from fabrics import Row, show  # noqa: E402
+from fabrics import ECHO, Row, show  # noqa: E402
 from lib import cluster as c  # noqa: E402
 from lib import http, network, scenario  # noqa: E402
 from lib.process import Process, wait_until  # noqa: E402
@@ -46,6 +47,11 @@ def packets(workdir, left, right):
         server = row.server(*common, "--own", NODE, namespace=left)
         client = row.client(*common, "--own", GATEWAY, "--peer", f"{NODE}:3000", namespace=right)
         show("af_xdp", client, row.end(server))
+
+
+def zero_copy_card(workdir, namespace):
+    subprocess.run(["ip", "netns", "exec", namespace, ECHO.with_name("xdp-card")], check=True, timeout=600,
+                   env={**os.environ, "XDG_RUNTIME_DIR": str(workdir)})
 
 
 def deposits(workdir, left, right):
@@ -90,6 +96,7 @@ def main():
         for name in (left, right):
             network.run("ip", "-n", name, "link", "set", "eth0", "up")
         packets(workdir, left, right)
+        zero_copy_card(workdir, left)
         deposits(workdir, left, right)
     finally:
         for name in (left, right):
