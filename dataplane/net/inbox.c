@@ -11,12 +11,14 @@
 
 /* More than any datagram. The excess keeps the starts of the buffers in different cache sets. */
 #define BUFFER_BYTES (65536 + 128)
-#define CONTROL_BYTES CMSG_SPACE(sizeof(int))
+#define CONTROL_BYTES (CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in_pktinfo)))
 
 struct net_inbox {
-    uint32_t count;        /* of buffers that the last read has filled */
-    uint32_t next;         /* the buffer that has the oldest packet */
-    uint32_t offset_bytes; /* of that packet in it */
+    uint32_t count;         /* of buffers that the last read has filled */
+    uint32_t next;          /* the buffer that has the oldest packet */
+    uint32_t offset_bytes;  /* of that packet in it */
+    uint32_t segment_bytes; /* of each packet in it, except that the last one may be shorter */
+    uint32_t own_ipv4;      /* at which it has arrived */
     struct mmsghdr messages[NET_BURST_COUNT];
     struct iovec vectors[NET_BURST_COUNT];
     struct sockaddr_in sources[NET_BURST_COUNT];
@@ -65,25 +67,33 @@ void net_inbox_read(struct net_inbox *inbox, int fd, uint32_t max_count) {
     inbox->next = 0;
 }
 
-/* The length of each packet in the buffer, except that the last one may be shorter. */
-static uint32_t segment_bytes(const struct mmsghdr *message) {
-    const struct cmsghdr *control = CMSG_FIRSTHDR(&message->msg_hdr);
-    int bytes = 0;
-    if (control && control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO)
-        memcpy(&bytes, CMSG_DATA(control), sizeof bytes);
-    return bytes > 0 ? (uint32_t)bytes : message->msg_len;
+static void read_controls(struct net_inbox *inbox, struct mmsghdr *message) {
+    int segment_bytes = 0;
+    struct in_pktinfo info = {0};
+    for (struct cmsghdr *control = CMSG_FIRSTHDR(&message->msg_hdr); control;
+         control = CMSG_NXTHDR(&message->msg_hdr, control)) {
+        if (control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO)
+            memcpy(&segment_bytes, CMSG_DATA(control), sizeof segment_bytes);
+        else if (control->cmsg_level == IPPROTO_IP && control->cmsg_type == IP_PKTINFO)
+            memcpy(&info, CMSG_DATA(control), sizeof info);
+    }
+    inbox->segment_bytes = segment_bytes > 0 ? (uint32_t)segment_bytes : message->msg_len;
+    inbox->own_ipv4 = ntohl(info.ipi_spec_dst.s_addr);
 }
 
 struct net_inbox_packet net_inbox_take(struct net_inbox *inbox) {
     assert(!net_inbox_is_empty(inbox));
-    const struct mmsghdr *message = &inbox->messages[inbox->next];
+    struct mmsghdr *message = &inbox->messages[inbox->next];
+    if (inbox->offset_bytes == 0)
+        read_controls(inbox, message);
     const struct sockaddr_in *source = &inbox->sources[inbox->next];
     const uint32_t left_bytes = message->msg_len - inbox->offset_bytes;
-    const uint32_t most_bytes = segment_bytes(message);
+    const uint32_t most_bytes = inbox->segment_bytes;
     const struct net_inbox_packet packet = {
         .bytes = inbox->buffers[inbox->next] + inbox->offset_bytes,
         .length_bytes = left_bytes < most_bytes ? left_bytes : most_bytes,
-        .source = {.ipv4 = ntohl(source->sin_addr.s_addr), .port = ntohs(source->sin_port)}};
+        .source = {.ipv4 = ntohl(source->sin_addr.s_addr), .port = ntohs(source->sin_port)},
+        .own_ipv4 = inbox->own_ipv4};
 
     inbox->offset_bytes += packet.length_bytes;
     if (inbox->offset_bytes == message->msg_len) {

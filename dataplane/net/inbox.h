@@ -20,6 +20,7 @@ struct net_inbox_packet {
     const uint8_t *bytes;
     uint32_t length_bytes;
     struct net_address source;
+    uint32_t own_ipv4; /* at which it has arrived; 0 unless the socket has the option IP_PKTINFO */
 };
 
 /* Returns NULL if there is no memory. */

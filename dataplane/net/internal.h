@@ -19,6 +19,7 @@
 #include "dataplane/net/inbox.h"
 #include "dataplane/net/net.h"
 #include "dataplane/net/queues.h"
+#include "dataplane/net/sources.h"
 
 #define NET_FIFO_COUNT 512 /* datagrams of an endpoint that another endpoint's poll received */
 #define NET_LCORES_RING_COUNT 512 /* packets on the way to another lcore */
@@ -116,6 +117,7 @@ struct net {
     struct security *security;
     struct rte_mempool *pool;
     struct net_buffers *buffers; /* instead of the pool, for embedded kernel sockets */
+    struct net_sources *sources; /* of a node's kernel sockets on all addresses; otherwise NULL */
     struct net_endpoint endpoints[NET_ENDPOINTS_MAX];
     struct net_memory memory;
     struct net_port ports[NET_PORTS_MAX]; /* ethdev */

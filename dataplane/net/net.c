@@ -182,6 +182,7 @@ uint32_t net_stop(struct net *net) {
     uint32_t held = close_buffers_and_ports(net);
     if (net->claim_fd >= 0)
         close(net->claim_fd);
+    free(net->sources);
     free(net);
     return held;
 }

@@ -4,6 +4,7 @@
 #include <netinet/udp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -27,6 +28,15 @@ static void share_port(const struct net_endpoint *e) {
         (void)setsockopt(e->fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof one);
 }
 
+/* Only a node has several endpoints. Gateways and clients ask first, so their address may follow the routes.
+ * The first endpoint is opened before any other thread runs. */
+static bool open_sources(struct net *net) {
+    if (net->sources || net->config.ipv4 || net->config.endpoint_count == 1)
+        return true;
+    net->sources = calloc(1, sizeof *net->sources);
+    return net->sources != NULL;
+}
+
 int net_udp_open(struct net_endpoint *e, char *ret_error) {
     struct sockaddr_in a = kernel_address(e->net->config.ipv4, e->config.udp_port);
     int size = SOCKET_BUFFER_BYTES;
@@ -34,13 +44,15 @@ int net_udp_open(struct net_endpoint *e, char *ret_error) {
     int fragment = is_long ? IP_PMTUDISC_PROBE : IP_PMTUDISC_DONT;
     socklen_t length = sizeof a;
     e->inbox = net_inbox_open();
-    if (!e->inbox) {
+    if (!e->inbox || !open_sources(e->net)) {
         net_text(ret_error, "no memory for the packets of UDP port %u", e->config.udp_port);
         return MRN_ERR_NO_MEMORY;
     }
     e->fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (e->config.queue)
         share_port(e);
+    if (e->net->sources)
+        (void)setsockopt(e->fd, IPPROTO_IP, IP_PKTINFO, &(int){1}, sizeof(int));
     if (e->fd < 0 || bind(e->fd, (struct sockaddr *)&a, sizeof a)) {
         int error = errno;
         net_text(ret_error, "UDP port %u cannot be used: %s", e->config.udp_port, strerror(error));
@@ -89,6 +101,8 @@ static uint32_t take_packets(struct net_endpoint *e, struct net_packet *packets,
             net_packets_free(&packets[count], 1);
             continue;
         }
+        if (packet.own_ipv4)
+            net_sources_set(e->net->sources, packet.source, packet.own_ipv4);
         memcpy(packets[count].bytes, packet.bytes, packet.length_bytes);
         packets[count].length_bytes = packet.length_bytes;
         packets[count++].address = packet.source;
@@ -154,12 +168,30 @@ static uint32_t count_segments(const struct net_packet *packets, uint32_t count)
     return segments;
 }
 
+#define CONTROL_BYTES (CMSG_SPACE(sizeof(uint16_t)) + CMSG_SPACE(sizeof(struct in_pktinfo)))
+
 struct burst {
     struct mmsghdr messages[NET_BURST_COUNT];
     struct iovec vectors[NET_BURST_COUNT];
     struct sockaddr_in to[NET_BURST_COUNT];
-    _Alignas(struct cmsghdr) char controls[NET_BURST_COUNT][CMSG_SPACE(sizeof(uint16_t))];
+    _Alignas(struct cmsghdr) char controls[NET_BURST_COUNT][CONTROL_BYTES];
 };
+
+static inline void add_control(struct msghdr *message, int level, int type, const void *value,
+                               size_t value_bytes) {
+    struct cmsghdr *control =
+        memset((char *)message->msg_control + message->msg_controllen, 0, CMSG_SPACE(value_bytes));
+    control->cmsg_len = CMSG_LEN(value_bytes);
+    control->cmsg_level = level;
+    control->cmsg_type = type;
+    memcpy(CMSG_DATA(control), value, value_bytes);
+    message->msg_controllen += CMSG_SPACE(value_bytes);
+}
+
+/* Returns 0 if the kernel picks the address. */
+static uint32_t source_for(const struct net_endpoint *e, struct net_address peer) {
+    return e->net->sources ? net_sources_get(e->net->sources, peer) : 0;
+}
 
 /* Describes the packets from `first` on. Returns the number of messages. */
 static uint32_t burst_fill(struct burst *burst, const struct net_endpoint *e, uint32_t first) {
@@ -173,17 +205,15 @@ static uint32_t burst_fill(struct burst *burst, const struct net_endpoint *e, ui
         *message = (struct msghdr){.msg_name = &burst->to[count],
                                    .msg_namelen = sizeof burst->to[count],
                                    .msg_iov = &burst->vectors[i],
-                                   .msg_iovlen = segments};
-        if (segments > 1) {
-            const uint16_t segment_bytes = (uint16_t)e->tx[i].length_bytes;
-            message->msg_controllen = sizeof burst->controls[count];
-            message->msg_control = memset(burst->controls[count], 0, message->msg_controllen);
-            struct cmsghdr *control = message->msg_control;
-            control->cmsg_len = CMSG_LEN(sizeof segment_bytes);
-            control->cmsg_level = SOL_UDP;
-            control->cmsg_type = UDP_SEGMENT;
-            memcpy(CMSG_DATA(control), &segment_bytes, sizeof segment_bytes);
-        }
+                                   .msg_iovlen = segments,
+                                   .msg_control = burst->controls[count]};
+        const uint16_t segment_bytes = (uint16_t)e->tx[i].length_bytes;
+        if (segments > 1)
+            add_control(message, SOL_UDP, UDP_SEGMENT, &segment_bytes, sizeof segment_bytes);
+        const struct in_pktinfo source = {.ipi_spec_dst.s_addr =
+                                              htonl(source_for(e, e->tx[i].address))};
+        if (source.ipi_spec_dst.s_addr)
+            add_control(message, IPPROTO_IP, IP_PKTINFO, &source, sizeof source);
         i += segments;
     }
     return count;
@@ -203,6 +233,12 @@ void net_udp_flush(struct net_endpoint *e) {
         }
         if (sent > 0 || errno == ECONNREFUSED) /* an ICMP error of an earlier datagram, told once */
             continue;
+        const bool may_be_source = errno == ENETUNREACH || errno == EINVAL;
+        if (may_be_source &&
+            source_for(e, e->tx[done].address)) { /* the host has lost that address */
+            net_sources_set(e->net->sources, e->tx[done].address, 0);
+            continue;
+        }
         const bool cannot_segment = errno == EINVAL || errno == EIO || errno == EMSGSIZE;
         if (cannot_segment && burst.messages[0].msg_hdr.msg_iovlen > 1) {
             e->segments = false; /* the route's MTU or its device forbids it */

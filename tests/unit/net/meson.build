@@ -7,7 +7,7 @@ foreach name : ['channel_packets', 'channel_handshakes', 'channel_permissive', '
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c', link_with: channel_world_lib,
     dependencies: [net_session_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
-foreach name : ['frames', 'config', 'probe', 'links', 'queues', 'segments', 'neighbors', 'recovery']
+foreach name : ['frames', 'config', 'probe', 'links', 'queues', 'segments', 'neighbors', 'recovery', 'sources']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
     dependencies: [net_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
