@@ -86,7 +86,7 @@ void hugepages_need_print(const struct config *g, const struct hugepages_need *n
     line(out, "packet buffers", m->pool_bytes, how);
     line(out, "rings between threads", m->rings_bytes, "stages of one thread need none");
     line(out, "other", m->other_bytes, "");
-    line(out, "EAL and drivers", m->slack_bytes, "fixed");
+    line(out, "EAL and drivers", m->slack_bytes, "by fabric and card");
     if (need->heap_given)
         snprintf(how, sizeof how, "memory-mb = %" PRIu32 " goes over the sum of %" PRIu32,
                  need->heap_mb, m->memory_mb);

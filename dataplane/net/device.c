@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "dataplane/net/internal.h"
+#include "dataplane/net/mellanox.h"
 #include <maroon/error.h>
 
 #define PATH_BYTES 256
@@ -144,7 +145,7 @@ void net_device_explain(const char *device, char *ret_error) {
     }
 
     const char *driver = link_target(device, "driver", path);
-    if (strcmp(driver, "vfio-pci") == 0)
+    if (strcmp(driver, "vfio-pci") == 0 && !net_is_mellanox(device))
         explain_vfio(device, ret_error);
     else if (strcmp(driver, "mlx5_core") == 0)
         explain_mlx5(device, ret_error);

@@ -1,10 +1,11 @@
-/* What a net's config means, and what it will take: nothing here touches the machine or DPDK's
+/* What a net's config means, and what it will take: nothing here changes the machine or uses DPDK's
  * libraries, so that tools can link it alone. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "dataplane/net/internal.h"
+#include "dataplane/net/mellanox.h"
 #include <maroon/error.h>
 
 #define PACKETS_DEFAULT 1024
@@ -12,7 +13,10 @@
 #define SLACK_MB 24         /* for EAL, and for a driver's rings and tables */
 #define XDP_SLACK_MB 8      /* this driver's rings are the kernel's memory */
 #define XDP_RING_COUNT 2048 /* of its fill ring and its completion ring, whatever the queues are */
-#define LONG_IN_BLOCK 28    /* they fill 63 pages */
+/* The flow tables of the driver mlx5 have up to this many buckets, each with a pointer for every possible lcore. */
+#define MLX5_BUCKET_COUNT 40960
+#define MLX5_BUCKET_BYTES ((RTE_MAX_LCORE + 8) * sizeof(void *))
+#define LONG_IN_BLOCK 28 /* they fill 63 pages */
 
 void net_text(char *text, const char *format, ...) {
     va_list arguments;
@@ -151,7 +155,9 @@ static uint32_t driver_buffer_count(const struct net_config *c, uint32_t queue) 
 }
 
 static uint64_t slack_bytes(const struct net_config *c) {
-    return (uint64_t)(c->fabric == NET_FABRIC_AF_XDP ? XDP_SLACK_MB : SLACK_MB) << 20;
+    const bool is_mlx5 = c->fabric == NET_FABRIC_PCI && net_is_mellanox(c->ports[0].device);
+    const uint64_t usual_mb = c->fabric == NET_FABRIC_AF_XDP ? XDP_SLACK_MB : SLACK_MB;
+    return (usual_mb << 20) + (is_mlx5 ? MLX5_BUCKET_COUNT * MLX5_BUCKET_BYTES : 0);
 }
 
 void net_memory_plan(const struct net_config *c, struct net_memory *m) {

@@ -4,16 +4,17 @@ import fake
 
 TOOL = fake.ROOT / "deploy/nic/maroon-nic"
 FIRST, SECOND, DISK, TWIN = "0000:81:00.0", "0000:81:00.1", "0000:03:00.0", "0000:81:00.2"
+MELLANOX = "0x15b3"
 BUS = "sys/bus/pci"
 ROUTE = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n"
 DEFAULT = "{} 00000000 0100000A 0003 0 0 0 00000000 0 0 0\n"
 SUBNET = "{} 0000A8C0 00000000 0001 0 0 0 00FFFFFF 0 0 0\n"
 
 
-def device(tree, address, kind="0x020000", driver="ixgbe", interface=None, group=None):
+def device(tree, address, kind="0x020000", driver="ixgbe", interface=None, group=None, vendor="0x8086"):
     path = f"{BUS}/devices/{address}"
     tree.write(f"{path}/class", kind)
-    tree.write(f"{path}/vendor", "0x8086")
+    tree.write(f"{path}/vendor", vendor)
     tree.write(f"{path}/device", "0x10fb")
     tree.write(f"{path}/numa_node", 1)
     tree.write(f"{path}/driver_override", "(null)")
@@ -174,12 +175,32 @@ def prepares(tree):
 
 def mellanox_keeps_its_driver(tree):
     machine(tree)
-    device(tree, TWIN, driver="mlx5_core", interface="eth2", group=8)
+    device(tree, TWIN, driver="mlx5_core", interface="eth2", group=8, vendor=MELLANOX)
     assert "eth2 arp off up" in nic(tree, "prepare", "pci", TWIN)
     nic(tree, "unbind", TWIN)
     assert tree.read(f"{BUS}/devices/{TWIN}/driver_override") == "(null)" and tree.read(f"{BUS}/drivers/mlx5_core/unbind") == ""
     tree.write("proc/net/route", ROUTE + SUBNET.format("eth2"))
     assert "is in use" in nic(tree, "prepare", "pci", TWIN, status=1)
+
+
+def mellanox_is_known_by_its_vendor(tree):
+    machine(tree)
+    device(tree, TWIN, driver="mlx5_core", group=8, vendor=MELLANOX)
+    driver, override = tree.path / f"{BUS}/devices/{TWIN}/driver", f"{BUS}/devices/{TWIN}/driver_override"
+    driver.unlink()  # early in the boot
+    assert "/dev/vfio" not in nic(tree, "prepare", "pci", TWIN)
+    assert tree.read(override) == "(null)" and tree.read(f"{BUS}/drivers_probe") == TWIN
+    nic(tree, "unbind", TWIN)
+
+    driver.symlink_to("../../drivers/vfio-pci")
+    tree.write(override, "vfio-pci")
+    nic(tree, "bind", TWIN)
+    assert tree.read(override) == "" and tree.read(f"{BUS}/drivers/vfio-pci/unbind") == TWIN
+
+    driver.unlink()
+    driver.symlink_to("../../drivers/mlx4_core")
+    assert "needs mlx5_core" in nic(tree, "bind", TWIN, status=1)
+    assert tree.read(override) == ""
 
 
 def here(tree):
@@ -189,4 +210,4 @@ def here(tree):
 
 
 fake.main(lists, binds, dry_run, default_route, other_guards, without_iommu, without_iommu_or_such_a_vfio, prepares,
-          mellanox_keeps_its_driver, here)
+          mellanox_keeps_its_driver, mellanox_is_known_by_its_vendor, here)

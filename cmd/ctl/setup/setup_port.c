@@ -9,6 +9,7 @@
 #include "common/io.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
+#include "dataplane/net/mellanox.h"
 
 #define PREFLIGHT_UNIT "/run/systemd/system/maroon-preflight.service"
 #define PREFLIGHT_LOG "/run/maroon-preflight.log"
@@ -17,8 +18,7 @@
 extern const struct embedded_file setup_drop_ins[];
 
 static const char *drop_in_for(const char *fabric, const char *port) {
-    const bool is_mellanox = setup_exists(setup_format("/sys/bus/pci/drivers/mlx5_core/%s", port));
-    const char *name = setup_format("%s.conf", is_mellanox ? "mlx5" : fabric);
+    const char *name = setup_format("%s.conf", net_is_mellanox(port) ? "mlx5" : fabric);
     const struct embedded_file *file = setup_drop_ins;
     while (file->path && strcmp(file->path, name) != 0)
         file++;
