@@ -13,6 +13,7 @@ foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-etcd',
     install_dir: unit_dir)
 endforeach
 install_data('systemd/maroon.target', install_dir: unit_dir)
+install_data('sysctl/30-maroon.conf', install_dir: get_option('prefix') / 'lib' / 'sysctl.d')
 install_data('nic/maroon-nic', install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 install_data('systemd/maroon-node.service.d/af_packet.conf', 'systemd/maroon-node.service.d/af_xdp.conf',
   'systemd/maroon-node.service.d/mlx5.conf', 'systemd/maroon-node.service.d/shared-cores.conf',

@@ -14,7 +14,7 @@ net_session_lib = static_library('net_session', net_session_sources,
   include_directories: root_inc, dependencies: [proto_dep, packet_cipher_dep, dependency('threads')])
 net_session_dep = declare_dependency(link_with: net_session_lib, include_directories: root_inc,
   dependencies: [proto_dep, packet_cipher_dep])
-net_lib = static_library('net', ['plan.c', 'mtu.c', 'net.c', 'eal.c', 'embedded.c', 'buffers.c', 'threads.c', 'inbox.c', 'sources.c', 'udp.c', 'links.c', 'pool.c', 'pool_poison.c', 'ports.c', 'device.c', 'ethdev.c', 'arp.c', 'neighbors.c', 'queues.c', 'backlog.c', 'recovery.c', 'bursts.c', 'carrier.c', 'losses.c', 'lcores.c', 'turns.c', 'probe.c', 'trial.c', 'telemetry.c'],
+net_lib = static_library('net', ['plan.c', 'mtu.c', 'net.c', 'eal.c', 'embedded.c', 'buffers.c', 'threads.c', 'inbox.c', 'socket_buffers.c', 'sources.c', 'udp.c', 'links.c', 'pool.c', 'pool_poison.c', 'ports.c', 'device.c', 'ethdev.c', 'arp.c', 'neighbors.c', 'queues.c', 'backlog.c', 'recovery.c', 'bursts.c', 'carrier.c', 'losses.c', 'lcores.c', 'turns.c', 'probe.c', 'trial.c', 'telemetry.c'],
   include_directories: root_inc, dependencies: [common_dep, proto_dep, dpdk_dep])
 net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc,
   dependencies: [net_session_dep, common_dep, proto_dep, dpdk_dep] + net_dpdk_link)

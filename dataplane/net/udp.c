@@ -10,9 +10,8 @@
 #include <unistd.h>
 
 #include "dataplane/net/internal.h"
+#include "dataplane/net/socket_buffers.h"
 #include <maroon/error.h>
-
-#define SOCKET_BUFFER_BYTES (4 << 20)
 
 static struct sockaddr_in kernel_address(uint32_t ipv4, uint16_t port) {
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(port)};
@@ -39,7 +38,6 @@ static bool open_sources(struct net *net) {
 
 int net_udp_open(struct net_endpoint *e, char *ret_error) {
     struct sockaddr_in a = kernel_address(e->net->config.ipv4, e->config.udp_port);
-    int size = SOCKET_BUFFER_BYTES;
     bool is_long = e->net->config.mtu_bytes > NET_MTU_BYTES;
     int fragment = is_long ? IP_PMTUDISC_PROBE : IP_PMTUDISC_DONT;
     socklen_t length = sizeof a;
@@ -59,8 +57,7 @@ int net_udp_open(struct net_endpoint *e, char *ret_error) {
         return error == EADDRINUSE ? MRN_ERR_EXISTS : error == EACCES ? MRN_ERR_DENIED : MRN_ERR_IO;
     }
     share_port(e);
-    (void)setsockopt(e->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
-    (void)setsockopt(e->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+    (void)net_socket_buffers_grow(e->fd); /* the preflight reports a shortfall */
     (void)setsockopt(e->fd, SOL_UDP, UDP_GRO, &(int){1}, sizeof(int));
     /* A router that takes less cuts a packet up and need not tell us, which many never do. Long ones
      * are not cut up: whether they come through whole is what their probes ask. */

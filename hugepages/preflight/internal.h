@@ -28,6 +28,9 @@ bool preflight_cpus_are_few(const struct config *config, const struct system *sy
 /* Whom fabric af_xdp would cut off from the kernel, in words; NULL: nobody. */
 const char *preflight_cut_off(const struct config *config, const struct system *system);
 
+/* Whether the kernel grants the sockets of fabric udp less than they ask for. Tries it on this machine. */
+bool preflight_socket_buffers_are_small(char ret_why[PREFLIGHT_WHY_BYTES]);
+
 /* Of the dataplane. */
 uint32_t preflight_threads(const struct config *config);
 

@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "dataplane/net/socket_buffers.h"
 #include "hugepages/need.h"
 #include "hugepages/preflight/internal.h"
 
@@ -166,8 +168,26 @@ static void port_device(struct preflight *p) {
         preflight_try_port(p);
 }
 
+bool preflight_socket_buffers_are_small(char ret_why[PREFLIGHT_WHY_BYTES]) {
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    const uint32_t granted_bytes = net_socket_buffers_grow(fd);
+    close(fd);
+    snprintf(ret_why, PREFLIGHT_WHY_BYTES,
+             "the kernel limits UDP socket buffers to %" PRIu32
+             " KiB, so bursts lose packets; on the host, "
+             "run sysctl -w net.core.rmem_max=%d net.core.wmem_max=%d",
+             granted_bytes >> 10, NET_SOCKET_BUFFER_BYTES, NET_SOCKET_BUFFER_BYTES);
+    return granted_bytes < NET_SOCKET_BUFFER_BYTES;
+}
+
 void preflight_port(struct preflight *p) {
+    char why[PREFLIGHT_WHY_BYTES];
     port_numa(p);
+    if (p->config->fabric == CONFIG_FABRIC_UDP && !p->system->root[0] &&
+        preflight_socket_buffers_are_small(why))
+        preflight_say(p, PREFLIGHT_WARN, "buffers", "%s", why);
     switch (p->config->fabric) {
     case CONFIG_FABRIC_PCI:
     case CONFIG_FABRIC_AF_PACKET:

@@ -8,6 +8,8 @@ void preflight_warn(const struct config *g) {
         mrn_log_warning("memory_short", "why=%s", mrn_log_quote(why));
     if (preflight_cpus_are_few(g, &system, why))
         mrn_log_warning("few_cpus", "why=%s", mrn_log_quote(why));
+    if (g->fabric == CONFIG_FABRIC_UDP && preflight_socket_buffers_are_small(why))
+        mrn_log_warning("socket_buffers_small", "why=%s", mrn_log_quote(why));
     if (g->security == CONFIG_SECURITY_PERMISSIVE)
         mrn_log_warning("udp_open", "do=\"" CONFIG_PERMISSIVE_WARNING "\"");
     else if (g->program == CONFIG_NODE && config_udp_is_open(g))

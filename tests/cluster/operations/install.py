@@ -64,7 +64,7 @@ def install(cluster):
                    stdout=subprocess.DEVNULL)
     installed(root, "bin/maroon-node", "bin/maroon-gateway", "bin/maroonctl", "sbin/maroon-hugepages", "sbin/maroon-nic",
               "include/maroon/gateway.h", "include/maroon/error.def", "include/google/api/annotations.proto",
-              "maroon.pc", "maroon-node.service", "maroon/node.conf",
+              "maroon.pc", "maroon-node.service", "maroon/node.conf", "sysctl.d/30-maroon.conf",
               "bin/maroon-reader", "maroon-reader.service", "maroon/reader.conf", "monitoring/alerts.yml", "monitoring/dashboard.json",
               "man8/maroon-nic.8", "man8/maroon-hugepages.8", "bash-completion/completions/maroonctl")
     man_pages(root)
