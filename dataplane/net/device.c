@@ -11,8 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/mellanox.h"
 #include "dataplane/net/internal.h"
-#include "dataplane/net/mellanox.h"
 #include <maroon/error.h>
 
 #define PATH_BYTES 256
@@ -145,7 +145,7 @@ void net_device_explain(const char *device, char *ret_error) {
     }
 
     const char *driver = link_target(device, "driver", path);
-    if (strcmp(driver, "vfio-pci") == 0 && !net_is_mellanox(device))
+    if (strcmp(driver, "vfio-pci") == 0 && !mellanox_is_port(device))
         explain_vfio(device, ret_error);
     else if (strcmp(driver, "mlx5_core") == 0)
         explain_mlx5(device, ret_error);

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/mellanox.h"
 #include "dataplane/net/internal.h"
-#include "dataplane/net/mellanox.h"
 #include <maroon/error.h>
 
 #define PACKETS_DEFAULT 1024
@@ -155,7 +155,7 @@ static uint32_t driver_buffer_count(const struct net_config *c, uint32_t queue) 
 }
 
 static uint64_t slack_bytes(const struct net_config *c) {
-    const bool is_mlx5 = c->fabric == NET_FABRIC_PCI && net_is_mellanox(c->ports[0].device);
+    const bool is_mlx5 = c->fabric == NET_FABRIC_PCI && mellanox_is_port(c->ports[0].device);
     const uint64_t usual_mb = c->fabric == NET_FABRIC_AF_XDP ? XDP_SLACK_MB : SLACK_MB;
     return (usual_mb << 20) + (is_mlx5 ? MLX5_BUCKET_COUNT * MLX5_BUCKET_BYTES : 0);
 }

@@ -7,9 +7,9 @@
 
 #include "common/embedded.h"
 #include "common/io.h"
+#include "common/mellanox.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/setup/setup.h"
-#include "dataplane/net/mellanox.h"
 
 #define PREFLIGHT_UNIT "/run/systemd/system/maroon-preflight.service"
 #define PREFLIGHT_LOG "/run/maroon-preflight.log"
@@ -18,7 +18,7 @@
 extern const struct embedded_file setup_drop_ins[];
 
 static const char *drop_in_for(const char *fabric, const char *port) {
-    const char *name = setup_format("%s.conf", net_is_mellanox(port) ? "mlx5" : fabric);
+    const char *name = setup_format("%s.conf", mellanox_is_port(port) ? "mlx5" : fabric);
     const struct embedded_file *file = setup_drop_ins;
     while (file->path && strcmp(file->path, name) != 0)
         file++;

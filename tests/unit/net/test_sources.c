@@ -33,7 +33,9 @@ static void await(int fd) {
 }
 
 static struct peer open_peer(void) {
-    return (struct peer){.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    assert(fd >= 0);
+    return (struct peer){.fd = fd};
 }
 
 static void ask(struct peer *peer, uint32_t ipv4) {
