@@ -5,6 +5,7 @@ foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'setup', 'units
   test('deploy-' + name, python, args: files('test_' + name + '.py'), suite: 'unit', timeout: 180, env: deploy_environment,
     depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, hugepages_tool, get_variable('maroon_sink', [])])
 endforeach
+test('deploy-maintainer_scripts', python, args: files('test_maintainer_scripts.py'), suite: 'unit', timeout: 180, env: deploy_environment)
 # The README's first command where nothing is installed. It may compile with this machine's ccache.
 ccache = find_program('ccache', required: false)
 ccache_directory = ccache.found() ? run_command(ccache, '--get-config', 'cache_dir', check: false).stdout().strip() : ''

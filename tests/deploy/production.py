@@ -337,6 +337,23 @@ def upgrade(site):
     site.expect_spare_server()
 
 
+def remove_package(site):
+    """Follows `upgrade`, whose servers have only the package maroon."""
+    host = site.hosts[3]
+    running = "systemctl list-units --plain --no-legend --state=active,activating,deactivating 'maroon*'"
+    data = "ls -d /var/lib/maroon /var/lib/maroon-etcd /var/lib/maroon-reader 2>/dev/null || true"
+    host.run("""umask 022; mkdir -p /srv/maroon/idle/dist
+        echo 'setInterval(() => {}, 1000);' >/srv/maroon/idle/dist/worker.mjs
+        systemctl enable --now maroon-worker@idle; dpkg --remove maroon""")
+    assert not (left := host.run(running)), left
+    assert len(host.run(data).split()) == 3, "a removal keeps the data"
+
+    host.run("dpkg -i /opt/new/*.deb; systemctl start --no-block maroon.target")
+    site.expect_spare_server()
+    host.run("dpkg --purge maroon")
+    assert not (left := host.run(f"{running}; {data}")), left
+
+
 def grow_one_server(site):
     """The operator's machine is the server. It gets a store, a name and two more servers."""
     for number, host in site.hosts.items():
@@ -373,7 +390,8 @@ def main():
     site = Site(base, sys.argv[2])
     try:
         prepare_operator(site.operator, packages)
-        for step in (create, run_worker, reboot, replace, fill_disk, lose_etcd, restore, lose_all_servers, grow, upgrade, grow_one_server):
+        for step in (create, run_worker, reboot, replace, fill_disk, lose_etcd, restore, lose_all_servers, grow, upgrade, remove_package,
+                     grow_one_server):
             if step.__name__ in sys.argv[3:] or not sys.argv[3:]:
                 print(f"=== {step.__name__}", flush=True)
                 step(site)
