@@ -144,7 +144,10 @@ struct arbiter_etcd {
 
     /* ranges */
     struct range_op *ops;
-    uint32_t op_count, op_running;
+    uint32_t op_count;
+    uint32_t
+        op_window; /* running operations: so many requests for the next range, and so many others */
+    bool is_congested; /* a request has timed out, and no write has been fast since */
     bool pumping;
     struct batch *batch_running;
     uint64_t next_range, next_revision; /* of ranges/next as last seen */

@@ -19,9 +19,15 @@
  * range nobody knows beforehand; it lives as long as the range's lease.
  *
  * A pinned range is held under a token that is drawn with the grant: who asks again after his first
- * holding ended gets another one, so what is said late of that holding never meets this one. */
-#define OPS_RUNNING_MAX 64
-#define LEASES_WAITING_MAX 6 /* of NEXT; on a slow etcd, more would expire before their batch */
+ * holding ended gets another one, so what is said late of that holding never meets this one.
+ *
+ * etcd also applies the writes that have timed out, so retries alone could use up a slow etcd. A window
+ * therefore limits the running operations. It grows with each fast response, and a timeout halves it
+ * and lengthens the following timeouts. A retry waits for the window too, and keeps its lease. A lease
+ * that no range gets expires by itself. */
+#define WINDOW_FIRST 4
+#define WINDOW_MAX ARBITER_BATCH_MAX
+#define CONGESTED_TIMEOUT_FACTOR 4 /* by default 8 s, which outlasts etcd's own timeout */
 #define SLOW_REQUEST_NS UINT64_C(1000000000)
 #define REQUEST_PATIENCE_NS UINT64_C(3000000000) /* then the gateway is told to ask again */
 
@@ -33,13 +39,14 @@ struct range_op {
     struct arbiter_etcd *arbiter;
     enum op_kind kind;
     enum op_state state;
+    loop_timer_handler step; /* what it does when it leaves the queue */
     uint64_t owner, nonce, range, floor;
     uint64_t holder; /* PIN: token of the holding that it would get */
     uint32_t end;
     bool for_good;        /* SEALED */
     bool renewing;        /* CHECK: the same owner was renewing at the last read */
-    uint64_t lease;       /* granted for this operation and not given to a range; 0: none */
-    uint64_t deadline_ns; /* a repeated NEXT moves it, and so keeps its place and its lease */
+    uint64_t lease;       /* requested for this operation; 0: none */
+    uint64_t deadline_ns; /* a repeated request moves it, and so keeps its place and its lease */
     uint64_t asked_ns;
     uint64_t told_ns;            /* when it began, or its gateway was last told to ask again */
     struct arbiter_range record; /* as read */
@@ -62,32 +69,55 @@ static void op_read(void *context);
 static void op_write(struct range_op *op);
 static void batch_run(void *context);
 
+/* ---- the window ---- */
+
+static uint32_t timeout_ms(const struct arbiter_etcd *arbiter) {
+    return etcd_default_timeout_ms(arbiter->etcd) *
+           (arbiter->is_congested ? CONGESTED_TIMEOUT_FACTOR : 1);
+}
+
+/* Only a write can end the congestion, because reads may be fast while writes queue. */
+static void window_adjust(struct arbiter_etcd *arbiter, const struct etcd_answer *answer,
+                          bool is_write) {
+    const uint64_t timeout_us = etcd_default_timeout_ms(arbiter->etcd) * UINT64_C(1000);
+    if (answer->error && answer->latency_us >= timeout_us / 2) {
+        arbiter->op_window = (arbiter->op_window + 1) / 2;
+        arbiter->is_congested = true;
+    } else if (!answer->error && answer->latency_us < timeout_us / 4 &&
+               (is_write || !arbiter->is_congested)) {
+        arbiter->op_window += arbiter->op_window < WINDOW_MAX;
+        arbiter->is_congested = false;
+    }
+}
+
 /* ---- operations ---- */
 
-static void op_free(struct range_op *op) {
-    struct arbiter_etcd *arbiter = op->arbiter;
-    struct range_op **link = &arbiter->ops;
+static void op_unlink(struct range_op *op) {
+    struct range_op **link = &op->arbiter->ops;
     while (*link != op)
         link = &(*link)->next;
     *link = op->next;
-    arbiter->op_count--;
-    if (op->state != OP_QUEUED)
-        arbiter->op_running--;
-    loop_timer_clear(arbiter->base.setup.loop, &op->timer);
-    free(op);
-}
-
-/* Gives back a lease that no range got; when this fails it ends by itself. */
-static void lease_return(struct range_op *op) {
-    if (op->lease)
-        (void)etcd_lease_revoke(op->arbiter->etcd, op->lease, NULL, NULL);
-    op->lease = 0;
 }
 
 static void op_end(struct range_op *op) {
     struct arbiter_etcd *arbiter = op->arbiter;
-    lease_return(op);
-    op_free(op);
+    op_unlink(op);
+    arbiter->op_count--;
+    loop_timer_clear(arbiter->base.setup.loop, &op->timer);
+    free(op);
+    pump(arbiter);
+}
+
+/* NEXT keeps its place. The others go last, because one may wait for another, or fail for a long time. */
+static void op_requeue(void *context) {
+    struct range_op *op = context;
+    struct arbiter_etcd *arbiter = op->arbiter;
+    if (op->kind != OP_NEXT) {
+        op_unlink(op);
+        op->next = arbiter->ops;
+        arbiter->ops = op;
+    }
+    op->state = OP_QUEUED;
     pump(arbiter);
 }
 
@@ -123,8 +153,10 @@ static void op_again(struct range_op *op, loop_timer_handler step) {
             op_end(op);
         return;
     }
+    op->state = OP_BUSY;
+    op->step = step;
     loop_timer_set(arbiter->base.setup.loop, &op->timer, etcd_retry_delay_ms(arbiter->etcd) + 1,
-                   step, op);
+                   op_requeue, op);
 }
 
 static void owner_key(const struct range_op *op, char *ret_key) {
@@ -138,12 +170,7 @@ static void owner_key(const struct range_op *op, char *ret_key) {
 
 static void lease_step(void *context);
 
-static void lease_granted(void *context, const struct etcd_answer *answer) {
-    struct range_op *op = context;
-    if (answer->error && answer->error != MRN_ERR_EXISTS) {
-        op_again(op, lease_step); /* with the same id: a lost answer does no harm */
-        return;
-    }
+static void lease_ready(struct range_op *op) {
     if (op->kind == OP_NEXT) {
         op->state = OP_READY;
         batch_run(op->arbiter);
@@ -152,12 +179,44 @@ static void lease_granted(void *context, const struct etcd_answer *answer) {
     }
 }
 
+static void lease_granted(void *context, const struct etcd_answer *answer) {
+    struct range_op *op = context;
+    window_adjust(op->arbiter, answer, true);
+    if (answer->error && answer->error != MRN_ERR_EXISTS)
+        op_again(op, lease_step);
+    else
+        lease_ready(op);
+}
+
+/* Always with the same id, so that an earlier request may still succeed. */
+static void lease_grant(struct range_op *op) {
+    const struct arbiter_etcd *arbiter = op->arbiter;
+    if (etcd_lease_grant(arbiter->etcd, op->lease, arbiter->range_ttl_s, timeout_ms(arbiter),
+                         lease_granted, op))
+        op_again(op, lease_step);
+}
+
+static void lease_refreshed(void *context, const struct etcd_answer *answer) {
+    struct range_op *op = context;
+    window_adjust(op->arbiter, answer, false);
+    if (answer->error && answer->error != MRN_ERR_NOT_FOUND)
+        op_again(op, lease_step);
+    else if (answer->error || answer->ttl_s == 0)
+        lease_grant(op);
+    else
+        lease_ready(op);
+}
+
+/* A retry first renews the lease that it may have: that costs etcd no write, and restarts the TTL. */
 static void lease_step(void *context) {
     struct range_op *op = context;
-    if (!op->lease)
+    if (!op->lease) {
         op->lease = arbiter_etcd_draw_lease();
-    if (etcd_lease_grant(op->arbiter->etcd, op->lease, op->arbiter->range_ttl_s, lease_granted, op))
+        lease_grant(op);
+    } else if (etcd_lease_keep_alive(op->arbiter->etcd, op->lease, timeout_ms(op->arbiter),
+                                     lease_refreshed, op)) {
         op_again(op, lease_step);
+    }
 }
 
 /* ---- NEXT: batches ---- */
@@ -188,7 +247,6 @@ static void batch_granted(struct batch *batch, const struct etcd_answer *answer)
     arbiter->next_revision = answer->revision;
     for (uint32_t i = 0; i < batch->count; i++) {
         batch->ops[i]->range = batch->candidates[i];
-        batch->ops[i]->lease = 0; /* the range's now */
         op_answer(batch->ops[i], WIRE_RANGE_GRANTED, 0, batch->ops[i]->owner);
     }
 }
@@ -222,8 +280,6 @@ static void batch_compared(struct batch *batch, const struct etcd_answer *answer
             continue;
         /* Granted before, the answer got lost; by this very lease or by an earlier one. */
         batch->ops[i]->range = range;
-        if (owned->kvs[0].lease == batch->ops[i]->lease)
-            batch->ops[i]->lease = 0;
         op_answer(batch->ops[i], WIRE_RANGE_GRANTED, 0, batch->ops[i]->owner);
     }
 }
@@ -232,6 +288,7 @@ static void batch_done(void *context, const struct etcd_answer *answer) {
     struct batch *batch = context;
     struct arbiter_etcd *arbiter = batch->arbiter;
     uint64_t delay_ms = 0;
+    window_adjust(arbiter, answer, true);
     if (!answer->error && answer->succeeded) {
         batch_granted(batch, answer);
     } else if (!answer->error && answer->response_count == 1 + 2 * batch->count) {
@@ -242,14 +299,10 @@ static void batch_done(void *context, const struct etcd_answer *answer) {
         uint64_t now_ns = loop_now_ns(arbiter->base.setup.loop);
         for (uint32_t i = 0; i < batch->count; i++) {
             struct range_op *op = batch->ops[i];
-            if (now_ns >= op->deadline_ns) {
-                op->lease = 0; /* maybe a range's by now: not ours to revoke */
+            if (now_ns >= op->deadline_ns)
                 op_answer(op, WIRE_RANGE_RETRY, 0, 0);
-            } else if (answer->error == MRN_ERR_NOT_FOUND) {
-                op->lease = 0; /* one of the leases is dead: take all anew */
-                op->state = OP_BUSY;
-                lease_step(op);
-            }
+            else if (answer->error == MRN_ERR_NOT_FOUND) /* one of the leases has expired */
+                op_again(op, lease_step);
         }
     }
     batch_over(batch, delay_ms);
@@ -307,7 +360,8 @@ static int batch_send(struct batch *batch, struct batch_text *text, char *next_v
                            .success = text->puts,
                            .success_count = puts,
                            .failure = text->reads,
-                           .failure_count = reads};
+                           .failure_count = reads,
+                           .timeout_ms = timeout_ms(arbiter)};
     return memory ? etcd_transaction(arbiter->etcd, &txn, batch_done, batch) : MRN_ERR_NO_MEMORY;
 }
 
@@ -357,14 +411,8 @@ static bool asked_before(const struct range_op *op) {
 
 static void op_written(void *context, const struct etcd_answer *answer) {
     struct range_op *op = context;
-    if (answer->error == MRN_ERR_NOT_FOUND) {
-        op->lease = 0; /* died while we waited */
-        op_again(op, op_read);
-        return;
-    }
+    window_adjust(op->arbiter, answer, true);
     if (answer->error) {
-        if (answer->error == MRN_ERR_UNKNOWN_OUTCOME)
-            op->lease = 0; /* maybe in use now */
         op_again(op, op_read);
         return;
     }
@@ -373,12 +421,9 @@ static void op_written(void *context, const struct etcd_answer *answer) {
         return;
     }
     if (op->kind != OP_PIN) {
-        if (op->kind == OP_RENEW)
-            op->lease = 0; /* the range's now */
         op_end(op);
         return;
     }
-    op->lease = 0;
     if (asked_before(op))
         op_answer(op, WIRE_RANGE_GRANTED, op->record.start, op->record.owner);
     else
@@ -436,8 +481,11 @@ static void op_write(struct range_op *op) {
     case OP_NEXT:
     case OP_CHECK: assert(!"these write nothing here");
     }
-    struct etcd_txn txn = {
-        .compares = compares, .compare_count = 2, .success = writes, .success_count = count};
+    struct etcd_txn txn = {.compares = compares,
+                           .compare_count = 2,
+                           .success = writes,
+                           .success_count = count,
+                           .timeout_ms = timeout_ms(op->arbiter)};
     if (!record_text || !owner_text || etcd_transaction(op->arbiter->etcd, &txn, op_written, op))
         op_again(op, op_read);
     free(record_text);
@@ -471,6 +519,7 @@ static void decide_pin(struct range_op *op) {
 
 static void renewed(void *context, const struct etcd_answer *answer) {
     struct range_op *op = context;
+    window_adjust(op->arbiter, answer, false);
     if (!answer->error && answer->ttl_s > 0) {
         op_end(op);
     } else if (!answer->error || answer->error == MRN_ERR_NOT_FOUND) {
@@ -530,7 +579,8 @@ static void op_decide(struct range_op *op) {
             op_end(op);
         else if (!op->found_lease)
             lease_step(op);
-        else if (etcd_lease_keep_alive(op->arbiter->etcd, op->found_lease, 0, renewed, op))
+        else if (etcd_lease_keep_alive(op->arbiter->etcd, op->found_lease, timeout_ms(op->arbiter),
+                                       renewed, op))
             op_again(op, op_read);
         return;
     case OP_NEXT: assert(!"decided in batches");
@@ -539,6 +589,7 @@ static void op_decide(struct range_op *op) {
 
 static void op_was_read(void *context, const struct etcd_answer *answer) {
     struct range_op *op = context;
+    window_adjust(op->arbiter, answer, false);
     if (answer->error || answer->response_count != 2) {
         op_again(op, op_read);
         return;
@@ -570,7 +621,8 @@ static void op_read(void *context) {
         {.kind = ETCD_OP_RANGE, .key = range_key},
         {.kind = ETCD_OP_RANGE, .key = lease_key},
     };
-    struct etcd_txn txn = {.success = reads, .success_count = 2};
+    struct etcd_txn txn = {
+        .success = reads, .success_count = 2, .timeout_ms = timeout_ms(op->arbiter)};
     if (etcd_transaction(op->arbiter->etcd, &txn, op_was_read, op))
         op_again(op, op_read);
 }
@@ -581,22 +633,19 @@ static void pump(struct arbiter_etcd *arbiter) {
     if (arbiter->pumping)
         return;
     arbiter->pumping = true; /* starting one may end it, which comes back here */
-    while (arbiter->op_running < OPS_RUNNING_MAX) {
+    for (;;) {
         struct range_op *oldest = NULL;
-        uint32_t lease_count = 0;
+        uint32_t running[2] = {0}; /* the others, and NEXT */
         for (struct range_op *op = arbiter->ops; op; op = op->next)
-            lease_count += op->kind == OP_NEXT && op->state != OP_QUEUED;
+            running[op->kind == OP_NEXT] += op->state != OP_QUEUED;
         for (struct range_op *op = arbiter->ops; op; op = op->next)
-            if (op->state == OP_QUEUED && (op->kind != OP_NEXT || lease_count < LEASES_WAITING_MAX))
+            if (op->state == OP_QUEUED && running[op->kind == OP_NEXT] < arbiter->op_window)
                 oldest = op; /* new ones are put in front */
         if (!oldest)
             break;
         oldest->state = OP_BUSY;
-        arbiter->op_running++;
-        if (oldest->kind != OP_NEXT)
-            op_read(oldest);
-        else if (loop_now_ns(arbiter->base.setup.loop) < oldest->deadline_ns)
-            lease_step(oldest);
+        if (oldest->kind != OP_NEXT || loop_now_ns(arbiter->base.setup.loop) < oldest->deadline_ns)
+            oldest->step(oldest);
         else /* another node has served its gateway */
             op_answer(oldest, WIRE_RANGE_RETRY, 0, 0);
     }
@@ -607,7 +656,7 @@ static void pump(struct arbiter_etcd *arbiter) {
 static void op_repeated(struct range_op *op) {
     const struct arbiter_sink *sink = op->arbiter->base.setup.sink;
     const uint64_t now_ns = loop_now_ns(op->arbiter->base.setup.loop);
-    if (op->kind != OP_NEXT)
+    if (!is_request(op))
         return;
     op->deadline_ns = now_ns + REQUEST_PATIENCE_NS;
     if (now_ns - op->told_ns < REQUEST_PATIENCE_NS)
@@ -636,7 +685,10 @@ static void op_add(struct arbiter *base, const struct range_op *wanted) {
         mrn_log_warning("range_requests_full", "max=%d", ARBITER_RANGE_OPS_MAX);
         return;
     }
+    if (!arbiter->ops) /* etcd may have slowed down since the last burst */
+        arbiter->op_window = arbiter->is_congested ? 1 : WINDOW_FIRST;
     *op = *wanted;
+    op->step = op->kind == OP_NEXT ? lease_step : op_read;
     op->arbiter = arbiter;
     op->state = OP_QUEUED;
     op->asked_ns = op->told_ns = loop_now_ns(base->setup.loop);

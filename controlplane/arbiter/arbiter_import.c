@@ -247,7 +247,7 @@ static int add_range(struct import *import, const struct embedded_range *range) 
     if (!range->pinned)
         add_put(import, arbiter_encode_number("range", range->number), lease,
                 "range-owners/%016" PRIx64 "-%016" PRIx64, record.owner, record.nonce);
-    int error = etcd_lease_grant(import->etcd, lease, ttl_s, on_answer, import);
+    int error = etcd_lease_grant(import->etcd, lease, ttl_s, 0, on_answer, import);
     return error ? error : await(import);
 }
 

@@ -195,6 +195,10 @@ void etcd_endpoint_answered(struct etcd *etcd) {
     metrics->failure_text[0] = '\0';
 }
 
+uint32_t etcd_default_timeout_ms(const struct etcd *etcd) {
+    return etcd->timeout_ms;
+}
+
 uint32_t etcd_retry_delay_ms(struct etcd *etcd) {
     uint64_t failures = etcd->metrics.failures_in_a_row;
     if (failures > 0 && failures < etcd->endpoint_count && !etcd->busy_in_a_row)
@@ -274,6 +278,7 @@ static int error_of_refusal(const struct etcd_call *call, enum etcd_refusal refu
     switch (refusal) {
     case ETCD_REFUSES_TOKEN:
     case ETCD_REFUSES_RIGHT: return MRN_ERR_DENIED;
+    case ETCD_REFUSES_LEARNER:
     case ETCD_REFUSES_GATEWAY: return MRN_ERR_UNAVAILABLE;
     case ETCD_REFUSES_BUSY:
     case ETCD_REFUSES_FULL:
@@ -394,6 +399,7 @@ static void call_done(void *context, const struct http_answer *http) {
         etcd_watches_compare(etcd, answer.revision);
     etcd_count(etcd, call->op, outcome_of(answer.error, http->error ? 0 : http->status));
     bool answered = !http->error && refusal != ETCD_REFUSES_GATEWAY &&
+                    refusal != ETCD_REFUSES_LEARNER &&
                     (!answer.error || (http->status >= 400 && http->status < 500));
     if (answered) {
         etcd_endpoint_answered(etcd);
@@ -513,25 +519,21 @@ int etcd_transaction(struct etcd *etcd, const struct etcd_txn *txn, etcd_done do
         etcd_right_add(&right, false, txn->compares[i].key);
     add_operations(&right, txn->success, txn->success_count);
     add_operations(&right, txn->failure, txn->failure_count);
-    return call_make(etcd, ETCD_METRIC_TXN, etcd_json_txn(txn), &right, 0, done, context);
+    return call_make(etcd, ETCD_METRIC_TXN, etcd_json_txn(txn), &right, txn->timeout_ms, done,
+                     context);
 }
 
-int etcd_lease_grant(struct etcd *etcd, uint64_t lease, uint32_t ttl_s, etcd_done done,
-                     void *context) {
+int etcd_lease_grant(struct etcd *etcd, uint64_t lease, uint32_t ttl_s, uint32_t timeout_ms,
+                     etcd_done done, void *context) {
     assert(lease != 0 && lease >> 63 == 0);
-    return call_make(etcd, ETCD_METRIC_LEASE_GRANT, etcd_json_lease(lease, ttl_s), NULL, 0, done,
-                     context);
+    return call_make(etcd, ETCD_METRIC_LEASE_GRANT, etcd_json_lease(lease, ttl_s), NULL, timeout_ms,
+                     done, context);
 }
 
 int etcd_lease_keep_alive(struct etcd *etcd, uint64_t lease, uint32_t timeout_ms, etcd_done done,
                           void *context) {
     return call_make(etcd, ETCD_METRIC_LEASE_KEEP_ALIVE, etcd_json_lease(lease, 0), NULL,
                      timeout_ms, done, context);
-}
-
-int etcd_lease_revoke(struct etcd *etcd, uint64_t lease, etcd_done done, void *context) {
-    return call_make(etcd, ETCD_METRIC_LEASE_REVOKE, etcd_json_lease(lease, 0), NULL, 0, done,
-                     context);
 }
 
 int etcd_compact(struct etcd *etcd, uint64_t revision, etcd_done done, void *context) {

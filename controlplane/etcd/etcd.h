@@ -73,6 +73,7 @@ struct etcd_txn {
     const struct etcd_compare *compares;
     const struct etcd_operation *success, *failure;
     uint32_t compare_count, success_count, failure_count;
+    uint32_t timeout_ms;
 };
 
 struct etcd_response { /* of one operation */
@@ -116,12 +117,11 @@ int etcd_put(struct etcd *etcd, const char *key, const char *value, uint64_t lea
 int etcd_transaction(struct etcd *etcd, const struct etcd_txn *txn, etcd_done done, void *context);
 /* `lease`: an id drawn by the caller (so a lost answer can be repeated: then MRN_ERR_EXISTS), not
  * 0, below 2^63. */
-int etcd_lease_grant(struct etcd *etcd, uint64_t lease, uint32_t ttl_s, etcd_done done,
-                     void *context);
+int etcd_lease_grant(struct etcd *etcd, uint64_t lease, uint32_t ttl_s, uint32_t timeout_ms,
+                     etcd_done done, void *context);
 /* Answer with ttl_s == 0: the lease is dead. */
 int etcd_lease_keep_alive(struct etcd *etcd, uint64_t lease, uint32_t timeout_ms, etcd_done done,
                           void *context);
-int etcd_lease_revoke(struct etcd *etcd, uint64_t lease, etcd_done done, void *context);
 /* Answer with no_space: the alarm is raised. */
 int etcd_alarms(struct etcd *etcd, etcd_done done, void *context);
 /* Of the member that is asked: db_bytes. */
@@ -142,6 +142,9 @@ struct etcd_members {
 /* Starts to check each endpoint's health, and to count the members. Call it every few seconds. */
 void etcd_check_members(struct etcd *etcd);
 struct etcd_members etcd_members(const struct etcd *etcd);
+
+/* The timeout of a call that names none. */
+uint32_t etcd_default_timeout_ms(const struct etcd *etcd);
 
 /* How long a caller should wait before it repeats: 0 while an endpoint is untried, then doubling
  * with jitter up to backoff_max_ms. */

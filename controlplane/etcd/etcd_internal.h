@@ -106,6 +106,7 @@ enum etcd_refusal {
     ETCD_REFUSES_BUSY,    /* "too many requests" */
     ETCD_REFUSES_FULL,    /* its quota is used up */
     ETCD_REFUSES_GATEWAY, /* there is nothing that speaks /v3 */
+    ETCD_REFUSES_LEARNER, /* the member is still joining */
     ETCD_REFUSES_LOGIN,   /* authentication is off */
 };
 /* `status` of HTTP and `code` of gRPC may be 0: not known. */

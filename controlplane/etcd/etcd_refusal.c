@@ -21,6 +21,8 @@ enum etcd_refusal etcd_refusal_of(long status, int code, const char *message) {
         return ETCD_REFUSES_RIGHT;
     if (code == GRPC_UNAUTHENTICATED || (status == 401 && !code))
         return ETCD_REFUSES_TOKEN;
+    if (strstr(message, "not supported for learner"))
+        return ETCD_REFUSES_LEARNER;
     if (strstr(message, "too many requests") || (status == 429 && !code))
         return ETCD_REFUSES_BUSY;
     if (code == GRPC_RESOURCE_EXHAUSTED && strstr(message, "space"))
@@ -59,6 +61,7 @@ void etcd_refusal_words(const struct etcd *etcd, enum etcd_refusal refusal, uint
                      "configuration file (etcd 3.4 or later): %s",
                      member, message);
         return;
+    case ETCD_REFUSES_LEARNER:
     case ETCD_REFUSES_LOGIN:
     case ETCD_REFUSES_BUSY:
     case ETCD_REFUSES_FULL:

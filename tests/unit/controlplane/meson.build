@@ -20,6 +20,14 @@ test('controlplane-gateways_1000',
   executable('test_controlplane_gateways_1000', 'test_gateways_1000.c', link_with: controlplane_fixture,
     dependencies: [controlplane_dep, gateway_core_dep, cmocka_dep, threads_dep]),
   suite: slow_unit, timeout: 120)
+range_bursts_wraps = []
+foreach name : ['clock_gettime', 'etcd_transaction', 'etcd_lease_grant', 'etcd_lease_keep_alive', 'etcd_default_timeout_ms', 'etcd_retry_delay_ms']
+  range_bursts_wraps += '-Wl,--wrap=' + name
+endforeach
+test('controlplane-range_bursts',
+  executable('test_controlplane_range_bursts', 'test_range_bursts.c', link_args: range_bursts_wraps,
+    dependencies: [controlplane_dep, cmocka_dep, threads_dep]),
+  suite: 'unit', timeout: 120)
 test('controlplane-from_config',
   executable('test_controlplane_from_config', 'test_from_config.c', include_directories: root_inc,
     dependencies: [controlplane_dep, config_dep, cmocka_dep]),

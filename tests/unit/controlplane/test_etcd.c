@@ -72,13 +72,13 @@ static void test_leases(void **state) {
     struct etcd *etcd = client(server.endpoint);
     struct seen seen = {0};
     uint64_t lease = UINT64_C(0x7fffffffffffff17); /* above 2^53 */
-    etcd_lease_grant(etcd, lease, 1, on_done, &seen);
+    etcd_lease_grant(etcd, lease, 1, 0, on_done, &seen);
     arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, 0);
     assert_int_equal(seen.answer.lease, lease);
     assert_int_equal(seen.answer.ttl_s, 2); /* TTL 1 becomes 2 */
     seen = (struct seen){0};
-    etcd_lease_grant(etcd, lease, 2, on_done, &seen);
+    etcd_lease_grant(etcd, lease, 2, 0, on_done, &seen);
     arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, MRN_ERR_EXISTS); /* a repeat of a lost answer */
     assert_int_equal(put_leased(etcd, "/l", "v", lease).answer.error, 0);

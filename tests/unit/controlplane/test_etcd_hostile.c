@@ -112,6 +112,10 @@ static void test_refusals_without_the_usual_fields(void **state) {
     char *text = page(400, "{\"message\":\"etcdserver: key is not provided\",\"code\":3}");
     expect(text, strlen(text), false, MRN_ERR_INVALID, MRN_ERR_INVALID);
     free(text);
+    /* A learner has done nothing, and another member must be tried. */
+    text = page(400, "{\"message\":\"etcdserver: rpc not supported for learner\",\"code\":9}");
+    expect(text, strlen(text), false, MRN_ERR_UNAVAILABLE, MRN_ERR_UNAVAILABLE);
+    free(text);
     /* "A NoSpace error may still have applied." */
     text = page(429, "{\"message\":\"etcdserver: mvcc: database space exceeded\",\"code\":8}");
     expect(text, strlen(text), false, MRN_ERR_UNAVAILABLE, MRN_ERR_UNKNOWN_OUTCOME);
