@@ -34,7 +34,7 @@ bench_sources = bench_template_sources + files('bench/bench_load.c', 'bench/benc
 ctl_sources += custom_target('app_examples', input: '../../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',
   env: {'PYTHONPATH': meson.project_source_root() / 'lib/common', 'PYTHONDONTWRITEBYTECODE': '1'}, depend_files: embed_py[1],
   command: [import('python').find_installation('python3'), files('app/embed_examples.py'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
-ctl_sources += files('setup/setup_bundle.c', 'setup/setup_etcd.c', 'setup/setup_fabric.c', 'setup/setup_files.c', 'setup/setup_host.c', 'setup/setup_init.c', 'setup/setup_install.c', 'setup/setup_port.c')
+ctl_sources += files('setup/setup_bundle.c', 'setup/setup_etcd.c', 'setup/setup_etcd_keys.c', 'setup/setup_fabric.c', 'setup/setup_files.c', 'setup/setup_host.c', 'setup/setup_init.c', 'setup/setup_install.c', 'setup/setup_port.c')
 foreach name, source : {'setup_templates': ['deploy/bundle', '.in'], 'setup_packaged': ['deploy/etc', '.conf'],
   'setup_drop_ins': ['deploy/systemd/maroon-node.service.d', '.conf']}
   ctl_sources += custom_target(name, output: name + '.c', depfile: name + '.d',

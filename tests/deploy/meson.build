@@ -6,6 +6,8 @@ foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'setup', 'units
     depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, hugepages_tool, get_variable('maroon_sink', [])])
 endforeach
 test('deploy-maintainer_scripts', python, args: files('test_maintainer_scripts.py'), suite: 'unit', timeout: 180, env: deploy_environment)
+test('deploy-etcd_repair', python, args: files('test_etcd_repair.py'), suite: ['deploy', 'long'], timeout: 1200, env: deploy_environment,
+  depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe])
 # The README's first command where nothing is installed. It may compile with this machine's ccache.
 ccache = find_program('ccache', required: false)
 ccache_directory = ccache.found() ? run_command(ccache, '--get-config', 'cache_dir', check: false).stdout().strip() : ''

@@ -20,6 +20,7 @@
     2 /* earlier releases would install it without preparing the port */
 #define SETUP_NODE_DROP_IN "/etc/systemd/system/maroon-node.service.d/maroon.conf"
 #define SETUP_ETC "/etc/maroon"
+#define SETUP_ETCD_DATA "/var/lib/maroon-etcd"
 #define SETUP_ETCD_CLIENT_PORT "2479" /* as in deploy/bundle/etcd.env.in */
 #define SETUP_ETCD_PEER_PORT "2480"
 
@@ -103,10 +104,23 @@ long setup_request(const char *url, const char *body, const char **ret_text);
 /* ---- setup_etcd.c ---- */
 
 /* If the host's etcd member has no data, or cannot rejoin the others, adds it to the running members, or else lets it
- * found the cluster. It replaces an earlier member of this host's index. With `rebuilds`, it starts a new etcd alone. */
+ * found the cluster. It removes the members that the bundle does not list, unless they are in use. With `rebuilds`, it
+ * starts a new etcd alone. */
 bool setup_join_etcd(const json_t *bundle, bool rebuilds);
+
+/* Fails if the host's member holds other data than another member. Changes nothing. */
+bool setup_check_etcd(const json_t *bundle);
 
 /* The package etcd-server starts an etcd of its own. This disables it, unless it has been used. */
 void setup_disable_debian_etcd(void);
+
+/* ---- setup_etcd_keys.c ---- */
+
+/* Whether two serving members of one etcd disagree about its keys or its revision. Reports nothing. */
+bool setup_etcd_differs(const char *host, const char *other_host);
+
+/* Makes `directory` the data directory of a new etcd, with this one member and the keys of the host's member. That
+ * member must be stopped, and its data stays unchanged. The caller removes `directory`, also after a failure. */
+bool setup_copy_etcd(const char *name, const char *peer_url, const char *directory);
 
 #endif

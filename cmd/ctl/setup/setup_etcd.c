@@ -10,7 +10,8 @@
 #include "ctl/setup/setup.h"
 
 #define UNIT "maroon-etcd.service"
-#define MEMBER_DATA "/var/lib/maroon-etcd/member"
+#define MEMBER_DATA SETUP_ETCD_DATA "/member"
+#define REBUILT_DATA SETUP_ETCD_DATA "/rebuild"
 #define MEMBERS_FILE SETUP_ETC "/etcd-members.env"
 #define CHANGE_TIMEOUT_MS 60000
 #define START_TIMEOUT_MS 20000
@@ -151,57 +152,21 @@ static bool found_cluster(const struct joiner *joiner, size_t founder_count) {
     return true;
 }
 
-enum step { STEP_DONE, STEP_AGAIN, STEP_FAILED };
+/* ---- changing the members ---- */
 
-/* A member that has run cannot return without its data, so etcd must forget it first. */
-static enum step take_step(const struct joiner *joiner, const json_t *members,
-                           const char **ret_response) {
-    const char *list = "";
-    bool is_listed = false;
-    size_t i;
-    const json_t *member;
-    json_array_foreach(members, i, member) {
-        const bool is_own = has_peer_url(member, joiner->peer_url),
-                   has_run = *client_url_of(member) != '\0';
-        const char *id = ctl_said(member, "ID");
-        if (is_own ? has_run : strcmp(ctl_said(member, "name"), joiner->name) == 0) {
-            if (has_run &&
-                setup_request(setup_format("%s/v3/maintenance/status", client_url_of(member)), "{}",
-                              ret_response) == 200) {
-                ctl_fail("the host that this one replaces still serves %s; stop it first",
-                         client_url_of(member));
-                return STEP_FAILED;
-            }
-            (void)setup_request(setup_format("%s/remove", joiner->api),
-                                setup_format("{\"ID\":\"%s\"}", id), ret_response);
-            return STEP_AGAIN;
-        }
-        is_listed |= is_own;
-        list = setup_format("%s,%s=%s", list, is_own ? joiner->name : id,
-                            setup_item(json_object_get(member, "peerURLs"), 0));
-    }
-    if (is_listed)
-        return write_members("existing", list) ? STEP_DONE : STEP_FAILED;
-    (void)setup_request(setup_format("%s/add", joiner->api),
-                        setup_format("{\"peerURLs\":[\"%s\"]}", joiner->peer_url), ret_response);
-    return STEP_AGAIN;
+static bool has_run(const json_t *member) {
+    return *client_url_of(member) != '\0';
 }
 
-static bool join(struct joiner *joiner) {
-    /* etcd refuses changes for some seconds after a member has connected. */
-    const char *response = "";
-    for (const uint64_t until_ms = clock_now_ms() + CHANGE_TIMEOUT_MS;; (void)usleep(POLL_US)) {
-        json_t *members = list_members(joiner);
-        const enum step step = members ? take_step(joiner, members, &response) : STEP_AGAIN;
-        json_decref(members);
-        if (step != STEP_AGAIN)
-            return step == STEP_DONE;
-        if (clock_now_ms() > until_ms)
-            return ctl_fail("etcd does not admit this host (%s); start its other members, or if "
-                            "their data is lost, see "
-                            "docs/how-to/runbooks.md#etcd-has-lost-its-quorum",
-                            response);
-    }
+static bool is_learner(const json_t *member) {
+    return json_is_true(json_object_get(member, "isLearner"));
+}
+
+static bool is_serving(const json_t *member) {
+    const char *text;
+    return has_run(member) &&
+           setup_request(setup_format("%s/v3/maintenance/status", client_url_of(member)), "{}",
+                         &text) == 200;
 }
 
 static bool has_running_node(const json_t *member) {
@@ -211,40 +176,124 @@ static bool has_running_node(const json_t *member) {
            setup_responds(setup_format("http://%.*s:9100/healthz", (int)strcspn(host, ":"), host));
 }
 
+/* Whether the member's host has left the cluster. An outdated bundle must not remove a host that was added since. */
+static bool has_left(const struct joiner *joiner, const json_t *member) {
+    const size_t count = json_array_size(joiner->hosts);
+    for (size_t i = 0; i < count; i++)
+        if (has_peer_url(member, peer_url_of(setup_item(joiner->hosts, i))))
+            return false;
+    if (!has_run(member))
+        return true;
+
+    /* `maroonctl member remove` stops only the node. */
+    const char *name = ctl_said(member, "name");
+    const bool is_surplus = strncmp(name, "host-", 5) == 0 && strtoul(name + 5, NULL, 10) >= count;
+    return !has_running_node(member) && (is_surplus || !is_serving(member));
+}
+
+/* `verb` is "remove" or "promote". */
+static bool change_member(const struct joiner *joiner, const char *verb, const json_t *member,
+                          const char **ret_response) {
+    return setup_request(setup_format("%s/%s", joiner->api, verb),
+                         setup_format("{\"ID\":\"%s\"}", ctl_said(member, "ID")),
+                         ret_response) == 200;
+}
+
+enum step { STEP_DONE, STEP_AGAIN, STEP_FAILED };
+
+/* A member that has run cannot return without its data, so etcd must forget it first. The host joins as a learner, which
+ * does not count toward the quorum if it never starts. etcd admits one learner at a time, so `is_overdue` evicts another. */
+static enum step take_step(const struct joiner *joiner, const json_t *members, bool is_overdue,
+                           const char **ret_response) {
+    const char *list = "";
+    bool is_listed = false;
+    size_t i;
+    const json_t *member;
+    json_array_foreach(members, i, member) {
+        const bool is_own = has_peer_url(member, joiner->peer_url),
+                   is_replaced = is_own ? has_run(member)
+                                        : strcmp(ctl_said(member, "name"), joiner->name) == 0;
+        if (is_replaced && is_serving(member)) {
+            ctl_fail("the host that this one replaces still serves %s; stop it first",
+                     client_url_of(member));
+            return STEP_FAILED;
+        }
+        if (is_replaced || has_left(joiner, member) ||
+            (is_overdue && !is_own && is_learner(member))) {
+            (void)change_member(joiner, "remove", member, ret_response);
+            return STEP_AGAIN;
+        }
+        is_listed |= is_own;
+        list = setup_format("%s,%s=%s", list, is_own ? joiner->name : ctl_said(member, "ID"),
+                            setup_item(json_object_get(member, "peerURLs"), 0));
+    }
+    if (is_listed)
+        return write_members("existing", list) ? STEP_DONE : STEP_FAILED;
+    (void)setup_request(
+        setup_format("%s/add", joiner->api),
+        setup_format("{\"peerURLs\":[\"%s\"],\"isLearner\":true}", joiner->peer_url), ret_response);
+    return STEP_AGAIN;
+}
+
+static bool join(struct joiner *joiner) {
+    /* etcd refuses changes for some seconds after a member has connected. */
+    const char *response = "";
+    for (const uint64_t start_ms = clock_now_ms();; (void)usleep(POLL_US)) {
+        json_t *members = list_members(joiner);
+        const bool is_overdue = clock_now_ms() - start_ms > START_TIMEOUT_MS;
+        const enum step step =
+            members ? take_step(joiner, members, is_overdue, &response) : STEP_AGAIN;
+        json_decref(members);
+        if (step != STEP_AGAIN)
+            return step == STEP_DONE;
+        if (clock_now_ms() - start_ms > CHANGE_TIMEOUT_MS)
+            return ctl_fail("etcd does not admit this host (%s); start its other members, or if "
+                            "their data is lost, see "
+                            "docs/how-to/runbooks.md#etcd-has-lost-its-quorum",
+                            response);
+    }
+}
+
+/* etcd refuses until the learner has caught up. */
+static void try_promotion(struct joiner *joiner) {
+    json_t *members = list_members(joiner), *member;
+    const char *response;
+    size_t place;
+    json_array_foreach(members, place, member) {
+        if (has_peer_url(member, joiner->peer_url) && is_learner(member) && has_run(member))
+            (void)change_member(joiner, "promote", member, &response);
+    }
+    json_decref(members);
+}
+
 /* The members of hosts that have left the cluster count against the quorum. */
 static void remove_former_members(struct joiner *joiner) {
     json_t *members = list_members(joiner), *member;
     const char *response;
     size_t place;
     json_array_foreach(members, place, member) {
-        const char *name = ctl_said(member, "name");
-        const bool has_left = strncmp(name, "host-", 5) == 0 &&
-                              strtoul(name + 5, NULL, 10) >= json_array_size(joiner->hosts);
-        if (!has_left ||
-            has_running_node(
-                member)) /* an outdated bundle must not remove a host that was added since */
-            continue;
-        if (setup_request(setup_format("%s/remove", joiner->api),
-                          setup_format("{\"ID\":\"%s\"}", ctl_said(member, "ID")),
-                          &response) != 200)
+        if (has_left(joiner, member) && !change_member(joiner, "remove", member, &response))
             fprintf(stderr,
                     "maroonctl: warning: cannot remove the etcd member %s, so install again later: "
                     "%s\n",
-                    name, response);
+                    setup_item(json_object_get(member, "peerURLs"), 0), response);
     }
     json_decref(members);
 }
 
 /* ---- repair ---- */
 
-static bool restart_member(const struct joiner *joiner) {
+/* Returns whether the member has become a voter in a quorum. */
+static bool restart_member(struct joiner *joiner, uint64_t timeout_ms) {
     if (!restart_unit())
         return false;
-    for (const uint64_t until_ms = clock_now_ms() + START_TIMEOUT_MS; clock_now_ms() < until_ms;
-         (void)usleep(POLL_US))
-        if (is_healthy(joiner, joiner->index))
-            return true;
-    return false;
+    for (const uint64_t until_ms = clock_now_ms() + timeout_ms; !is_healthy(joiner, joiner->index);
+         (void)usleep(POLL_US)) {
+        if (clock_now_ms() > until_ms)
+            return false;
+        try_promotion(joiner);
+    }
+    return true;
 }
 
 static bool set_data_aside(void) {
@@ -253,56 +302,67 @@ static bool set_data_aside(void) {
         return false;
     if (!setup_exists(MEMBER_DATA))
         return true;
-    printf("This host's etcd member starts without its data, which stays in %s.\n", ASIDE);
+    printf("The old data of this host's etcd member stays in %s.\n", ASIDE);
     return SETUP_RUN("rm", "-rf", ASIDE) && SETUP_RUN("mv", MEMBER_DATA, ASIDE);
 }
 
+/* A node that still waits to enter the cluster does not count. */
 static bool is_any_node_running(const struct joiner *joiner) {
+    const char *text;
     for (size_t i = 0; i < json_array_size(joiner->hosts); i++)
-        if (setup_responds(setup_format("http://%s:9100/healthz", setup_item(joiner->hosts, i))))
+        if (setup_request(setup_format("http://%s:9100/healthz", setup_item(joiner->hosts, i)),
+                          NULL, &text) == 200 &&
+            !strstr(text, "\"waiting\""))
             return true;
     return false;
 }
 
+/* The old data stays in place until the copy is complete, so an interrupted rebuild can be repeated. */
+static bool replace_data_with_copy(const struct joiner *joiner) {
+    const bool is_replaced = require_data(joiner) && SETUP_RUN("systemctl", "stop", UNIT) &&
+                             setup_copy_etcd(joiner->name, joiner->peer_url, REBUILT_DATA) &&
+                             set_data_aside() &&
+                             SETUP_RUN("mv", REBUILT_DATA "/member", MEMBER_DATA);
+    (void)SETUP_RUN("rm", "-rf", REBUILT_DATA);
+    if (!is_replaced)
+        (void)restart_unit(); /* the other members may yet return */
+    return is_replaced;
+}
+
 /* Running nodes can write the cluster into an empty etcd. Without one, only a member's data lets a node start. */
-static bool rebuild(const struct joiner *joiner) {
-    const char *alone = setup_format(",%s=%s", joiner->name, joiner->peer_url);
+static bool rebuild(struct joiner *joiner) {
     for (size_t i = 0; i < json_array_size(joiner->hosts); i++)
         if (is_healthy(joiner, i))
             return ctl_fail("etcd has a quorum, and serves on %s; install without --rebuild-etcd",
                             setup_item(joiner->hosts, i));
 
-    bool is_running;
     if (is_any_node_running(joiner)) {
         /* A new token keeps the old members out. */
-        is_running = set_data_aside() &&
-                     write_members(setup_format("new\nETCD_INITIAL_CLUSTER_TOKEN=%08" PRIx32,
-                                                randombytes_random()),
-                                   alone) &&
-                     restart_member(joiner);
-    } else if (has_data()) {
-        is_running =
-            write_members("existing\nETCD_FORCE_NEW_CLUSTER=true", alone) && restart_member(joiner);
-        is_running = require_data(joiner) && is_running;
-    } else {
+        if (!set_data_aside() ||
+            !write_members(
+                setup_format("new\nETCD_INITIAL_CLUSTER_TOKEN=%08" PRIx32, randombytes_random()),
+                setup_format(",%s=%s", joiner->name, joiner->peer_url)))
+            return false;
+    } else if (!has_data()) {
         return ctl_fail("no node is running, so use --rebuild-etcd on a host whose etcd member has "
                         "its data; if there is none, see "
                         "docs/how-to/runbooks.md#etcd-has-lost-its-quorum");
+    } else if (!replace_data_with_copy(joiner)) {
+        return false;
     }
-    if (!is_running)
+    if (!restart_member(joiner, CHANGE_TIMEOUT_MS))
         return ctl_fail("the new etcd does not start; see `journalctl -u maroon-etcd`");
     printf("etcd runs on this host alone. Install the other hosts' bundles, and then run "
            "`maroonctl term-base --raise`.\n");
     return true;
 }
 
-/* It waits for the member, because the next host can join only once etcd has a quorum again. */
 static bool replace_member(struct joiner *joiner) {
-    if (!set_data_aside() || !join(joiner))
-        return false;
-    (void)restart_member(
-        joiner); /* systemd keeps trying, and status reports a member that is down */
-    return true;
+    return set_data_aside() && join(joiner) &&
+           (restart_member(joiner, CHANGE_TIMEOUT_MS) ||
+            ctl_fail("this host's etcd member does not catch up with the others; check that the "
+                     "hosts reach each other on TCP port " SETUP_ETCD_PEER_PORT
+                     ", see `journalctl -u maroon-etcd`, and install again"));
 }
 
 static bool join_or_repair(struct joiner *joiner, size_t founder_count) {
@@ -321,7 +381,8 @@ static bool join_or_repair(struct joiner *joiner, size_t founder_count) {
     if (is_superseded(joiner, joiner->index))
         return replace_member(joiner);
     const bool was_down = !is_healthy(joiner, joiner->index);
-    if (was_down && (!restart_member(joiner) || is_superseded(joiner, joiner->index)))
+    if (was_down &&
+        (!restart_member(joiner, START_TIMEOUT_MS) || is_superseded(joiner, joiner->index)))
         return replace_member(joiner);
     remove_former_members(joiner);
     return true;
@@ -335,6 +396,19 @@ bool setup_join_etcd(const json_t *bundle, bool rebuilds) {
     const bool has_joined =
         rebuilds ? rebuild(&joiner) : join_or_repair(&joiner, ctl_number(bundle, "founderCount"));
     return has_joined && (!has_data() || require_data(&joiner));
+}
+
+bool setup_check_etcd(const json_t *bundle) {
+    const json_t *hosts = json_object_get(bundle, "hosts");
+    const size_t index = ctl_number(bundle, "index");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (i != index && setup_etcd_differs(setup_item(hosts, index), setup_item(hosts, i)))
+            return ctl_fail(
+                "the etcd members on %s and %s hold different data; run `systemctl stop "
+                "maroon-etcd` on all hosts, and follow "
+                "docs/how-to/production.md#rebuild-etcds-quorum",
+                setup_item(hosts, index), setup_item(hosts, i));
+    return true;
 }
 
 void setup_disable_debian_etcd(void) {

@@ -9,7 +9,7 @@
 #include "ctl/setup/setup.h"
 
 #define TIMEOUT_S 3
-#define RESPONSE_MAX_BYTES 65536
+#define RESPONSE_MAX_BYTES (16u << 20) /* a page of etcd's keys */
 
 /* ---- addresses ---- */
 

@@ -375,5 +375,6 @@ int ctl_install(const struct ctl_options *options) {
     if (!start_services() || !port_works)
         return 1;
     const bool is_ready = options->rebuild_etcd || wait_until_ready(ctl_wait_s(options, WAIT_S));
-    return !(check_leftovers() && is_ready);
+    const bool is_consistent = !has_file("etcd.env") || setup_check_etcd(bundle);
+    return !(check_leftovers() && is_ready && is_consistent);
 }
