@@ -1,5 +1,5 @@
 """maroonctl install repairs, replaces and rebuilds real etcd members: test_etcd_repair.py [CASE...]
-Each host is a pair of network and mount namespaces, whose systemctl runs only etcd. No node runs."""
+Each host is a pair of network and mount namespaces, whose systemctl runs only etcd. No real node runs."""
 import base64
 import json
 import os
@@ -159,6 +159,25 @@ def rebuild_copies_the_keys(tree):
     assert found == values | {"last-write": "1"}, set(found) ^ set(values)
 
 
+def rebuild_beside_a_running_node_starts_empty(tree):
+    first, second, third = hosts = create(tree, 3)
+    first.put("old")
+    for host in hosts:
+        host.stop()
+    node = first.start(sys.executable, "-u", "-m", "http.server", "-b", first.address, "-d",
+                       tree.write("node/healthz", '{"status":"ok"}').parent, 9100)
+    assert node.stdout.readline()
+    assert not first.install("--rebuild-etcd")
+
+    for host in (second, third):  # the old members regain a quorum of their own
+        host.check("systemctl", "restart", "maroon-etcd.service")
+    assert second.content()[1]
+    first.ask("cluster/member/add", peerURLs=[f"https://{third.address}:2480"], isLearner=True)  # etcd admits only one learner
+    install(second, third)
+    assert first.members() == {1: True, 2: True, 3: True}
+    assert not any(host.content()[1] for host in hosts)
+
+
 def members_that_differ_are_reported(tree):
     first, second, third = create(tree, 3)
     first.put("value", "original-value")
@@ -202,8 +221,8 @@ def failed_replacements_do_not_block_the_next(tree):
     fifth.put("after-a-loss")
 
 
-CASES = {case.__name__: case for case in (rebuild_copies_the_keys, members_that_differ_are_reported,
-                                          failed_replacements_do_not_block_the_next)}
+CASES = {case.__name__: case for case in (rebuild_copies_the_keys, rebuild_beside_a_running_node_starts_empty,
+                                          members_that_differ_are_reported, failed_replacements_do_not_block_the_next)}
 if os.geteuid() != 0 or not shutil.which("etcd") or subprocess.run(["unshare", "-mn", "true"]).returncode != 0:
     print("skipped: needs root and etcd")
     sys.exit(77)

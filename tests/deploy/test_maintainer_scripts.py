@@ -30,6 +30,7 @@ done
 HOST = """mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work overlay /etc
 mount --bind lib /var/lib
 mount --bind run /run
+mount -t tmpfs -o ro none /proc/sys
 exec "$@"
 """
 
@@ -37,7 +38,7 @@ exec "$@"
 def prepare(tree):
     for name in ("systemctl", "deb-systemd-invoke"):
         tree.write(f"bin/{name}", SYSTEMCTL).chmod(0o755)
-    for name in ("adduser", "chown", "journalctl", "sysctl"):
+    for name in ("adduser", "chown", "journalctl"):
         tree.write(f"bin/{name}", "#!/bin/sh").chmod(0o755)
     for name in ("etc", "work", "run/systemd/system"):
         (tree.path / name).mkdir(parents=True)

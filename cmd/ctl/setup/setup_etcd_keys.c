@@ -194,11 +194,12 @@ static bool write_keys(const json_t *keys, uint64_t revision) {
 /* --force-new-cluster is used only to read, and only on a copy. After a power loss, etcd before 3.5.22 drops
  * writes from its log that it keeps in its database, so members that joined it would differ from it. */
 bool setup_copy_etcd(const char *name, const char *peer_url, const char *directory) {
+    const char *log = LOG, *data = SETUP_ETCD_DATA "/member";
     struct private_etcd etcd = {.name = name, .peer_url = peer_url, .directory = directory};
-    if (stat(SETUP_ETCD_DATA, &etcd.owner) || !SETUP_RUN("rm", "-rf", directory, LOG) ||
+    if (stat(SETUP_ETCD_DATA, &etcd.owner) || !SETUP_RUN("rm", "-rf", directory, log) ||
         !SETUP_RUN("install", "-d", "-m700", setup_format("-o%u", etcd.owner.st_uid),
                    setup_format("-g%u", etcd.owner.st_gid), directory) ||
-        !SETUP_RUN("cp", "-a", SETUP_ETCD_DATA "/member", directory))
+        !SETUP_RUN("cp", "-a", data, directory))
         return ctl_fail("cannot copy the etcd member's data to %s; check the free space",
                         directory);
 
