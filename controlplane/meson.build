@@ -24,7 +24,7 @@ controlplane_lib = static_library('maroon-controlplane',
   'admin/admin_app_config.c', 'admin/admin_bind.c', 'admin/admin_clock.c', 'admin/admin_confirm.c', 'admin/admin_usage.c', 'admin/admin_queues.c', 'admin/admin_risks.c', 'admin/admin_health.c', 'admin/admin_reason.c', 'admin/admin_request.c', 'admin/admin_routes.c',
   'admin/admin_archive.c', 'admin/admin_security.c', 'admin/admin_snapshots.c', 'admin/admin_readers.c', 'catchup/reader_log.c', 'catchup/recent_log.c',
   'admin/admin_app_config_legacy.c', 'admin/admin_audit.c', 'admin/admin_guard.c', 'admin/admin_loss.c', 'admin/admin_loss_legacy.c', 'loss_survey.c', 'admin/admin_listener.c', 'admin/audit_file.c', 'catchup/peer_request.c', 'catchup/key_sources.c',
-  'admin/admin_requests.c',
+  'admin/admin_advice.c', 'admin/admin_requests.c',
   store_sources, dump_sources,
   include_directories: root_inc, link_with: [snapshot_chain_lib, system_lib],
   dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, replay_plan_dep, schema_dep, transcode_dep, wasm_dep, tasks_proto_dep])

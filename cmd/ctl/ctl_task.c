@@ -8,6 +8,7 @@
 
 #include "common/clock.h"
 #include "common/decimal.h"
+#include "controlplane/admin/admin_advice.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_history.h"
 #include "ctl/ctl_http.h"
@@ -98,12 +99,6 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
             return answer;
     }
     return NULL;
-}
-
-/* Whether `task repair` may work without --at, once a fix is deployed. */
-static bool needs_no_target(const char *verdict) {
-    return !strcmp(verdict, "possible") || !strcmp(verdict, "recorded") ||
-           !strcmp(verdict, "unfixed") || !strcmp(verdict, "misread");
 }
 
 /* The same rule as in runtime/tasks/select.c: the selector ends where a part of the name does. */
@@ -228,7 +223,7 @@ static const char *waits_for(const json_t *task, char ret_text[WAITS_BYTES]) {
 
     const char *remedy = ctl_said(task, "waitsFor");
     if (!strcmp(remedy, "an operator"))
-        remedy = needs_no_target(ctl_said(task, "repair")) ? "repair" : "repair --at";
+        remedy = admin_advice_repairs_alone(task) ? "repair" : "repair --at";
     snprintf(ret_text, WAITS_BYTES, "%s: %.*s", remedy, (int)strcspn(message, "\n"), message);
     return ret_text;
 }
@@ -395,12 +390,12 @@ static void print_undo(const json_t *answer) {
     bool runs = !strcmp(ctl_text(answer, "stage"), "undoing");
     size_t place;
     const json_t *undo;
-    char at[CTL_SPAN_BYTES];
     json_array_foreach(json_object_get(answer, "undo"), place, undo) {
         printf("%-11s %s", place ? "" : runs ? "undoes" : "would undo", ctl_said(undo, "method"));
-        if (ctl_number(undo, "attempts"))
-            printf(", attempts: %s, next at %s UTC: %s", ctl_text(undo, "attempts"),
-                   ctl_task_time(ctl_number(undo, "dueUs"), at), ctl_said(undo, "message"));
+        if (*ctl_said(undo, "condition"))
+            printf(", %s", ctl_said(undo, "condition"));
+        if (*ctl_said(undo, "state"))
+            printf(", %s: %s", ctl_said(undo, "state"), ctl_said(undo, "message"));
         printf("\n");
     }
     size_t shown = json_array_size(json_object_get(answer, "undo"));
@@ -427,54 +422,15 @@ static void print_family(const json_t *answer) {
         printf("%-11s and more; %" PRIu64 " are open\n", "", ctl_number(answer, "openChildren"));
 }
 
-static void print_choice(bool *first, const char *command, const char *id, const char *effect) {
-    printf("%-11s maroonctl task %s %s%s%s\n", *first ? "you can" : "", command, id,
-           *effect ? "   " : "", effect);
-    *first = false;
-}
-
-/* Offers only commands that would have an effect. */
-static void print_choices(const json_t *answer, const json_t *externals) {
-    char id[32], resolve[200];
-    const char *stage = ctl_said(answer, "stage");
-    bool first = true, undoing = !strcmp(stage, "undoing"), paused = !strcmp(stage, "paused");
-    bool lives = undoing || paused || !strcmp(stage, "waiting");
-    bool awaits_children = ctl_number(answer, "openChildren") && !json_array_size(externals);
-    bool retries = undoing && !awaits_children && !json_array_size(externals);
-    const json_t *external;
+static void print_choices(const json_t *answer) {
+    const json_t *choice;
     size_t place;
-    snprintf(id, sizeof id, "%s", ctl_text(answer, "id"));
-    const char *repair = ctl_said(answer, "repair");
-    snprintf(resolve, sizeof resolve, "%s --at METHOD", id);
-    if (needs_no_target(repair))
-        print_choice(&first, "repair", id, "once the fix is deployed");
-    else if (paused && *repair && strcmp(repair, "ending") != 0)
-        print_choice(&first, "repair", resolve, "it continues with that method");
-    if (paused)
-        print_choice(&first, "resume", id,
-                     *ctl_said(answer, "message") ? "it repeats the failed step" : "it continues");
-    json_array_foreach(externals, place, external) {
-        retries |= ctl_task_external_waits(external);
-        snprintf(resolve, sizeof resolve, "%s --key %.64s --response JSON | --refused CODE", id,
-                 ctl_said(external, "key"));
-        if (json_is_true(json_object_get(external, "held")) &&
-            json_is_true(json_object_get(external, "resolvable")))
-            print_choice(&first, "resolve", resolve, "");
+    json_array_foreach(json_object_get(answer, "choices"), place, choice) {
+        const char *arguments = ctl_said(choice, "arguments");
+        printf("%-11s maroonctl task %s %s%s%s   %s\n", place ? "" : "you can",
+               ctl_said(choice, "command"), ctl_text(answer, "id"), *arguments ? " " : "",
+               arguments, ctl_said(choice, "effect"));
     }
-    if (retries && !paused)
-        print_choice(&first, "retry", id, "the next attempt is made now");
-    if (undoing && !awaits_children)
-        print_choice(&first, "skip", id,
-                     json_array_size(externals)
-                         ? "gives up on the external call, but runs the other compensations"
-                         : "gives up on the current compensation");
-    if (lives && !undoing)
-        print_choice(&first, "cancel", id, "it fails, and its compensations run");
-    if (lives && !undoing && !json_is_true(json_object_get(answer, "parentWaits")))
-        print_choice(&first, "move", id,
-                     "its compensations run, then it restarts in the active version with new keys");
-    if (lives && !paused)
-        print_choice(&first, "pause", id, "");
 }
 
 /* What one does, or how it ended. */
@@ -498,8 +454,7 @@ static void print_stage(const json_t *answer) {
                ctl_text(answer, "lateAnswers"));
 }
 
-static void print_call(const struct ctl_options *options, const json_t *answer,
-                       const json_t *externals) {
+static void print_call(const struct ctl_options *options, const json_t *answer) {
     char at[CTL_SPAN_BYTES];
     const json_t *external;
     size_t place;
@@ -517,19 +472,21 @@ static void print_call(const struct ctl_options *options, const json_t *answer,
         printf("restored    not reconciled yet, so its new writes are held\n");
     if (*ctl_said(answer, "waitsFor"))
         printf("waits for   %s\n", ctl_said(answer, "waitsFor"));
+    if (*ctl_said(answer, "remedy"))
+        printf("remedy      %s\n", ctl_said(answer, "remedy"));
     if (json_is_true(json_object_get(answer, "historyDropped")))
         printf(
             "history     dropped until its next checkpoint; `maroonctl app logs` has the cause\n");
     if (*ctl_said(answer, "repair") && strcmp(ctl_said(answer, "repair"), "current") != 0)
         printf("repair      %s\n", ctl_said(answer, "repairNote"));
-    json_array_foreach(externals, place, external) {
+    json_array_foreach(json_object_get(answer, "outside"), place, external) {
         ctl_task_external_print(external, place ? "" : "calls");
     }
     if (json_is_true(json_object_get(answer, "moreOutside")))
         printf("%-11s and more\n", "");
     print_family(answer);
     print_undo(answer);
-    print_choices(answer, externals);
+    print_choices(answer);
 }
 
 int ctl_task_show(const struct ctl_options *options) {
@@ -541,12 +498,15 @@ int ctl_task_show(const struct ctl_options *options) {
     json_t *answer = ctl_task_ask(options, path, true);
     json_t *externals = answer ? ctl_task_externals(options, answer) : NULL;
     bool shown = externals != NULL;
-    if (shown && options->json) {
+    if (shown) {
         (void)json_object_set(answer, "outside", externals);
+        admin_advice_add(answer);
+    }
+    if (shown && options->json) {
         (void)json_dumpf(answer, stdout, JSON_INDENT(2));
         printf("\n");
     } else if (shown) {
-        print_call(options, answer, externals);
+        print_call(options, answer);
     }
     const uint64_t begun_us = ctl_number(answer, "begunUs");
     json_decref(externals);

@@ -84,9 +84,7 @@ int ctl_task_resolve_file(const struct ctl_options *options);
 /* Returns an array with the open external calls of `call`, a page of /v1/tasks/show or /v1/tasks/held.
  * Each has "held", even from older nodes. NULL: no node answered. The caller frees it. */
 json_t *ctl_task_externals(const struct ctl_options *options, const json_t *call);
-/* Prints one of them for `task show`. */
+/* Prints one of them for `task show`, after admin_advice_add. */
 void ctl_task_external_print(const json_t *external, const char *label);
-/* Whether `task retry` would make its next attempt happen sooner. */
-bool ctl_task_external_waits(const json_t *external);
 
 #endif

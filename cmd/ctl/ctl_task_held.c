@@ -57,14 +57,6 @@ json_t *ctl_task_externals(const struct ctl_options *options, const json_t *call
     return externals;
 }
 
-bool ctl_task_external_waits(const json_t *external) {
-    if (is_set(external, "takenOver"))
-        return false;
-    return is_set(external, "held") ||
-           (!ctl_number(external, "gateway") &&
-            ctl_number(external, "leaseUs") > ctl_number(external, "logicalTimeUs"));
-}
-
 /* The message may quote the service. Its prefix marks every hold, whatever the reason. */
 static const char *message_of(const json_t *external, char ret_text[MESSAGE_BYTES]) {
     const char *message = ctl_said(external, "message");
@@ -85,24 +77,6 @@ static const char *request_of(const json_t *external, char ret_text[MESSAGE_BYTE
     return text_clean_string(ret_text);
 }
 
-static void print_state(const json_t *external) {
-    char at[CTL_SPAN_BYTES];
-    if (is_set(external, "held") && ctl_number(external, "heldUs"))
-        printf("held since %s UTC", ctl_task_time(ctl_number(external, "heldUs"), at));
-    else if (is_set(external, "held"))
-        printf("held");
-    else if (is_set(external, "takenOver"))
-        printf("taken over by its method, so it gets no further attempt");
-    else if (is_set(external, "untaken"))
-        printf("which no gateway may call: add it with its url to their outside-file");
-    else if (ctl_number(external, "gateway"))
-        printf("a gateway is calling it and schedules its attempts");
-    else if (ctl_task_external_waits(external))
-        printf("next attempt at %s UTC", ctl_task_time(ctl_number(external, "leaseUs"), at));
-    else
-        printf("no gateway has it yet");
-}
-
 /* "transfer.v1.Partner@2/Receive" */
 static const char *name_of(const json_t *external, char ret_name[NAME_BYTES]) {
     const bool has_partition = json_object_get(external, "partition") != NULL;
@@ -115,8 +89,11 @@ static const char *name_of(const json_t *external, char ret_name[NAME_BYTES]) {
 void ctl_task_external_print(const json_t *external, const char *label) {
     char name[NAME_BYTES], message[MESSAGE_BYTES];
     bool held = is_set(external, "held");
-    printf("%-11s %s, ", label, name_of(external, name));
-    print_state(external);
+    const char *remedy = ctl_said(external, "remedy");
+    const bool has_failed = *ctl_said(external, "message") || ctl_number(external, "unknown");
+    printf("%-11s %s, %s", label, name_of(external, name), ctl_said(external, "state"));
+    if (*remedy && !has_failed)
+        printf(": %s", remedy);
     if (!held && ctl_number(external, "unknown"))
         printf("; attempts with an unknown outcome: %s", ctl_text(external, "unknown"));
     if (!held && *message_of(external, message))
@@ -128,9 +105,8 @@ void ctl_task_external_print(const json_t *external, const char *label) {
     }
     if (held || is_set(external, "inDoubt"))
         printf("%-11s   the service may have done the work\n", "");
-    if (held && !is_set(external, "resolvable"))
-        printf("%-11s   below level 8, release it in the gateways' outside-file before you retry\n",
-               "");
+    if (*remedy && has_failed)
+        printf("%-11s   remedy  %s\n", "", remedy);
 }
 
 /* ---- task held ---- */

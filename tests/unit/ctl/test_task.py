@@ -61,6 +61,31 @@ class Node(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def check_advice(ctl):
+    plain = ANSWERS["/v1/tasks/show"]
+    pay = {"id": "9", "service": "a.v1.Bank", "method": "Pay", "key": "k-1", "resolvable": True, "logicalTimeUs": str(NOW_US)}
+    undo = [{"method": "a.v1.Bank/Refund", "attachedTo": "9"}, {"method": "a.v1.Shop/Unpack", "attachedTo": "8"},
+            {"method": "a.v1.Shop/Release", "attempts": "3", "dueUs": str(NOW_US), "message": "no stock"}]
+
+    def shown(external, **call):
+        ANSWERS["/v1/tasks/show"] = {**plain, "outside": [{"id": "9"}], "undo": undo, "children": [{"id": "8"}], **call}
+        ANSWERS["/v1/tasks/outside"] = {**pay, **external}
+        choices = json.loads(ctl("task", "show", "1", "--json").stdout)["choices"]
+        return ctl("task", "show", "1").stdout, [choice["command"] for choice in choices]
+
+    text, commands = shown({"untaken": True})
+    assert "outside-file, as the section [a.v1.Bank]" in text and commands == ["cancel", "move", "pause"], text
+    assert "Refund, only if a.v1.Bank/Pay succeeds" in text and "Unpack, only if child call 8 succeeds" in text, text
+    assert "Release, attempts: 3, next at 2001-09-09 01:46:40 UTC: no stock" in text, text
+    text, commands = shown({"held": True, "message": "unusable: no response"})
+    assert "remedy  ask the service" in text and "may do the work twice" in text and commands[:2] == ["resolve", "retry"], text
+    text, commands = shown({"leaseUs": str(NOW_US + 10**6), "message": "429"})
+    assert "next attempt at 2001-09-09 01:46:41 UTC" in text and "twice" not in text and commands[0] == "retry", text
+    assert "remedy      delete rows" in shown({}, waitsFor="room (parked)")[0]
+    assert "task resume 1 --reconciled" in shown({}, restored=True)[0]
+    ANSWERS["/v1/tasks/show"] = plain
+
+
 def main():
     node = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Node)
     threading.Thread(target=node.serve_forever, daemon=True).start()
@@ -78,6 +103,7 @@ def main():
                                                     "-"], said
     ANSWERS["/v1/tasks/clock"]["methods"][0].update(method=CALLS[0]["method"], zone="Europe/Berlin")
     assert "schedule    0 3 * * * in Europe/Berlin" in (said := ctl("task", "show", "1")).stdout, said
+    check_advice(ctl)
     del ANSWERS["/v1/tasks/clock"]  # as on nodes of an older build
     assert (said := ctl("task", "list")).stdout.splitlines()[-1] == "not ended: 6" and not said.stderr, said
     said = ctl("task", "show", "1", "--history")
