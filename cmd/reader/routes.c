@@ -1,4 +1,5 @@
 #include "reader/routes.h"
+#include "reader/console/advice.h"
 #include "reader/console/files.h"
 #include "reader/console/method_history.h"
 #include "reader/console/proxy.h"
@@ -19,6 +20,7 @@ static const struct route routes[] = {
     {"POST", "/console/api/sign-in", ROUTE_PUBLIC, console_sign_in},
     {"POST", "/console/api/sign-out", ROUTE_PUBLIC, console_sign_out},
     {"GET", "/console/api/methods", ROUTE_DATA, method_history_get},
+    {"POST", "/console/api/advice", ROUTE_DATA, console_advise},
     {"GET", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
     {"POST", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
     {"GET", CONSOLE_GATEWAY_PREFIX "/*", ROUTE_DATA, console_proxy_gateway},

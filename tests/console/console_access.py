@@ -65,6 +65,9 @@ def check_open(cluster):
                        (f"{GATEWAY}/../x", None), (f"{GATEWAY}/v1/status", "{}"), ("/console/static/none.js", None)):
         answer = user.ask(path, body)
         assert answer.status == 404 and "maroon-relayed" not in answer.headers, (path, answer)
+    advice = "/console/api/advice"
+    assert user.ask(advice, "[]").status == user.ask(advice, json.dumps({"id": "1" * 300000})).status == 400
+    assert user.ask(advice, json.dumps({"stage": 5, "outside": [None, {"held": []}], "undo": 7})).json()["choices"] == []
     solo.node.kill()
     answer = user.ask(f"{NODE}/v1/status")
     assert answer.status == 502 and solo.admin in answer.json()["message"], answer
@@ -108,7 +111,7 @@ def check_secured(cluster, token_file):
     assert anonymous.rights() == (False, False) and certified.rights() == (True, False)
     assert certified.ask(f"{NODE}/v1/tasks").status == certified.ask(f"{GATEWAY}/v1/services").status == 200
     assert certified.change() == certified.ask(f"{GATEWAY}/echo.v1.Echo/Echo", "{}").status == 403
-    assert anonymous.ask("/console/api/methods").status == 401
+    assert anonymous.ask("/console/api/methods").status == anonymous.ask("/console/api/advice", "{}").status == 401
     wait_until(lambda: certified.ask("/console/api/methods").json()["samples"], 120, "the reader samples a secured node", 0.5)
     for user in (anonymous, certified):
         assert user.sign_in() == 200 and user.cookie.endswith("; Secure")

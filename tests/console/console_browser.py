@@ -186,6 +186,12 @@ class Stage:
         self.cluster.nodes[leader].kill()
         return leader
 
+    def kill_follower(self, killed):
+        """Leaves the leader alone, which is the node that looks healthy longest."""
+        def follower():
+            return [index for index in range(3) if index != killed and self.cluster.status(index)["role"] == "follower"]
+        self.cluster.nodes[wait_until(follower, 120, "a node follows")[0]].kill()
+
     def kill_nodes(self):
         for node in self.cluster.nodes:
             node.kill()

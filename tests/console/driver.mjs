@@ -19,13 +19,20 @@ const browser = await chromium.launch({
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
   ],
 });
-export const context = await browser.newContext({
-  viewport: VIEWPORT,
-  reducedMotion: "reduce",
-  ignoreHTTPSErrors: true,
-  permissions: ["clipboard-read", "clipboard-write"],
-});
-context.setDefaultTimeout(Number(process.env.STEP_TIMEOUT_MS ?? 120_000));
+
+export async function newContext(options = {}) {
+  const created = await browser.newContext({
+    viewport: VIEWPORT,
+    reducedMotion: "reduce",
+    ignoreHTTPSErrors: true,
+    permissions: ["clipboard-read", "clipboard-write"],
+    ...options,
+  });
+  created.setDefaultTimeout(Number(process.env.STEP_TIMEOUT_MS ?? 120_000));
+  return created;
+}
+
+export const context = await newContext();
 export const page = await context.newPage();
 
 let problems = [];
@@ -97,6 +104,21 @@ export const go = (path) =>
     history.pushState(null, "", url);
     dispatchEvent(new PopStateEvent("popstate"));
   }, `/console/${path}`);
+
+/** Checks that every screen admits that the cluster's state is unknown, and shows nothing green. Ends on Cluster. */
+export async function seeUnknown() {
+  for (const screen of ["methods", "search", "applications", "try", "tables", "sql", "calls", "logs", "cluster"]) {
+    await go(screen);
+    await see(/state is unknown\. The last data is from 2\d\d\d-/, page.locator(".banner"));
+    await see("Unknown", page.locator(".reader-state"));
+    const greenCount = await page.evaluate(() => {
+      const green = getComputedStyle(document.body).getPropertyValue("--good");
+      const elements = [...document.querySelectorAll(".frame *")];
+      return elements.filter((element) => getComputedStyle(element).getPropertyValue("--tone") === green).length;
+    });
+    assert.equal(greenCount, 0, `${screen} looks healthy`);
+  }
+}
 
 export async function download(name) {
   const [file] = await Promise.all([page.waitForEvent("download"), button(name).click()]);

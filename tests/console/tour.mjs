@@ -18,6 +18,7 @@ import {
   see,
   seeCount,
   seeToast,
+  seeUnknown,
   settings,
   shot,
   stage,
@@ -256,8 +257,7 @@ await step(
     await see("Payments/Refund", labeled("Open external calls"));
     await shot("call-compensating", true);
     await checkNarrow("call");
-    await button("Retry").click();
-    await seeToast(refused);
+    await seeCount(button("Retry…"), 0); // the gateway is calling the service
     await button("Skip…").click();
     await see("counts as done", dialog);
     await button("Skip step").click();
@@ -479,10 +479,11 @@ await step("a change in progress, and nodes of an older release", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
+let old;
 await step(
   "the leader is killed",
   async () => {
-    const old = await stage("kill_leader");
+    old = await stage("kill_leader");
     await see(`Node ${old} is down`, labeled("Alarms"));
     await see(new RegExp(`Node [^${old}]leader`), rows("Nodes"));
     await see(/No voter to spare.*2 of 3 voters are ready/, labeled("Alarms"));
@@ -541,6 +542,17 @@ await step(
     await see(/repair.*Completed/s, labeled("Timeline"));
   },
   /502.*api\/nodes/,
+);
+
+await step(
+  "two of three nodes are gone",
+  async () => {
+    await stage("kill_follower", old);
+    await seeUnknown();
+    await see(/No quorum|No leader/, labeled("Status"));
+    await shot("cluster-no-quorum");
+  },
+  /50[23]/,
 );
 
 await step(

@@ -31,7 +31,7 @@ export interface ReaderStatus {
   epoch: string;
   timeUs: string;
   following: string | null;
-  nodes: { address: string; index: number | null }[];
+  nodes: { address: string; index: number | null; reachable: boolean; role: string | null }[];
   alarms: string[];
 }
 
@@ -264,10 +264,26 @@ export interface Call extends CallLine {
   parent: string;
   children: Pick<CallLine, "id" | "method" | "stage" | "code">[];
   moreChildren: boolean;
-  undo: { method: string; attempts: string; message: string; step: string }[];
+  undo: Compensation[];
   undoCount: string;
   outside: { id: string }[];
+  moreOutside: boolean;
   logicalTimeUs: string;
+}
+
+export interface Compensation {
+  method: string;
+  attempts: string;
+  message: string;
+  step: string;
+}
+
+/** See controlplane/admin/admin_advice.h. */
+export interface AdvisedCall extends Call {
+  remedy: string;
+  outside: (ExternalCall & { state: string; remedy: string })[];
+  undo: (Compensation & { condition: string; state: string })[];
+  choices: { command: string; effect: string }[];
 }
 
 export interface ExternalCall {

@@ -4,6 +4,9 @@
 // Browsers send a cookie to every port of a host, so a session also needs this key, which only our origin can read.
 const KEY_ITEM = "maroon.session-key";
 
+/** For requests that the reader answers without waiting for anything. */
+export const READER_TIMEOUT_MS = 10_000;
+
 export class ApiError extends Error {
   /** @param {number} status 0 if the reader did not respond @param {string} message @param {string} [reason] */
   constructor(status, message, reason) {
@@ -82,6 +85,13 @@ export function postJson(path, body, signal) {
 
 export async function loadSession() {
   Object.assign(session, await getJson("/console/api/session"));
+}
+
+/** Raises "signin-needed" if the session has ended. @param {AbortSignal} signal */
+export async function checkSession(signal) {
+  /** @type {Session | null} */
+  const now = await getJson("/console/api/session", {}, AbortSignal.timeout(READER_TIMEOUT_MS)).catch(() => null);
+  if (now && !now.signedIn && !signal.aborted) dispatchEvent(new Event("signin-needed"));
 }
 
 /** @param {string} token */

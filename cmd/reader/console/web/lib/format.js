@@ -52,8 +52,12 @@ export const dateTime = (us) => `${new Date(Number(us) / 1000).toISOString().sli
 /** "shop.v1.Shop/Buy" becomes "Shop/Buy". @param {string} name */
 export const shortName = (name) => name.slice(name.lastIndexOf(".") + 1);
 
-/** @param {string} text */
-export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+/**
+ * For fixed phrases. Other text, such as an error's message, may start with a name, and is shown as it is.
+ * @param {string} phrase
+ */
+export const capitalize = (phrase) =>
+  phrase.replace(/^(?!etcd|maroonctl)[a-z](?=[a-z]*,?(?: |$))/, (letter) => letter.toUpperCase());
 
 /** Shows control characters, and those that change the direction of text, as escapes. @param {string} text */
 export const visible = (text) =>

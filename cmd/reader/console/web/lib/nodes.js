@@ -1,6 +1,6 @@
 // The nodes' admin API, through the reader's proxy.
 /** @import { Applications, Query, Session } from "../types.js" */
-import { ApiError, getJson, queryString, sendOk, session } from "./api.js";
+import { ApiError, READER_TIMEOUT_MS, getJson, queryString, sendOk, session } from "./api.js";
 import { sleep } from "./timing.js";
 
 const POLL_TIMEOUT_MS = 4000;
@@ -26,7 +26,7 @@ function isTransient(error) {
 /** The reader's list changes with the cluster's members. It is empty for a session that has ended. */
 async function refreshNodes() {
   /** @type {Session} */
-  const { nodes } = await getJson("/console/api/session");
+  const { nodes } = await getJson("/console/api/session", {}, AbortSignal.timeout(READER_TIMEOUT_MS));
   if (nodes.length) session.nodes = nodes;
 }
 
@@ -64,6 +64,12 @@ export async function askAny(path, query = {}) {
       if (!isUnavailable(error) || tried + 1 >= session.nodes.length) throw error;
     }
   }
+}
+
+/** For `catch`. @param {unknown} error */
+export function nullIfMissing(error) {
+  if (error instanceof ApiError && error.status === 404) return null;
+  throw error;
 }
 
 /** Like askAny, but only the node that has last responded gets the request. @template T @param {string} path @param {Query} query */

@@ -26,9 +26,12 @@ export function navigate(url) {
   dispatchEvent(new Event("route"));
 }
 
-/** Records a screen's settings in the URL without drawing the screen again. @param {Query} query */
-export function remember(query) {
-  history.replaceState(null, "", location.pathname + queryString(query));
+/**
+ * Records a screen's settings in the URL without drawing the screen again.
+ * @param {Query} query @param {object} [state] Is added to `history.state`, which lasts as long as this entry of the history.
+ */
+export function remember(query, state) {
+  history.replaceState({ ...history.state, ...state }, "", location.pathname + queryString(query));
 }
 
 /** @param {() => void} onRoute */

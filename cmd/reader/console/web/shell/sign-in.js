@@ -1,7 +1,6 @@
 // Sign-in with the admin token.
 import { messageOf, session, signIn } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { capitalize } from "../lib/format.js";
 import { showDialog } from "../ui/dialogs.js";
 import { button, field, form, input, notice } from "../ui/widgets.js";
 
@@ -15,7 +14,7 @@ export function signInPage(onSignedIn, expired) {
   const token = tokenInput();
   const status = h("div.dialog-status", expired && notice("info", "Your session has ended."));
   const submit = () =>
-    signIn(token.value.trim()).then(onSignedIn, (error) => patch(status, notice("bad", capitalize(messageOf(error)))));
+    signIn(token.value.trim()).then(onSignedIn, (error) => patch(status, notice("bad", messageOf(error))));
   return h(
     "main.sign-in",
     form(

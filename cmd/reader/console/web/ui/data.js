@@ -31,12 +31,14 @@ function showRow(columns, row) {
 
 /**
  * @param {string} label @param {SqlResult} result
- * @param {(row: unknown[]) => {"data-key"?: string, class?: string | false}} [rowProps]
- * @param {(row: unknown[]) => Child} [rowLink] Follows the row's number.
+ * @param {object} [options]
+ * @param {number} [options.skipped] The number of rows on earlier pages.
+ * @param {(row: unknown[]) => {"data-key"?: string, class?: string | false}} [options.rowProps]
+ * @param {(row: unknown[]) => Child} [options.rowLink] Follows the row's number.
  */
-export function resultGrid(label, { columns, rows }, rowProps, rowLink) {
+export function resultGrid(label, { columns, rows }, { skipped = 0, rowProps, rowLink } = {}) {
   /** @type {Map<unknown[], number>} */
-  const numbers = new Map(rows.map((row, i) => [row, i + 1]));
+  const numbers = new Map(rows.map((row, i) => [row, skipped + i + 1]));
   /** @param {unknown[]} row */
   const opener = (row) =>
     h(

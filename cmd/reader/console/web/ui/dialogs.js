@@ -2,7 +2,6 @@
 /** @import { Child, Tone } from "../types.js" */
 import { messageOf, session } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { capitalize } from "../lib/format.js";
 import { button, form, notice } from "./widgets.js";
 
 const TOAST_MS = 6000;
@@ -10,19 +9,20 @@ export const toasts = h("div.toasts", { "aria-live": "polite" });
 
 /** @param {Tone} tone @param {string} text */
 export function toast(tone, text) {
-  const element = notice(tone, capitalize(text));
+  const element = notice(tone, text);
   toasts.replaceChildren(element);
   setTimeout(() => element.remove(), tone === "good" ? TOAST_MS : 2 * TOAST_MS);
 }
 
 /**
  * Shows a dialog, and resolves to whether its action succeeded. Required inputs in the body must be filled in first. If `run` throws,
- * the dialog stays open and shows the error.
+ * the dialog stays open and shows the error. There is one dialog at a time, so a repeated click cannot queue a second one.
  * @param {string} title @param {Child} body
  * @param {{label: string, danger?: boolean, run: (progress: (text: string) => void) => Promise<unknown>}} [action]
  * @returns {Promise<boolean>}
  */
 export function showDialog(title, body, action) {
+  if (document.querySelector("dialog[open]")) return Promise.resolve(false);
   const status = h("div.dialog-status");
   const submit =
     action && button(action.label, null, null, { type: "submit", class: action.danger ? "danger" : "primary" });
@@ -37,7 +37,7 @@ export function showDialog(title, body, action) {
       await action.run((text) => patch(status, notice("info", text)));
       dialog.close("done");
     } catch (error) {
-      if (dialog.open) patch(status, notice("bad", capitalize(messageOf(error))));
+      if (dialog.open) patch(status, notice("bad", messageOf(error)));
       else toast("bad", messageOf(error));
     }
     running = close.disabled = false;

@@ -2,7 +2,7 @@
 /** @import { Child } from "../types.js" */
 import { ApiError, messageOf } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { capitalize } from "../lib/format.js";
+import { dateTime } from "../lib/format.js";
 import { repeat } from "../lib/timing.js";
 import { button, emptyState, notice, skeleton } from "./widgets.js";
 
@@ -24,21 +24,21 @@ export const errorState = (error, retry) =>
     emptyState(
       "warning",
       (error instanceof ApiError && TITLES[error.status]) || "Something went wrong",
-      capitalize(messageOf(error)),
+      messageOf(error),
       button("Try again", "retry", retry),
     ),
   );
 
 /**
- * After an error, the last data stays on the screen below a warning.
+ * After an error, the last data stays on the screen below a warning, and `draw` learns that it is stale.
  * @template T
- * @param {{signal: AbortSignal, everyMs: number, load: () => Promise<T>, draw: (data: T) => Child, paused?: (data?: T) => boolean}} options
+ * @param {{signal: AbortSignal, everyMs: number, load: () => Promise<T>, draw: (data: T, isStale: boolean) => Child, paused?: (data?: T) => boolean}} options
  */
 export function live({ signal, everyMs, load, draw, paused }) {
   const element = h("div.stack", skeleton());
   /** @type {T | undefined} */
   let data;
-  let newest = 0;
+  let [newest, loadedUs] = [0, 0];
 
   async function refresh() {
     const own = ++newest;
@@ -48,13 +48,16 @@ export function live({ signal, everyMs, load, draw, paused }) {
     );
     if (own !== newest || signal.aborted) return;
     element.classList.remove("outdated");
+    element.classList.toggle("unknown", !("value" in outcome));
     if ("value" in outcome) {
-      patch(element, draw((data = outcome.value)));
+      loadedUs = Date.now() * 1000;
+      patch(element, draw((data = outcome.value), false));
     } else if (data === undefined) {
       patch(element, errorState(outcome.error, refresh));
     } else {
-      const warning = notice("warn", h("strong", "This view is out of date. "), capitalize(messageOf(outcome.error)));
-      patch(element, h("div", { "data-key": "warning" }, warning), draw(data));
+      const title = `This view is out of date. Its data is from ${dateTime(loadedUs)}.`;
+      const warning = notice("warn", h("strong", title), h("div", messageOf(outcome.error)));
+      patch(element, h("div", { "data-key": "warning" }, warning), draw(data, true));
     }
   }
 

@@ -38,7 +38,7 @@ export const wordBadge = (word) => badge(word, TONES[word]);
 /** A badge for a result code. @param {string} code */
 export const codeBadge = (code) => badge(code, code === "ok" ? "good" : "bad");
 
-/** @param {string} label @param {IconName | null} iconName @param {(() => unknown) | null} onclick @param {Props} [props] */
+/** @param {string} label @param {IconName | null} iconName @param {((event: MouseEvent) => unknown) | null} onclick @param {Props} [props] */
 export const button = (label, iconName, onclick, props = {}) =>
   h("button.button", { type: "button", onclick, "data-key": label, ...props }, iconName && icon(iconName), label);
 
@@ -57,17 +57,25 @@ export const select = (options, selected, props = {}) =>
     options.map(([value, label]) => h("option", { value, selected: value === selected }, label ?? value)),
   );
 
-/** A form that never navigates. @param {string} className @param {() => unknown} onSubmit @param {Child[]} content */
+/**
+ * A form that never navigates. A double click or a key that is held down submits it once.
+ * @param {string} className @param {() => unknown} onSubmit @param {Child[]} content
+ */
 export function form(className, onSubmit, ...content) {
   const element = h("form", { class: className }, content);
   element.addEventListener("submit", (event) => {
     event.preventDefault();
     onSubmit();
   });
+  element.addEventListener("click", (event) => {
+    if (event.detail > 1 && event.target instanceof Element && event.target.closest("[type=submit]"))
+      event.preventDefault();
+  });
   element.addEventListener("keydown", (event) => {
-    if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
-    event.preventDefault();
-    element.requestSubmit();
+    if (event.key !== "Enter") return;
+    const isShortcut = event.ctrlKey || event.metaKey;
+    if (isShortcut || (event.repeat && !(event.target instanceof HTMLTextAreaElement))) event.preventDefault();
+    if (isShortcut && !event.repeat) element.requestSubmit();
   });
   return element;
 }
@@ -143,6 +151,9 @@ export const table = (label, columns, rows, rowProps = () => ({})) =>
       ),
     ),
   );
+
+/** The controls above a page of rows, which the keyboard reaches first. @param {Child} summary @param {Child[]} controls */
+export const pager = (summary, ...controls) => h("div.pager", h("span.muted", summary), h("div.actions", controls));
 
 /** An entry in the list at the side of a screen. @param {string} url @param {boolean} current @param {Child[]} content */
 export const listLink = (url, current, ...content) =>

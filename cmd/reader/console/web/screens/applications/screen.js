@@ -3,7 +3,7 @@
 /** @import { ClusterVersion } from "../../lib/versions.js" */
 import { messageOf } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
-import { bytes, capitalize, dateTime, integer, plural } from "../../lib/format.js";
+import { bytes, dateTime, integer, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { loadTables } from "../../lib/sql.js";
 import { loadSchema, loadVersions } from "../../lib/versions.js";
@@ -79,7 +79,7 @@ const memoryOf = (info) => Number(info.tableBytes) + Number(info.blobBytes) + Nu
 
 /** @param {Table[] | Error} tables */
 function tablesCard(tables) {
-  if (tables instanceof Error) return card("Tables", quiet(capitalize(tables.message)));
+  if (tables instanceof Error) return card("Tables", quiet(tables.message));
   const total = tables.reduce((sum, info) => sum + memoryOf(info), 0);
   return card(
     "Tables",
@@ -117,13 +117,30 @@ export function applicationsScreen({ args: [wanted], query, signal }) {
   /** @param {unknown} error */
   const asError = (error) => new Error(messageOf(error));
 
+  const code = query.get("version")?.trim().toLowerCase();
+  /** The screen shows only the start of a hash. @param {ClusterVersion} version */
+  const isAsked = (version) => code && version.code.startsWith(code);
+
   async function load() {
     const [all, tables] = await Promise.all([loadVersions(), loadTables(signal).catch(asError)]);
     const names = [...new Set(all.map((version) => version.name))].sort();
-    const versions = all.filter((version) => version.name === (wanted ?? names[0]));
-    const shown = versions.find((version) => version.code === query.get("version")) ?? versions.at(0);
+    const name = wanted ?? all.find(isAsked)?.name ?? names[0];
+    const versions = all.filter((version) => version.name === name);
+    const matches = versions.filter(isAsked);
+    const shown = !code ? versions.at(0) : matches.length === 1 ? matches[0] : undefined;
     return { all, names, versions, shown, tables, schema: shown && (await loadSchema(shown.code).catch(asError)) };
   }
+
+  /** @param {ClusterVersion[]} versions */
+  const notFound = ([first]) =>
+    first
+      ? emptyState(
+          "search",
+          "No such version",
+          `"${code}" does not identify one module of ${first.name}.`,
+          h("a", { href: href(["applications", first.name]) }, "Show its versions"),
+        )
+      : emptyState("search", "No such application", `The cluster has no application "${wanted}".`);
 
   /** @type {Live} */
   const view = live({
@@ -148,7 +165,7 @@ export function applicationsScreen({ args: [wanted], query, signal }) {
         names.map((name) =>
           listLink(
             href(["applications", name]),
-            name === shown?.name,
+            name === versions.at(0)?.name,
             name,
             h("span.muted", plural(all.filter((version) => version.name === name).length, "version")),
           ),
@@ -161,7 +178,7 @@ export function applicationsScreen({ args: [wanted], query, signal }) {
         h(
           "div.stack",
           !shown || !schema
-            ? h("div.card", emptyState("search", "No such application", `The cluster has no application "${wanted}".`))
+            ? h("div.card", notFound(versions))
             : [
                 versions.map(
                   (version) =>

@@ -1,5 +1,5 @@
 // Changes durable calls, one at a time or by filter. Whatever cannot be undone is confirmed first.
-/** @import { Call, CallLine, CallPage, ExternalCall, Query } from "../../types.js" */
+/** @import { AdvisedCall, CallLine, CallPage, ExternalCall, Query } from "../../types.js" */
 /** @import { IconName } from "../../ui/icons.js" */
 import { h } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
@@ -20,8 +20,8 @@ export const CHANGES = [
     icon: "retry",
     done: "Retried",
     stages: ["waiting", "undoing"],
-    effect:
-      "The next attempt of an external call or compensation becomes due now, and held external calls are sent again, unless their method has taken them over.",
+    danger: true, // also if nothing is held yet, because that may change before the command runs
+    effect: "The next attempt of an external call or compensation becomes due now.",
   },
   {
     name: "pause",
@@ -74,7 +74,16 @@ async function checkMovable(calls) {
   );
 }
 
-/** @param {Change} change @param {Call} call */
+/** @param {ExternalCall[]} held Those that are known to be held. */
+const retryWarning = (held) =>
+  notice(
+    "warn",
+    held.map(({ service, method }) => h("div", h("code", `${service}/${method}`), " is held.")),
+    h("strong", "A held external call is sent again, although the service may have done the work. "),
+    "If it is a payment, the customer may pay twice. To avoid that, ask the service and resolve the call instead.",
+  );
+
+/** @param {Change} change @param {AdvisedCall} call */
 export async function changeCall({ name, label, done, effect, danger }, call) {
   async function run() {
     const { count } = await sendChange({ change: name, id: call.id });
@@ -82,13 +91,12 @@ export async function changeCall({ name, label, done, effect, danger }, call) {
     else toast("info", `Call ${call.id} had nothing to ${name}.`);
   }
   if (name === "move") await checkMovable([call]);
-  await (danger
-    ? showDialog(`${label} call ${call.id}?`, h("p", effect), { label: `${label} call`, danger, run })
-    : run());
+  const body = [h("p", effect), name === "retry" && retryWarning(call.outside.filter(({ held }) => held))];
+  await (danger ? showDialog(`${label} call ${call.id}?`, body, { label: `${label} call`, danger, run }) : run());
 }
 
-/** What a compensating call is stuck on, if it can be skipped. @param {Call} call @param {ExternalCall[]} externals */
-export function skippable({ stage, undo: [undo] }, [external]) {
+/** What a compensating call is stuck on, if it can be skipped. @param {AdvisedCall} call */
+export function skippable({ stage, undo: [undo], outside: [external] }) {
   if (stage !== "undoing") return null;
   if (external) {
     const risk = external.undoes
@@ -159,6 +167,7 @@ export async function changeCalls(change, filter, description) {
     `${label}?`,
     [
       h("p", change.effect),
+      change.name === "retry" && retryWarning([]),
       h("p.muted", `The filter selects ${description}. Calls that start to match before you confirm are changed too.`),
     ],
     { label, danger: change.danger, run: (progress) => changeInBatches(change, filter, progress) },

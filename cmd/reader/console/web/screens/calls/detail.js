@@ -1,11 +1,11 @@
 // One durable call or transaction: /console/calls/ID. Nodes have its state, and the reader has its history.
-/** @import { Call, CallState, Child, ExternalCall, HistoryEvent, Screen } from "../../types.js" */
-import { ApiError, messageOf, session } from "../../lib/api.js";
+/** @import { AdvisedCall, Call, CallState, Child, HistoryEvent, Live, Screen } from "../../types.js" */
+import { messageOf, postJson, session } from "../../lib/api.js";
 import { loadStates } from "../../lib/calls.js";
 import { h, patch } from "../../lib/dom.js";
 import { capitalize, dateTime, duration, integer, nowUs, plural, shortName, visible } from "../../lib/format.js";
 import { History } from "../../lib/history.js";
-import { askAny } from "../../lib/nodes.js";
+import { askAny, nullIfMissing } from "../../lib/nodes.js";
 import { href } from "../../lib/router.js";
 import { callLink, problemMark } from "../../ui/data.js";
 import { act, copyText } from "../../ui/dialogs.js";
@@ -13,36 +13,37 @@ import { jsonView } from "../../ui/json.js";
 import { live } from "../../ui/live.js";
 import { badge, button, card, codeBadge, emptyState, facts, notice, pageHead, quiet } from "../../ui/widgets.js";
 import { CHANGES, changeCall, skipStep, skippable } from "./actions.js";
-import { externalItem } from "./external.js";
+import { externalItem, resolve } from "./external.js";
 import { stageBadge } from "./list.js";
 import { overview } from "./overview.js";
-import { canRepair, repairCall } from "./repair.js";
+import { repairCall } from "./repair.js";
 import { timeline } from "./timeline.js";
 
 const EXTERNALS_MAX = 10;
 
-/** @typedef {{call: Call | null, externals: ExternalCall[], events: HistoryEvent[], problem: string | void, current?: CallState}} State */
+/** @typedef {{call: AdvisedCall | null, events: HistoryEvent[], problem: string | void, current?: CallState}} State */
 
-/** @param {unknown} error */
-function nullIfMissing(error) {
-  if (error instanceof ApiError && error.status === 404) return null;
-  throw error;
-}
-
-/** The call is null if it never waited, or the nodes have forgotten it. @param {string} id */
-async function askNodes(id) {
+/** Null if the call never waited, or the nodes have forgotten it. @param {string} id @returns {Promise<AdvisedCall | null>} */
+async function loadCall(id) {
   const call = /** @type {Call | null} */ (await askAny("/v1/tasks/show", { id }).catch(nullIfMissing));
-  const asked = (call?.outside ?? [])
+  if (!call) return null;
+  const asked = call.outside
     .slice(0, EXTERNALS_MAX)
     .map((external) => askAny("/v1/tasks/outside", external).catch(nullIfMissing));
-  return { call, externals: /** @type {ExternalCall[]} */ ((await Promise.all(asked)).filter(Boolean)) };
+  const externals = /** @type {object[]} */ ((await Promise.all(asked)).filter(Boolean));
+  const outside = externals.map((external) => ({ ...external, request: undefined })); // which may be large
+  const moreOutside = call.outside.length > EXTERNALS_MAX;
+  /** @type {AdvisedCall} */
+  const advised = await (await postJson("/console/api/advice", { ...call, outside, moreOutside })).json();
+  return { ...advised, outside: advised.outside.map((external, i) => ({ ...externals[i], ...external })) };
 }
 
-/** @param {Call["undo"][number]} undo */
-const compensationItem = ({ method, attempts, message }) =>
+/** @param {AdvisedCall["undo"][number]} undo */
+const compensationItem = ({ method, attempts, message, condition }) =>
   h(
     "li",
     h("div", h("code", shortName(method)), Number(attempts) > 0 && badge(plural(attempts, "failure"), "bad")),
+    condition && h("p.muted", condition),
     message && h("p.message", visible(message)),
   );
 
@@ -50,31 +51,68 @@ const compensationItem = ({ method, attempts, message }) =>
 const childItem = (child) =>
   h("li", h("div", h("span", callLink(child.id), " ", h("code", shortName(child.method))), stageBadge(child)));
 
-/** @param {Call} call @param {ExternalCall[]} externals */
-function stateCards(call, externals) {
+/** @param {AdvisedCall} call @param {() => unknown} refresh */
+function stateCards(call, refresh) {
   /** @param {string} title @param {Child[]} items @param {Child} [aside] */
   const list = (title, items, aside) => items.length > 0 && card(title, h("ul.items", items), aside);
   return [
-    list("Open external calls", externals.map((external) => externalItem(external)), call.outside.length > EXTERNALS_MAX && "there are more"),
+    list(
+      "Open external calls",
+      call.outside.map((external) => externalItem(external, refresh)),
+      call.moreOutside && "there are more",
+    ),
     list(
       "Compensations",
       call.undo.map(compensationItem),
-      Number(call.undoCount) > call.undo.length ? `the next of ${integer(call.undoCount)}` : "in running order",
+      Number(call.undoCount) > call.undo.length
+        ? `the next of ${integer(call.undoCount)}`
+        : call.stage === "undoing"
+          ? "in running order"
+          : "run if the call fails",
     ),
     list("Child calls", call.children.map(childItem), call.moreChildren && "there are more"),
   ];
 }
 
-/** @param {Call} call @param {CallState} [current] */
-const waitNotice = ({ stage, waitsFor, message, repairNote }, current) =>
-  notice(
+/** @param {AdvisedCall} call @param {CallState} [current] */
+function waitNotice({ stage, waitsFor, message, repairNote, outside }, current) {
+  const repeatsReason =
+    (stage === "paused" && message) || (current?.problem === "unclaimed" && outside.some(({ untaken }) => untaken));
+  return notice(
     stage === "waiting" && !current?.problem ? "info" : "warn",
     h("strong", { paused: "Paused", undoing: "Compensating" }[stage] ?? "Waiting"),
     waitsFor && h("div", `Waits for: ${visible(waitsFor)}`),
     h("div", visible(message)),
-    !(stage === "paused" && message) && problemMark(current),
+    !repeatsReason && problemMark(current),
     stage === "paused" && repairNote && h("div", `Repair: ${repairNote}.`),
   );
+}
+
+/** Returns nothing for a call that needs no operator. @param {AdvisedCall} call @param {CallState} [current] */
+function adviceCard(call, current) {
+  const [, child] = /^child call (\d+):/.exec(current?.reason ?? "") ?? [];
+  const steps = [
+    call.remedy && h("li", h("strong", capitalize(call.remedy))),
+    call.outside.map(
+      ({ service, method, untaken, held, state, remedy }) =>
+        remedy &&
+        h(
+          "li",
+          h("p", h("code", `${service}/${method}`), (held || !untaken) && `, ${state}`),
+          h("strong", capitalize(remedy)),
+        ),
+    ),
+    call.undo.map(({ method, state }) => state && h("li", h("p", "Compensation ", h("code", method), `, ${state}`))),
+    child && h("li", h("strong", "The cause is in child call ", callLink(child))),
+  ]
+    .flat()
+    .filter(Boolean);
+  const effects = new Map(call.choices.map(({ command, effect }) => [capitalize(command), effect]));
+  return (
+    (steps.length > 0 || call.stage === "paused") &&
+    card("What to do next", h("ul.items.advice", steps, effects.size > 0 && h("li", facts([...effects]))))
+  );
+}
 
 /** @param {unknown} request */
 const requestCard = (request) =>
@@ -109,33 +147,31 @@ function gapIn({ events: [first], problem }) {
   );
 }
 
-/** @param {Call} call @param {ExternalCall[]} externals @param {() => unknown} refresh */
-function actionButtons(call, externals, refresh) {
-  /** @param {() => Promise<unknown>} change */
-  const run = (change) => () => act(() => change().then(refresh));
-  const target = skippable(call, externals);
-  return [
-    canRepair(call) &&
-      button(
-        "Repair…",
-        "repair",
-        run(() => repairCall(call)),
-      ),
-    CHANGES.filter((change) => change.stages.includes(call.stage)).map((change) =>
-      button(
+/** A button for each command that would have an effect. @param {AdvisedCall} call @param {() => unknown} refresh */
+function actionButtons(call, refresh) {
+  const held = call.outside.find((external) => external.held);
+  const target = skippable(call);
+  // Pause and Resume are one button, which keeps its place and the focus. A double click must not run both.
+  /** @param {() => Promise<unknown>} change @returns {(event: MouseEvent) => unknown} */
+  const run = (change) => (event) => event.detail < 2 && act(() => change().then(refresh));
+  const commands = [...new Set(call.choices.map(({ command }) => command))];
+  /** @param {string} command */
+  const isToggle = (command) => Number(command === "pause" || command === "resume");
+  return commands.toSorted((a, b) => isToggle(a) - isToggle(b)).map((command) => {
+    const change = CHANGES.find(({ name }) => name === command);
+    if (change) {
+      return button(
         change.danger ? `${change.label}…` : change.label,
         change.icon,
         run(() => changeCall(change, call)),
-        { title: change.effect, "data-key": change.name === "resume" ? "pause" : change.name },
-      ),
-    ), // one button, which keeps the focus
-    target &&
-      button(
-        "Skip…",
-        "skip",
-        run(() => skipStep(call.id, target)),
-      ),
-  ];
+        { title: change.effect, "data-key": command === "resume" ? "pause" : command },
+      );
+    }
+    if (command === "resolve" && held)
+      return button("Resolve…", "check", run(() => resolve(held)), { class: "primary" });
+    if (command === "skip" && target) return button("Skip…", "skip", run(() => skipStep(call.id, target)));
+    return command === "repair" && button("Repair…", "repair", run(() => repairCall(call)));
+  });
 }
 
 /** @type {Screen} */
@@ -146,25 +182,25 @@ export function callDetail({ args: [id], signal }) {
   const [title, actions] = [h("span", "Call"), h("div.actions")];
 
   async function load() {
-    const [known, problem, states] = await Promise.all([
-      askNodes(id),
+    const [call, problem, states] = await Promise.all([
+      loadCall(id),
       history.update().catch(messageOf),
       loadStates(/^\d+$/.test(id) ? [id] : []),
     ]);
-    return { ...known, events: history.events, problem, current: states.get(id) };
+    return { call, events: history.events, problem, current: states.get(id) };
   }
 
   /** @param {State} state @returns {Child} */
   function draw(state) {
-    const { call, externals, events, problem, current } = state;
+    const { call, events, problem, current } = state;
     const end = events.find((event) => event.type === "end");
     const method = call?.method ?? events.find((event) => event.type === "step")?.method;
     const running = call && call.stage !== "ended";
     patch(title, method ? shortName(method) : "Call", call ? stageBadge(call) : end && codeBadge(end.code));
-    patch(actions, running && actionButtons(call, externals, () => view.refresh()));
+    patch(actions, call && actionButtons(call, view.refresh));
     if (!call && !events.length) {
       const reason = problem
-        ? capitalize(problem)
+        ? problem
         : "Neither the nodes nor the reader remember this ID. Reads leave no history.";
       return h("div.card", emptyState("search", "No such call", reason));
     }
@@ -180,6 +216,7 @@ export function callDetail({ args: [id], signal }) {
     const caller = call?.caller || first?.caller;
     return [
       running && waitNotice(call, current),
+      call && adviceCard(call, current),
       h(
         "div.with-aside",
         { "data-key": "body" },
@@ -207,7 +244,7 @@ export function callDetail({ args: [id], signal }) {
             ]),
           ),
           requestCard(first?.request ?? current?.request),
-          call && stateCards(call, externals),
+          call && stateCards(call, view.refresh),
           replayCard(id, gap ? undefined : events[0]),
         ),
       ),
@@ -217,6 +254,7 @@ export function callDetail({ args: [id], signal }) {
   /** @param {State} [state] */
   const isFinal = (state) =>
     Boolean(state?.events.some((event) => event.type === "end") && (state.call?.stage ?? "ended") === "ended");
+  /** @type {Live} */
   const view = live({ signal, everyMs: 1000, load, draw, paused: isFinal });
   return [
     pageHead(title, [h("a", { href: href(["calls"]) }, "Calls"), " / ", h("span.mono", id)], actions),

@@ -1,13 +1,13 @@
 // Draws open external calls, and enters the outcome of a held one, as `maroonctl task resolve` does.
 /** @import { Call, Child, ExternalCall } from "../../types.js" */
-import { session } from "../../lib/api.js";
+import { messageOf, session } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { shortName, visible } from "../../lib/format.js";
-import { askAny } from "../../lib/nodes.js";
+import { askAny, nullIfMissing } from "../../lib/nodes.js";
 import { callLink } from "../../ui/data.js";
 import { act, showDialog, toast } from "../../ui/dialogs.js";
 import { jsonView } from "../../ui/json.js";
-import { badge, button, card, field, input, notice, select } from "../../ui/widgets.js";
+import { badge, button, card, field, input, notice, quiet, select } from "../../ui/widgets.js";
 import { sendChange } from "./actions.js";
 
 const HELD_MAX = 20;
@@ -27,7 +27,7 @@ async function encodeResponse({ task, service, method }, json) {
 }
 
 /** @param {ExternalCall} external */
-function resolve(external) {
+export function resolve(external) {
   const { task, service, method, key, request } = external;
   const outcome = select(OUTCOMES, null, { required: true });
   const response = input("{}", { required: true });
@@ -48,8 +48,8 @@ function resolve(external) {
   return showDialog(`Resolve ${shortName(`${service}/${method}`)}?`, body, { label: "Resolve", danger: true, run });
 }
 
-/** @param {ExternalCall} external @param {Child} [owner] */
-export function externalItem(external, owner) {
+/** @param {ExternalCall} external @param {() => unknown} refresh @param {Child} [owner] */
+export function externalItem(external, refresh, owner) {
   const { service, method, key, gateway, held, untaken, inDoubt, message, request } = external;
   const state = held
     ? badge("held", "bad")
@@ -60,6 +60,7 @@ export function externalItem(external, owner) {
         : badge("pending");
   return h(
     "li",
+    { "data-key": key },
     h(
       "div",
       h("span", owner, h("code", shortName(`${service}/${method}`))),
@@ -68,17 +69,34 @@ export function externalItem(external, owner) {
     h("p.muted", "Key ", h("code", key)),
     request !== undefined && jsonView(JSON.stringify(request)),
     message && h("p.message", visible(message)),
-    held && session.canAct && h("p", button("Resolve", null, () => act(() => resolve(external)), { class: "small" })),
+    held &&
+      session.canAct &&
+      h(
+        "p",
+        button("Resolve", null, () => act(() => resolve(external).then(refresh)), { class: "small" }),
+      ),
   );
 }
 
-/** The first held external calls of the cluster. Returns nothing if there is none, or if no node responds. */
-export async function heldCard() {
+/** The first held external calls of the cluster. */
+async function loadHeld() {
   /** @type {{outside: {id: string}[], after: string}} */
-  const page = await askAny("/v1/tasks/held").catch(() => ({ outside: [], after: "0" }));
-  const asked = page.outside.slice(0, HELD_MAX).map(({ id }) => askAny("/v1/tasks/outside", { id }).catch(() => null));
+  const page = await askAny("/v1/tasks/held");
+  const asked = page.outside.slice(0, HELD_MAX).map(({ id }) => askAny("/v1/tasks/outside", { id }).catch(nullIfMissing));
   const held = /** @type {ExternalCall[]} */ ((await Promise.all(asked)).filter(Boolean));
-  const items = held.map((external) => externalItem(external, [callLink(external.task), " "]));
-  const hasMore = page.outside.length > HELD_MAX || page.after !== "0";
-  return held.length > 0 && card("Held external calls", h("ul.items", items), hasMore && "maroonctl task held lists all");
+  return { held, hasMore: page.outside.length > HELD_MAX || page.after !== "0" };
+}
+
+/** Loads the held external calls, and returns what draws them. @returns {Promise<(refresh: () => unknown) => Child>} */
+export async function heldCard() {
+  const title = "Held external calls";
+  try {
+    const { held, hasMore } = await loadHeld();
+    return (refresh) => {
+      const items = held.map((external) => externalItem(external, refresh, [callLink(external.task), " "]));
+      return held.length > 0 && card(title, h("ul.items", items), hasMore && "maroonctl task held lists all");
+    };
+  } catch (error) {
+    return () => card(title, quiet(`Unknown: ${messageOf(error)}`));
+  }
 }

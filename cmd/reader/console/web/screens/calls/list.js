@@ -10,7 +10,7 @@ import { callLink, problemMark } from "../../ui/data.js";
 import { act } from "../../ui/dialogs.js";
 import { icon } from "../../ui/icons.js";
 import { live } from "../../ui/live.js";
-import { methodFilter } from "../../ui/method-filter.js";
+import { fullMethodName, methodFilter } from "../../ui/method-filter.js";
 import { searchBox } from "../../ui/search-box.js";
 import {
   badge,
@@ -22,6 +22,7 @@ import {
   form,
   notice,
   pageHead,
+  pager,
   select,
   table,
   wordBadge,
@@ -155,22 +156,27 @@ function filterForm(method, stage, older) {
 /** @type {Screen} */
 export function callList({ query, signal }) {
   const [method, stage, older, after] = ["method", "stage", "older", "after"].map((name) => query.get(name) || null);
-  const selection = { method, stage: stage === "all" ? null : stage, older_s: older };
-  const description = [
-    `all ${selection.stage ?? "unfinished"} calls`,
-    method && `of ${method}`,
-    older && `that have been idle for ${duration(Number(older) * 1e6)}`,
-  ]
-    .filter(Boolean)
-    .join(" ");
+  /** @type {Record<"method" | "stage" | "older_s", string | null>} */
+  const selection = { method: null, stage: stage === "all" ? null : stage, older_s: older };
+  const describe = () =>
+    [
+      `all ${selection.stage ?? "unfinished"} calls`,
+      selection.method && `of ${selection.method}`,
+      older && `that have been idle for ${duration(Number(older) * 1e6)}`,
+    ]
+      .filter(Boolean)
+      .join(" ");
 
   /** @returns {Promise<[MarkedPage, NodeStatus, {methods: Schedule[]}]>} */
-  const load = () =>
-    Promise.all([
+  async function load() {
+    selection.method ??= await fullMethodName(method);
+    return Promise.all([
       loadPage({ ...selection, ended: stage === "all" ? 1 : null }, after ?? "0").then(withStates),
       askAny("/v1/status"),
       askAny("/v1/tasks/clock"),
     ]);
+  }
+
   /** @param {() => Promise<unknown>} change */
   const run = (change) => () => act(() => change().then(view.refresh));
   /** @param {Change} change */
@@ -178,7 +184,7 @@ export function callList({ query, signal }) {
     button(
       change.label,
       change.icon,
-      run(() => changeCalls(change, selection, description)),
+      run(() => changeCalls(change, selection, describe())),
       { class: "small", "aria-label": `${change.label} all matching calls` },
     );
   /** @param {string | null} from */
@@ -189,19 +195,12 @@ export function callList({ query, signal }) {
     card(
       "Calls",
       [
-        page.tasks.length ? callTable(page) : noCalls(page, Boolean(method || stage || older || after)),
-        h(
-          "footer",
-          h(
-            "span.muted",
-            `${plural(page.tasks.length, "call")} shown · ${integer(page.count)} in progress in the cluster`,
-          ),
-          h(
-            "div.actions",
-            after && h("a.button.small", { href: pageUrl(null) }, icon("left"), "First page"),
-            page.after !== "0" && h("a.button.small", { href: pageUrl(page.after) }, icon("right"), "Next"),
-          ),
+        pager(
+          `${plural(page.tasks.length, "call")} shown · ${integer(page.count)} in progress in the cluster`,
+          after && h("a.button.small", { href: pageUrl(null) }, icon("left"), "First page"),
+          page.after !== "0" && h("a.button.small", { href: pageUrl(page.after) }, icon("right"), "Next"),
         ),
+        page.tasks.length ? callTable(page) : noCalls(page, Boolean(method || stage || older || after)),
       ],
       page.tasks.some((call) => call.stage !== "ended") &&
         h(
@@ -210,7 +209,7 @@ export function callList({ query, signal }) {
           button(
             "Repair",
             "repair",
-            run(() => repairCalls(selection, description)),
+            run(() => repairCalls(selection, describe())),
             { class: "small", "aria-label": "Repair all matching calls" },
           ),
           CHANGES.map(bulkButton),

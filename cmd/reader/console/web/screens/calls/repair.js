@@ -22,10 +22,6 @@ const dryRun = (filter) => listAll({ ...filter, dry_run: "1" }, askLast);
 /** Whether a repair may work without a recovery method. @param {string} [repair] */
 export const mayContinue = (repair) => ["possible", "recorded", "moves"].includes(repair ?? "");
 
-/** @param {CallLine} call */
-export const canRepair = ({ stage, repair }) =>
-  mayContinue(repair) || (stage === "paused" && repair !== undefined && repair !== "ending");
-
 /** @param {CallLine} call The result of a dry run. */
 const outcomeOf = ({ repair }) => (repair === "moves" ? "Moves" : repair === "possible" ? "Restarts" : "Skips");
 

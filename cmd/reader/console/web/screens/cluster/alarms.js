@@ -59,20 +59,19 @@ export function findAlarms(sample) {
 
 /** @param {ReturnType<typeof findAlarms>[number]} alarm @returns {Child} */
 export function alarmNotice({ tone, text, sources }) {
-  const [, title, rest] = /^(.*?)(?:: (.*))?$/s.exec(text) ?? [];
-  const [cause, ...remedy] = (rest ?? "").split("; ");
-  const advice = remedy.length
-    ? `${capitalize(remedy.join("; "))}.`
+  const [, title, cause, remedy] = /^(.*?)(?:: (.*?))?(?:; (.*))?$/s.exec(text) ?? [];
+  const advice = remedy
+    ? capitalize(remedy) + (remedy.includes(": ") ? "" : ".") // no period after a value, which the user may copy
     : REMEDIES.find(([start]) => text.startsWith(start))?.[1];
   return notice(
     tone,
     h(
       "div",
-      h("strong", title.startsWith("etcd") ? title : capitalize(title)),
+      h("strong", capitalize(title)),
       !title.startsWith(sources[0]) && h("span.muted", ` · ${sources.join(", ")}`),
     ),
-    cause && `${capitalize(cause)}. `,
-    advice,
-    /durable call/.test(text) && [" ", h("a", { href: href(["calls"]) }, "Show durable calls")],
+    cause && h("div", cause),
+    advice && `${advice} `,
+    /durable call/.test(text) && h("a", { href: href(["calls"]) }, "Show durable calls"),
   );
 }

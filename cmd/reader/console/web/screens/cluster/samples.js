@@ -1,7 +1,7 @@
 // Samples the nodes, the gateway and the reader, and derives rates from consecutive samples.
 /** @import { Epoch, GatewayStatus, Member, Membership, NodeStatus, ReaderStatus, Setting } from "../../types.js" */
 /** @import { Metrics } from "../../lib/metrics.js" */
-import { ApiError, getJson, sendOk, session } from "../../lib/api.js";
+import { ApiError, READER_TIMEOUT_MS, getJson, sendOk, session } from "../../lib/api.js";
 import { growth, parseMetrics, quantileUs } from "../../lib/metrics.js";
 import { askAll, nodePath } from "../../lib/nodes.js";
 
@@ -13,6 +13,7 @@ const TIMEOUT_MS = 4000;
  * @typedef {{address: string, status?: NodeStatus, member?: Member, error?: string, metrics?: Metrics}} NodeSample
  * @typedef {object} Sample
  * @property {number} timeMs
+ * @property {number} dataUs When a node last responded; 0 if that is not known.
  * @property {NodeSample[]} nodes In the order of session.nodes, followed by the members that have no address there.
  * @property {Membership} [membership]
  * @property {number} best The place of the leader, or else of the most advanced node; -1 if none responds.
@@ -63,7 +64,11 @@ function addMembers(nodes, members, reader) {
 async function takeSample() {
   const timeMs = performance.now();
   /** @type {[(NodeStatus | Error)[], ReaderStatus, Sample["gateway"]]} */
-  const [statuses, reader, gateway] = await Promise.all([askAll("/v1/status"), getJson("/v1/status"), loadGateway()]);
+  const [statuses, reader, gateway] = await Promise.all([
+    askAll("/v1/status"),
+    getJson("/v1/status", {}, AbortSignal.timeout(READER_TIMEOUT_MS)),
+    loadGateway(),
+  ]);
   // The reader responds for a node that is down, so these requests did not get that far.
   const [firstStatus] = statuses;
   if (firstStatus && statuses.every((status) => status instanceof ApiError && status.status === 0) && reader.ready) throw firstStatus;
@@ -92,7 +97,8 @@ async function takeSample() {
     gateway && !(gateway instanceof Error) ? loadMetrics("/console/api/gateway/metrics") : undefined,
     ...nodes.map(async (node, place) => node.status && (node.metrics = await loadMetrics(nodePath(place, "/metrics")))),
   ]);
-  return { timeMs, nodes, membership, best, reader, gateway, gatewayMetrics, epochs, settings };
+  const dataUs = first ? Date.now() * 1000 : previous?.dataUs || Number(reader.timeUs);
+  return { timeMs, dataUs, nodes, membership, best, reader, gateway, gatewayMetrics, epochs, settings };
 }
 
 /** Growth per second of a counter, or null if it is unknown. @typedef {(read: (sample: Sample) => string | number | undefined) => number | null} Rate */

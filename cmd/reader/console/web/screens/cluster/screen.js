@@ -3,14 +3,14 @@
 /** @import { Point, Sample } from "./samples.js" */
 import { findCalls } from "../../lib/calls.js";
 import { h } from "../../lib/dom.js";
-import { bytes, capitalize, clock, compact, duration, integer, plural, visible } from "../../lib/format.js";
+import { bytes, capitalize, clock, compact, dateTime, duration, integer, plural, visible } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { lineChart } from "../../ui/chart.js";
 import { live } from "../../ui/live.js";
 import { badge, card, meter, pageHead, quiet, table } from "../../ui/widgets.js";
 import { alarmNotice, findAlarms } from "./alarms.js";
 import { capacityTable } from "./capacity.js";
-import { MEMBER_TONES, isNonVoter, quorumText, readyCount } from "./members.js";
+import { MEMBER_TONES, isNonVoter, quorumText, readyCount, voterSets } from "./members.js";
 import { observe } from "./samples.js";
 import { nodeName, nodeRole, topology } from "./topology.js";
 
@@ -59,6 +59,7 @@ function backupTile({ nodes }) {
   const [newest] = stores
     .filter((dumps) => typeof dumps.latestAgeS === "number")
     .toSorted((a, b) => Number(b.latestWallMs) - Number(a.latestWallMs));
+  if (!nodes.some(({ status }) => status)) return tile("Last backup", "–", "unknown");
   if (!newest) return tile("Last backup", "–", stores.length ? "no dump yet" : "no store-url");
   return tile(
     "Last backup",
@@ -67,18 +68,30 @@ function backupTile({ nodes }) {
   );
 }
 
-/** @param {Sample} sample @param {Point | undefined} point @param {boolean} alarmed @param {string} failing */
-function tiles(sample, point, alarmed, failing) {
+/** @param {Sample} sample @param {boolean} alarmed @param {boolean} isStale */
+function statusTile(sample, alarmed, isStale) {
+  const { nodes, best, membership, dataUs } = sample;
+  const status = nodes[best]?.status;
+  /** @param {string} health @param {string} tone @param {string} detail */
+  const show = (health, tone, detail = readiness(sample)) =>
+    tile("Status", h("span.health", { class: tone }, h("i.dot"), health), detail);
+  if (!status || isStale) return show("Unknown", "bad", dataUs ? `last data ${dateTime(dataUs)}` : "no data yet");
+  if (status.role !== "leader") return show("No leader", "bad");
+  if (membership && voterSets(membership).some(({ needed, voters }) => readyCount(sample, voters) < needed))
+    return show("No quorum", "bad");
+  return alarmed ? show("Degraded", "warn") : show("Healthy", "good");
+}
+
+/** @param {Sample} sample @param {Point | undefined} point @param {Child} first @param {string} failing */
+function tiles(sample, point, first, failing) {
   const { nodes, best, settings } = sample;
   const status = nodes[best]?.status;
-  const [health, tone] =
-    status?.role !== "leader" ? ["No leader", "bad"] : alarmed ? ["Degraded", "warn"] : ["Healthy", "good"];
   const state = settings.find((setting) => setting.name === "state-bytes");
   const calls = status?.durableCalls;
   return h(
     "div.tiles",
     { "data-key": "tiles" },
-    tile("Status", h("span.health", { class: tone }, h("i.dot"), status ? health : "Down"), readiness(sample)),
+    first,
     tile(
       "Transactions",
       [orDash(point?.transactions, compact), h("small", " /s")],
@@ -112,7 +125,7 @@ function lossCard({ nodes, best }) {
   if (!status?.risks) return null;
   const risks = [...new Set(nodes.flatMap((node) => node.status?.risks ?? []))];
   const canLose = status.role === "leader" && risks.length === 0;
-  const items = risks.map((risk) => h("li", visible(risk.startsWith("etcd") ? risk : capitalize(risk)).replaceAll("`", ""), "."));
+  const items = risks.map((risk) => h("li", visible(capitalize(risk)).replaceAll("`", ""), "."));
   return card(
     "Can I lose a server now?",
     canLose
@@ -216,6 +229,7 @@ function nodeTable(sample) {
 
 /** @param {Sample} sample */
 function rangeTable(sample) {
+  if (sample.best < 0) return null;
   const ranges = [...new Set(sample.nodes.flatMap((node) => node.status?.ranges.map(({ range }) => range) ?? []))];
   /** @param {string} range @param {number} place */
   const position = (range, place) => {
@@ -238,7 +252,8 @@ function rangeTable(sample) {
 }
 
 /** @param {Sample} sample */
-function epochTable({ epochs }) {
+function epochTable({ epochs, best }) {
+  if (best < 0) return null;
   return card(
     "Recent epochs",
     epochs.length
@@ -269,7 +284,7 @@ export function clusterScreen({ signal }) {
     signal,
     everyMs: 1500,
     load: observe,
-    draw({ sample, rate, points }) {
+    draw({ sample, rate, points }, isStale) {
       const status = sample.nodes[sample.best]?.status;
       const alarms = findAlarms(sample);
       subtitle.textContent = !status
@@ -286,8 +301,13 @@ export function clusterScreen({ signal }) {
       return [
         urgent.length > 0 &&
           h("section.stack.tight", { "aria-label": "Alarms", "data-key": "alarms" }, urgent.map(alarmNotice)),
-        tiles(sample, points.at(-1), urgent.length > 0, countFailing(sample)),
-        lossCard(sample),
+        tiles(
+          sample,
+          isStale ? undefined : points.at(-1),
+          statusTile(sample, urgent.length > 0, isStale),
+          countFailing(sample),
+        ),
+        !isStale && lossCard(sample),
         card("Flows", topology(sample, rate), "at their measured rates"),
         charts(points),
         memberTable(sample),

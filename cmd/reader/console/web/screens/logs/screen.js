@@ -6,7 +6,7 @@ import { clock, dateTime, plural, shortName, visible } from "../../lib/format.js
 import { href, navigate } from "../../lib/router.js";
 import { callLink, levelBadge } from "../../ui/data.js";
 import { live } from "../../ui/live.js";
-import { methodFilter } from "../../ui/method-filter.js";
+import { fullMethodName, methodFilter } from "../../ui/method-filter.js";
 import { button, emptyState, field, form, input, pageHead, select, table } from "../../ui/widgets.js";
 
 const LINES_MAX = 300;
@@ -65,11 +65,14 @@ export function logsScreen({ query, signal }) {
   /** The newest first. @type {NumberedLine[]} */
   let lines = [];
   let [cursor, count, paused] = ["", 0, false];
+  /** @type {string | null} */
+  let fullName = null;
 
   async function load() {
+    const method = (fullName ??= await fullMethodName(filter.method));
     const after = cursor;
     /** @type {{lines: LogLine[], cursor: string, more: boolean}} */
-    const page = await getJson("/v1/logs", { ...filter, after, limit: LINES_MAX }, signal).catch((error) => {
+    const page = await getJson("/v1/logs", { ...filter, method, after, limit: LINES_MAX }, signal).catch((error) => {
       if (error instanceof ApiError) cursor = ""; // the reader may have started over
       throw error;
     });

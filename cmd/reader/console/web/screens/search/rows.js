@@ -1,7 +1,7 @@
 // Finds the rows that have a value, in one query. Names come from the catalog, and values are always parameters.
 /** @import { Column, Table } from "../../types.js" */
 import { quoteName, runSql } from "../../lib/sql.js";
-import { parameter } from "../tables/query.js";
+import { contains, fitsInteger, parameter } from "../tables/query.js";
 
 export const TABLE_ROWS_MAX = 20;
 const SCANNED_ROWS_MAX = 500_000; // in all tables; the others are searched by their keys and indexes
@@ -19,17 +19,14 @@ const shownColumns = (table) =>
 /** Empty if the column cannot have this value. @param {Column} column @param {string} text @returns {Condition[]} */
 function equals(column, text) {
   const { type, name } = column;
-  const isSigned = type === "int32" || type === "int64";
-  const number = /^-?\d{1,20}$/.test(text) ? BigInt(text) : null;
-  const fits = number !== null && number === (isSigned ? BigInt.asIntN(64, number) : BigInt.asUintN(64, number));
-  if (type !== "string" && !(type?.includes("int") && fits)) return [];
+  if (type !== "string" && !(type?.includes("int") && fitsInteger(type, text))) return [];
   return [[`${quoteName(name)} = ?`, parameter(column, text)]];
 }
 
 /** Small integers are rarely references, and parts of numbers mean nothing. @param {Column} column @param {string} text @returns {Condition[]} */
 function resembles(column, text) {
   if (column.type === "string" && text.length >= PART_MIN_CHARACTERS && !/^\d+$/.test(text))
-    return [[`instr(lower(${quoteName(column.name)}), lower(?))`, text]];
+    return [contains(quoteName(column.name), text)];
   return column.type?.endsWith("32") ? [] : equals(column, text);
 }
 

@@ -180,7 +180,10 @@ async function searchOneRow(name, keyText, signal) {
 async function searchFailing(signal) {
   const [page, held] = await Promise.all([findCalls({ failing: 1 }, signal), heldCard()]);
   const none = !page.running.length && quiet("No call is retrying, held, paused or parked.");
-  return () => [held, callsCard("Failing calls", allCalls(page), runningNote(page) || none)];
+  return (redrawAfter) => [
+    held(() => redrawAfter(Promise.resolve())),
+    callsCard("Failing calls", allCalls(page), runningNote(page) || none),
+  ];
 }
 
 /** @type {Screen} */
@@ -196,13 +199,14 @@ export function searchScreen({ args: [table], query, signal }) {
       () => view.refresh(),
       (error) => signal.aborted || toast("bad", messageOf(error)),
     );
-  // A search may read whole tables, so it does not repeat by itself.
+  // A search may read whole tables, so only the list of failing calls repeats by itself.
+  const repeats = !table && !text;
   const view = live({
     signal,
-    everyMs: 60_000,
-    load: async () => (results ??= await search()),
+    everyMs: 5000,
+    load: async () => (repeats ? search() : (results ??= await search())),
     draw: (draw) => draw(redrawAfter),
-    paused: () => true,
+    paused: () => !repeats,
   });
   return [pageHead("Search", "Find the calls behind a row, a key or a caller"), searchBox(text, true), view.element];
 }

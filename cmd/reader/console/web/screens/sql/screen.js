@@ -2,7 +2,7 @@
 /** @import { Screen, SqlResult, Table } from "../../types.js" */
 import { messageOf } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
-import { capitalize, duration, integer, plural } from "../../lib/format.js";
+import { duration, integer, plural } from "../../lib/format.js";
 import { remember } from "../../lib/router.js";
 import { downloadCsv, loadTables, runSql } from "../../lib/sql.js";
 import { resultGrid } from "../../ui/data.js";
@@ -27,7 +27,9 @@ const EXAMPLES = [
   ],
 ];
 
-let draft = ""; // survives a visit to another screen
+/** The editor's text when the user left, for each entry of the browser's history, and for a new visit. @type {Map<number, string>} */
+const drafts = new Map();
+let lastDraft = "";
 
 /** @param {SqlResult} result @param {number} elapsedMs */
 const resultCard = (result, elapsedMs) =>
@@ -68,7 +70,10 @@ const catalog = (tables, use) =>
 
 /** @type {Screen} */
 export function sqlScreen({ query, signal }) {
-  const editor = sqlEditor(query.get("q") ?? (draft || EXAMPLES[0][1]));
+  /** @type {number} */
+  const entry = history.state?.entry ?? Math.random();
+  remember({ q: query.get("q") }, { entry });
+  const editor = sqlEditor(drafts.get(entry) ?? query.get("q") ?? (lastDraft || EXAMPLES[0][1]));
   const cancel = button("Cancel", "stop", () => running.abort(), { hidden: true });
   const output = h(
     "div.stack",
@@ -88,7 +93,7 @@ export function sqlScreen({ query, signal }) {
   let running = new AbortController();
   signal.addEventListener("abort", () => {
     running.abort();
-    draft = editor.get();
+    drafts.set(entry, (lastDraft = editor.get()));
   });
 
   /** Runs one request at a time. @param {(sql: string, signal: AbortSignal) => Promise<void>} request */
@@ -102,13 +107,19 @@ export function sqlScreen({ query, signal }) {
       if (own !== running) return;
       patch(
         output,
-        own.signal.aborted ? notice("info", "The query was canceled.") : notice("bad", capitalize(messageOf(error))),
+        own.signal.aborted ? notice("info", "The query was canceled.") : notice("bad", messageOf(error)),
       );
     });
     if (own === running) cancel.hidden = true;
   }
 
-  const download = () => start((sql, requestSignal) => downloadCsv(sql, [], "result", requestSignal));
+  const download = () =>
+    start(async (sql, requestSignal) => {
+      const keepsResult = output.querySelector("[data-key=result]");
+      if (!keepsResult) patch(output, skeleton());
+      await downloadCsv(sql, [], "result", requestSignal);
+      if (!keepsResult) patch(output, notice("good", "The result was downloaded as result.csv."));
+    });
   const run = () =>
     start(async (sql, requestSignal) => {
       const startMs = performance.now();
@@ -122,7 +133,7 @@ export function sqlScreen({ query, signal }) {
     run();
   }
 
-  if (query.get("q")) run();
+  if (editor.get() && editor.get() === query.get("q")) run();
   const tables = live({ signal, everyMs: 30_000, load: () => loadTables(signal), draw: (list) => catalog(list, use) });
   return [
     pageHead("SQL", "Read-only queries on a consistent snapshot of all tables and durable calls"),

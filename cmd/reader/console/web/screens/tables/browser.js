@@ -11,10 +11,11 @@ import { resultGrid } from "../../ui/data.js";
 import { toast } from "../../ui/dialogs.js";
 import { icon } from "../../ui/icons.js";
 import { live } from "../../ui/live.js";
-import { badge, button, emptyState, field, form, input, select } from "../../ui/widgets.js";
-import { OPERATORS, PAGE_ROWS, buildQuery, condition, nextCursor, valuesOf } from "./query.js";
+import { badge, button, emptyState, field, form, input, pager, select } from "../../ui/widgets.js";
+import { OPERATORS, PAGE_ROWS, buildQuery, condition, nextCursor, valuesOf, withLiterals } from "./query.js";
 
 const LIVE_ROWS_MAX = 200_000; // a refresh may read the whole table, so larger ones start paused
+const SQL_ROWS = 100;
 
 /** @param {string | null} text @returns {unknown} */
 function parseJson(text) {
@@ -29,11 +30,13 @@ function parseJson(text) {
 function settingsInUrl() {
   const query = new URLSearchParams(location.search);
   const [filters, cursor] = [parseJson(query.get("where")), parseJson(query.get("after"))];
+  const page = Number(query.get("page"));
   return {
     index: query.get("index") ?? "",
     descending: query.has("desc"),
     filters: Array.isArray(filters) ? filters.filter((filter) => Array.isArray(filter) && filter.length === 3) : [],
     cursor: Array.isArray(cursor) || typeof cursor === "number" ? cursor : 0,
+    page: Number.isSafeInteger(page) && page > 1 ? page : cursor ? 2 : 1,
   };
 }
 
@@ -89,15 +92,15 @@ function filterForm(table, add) {
 /** @param {Table} table @param {Page} page */
 function drawRows(table, { settings, result, earlier }) {
   if (result.rows.length) {
-    return resultGrid(
-      `Rows of ${table.name}`,
-      result,
-      (row) => ({
+    return resultGrid(`Rows of ${table.name}`, result, {
+      skipped: (settings.page - 1) * PAGE_ROWS,
+      rowProps: (row) => ({
         "data-key": JSON.stringify(table.key.length ? valuesOf(result, row, table.key) : row),
         class: earlier?.has(JSON.stringify(row)) === false && "changed",
       }),
-      (row) => hasCalls(table) && h("a.row-calls", { href: rowUrl(table, valuesOf(result, row, table.key)) }, "calls"),
-    );
+      rowLink: (row) =>
+        hasCalls(table) && h("a.row-calls", { href: rowUrl(table, valuesOf(result, row, table.key)) }, "calls"),
+    });
   }
   if (settings.filters.length || settings.cursor)
     return emptyState("search", "No rows match", "Remove a filter, or go back to the first page.");
@@ -114,11 +117,12 @@ function drawRows(table, { settings, result, earlier }) {
 /** @param {Table} table @param {AbortSignal} signal */
 export function tableBrowser(table, signal) {
   let settings = settingsInUrl();
-  /** The cursors of earlier pages. @type {Cursor[]} */
-  let trail = [];
+  /** The cursors of the pages before this one. A link from elsewhere has none. @type {Cursor[]} */
+  let trail = history.state?.trail ?? [];
   /** @type {Page | undefined} */
   let last;
-  const chips = h("div.chips");
+  const [chips, sqlLink] = [h("div.chips"), h("a.button", icon("terminal"), "Open in SQL")];
+  const filters = filterForm(table, (filter) => change({ filters: [...settings.filters, filter] }));
   const isLive = h("input", { type: "checkbox", checked: Number(table.rows ?? 0) <= LIVE_ROWS_MAX });
 
   /** @returns {Promise<Page>} */
@@ -130,73 +134,80 @@ export function tableBrowser(table, signal) {
       const reader = await getJson("/v1/status", {}, signal);
       if (reader.ready && reader.epoch === previous.epoch) return { settings: own, result: previous };
     }
-    const { sql, params } = buildQuery(table, own, true);
+    const { sql, params } = buildQuery(table, own, PAGE_ROWS + 1);
     const earlier = previous && new Set(previous.rows.map((row) => JSON.stringify(row)));
     return (last = { settings: own, result: await runSql(sql, params, PAGE_ROWS, signal), earlier });
   }
 
   /** @param {Partial<Settings>} changes @param {Cursor[]} [earlierPages] */
   function change(changes, earlierPages = []) {
-    [settings, trail] = [{ ...settings, cursor: 0, ...changes }, earlierPages];
-    const { index, descending, filters, cursor } = settings;
-    remember({
-      index,
-      desc: descending ? 1 : null,
-      where: filters.length ? JSON.stringify(filters) : null,
-      after: cursor ? JSON.stringify(cursor) : null,
-    });
-    drawChips();
+    [settings, trail] = [{ ...settings, cursor: 0, page: 1, ...changes }, earlierPages];
+    const query = {
+      index: settings.index,
+      desc: settings.descending ? 1 : null,
+      where: settings.filters.length ? JSON.stringify(settings.filters) : null,
+      after: settings.cursor ? JSON.stringify(settings.cursor) : null,
+      page: settings.page > 1 ? settings.page : null,
+    };
+    remember(query, { trail });
+    drawSettings();
     view.reload();
   }
 
-  const drawChips = () =>
+  /** @param {Filter} filter */
+  function remove(filter) {
+    filters.querySelector("input")?.focus();
+    change({ filters: settings.filters.filter((other) => other !== filter) });
+  }
+
+  function drawSettings() {
     patch(
       chips,
       settings.filters.map((filter) =>
         h(
           "button.chip",
-          {
-            type: "button",
-            "aria-label": `Remove filter ${filter.join(" ")}`,
-            onclick: () => change({ filters: settings.filters.filter((other) => other !== filter) }),
-          },
+          { type: "button", "aria-label": `Remove filter ${filter.join(" ")}`, onclick: () => remove(filter) },
           filter.join(" "),
           icon("cross"),
         ),
       ),
     );
+    try {
+      sqlLink.href = href(["sql"], { q: withLiterals(buildQuery(table, settings, SQL_ROWS)) });
+    } catch {
+      sqlLink.removeAttribute("href"); // the address has an invalid filter, which `load` reports
+    }
+  }
 
   /** @param {Page} page */
   function draw(page) {
-    const {
-      result,
-      settings: { cursor },
-    } = page;
-    const previous = () => change({ cursor: trail.at(-1) ?? 0 }, trail.slice(0, -1));
+    const { result, settings: shown } = page;
+    // A disabled button would lose the focus.
+    /** @param {string} label @param {"left" | "right"} iconName @param {boolean} enabled @param {() => void} turn */
+    const pageButton = (label, iconName, enabled, turn) =>
+      button(label, iconName, () => enabled && shown === settings && turn(), {
+        class: "small",
+        "aria-disabled": String(!enabled),
+      });
+    const previous = () =>
+      change({ cursor: trail.at(-1) ?? (shown.page - 2) * PAGE_ROWS, page: shown.page - 1 }, trail.slice(0, -1));
     const next = () =>
-      page.settings === settings && change({ cursor: nextCursor(table, settings, result) }, [...trail, cursor]);
+      change({ cursor: nextCursor(table, shown, result), page: shown.page + 1 }, [...trail, shown.cursor]);
     return h(
       "div.card",
       { "data-key": "rows" },
-      drawRows(table, page),
-      h(
-        "footer",
-        h("span.muted", `${plural(result.rows.length, "row")} at epoch ${integer(result.epoch)}`),
+      pager(
+        `Page ${integer(shown.page)} · ${plural(result.rows.length, "row")} at epoch ${integer(result.epoch)}`,
         h("span", result.stale && badge("stale", "warn")),
-        h(
-          "div.actions",
-          button(trail.length || !cursor ? "Previous" : "First page", "left", previous, {
-            class: "small",
-            disabled: !cursor,
-          }),
-          button("Next", "right", next, { class: "small", disabled: !result.more }),
-        ),
+        pageButton("Previous", "left", shown.page > 1, previous),
+        pageButton("Next", "right", result.more, next),
       ),
+      h("div", { "data-key": JSON.stringify(shown) }, drawRows(table, page)), // other settings start at the top
     );
   }
 
   async function download() {
-    const { sql, params } = buildQuery(table, settings, false);
+    const { sql, params } = buildQuery(table, settings);
     await downloadCsv(sql, params, table.name, signal);
   }
 
@@ -214,29 +225,19 @@ export function tableBrowser(table, signal) {
     { onchange: () => change({ descending: direction.value !== "" }) },
   );
   const view = live({ signal, everyMs: 1500, load, draw, paused: () => !isLive.checked });
-  drawChips();
+  drawSettings();
   return h(
     "div.stack",
     h(
       "div.toolbar",
       h("h2.mono.grow", table.name, table.hidden && badge("hidden")),
       h("label.switch", isLive, "Live"),
-      h(
-        "a.button",
-        { href: href(["sql"], { q: `select * from ${table.name} limit 100` }) },
-        icon("terminal"),
-        "Open in SQL",
-      ),
+      sqlLink,
       button("Download CSV", "download", () =>
         download().catch((error) => signal.aborted || toast("bad", messageOf(error))),
       ),
     ),
-    h(
-      "div.toolbar",
-      filterForm(table, (filter) => change({ filters: [...settings.filters, filter] })),
-      field("Order", order),
-      field("Direction", direction),
-    ),
+    h("div.toolbar", filters, field("Order", order), field("Direction", direction)),
     chips,
     view.element,
   );

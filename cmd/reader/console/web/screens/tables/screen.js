@@ -46,7 +46,7 @@ export function tablesScreen({ args, signal }) {
     shownSchema = schema;
     browsing.abort();
     browsing = new AbortController();
-    if (table) history.replaceState(null, "", href(["tables", table.name]) + location.search);
+    if (table) history.replaceState(history.state, "", href(["tables", table.name]) + location.search);
     content.replaceChildren(
       table
         ? tableBrowser(table, browsing.signal)

@@ -18,18 +18,22 @@ const headersOf = (values) =>
     ),
   );
 
-/** @param {string} token @param {AbortSignal} signal */
-export async function loadCatalog(token, signal) {
+/** @typedef {{name: string, code?: string, methods: GatewayMethod[]}} Service */
+/** @typedef {{services: Service[], schemas: Record<string, JsonSchema>}} Catalog */
+
+/** @param {string} token @param {AbortSignal} signal @param {Catalog} [known] Is returned if nothing has been deployed since. @returns {Promise<Catalog>} */
+export async function loadCatalog(token, signal, known) {
   /** @param {string} path */
   const get = async (path) =>
     (await sendOk(PREFIX + path, { headers: headersOf({ "maroon-gateway-token": token }), signal })).json();
-  /** @type {[{services: {name: string, code?: string, methods: GatewayMethod[]}[]}, {components: {schemas: Record<string, JsonSchema>}}]} */
-  const [listed, openapi] = await Promise.all([get("/v1/services"), get("/v1/openapi.json")]);
+  /** @type {{services: Service[]}} */
+  const listed = await get("/v1/services");
   const services = listed.services
     .map((service) => ({ ...service, methods: service.methods.filter((method) => method.path && !method.watches) }))
     .filter((service) => service.methods.length)
     .sort((a, b) => Number(!a.code) - Number(!b.code) || a.name.localeCompare(b.name)); // built-in ones last
-  return { services, schemas: openapi.components.schemas };
+  if (known && JSON.stringify(known.services) === JSON.stringify(services)) return known;
+  return { services, schemas: (await get("/v1/openapi.json")).components.schemas };
 }
 
 /**

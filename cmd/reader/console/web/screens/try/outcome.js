@@ -4,7 +4,7 @@
 import { ApiError, errorOf, messageOf } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { readEvents } from "../../lib/events.js";
-import { capitalize, duration, integer, plural } from "../../lib/format.js";
+import { duration, integer, plural } from "../../lib/format.js";
 import { History } from "../../lib/history.js";
 import { sleep } from "../../lib/timing.js";
 import { callLink, logLine, rowChange } from "../../ui/data.js";
@@ -60,7 +60,7 @@ async function catchUp(history, epoch) {
     performance.now() < deadline;
     await sleep(150, history.signal)
   ) {
-    const error = await history.update().catch((failure) => capitalize(messageOf(failure)));
+    const error = await history.update().catch(messageOf);
     if (error || history.epoch >= BigInt(epoch)) return error || null;
   }
   return "The reader has not executed this call yet.";
@@ -89,11 +89,14 @@ async function followDurableCall(id, { token }, show, signal) {
   }
 }
 
-/** @param {Attempt} attempt @param {(content: Child) => void} show @param {AbortSignal} signal */
-export async function runCall(attempt, show, signal) {
+/**
+ * @param {Attempt} attempt @param {(content: Child) => void} show @param {AbortSignal} signal
+ * @param {() => void} onSettled Called once the request has got a response, or has failed.
+ */
+export async function runCall(attempt, show, signal, onSettled) {
   show(card("Response", skeleton()));
   const startMs = performance.now();
-  const response = await call(attempt, false, signal);
+  const response = await call(attempt, false, signal).finally(onSettled);
   if (!response.headers.has("maroon-relayed")) throw await errorOf(response);
   const [text, id, epoch] = [
     await response.text(),

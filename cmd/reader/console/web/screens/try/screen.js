@@ -1,12 +1,13 @@
 // The Try screen: /console/try/SERVICE/METHOD.
-/** @import { Child, GatewayMethod, Screen } from "../../types.js" */
+/** @import { Child, GatewayMethod, Live, Screen } from "../../types.js" */
+/** @import { Catalog } from "./gateway.js" */
 import { ApiError, messageOf, session } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
-import { capitalize, shortName } from "../../lib/format.js";
+import { shortName } from "../../lib/format.js";
 import { newNonce } from "../../lib/nodes.js";
 import { href } from "../../lib/router.js";
 import { act, copyText } from "../../ui/dialogs.js";
-import { errorState } from "../../ui/live.js";
+import { live } from "../../ui/live.js";
 import {
   button,
   card,
@@ -17,7 +18,6 @@ import {
   listLink,
   notice,
   pageHead,
-  skeleton,
   wordBadge,
 } from "../../ui/widgets.js";
 import { exampleRequest } from "./example.js";
@@ -63,6 +63,7 @@ function workbench(method, example, screenSignal) {
     ),
   );
   const watchControl = h("span");
+  const send = button("Send", "play", null, { type: "submit", class: "primary", title: "Ctrl+Enter" });
   const attempt = () => ({ method, body: body.value, token, key: key.value });
   let running = new AbortController();
   body.addEventListener("input", () => drafts.set(method.path, body.value));
@@ -85,10 +86,17 @@ function workbench(method, example, screenSignal) {
     /** @param {Child} content */
     const show = (content) => void (own === running && patch(outcome, content));
     drawWatchControl(run === runWatch);
-    await run(attempt(), show, own.signal).catch((error) =>
-      show(!own.signal.aborted && notice("bad", capitalize(messageOf(error)))),
+    await run(attempt(), show, own.signal, () => send.removeAttribute("aria-busy")).catch((error) =>
+      show(!own.signal.aborted && notice("bad", messageOf(error))),
     );
     if (own === running) drawWatchControl(false);
+  }
+
+  /** Aborting a request would not undo it, so a write waits for the response to the last one. */
+  async function write() {
+    if (send.hasAttribute("aria-busy")) return;
+    send.setAttribute("aria-busy", "true");
+    await start(runCall);
   }
 
   function reset() {
@@ -99,7 +107,7 @@ function workbench(method, example, screenSignal) {
   drawWatchControl(false);
   const request = form(
     "stack padded",
-    () => (isRead(method) ? start(runCall) : act(() => start(runCall))),
+    () => (isRead(method) ? start(runCall) : act(write)),
     h(
       "div.signature",
       h("strong", method.path?.slice(1)),
@@ -115,7 +123,7 @@ function workbench(method, example, screenSignal) {
       ),
     h(
       "div.actions",
-      button("Send", "play", null, { type: "submit", class: "primary", title: "Ctrl+Enter" }),
+      send,
       watchControl,
       button("Copy as curl", "copy", () => copyText(curlCommand(attempt()))),
       button("Reset", null, reset, { class: "plain" }),
@@ -124,48 +132,39 @@ function workbench(method, example, screenSignal) {
   return h("div.columns.top", card("Request", request, kindBadge(method)), outcome);
 }
 
-/** @param {Awaited<ReturnType<typeof loadCatalog>>} catalog @param {string[]} args @param {AbortSignal} signal */
-function drawCatalog({ services, schemas }, args, signal) {
-  if (!services.length) {
-    return h(
-      "div.card",
-      emptyState(
-        "box",
-        "No methods to call",
-        "Deploy an application first:",
-        h("code.command", "maroonctl app deploy FOLDER"),
-      ),
-    );
-  }
-  const methods = services.flatMap((service) => service.methods);
-  const chosen = args.length ? methods.find((method) => method.path === `/${args.join("/")}`) : methods[0];
-  return h(
-    "div.split",
-    h(
-      "nav.side",
-      { "aria-label": "Methods" },
-      services.map((service) => [
-        h("h2", service.name),
-        service.methods.map((method) =>
-          listLink(href(["try", service.name, method.name]), method === chosen, method.name, kindBadge(method)),
+/** @param {Catalog} catalog @param {GatewayMethod | undefined} chosen */
+const methodList = ({ services }, chosen) =>
+  services.length
+    ? h(
+        "nav.side",
+        { "aria-label": "Methods" },
+        services.map((service) => [
+          h("h2", service.name),
+          service.methods.map((method) =>
+            listLink(href(["try", service.name, method.name]), method === chosen, method.name, kindBadge(method)),
+          ),
+        ]),
+      )
+    : h(
+        "div.card",
+        emptyState(
+          "box",
+          "No methods to call",
+          "Deploy an application first:",
+          h("code.command", "maroonctl app deploy FOLDER"),
         ),
-      ]),
-    ),
-    chosen
-      ? workbench(chosen, exampleRequest(chosen.request, schemas), signal)
-      : h("div.card", emptyState("search", "No such method", `The gateway does not serve "${args.join("/")}".`)),
-  );
-}
+      );
 
 /** @param {ApiError} error @param {() => unknown} retry */
 const tokenPrompt = (error, retry) =>
   h(
     "div.card",
+    { "data-key": "token" },
     emptyState(
       "key",
       "The gateway needs a token",
       token
-        ? capitalize(error.message)
+        ? error.message
         : "Enter a credential that its auth-file accepts. The console never sends it the admin token.",
       form(
         "toolbar",
@@ -192,16 +191,62 @@ export function tryScreen({ args, signal }) {
       ),
     ];
   }
-  const content = h("div", skeleton());
+  const content = h("div");
+  let wanted = args.length ? `/${args.join("/")}` : undefined;
+  let [listToken, shownKey] = [token, ""]; // the list must not be requested with a token that is being typed
+  let working = new AbortController();
+  signal.addEventListener("abort", () => working.abort());
+  /** @type {Catalog | undefined} */
+  let known;
+
+  /** Keeps the content while its key stays the same. @param {string} key @param {() => HTMLElement} [build] */
+  function showContent(key, build) {
+    if (key === shownKey) return;
+    shownKey = key;
+    working.abort();
+    working = new AbortController();
+    content.replaceChildren(...(build ? [build()] : []));
+  }
+
   async function load() {
     try {
-      content.replaceChildren(drawCatalog(await loadCatalog(token, signal), args, signal));
+      return (known = await loadCatalog(listToken, signal, known));
     } catch (error) {
-      content.replaceChildren(
-        error instanceof ApiError && error.status === 401 ? tokenPrompt(error, load) : errorState(error, load),
-      );
+      if (error instanceof ApiError && error.status === 401) return error;
+      throw error;
     }
   }
-  load();
-  return [pageHead("Try", `Call a method through the gateway at ${session.gateway}`), content];
+
+  function useToken() {
+    listToken = token;
+    return list.refresh();
+  }
+
+  /** @param {Catalog | ApiError} catalog */
+  function draw(catalog) {
+    if (catalog instanceof ApiError) {
+      showContent("");
+      return tokenPrompt(catalog, useToken);
+    }
+    const methods = catalog.services.flatMap((service) => service.methods);
+    wanted ??= methods.at(0)?.path;
+    const chosen = methods.find((method) => method.path === wanted);
+    if (chosen) {
+      const example = exampleRequest(chosen.request, catalog.schemas);
+      showContent(JSON.stringify([chosen, example]), () => workbench(chosen, example, working.signal));
+    } else if (methods.length) {
+      const reason = `The gateway does not serve "${wanted?.slice(1)}".`;
+      showContent("missing", () => h("div.card", emptyState("search", "No such method", reason)));
+    } else {
+      showContent("");
+    }
+    return methodList(catalog, chosen);
+  }
+
+  /** @type {Live} */
+  const list = live({ signal, everyMs: 5000, load, draw, paused: (catalog) => catalog instanceof ApiError });
+  return [
+    pageHead("Try", `Call a method through the gateway at ${session.gateway}`),
+    h("div.split", list.element, content),
+  ];
 }
