@@ -561,7 +561,7 @@ await step(
     await stage("kill_nodes");
     await go("tables/shop_item");
     await see("are as of epoch", page.locator(".banner"));
-    await see(/vanilla.*stale/s);
+    await see(/stale.*vanilla/s, page.locator(".card"));
     await shot("stale");
     await link("Durable calls").click();
     await button("Try again").click();
