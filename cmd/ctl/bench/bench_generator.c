@@ -1,6 +1,7 @@
 #include "ctl/bench/bench_generator.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #include "common/decimal.h"
 
@@ -92,7 +93,7 @@ static uint64_t unit_us_of(const struct call *call) {
 }
 
 const char *bench_generator_parse(const char **text, struct bench_range allowed,
-                                  struct bench_source *source, struct bench_generator *ret) {
+                                  const struct bench_source *source, struct bench_generator *ret) {
     struct call call;
     if (!read_call(text, &call))
         return "has invalid arguments; write at most two integers, as in $random(1,100)";
@@ -104,14 +105,13 @@ const char *bench_generator_parse(const char **text, struct bench_range allowed,
                                : read_range(&call, 0, allowed, &ret->range);
     }
     if (is_named(&call, "sequence")) {
-        const char *problem = read_range(&call, 1, allowed, &ret->range);
         ret->kind = BENCH_GENERATOR_SEQUENCE;
-        ret->next = ret->range.first;
-        return problem;
+        ret->position = 0;
+        return read_range(&call, 1, allowed, &ret->range);
     }
     if (is_named(&call, "run")) {
         ret->kind = BENCH_GENERATOR_RANDOM;
-        ret->range.first = ret->range.last = bench_source_draw(source, allowed.last);
+        ret->range.first = ret->range.last = source->run;
         return call.count ? "takes no arguments" : NULL;
     }
     const uint64_t unit_us = unit_us_of(&call);
@@ -144,9 +144,12 @@ uint64_t bench_generator_number(struct bench_generator *generator, struct bench_
         return source->now_us / generator->unit_us;
     if (generator->kind == BENCH_GENERATOR_RANDOM)
         return range->first + bench_source_draw(source, range->last - range->first);
-    const uint64_t number = generator->next;
-    generator->next = number == range->last ? range->first : number + 1;
-    return number;
+
+    const uint64_t position = MAX(generator->position, source->sequence_start);
+    const uint64_t last_position = range->last - range->first;
+    generator->position = position + 1;
+    source->sequence_end = MAX(source->sequence_end, generator->position);
+    return range->first + (position <= last_position ? position : position % (last_position + 1));
 }
 
 static void append_decimal(struct buffer *out, uint64_t bits, bool is_signed) {

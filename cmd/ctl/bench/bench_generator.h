@@ -13,6 +13,9 @@
 struct bench_source {
     uint64_t random; /* starts as the seed */
     uint64_t now_us; /* since 1970 */
+    uint32_t run;    /* the value of $run; at most INT32_MAX, so that it fits every integer field */
+    /* A sequence skips the positions below `sequence_start`, and raises `sequence_end` beyond those that it uses. */
+    uint64_t sequence_start, sequence_end;
 };
 
 /* Both ends are included. If `is_signed`, they are int64_t values. */
@@ -33,7 +36,7 @@ struct bench_generator {
     enum bench_generator_kind kind;
     struct bench_range range; /* of a number */
     union {
-        uint64_t next;         /* SEQUENCE */
+        uint64_t position;     /* SEQUENCE: of the next value, from 0 */
         uint64_t unit_us;      /* NOW */
         uint64_t length_bytes; /* TEXT, BYTES */
     };
@@ -42,7 +45,7 @@ struct bench_generator {
 /* Parses the generator after a `$`, and advances `*text` past it. Its numbers must be within `allowed`,
  * which also supplies omitted bounds. Returns NULL, or the reason for refusing it. */
 const char *bench_generator_parse(const char **text, struct bench_range allowed,
-                                  struct bench_source *source, struct bench_generator *ret);
+                                  const struct bench_source *source, struct bench_generator *ret);
 
 static inline bool bench_generator_is_number(const struct bench_generator *generator) {
     return generator->kind != BENCH_GENERATOR_TEXT && generator->kind != BENCH_GENERATOR_BYTES;

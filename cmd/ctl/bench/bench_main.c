@@ -134,7 +134,9 @@ static bool prepare_run(struct bench *bench) {
 
     char error[TRANSCODE_TEXT_BYTES];
     const ProtobufCMessageDescriptor *type = bench->method.descriptor->input;
-    const struct bench_source source = {(uint64_t)job->seed, clock_read_us(CLOCK_REALTIME)};
+    const struct bench_source source = {.random = (uint64_t)job->seed,
+                                        .now_us = clock_read_us(CLOCK_REALTIME),
+                                        .run = 1 + arc4random_uniform(INT32_MAX)};
     run->template = bench_template_open(type, buffer_text(&bench->template_json),
                                         bench->template_json.length_bytes, source, error);
     if (!run->template)

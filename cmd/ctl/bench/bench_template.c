@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/decimal.h"
 #include "ctl/ctl.h"
@@ -33,6 +34,7 @@ struct node {
     enum node_kind kind;
     struct node *children, *last_child, *next;
     uint64_t count;
+    uint64_t sequence_end; /* of a choice, as in bench_source */
     struct buffer bytes;
     struct bench_generator generator;
     struct field field;
@@ -67,15 +69,8 @@ static bool encode_value(struct take *take, struct field field, struct token *va
 static bool emit(struct bench_template *template, struct node *node);
 
 static bool emit_children(struct bench_template *template, struct node *node) {
-    for (struct node *child = node->children; child; child = child->next)
+    for (struct node *child = node->children; child; child = child->next) {
         if (!emit(template, child))
-            return false;
-    return true;
-}
-
-static bool emit_list(struct bench_template *template, struct node *node) {
-    for (uint64_t i = 0; i < node->count; i++) {
-        if (!emit_children(template, node))
             return false;
         const size_t length_bytes = template->take.out.length_bytes;
         if (length_bytes > BENCH_REQUEST_MAX_BYTES) {
@@ -91,12 +86,28 @@ static bool emit_list(struct bench_template *template, struct node *node) {
     return true;
 }
 
+static bool emit_list(struct bench_template *template, struct node *node) {
+    for (uint64_t i = 0; i < node->count; i++)
+        if (!emit_children(template, node))
+            return false;
+    return true;
+}
+
+/* The sequences of the chosen alternative continue after those of all alternatives so far. */
 static bool emit_choice(struct bench_template *template, struct node *node) {
+    struct bench_source *source = &template->source;
     struct node *chosen = node->children;
-    for (uint64_t i = bench_source_draw(&template->source, node->count - 1); chosen && i > 0; i--)
+    for (uint64_t i = bench_source_draw(source, node->count - 1); chosen && i > 0; i--)
         chosen = chosen->next;
     assert(chosen);
-    return emit_children(template, chosen);
+
+    const uint64_t outer_start = source->sequence_start, outer_end = source->sequence_end;
+    source->sequence_start = source->sequence_end = MAX(outer_start, node->sequence_end);
+    const bool is_valid = emit_children(template, chosen);
+    node->sequence_end = source->sequence_end;
+    source->sequence_start = outer_start;
+    source->sequence_end = MAX(outer_end, node->sequence_end);
+    return is_valid;
 }
 
 static void emit_integer(struct buffer *out, struct field field, uint64_t number) {

@@ -12,13 +12,13 @@
 
 struct bench_template;
 
-/* Returns NULL for an invalid template. Equal seeds and times give equal requests. */
+/* Returns NULL for an invalid template. Equal sources and times give equal requests. */
 struct bench_template *bench_template_open(const ProtobufCMessageDescriptor *type, const char *json,
                                            size_t json_bytes, struct bench_source source,
                                            char ret_error[TRANSCODE_TEXT_BYTES]);
 void bench_template_close(struct bench_template *template);
 
-/* Has `poll` called every few microseconds while a long list is generated, so that the caller can
+/* Has `poll` called every few microseconds while a long request is generated, so that the caller can
  * receive results meanwhile. It must not use the template. */
 void bench_template_set_poll(struct bench_template *template, void (*poll)(void *context),
                              void *context);

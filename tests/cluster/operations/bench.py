@@ -155,6 +155,10 @@ class Local:
         assert re.search(r"^5 .*<1>.*\n4 .*<2>", output, re.M) and "\x1b" not in output, output
         assert "desk.v1.Desk/Echo" in "".join(xml.etree.ElementTree.parse(plot).getroot().itertext())
 
+        seeded = ("desk.v1.Desk.Echo", "--role", "staff", "--count", 1, "--seed", 7, "--request", '{"text": "$random $run $run"}')
+        first, second = (bench(*seeded)["responses"][0]["response"]["text"].split() for _ in range(2))
+        assert first[0] == second[0] and first[1] == first[2] != second[1], (first, second)
+
     def test_bad_input(self):
         before = total()
         for words, hint in ((["Depsit"], "bank.v1.Bank/Deposit"), (["Deposit", "--request", '{"acount": 1}'], '"acount": is unknown'),

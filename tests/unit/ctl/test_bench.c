@@ -14,6 +14,7 @@
 #include "transcode/plan.h"
 
 #define NOW_US UINT64_C(1767225600123456)
+#define RUN 2147483647
 #define MS UINT64_C(1000000)
 
 extern const unsigned char bench_set[];
@@ -34,7 +35,8 @@ static const char *quoted(const char *text) {
 
 static struct bench_template *try_open(const char *text, uint64_t seed) {
     const char *json = quoted(text);
-    return bench_template_open(type, json, strlen(json), (struct bench_source){seed, NOW_US},
+    return bench_template_open(type, json, strlen(json),
+                               (struct bench_source){.random = seed, .now_us = NOW_US, .run = RUN},
                                error);
 }
 
@@ -89,6 +91,8 @@ static void test_generators_encode_like_the_gateway(void **state) {
         {"{'counts':{'a$sequence':'$sequence(4)','b':2},'wrapped':'$sequence(6)'}",
          "{'counts':{'a1':4,'b':2},'wrapped':6}"},
         {"{'left':null,'right':{'$choice':[{'u32':'$sequence'}]}}", "{'right':{'u32':1}}"},
+        {"{'u32':'$run','u64':'$run','i32':'$run','name':'a-$run'}",
+         "{'u32':2147483647,'u64':2147483647,'i32':2147483647,'name':'a-2147483647'}"},
         {"{'$choice':[{'u32':3}]}", "{'u32':3}"}};
     for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
         struct bench_template *template = open_template(CASES[i][0], 1);
@@ -104,6 +108,50 @@ static void test_sequences_continue_and_wrap(void **state) {
     expect_next(template, "{'u32':5,'u64':1}");
     expect_next(template, "{'u32':6,'u64':2}");
     expect_next(template, "{'u32':5,'u64':3}");
+    bench_template_close(template);
+}
+
+/* Marks the number in this field as seen. */
+static void expect_new(const json_t *message, const char *field, bool *seen, size_t count) {
+    const json_int_t number = json_integer_value(json_object_get(message, field));
+    assert_in_range(number, 0, count - 1);
+    assert_false(number > 0 && seen[number]);
+    seen[number] = true;
+}
+
+static void test_alternatives_continue_one_sequence(void **state) {
+    (void)state;
+    struct bench_template *template = open_template(
+        "{'f32':'$sequence','right':{'$choice':[{'u32':'$sequence','i32':'$sequence'},{},"
+        "{'items':{'$repeat':3,'of':{'$choice':[{'u32':'$sequence'},{'u32':'$sequence'}]}}}]}}",
+        1);
+    bool seen[601] = {};
+    size_t count = 0;
+    for (int i = 1; i <= 200; i++) {
+        json_t *json = next_json(template);
+        const json_t *right = json_object_get(json, "right"),
+                     *items = json_object_get(right, "items");
+        const json_int_t own = json_integer_value(json_object_get(right, "u32"));
+        assert_int_equal(json_integer_value(json_object_get(json, "f32")), i);
+        assert_int_equal(json_integer_value(json_object_get(right, "i32")), own);
+        count += (own > 0) + json_array_size(items);
+        expect_new(right, "u32", seen, count + 1);
+        for (size_t k = 0; k < json_array_size(items); k++)
+            expect_new(json_array_get(items, k), "u32", seen, count + 1);
+        json_decref(json);
+    }
+    assert_true(count > 200);
+    bench_template_close(template);
+}
+
+static void test_a_request_stops_at_the_limit(void **state) {
+    (void)state;
+    struct bench_template *template =
+        open_template("{'blob':'$bytes(3000000)$bytes(3000000)$bytes(3000000)','name':'$text("
+                      "3000000)$text(3000000)$text(3000000)'}",
+                      1);
+    assert_non_null(strstr(bench_template_next(template, NOW_US, &request), "more than 4194304"));
+    assert_true(request.length_bytes < (size_t)2 * BENCH_REQUEST_MAX_BYTES);
     bench_template_close(template);
 }
 
@@ -131,20 +179,16 @@ static void test_random_values_cover_their_range(void **state) {
     bench_template_close(template);
 }
 
-static bool have_equal(const json_t *a, const json_t *b, const char *field) {
-    return json_equal(json_object_get(a, field), json_object_get(b, field));
-}
-
 static void test_only_the_seed_repeats_values(void **state) {
     (void)state;
-    static const char TEXT[] = "{'u64':'$run','idLow':'$random'}";
+    static const char TEXT[] = "{'idLow':'$random'}";
     struct bench_template *templates[] = {open_template(TEXT, 1), open_template(TEXT, 1),
                                           open_template(TEXT, 2)};
     json_t *first = next_json(templates[0]), *second = next_json(templates[0]);
     json_t *same_seed = next_json(templates[1]), *other_seed = next_json(templates[2]);
     assert_true(json_equal(first, same_seed));
-    assert_true(have_equal(first, second, "u64") && !have_equal(first, second, "idLow"));
-    assert_true(!have_equal(first, other_seed, "u64") && !have_equal(first, other_seed, "idLow"));
+    assert_true(!json_equal(first, second));
+    assert_true(!json_equal(first, other_seed));
     json_decref(json_pack("[oooo]", first, second, same_seed, other_seed));
     for (int i = 0; i < 3; i++)
         bench_template_close(templates[i]);
@@ -277,6 +321,8 @@ int main(void) {
     type = descriptors_message(descriptors, "bench.v1.Request");
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_generators_encode_like_the_gateway),
                                        cmocka_unit_test(test_sequences_continue_and_wrap),
+                                       cmocka_unit_test(test_alternatives_continue_one_sequence),
+                                       cmocka_unit_test(test_a_request_stops_at_the_limit),
                                        cmocka_unit_test(test_random_values_cover_their_range),
                                        cmocka_unit_test(test_only_the_seed_repeats_values),
                                        cmocka_unit_test(test_a_full_batch_polls_meanwhile),
