@@ -58,7 +58,8 @@ struct ctl_options {
     const char *at, *request;                          /* task repair; NULL: not given */
     const char *reader;                                /* sql; NULL: not given */
     const char *lang;                                  /* app new, app example; NULL: not given */
-    const char *out;                                   /* app client; NULL: not given */
+    const char *out, *prefix;                          /* app client; NULL: not given */
+    char import_paths[CTL_LIST_BYTES];                 /* app client */
     const char *step;                                  /* cert rotate; NULL: not given */
     uint64_t days;                                     /* cert issue; 0: not given */
     char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue, init */

@@ -309,6 +309,13 @@ static bool locate_schema(const char *path, char ret_directory[APP_PATH_BYTES],
     return true;
 }
 
+#define PREFIX_MAX_BYTES 63
+
+static bool is_prefix(const char *text) {
+    const size_t length = strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789_");
+    return *text >= 'a' && text[length] == '\0' && length <= PREFIX_MAX_BYTES;
+}
+
 int ctl_app_client(const struct ctl_options *options) {
     char directory[APP_PATH_BYTES], name[APP_TARGET_BYTES];
     const struct app_language *language = app_language_named(options->lang ? options->lang : "c");
@@ -325,8 +332,16 @@ int ctl_app_client(const struct ctl_options *options) {
               stderr);
         return 2;
     }
+    if (options->prefix && !is_prefix(options->prefix)) {
+        fprintf(stderr,
+                "maroonctl: invalid --prefix `%s`; use at most %d lowercase letters, digits and "
+                "underscores, and start with a letter\n",
+                options->prefix, PREFIX_MAX_BYTES);
+        return 2;
+    }
+    const struct app_client_options client = {options->out, options->prefix, options->import_paths};
     return !(locate_schema(argument(options, 0, "."), directory, name) &&
-             app_generate_client(language, directory, name, options->out));
+             app_generate_client(language, directory, name, &client));
 }
 
 int ctl_app_wasm(const struct ctl_options *options) {

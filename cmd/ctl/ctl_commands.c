@@ -129,9 +129,14 @@ const struct ctl_command ctl_commands[] = {
                     "directory), or for a `.proto` file. The application may be in any language. "
                     "The client calls the nodes through libmaroon, without a gateway.",
      .examples = {"app client ledger --out gen",
-                  "app client ledger.proto --lang rust --out src/ledger"},
+                  "app client ledger.proto --lang rust --out src/ledger",
+                  "app client proto/pay/v2/pay.proto --import-path proto --prefix pay2 --out gen"},
      .flags = {{"--lang", "The client's language, `c` or `rust`. The default is `c`."},
-               {"--out", "The directory for the generated files. This flag is required."}},
+               {"--out", "The directory for the generated files. This flag is required."},
+               {"--prefix", "Use NAME instead of the application's name for the generated file, "
+                            "and at the start of the names in C."},
+               {"--import-path", "Also search these directories for imports, after the schema's "
+                                 "directory and before the current one."}},
      .takes_paths = true,
      .run = ctl_app_client},
     {.name = "app generate",

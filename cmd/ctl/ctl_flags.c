@@ -45,6 +45,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--ignore", ignore, LIST), .value = "NAME,...",
      .text = "Accept differences in a field, table or method, named as in the report. "
              "`METHOD:FIELD` combines both."},
+    {OWN("--import-path", import_paths, LIST), .value = "DIR,..."},
     {OWN("--keep", keep, DECIMAL), .value = "N"},
     {OWN("--key", key, TEXT), .value = "KEY"},
     {OWN("--lang", lang, TEXT), .value = "LANGUAGE", .choices = "ts rust c"},
@@ -55,6 +56,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Select calls that have not changed for this long, such as 90s, 10m, 2h or 3d."},
     {OWN("--out", out, TEXT), .value = "DIR"},
     {OWN("--ports", fabric.ports, TEXT), .value = "PORT,..."},
+    {OWN("--prefix", prefix, TEXT), .value = "NAME"},
     {OWN("--vlan", fabric.vlan, TEXT), .value = "ID"},
     {OWN("--prefer-zone", prefer_zone, TEXT), .value = "ZONE"},
     {OWN("--quorum", quorum, DECIMAL), .value = "K",

@@ -70,6 +70,16 @@ static const struct language {
     {"lang=ts", .write = plugin_write_typescript},
 };
 
+/* Cuts ",prefix=NAME" off the parameter, and returns NAME or NULL. maroonctl has checked it. */
+static const char *take_prefix(char *parameter) {
+    static const char KEY[] = ",prefix=";
+    char *key = parameter != NULL ? strstr(parameter, KEY) : NULL;
+    if (key == NULL)
+        return NULL;
+    *key = '\0';
+    return key + strlen(KEY);
+}
+
 static const struct language *find_language(const char *parameter) {
     if (parameter == NULL || strncmp(parameter, "lang=", 5) != 0)
         return &LANGUAGES[0];
@@ -310,6 +320,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         free(report.files);
         return;
     }
+    const char *prefix = take_prefix(request->parameter);
     const struct language *language = find_language(request->parameter);
     if (language == NULL) {
         answer->error = plugin_must(strdup("unknown language: use lang=c, lang=rust or lang=ts"));
@@ -339,7 +350,10 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         /* The warnings so far are for the application's author. */
         if (language->is_client && !report.failed)
             free(plugin_report_finish(&report));
-        language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
+        char name[SCHEMA_NAME_BYTES];
+        schema_snake(schema->name, name);
+        language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer,
+                                                prefix != NULL ? prefix : name});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */
     char *diagnostics = plugin_report_finish(&report);

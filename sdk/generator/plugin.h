@@ -68,6 +68,7 @@ struct plugin_output {
     size_t set_bytes;
     struct plugin_report *report;
     Schema__PluginAnswer *answer;
+    const char *prefix; /* of a client's file and C names; the application's name by default */
 };
 /* `name` is relative to the output directory. Takes `content`, which is from malloc. */
 void plugin_add_file(struct plugin_output *output, const char *name, char *content);

@@ -38,14 +38,17 @@ static const char *const AS_PARAMETER[] = {"@(?(u)int@(32|64)_t|ret_row)"};
 static const char *const UNPORTABLE[] = {
     "@(static_assert|thread_local|typeof_unqual|errno|__*__|?(U)INT*_WIDTH|SIZE_WIDTH)"};
 
-/* Keywords of C++, and macros and functions of the C library that a schema could plausibly spell. */
+/* Keywords of C++, and macros and functions of the C library that a schema could plausibly spell.
+ * A field needs this list. For any other name that it lacks, the client can be given another prefix. */
 static const char *const IN_CLIENTS[] = {
     "@(and|and_eq|bitand|bitor|catch|char@(8|16|32)_t|class|co_@(await|return|yield)|compl|"
     "concept)",
     "@(const@(eval|init)|decltype|delete|explicit|export|friend|mutable|namespace|new|noexcept|"
     "not)",
     "@(not_eq|operator|or|or_eq|private|protected|public|requires|template|this|throw|try|typeid)",
-    "@(typename|using|virtual|xor|xor_eq|@(const|dynamic|reinterpret|static)_cast)",
+    "@(typename|using|virtual|xor|xor_eq|@(const|dynamic|reinterpret|static)_cast|contract_assert)",
+    "@(si_@(pid|uid|status|value|int|ptr|addr|band|fd|?(s|u)time|timerid|overrun)|sa_sigaction)",
+    "@(sigev_notify_@(function|attributes)|s6_addr?(16|32)|d_fileno|math_errhandling)",
     "@(std@(in|out|err)|complex|imaginary|noreturn|st_[acm]time|sa_handler|h_addr|h_errno|EOF|I)",
     "@(timer_@(create|delete)|@(sem|shm|mq)_@(open|close|init|post|wait|send|receive|unlink))",
     "@(EXIT_@(SUCCESS|FAILURE)|SEEK_@(SET|END)|LOCK_@(READ|WRITE)|LOG_@(INFO|DEBUG|WARNING))"};

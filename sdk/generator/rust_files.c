@@ -107,9 +107,7 @@ static void close_writer(struct rust *rust) {
 
 void plugin_write_rust_client(struct plugin_output *output) {
     struct rust rust = open_writer(output, true);
-    char name[SCHEMA_NAME_BYTES];
-    schema_snake(output->schema->name, name);
-    add_file(&rust, output, rust_format(&rust, "%s_client.rs", name), write_client);
+    add_file(&rust, output, rust_format(&rust, "%s_client.rs", output->prefix), write_client);
     close_writer(&rust);
 }
 

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/buffer.h"
 #include "common/io.h"
 #include "ctl/app/app_admin.h"
 #include "ctl/app/app_process.h"
@@ -187,9 +188,33 @@ static bool same_content(const char *first_path, const char *second_path) {
     return same;
 }
 
+/* Returns "" if the file is empty or cannot be read. */
+static void read_first_line(const char *path, char ret_line[LONG_PATH_BYTES]) {
+    FILE *file = fopen(path, "re");
+    if (!file || !fgets(ret_line, LONG_PATH_BYTES, file))
+        *ret_line = '\0';
+    ret_line[strcspn(ret_line, "\r\n")] = '\0';
+    if (file)
+        (void)fclose(file);
+}
+
+/* The first line of a client names its package. Several packages can have the same file name. */
+static bool may_replace_client(const char *fresh, const char *existing) {
+    char fresh_line[LONG_PATH_BYTES], existing_line[LONG_PATH_BYTES];
+    read_first_line(fresh, fresh_line);
+    read_first_line(existing, existing_line);
+    if (!*existing_line || !strcmp(fresh_line, existing_line))
+        return true;
+    fprintf(stderr,
+            "maroonctl: %s exists, and is not a client of this package; choose another name with "
+            "--prefix, or delete the file\n",
+            existing);
+    return false;
+}
+
 /* Moves the files that differ from `from` to `to`, and removes `from`. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the generated tree */
-static bool merge_tree(const char *from, const char *to) {
+static bool merge_tree(const char *from, const char *to, bool is_client) {
     DIR *entries = opendir(from);
     bool merged = entries && (!mkdir(to, 0777) || errno == EEXIST);
     if (!merged)
@@ -202,7 +227,9 @@ static bool merge_tree(const char *from, const char *to) {
         snprintf(source, sizeof source, "%s/%s", from, entry->d_name);
         snprintf(target, sizeof target, "%s/%s", to, entry->d_name);
         if (!stat(source, &status) && S_ISDIR(status.st_mode)) {
-            merged &= merge_tree(source, target);
+            merged &= merge_tree(source, target, is_client);
+        } else if (is_client && !may_replace_client(source, target)) {
+            merged = false;
         } else if (!same_content(source, target) && rename(source, target)) {
             fprintf(stderr, "maroonctl: %s: %s\n", target, strerror(errno));
             merged = false;
@@ -215,45 +242,86 @@ static bool merge_tree(const char *from, const char *to) {
     return merged;
 }
 
-/* Creates `target`, and merges into it what the plug-in writes for `--maroon_opt=lang=VARIANT`. The
- * files are first written below `scratch`, which must be on the same file system. */
-static bool generate(const char *variant, const char *directory, const char *name,
-                     const char *target, const char *scratch) {
+struct generation {
+    const char *variant;     /* the plug-in's parameter, after `lang=` */
+    const char *import_path; /* as for protoc, which runs in the schema's directory */
+    const char *target;
+    const char *scratch; /* the files are first written below it, on the same file system */
+    bool is_client;
+};
+
+/* Creates the target, and merges into it what the plug-in writes. */
+static bool generate(const char *directory, const char *name, const struct generation *job) {
     /* $APP_PROTOC holds quoted options, as for a Makefile. */
     static char PROTOC[] = "eval \"protoc $APP_PROTOC\" "
-                           "'-I. --maroon_out=lang=\"$0\":\"$1\" \"$2.proto\"'";
+                           "'-I\"$3\" --maroon_out=lang=\"$0\":\"$1\" \"$2.proto\"'";
     char fresh[LONG_PATH_BYTES];
     if (!app_require("protoc", "run `apt install protobuf-compiler libprotobuf-dev`"))
         return false;
     app_export_paths();
-    const char *make_target[] = {"mkdir", "-p", "--", target, NULL};
+    const char *make_target[] = {"mkdir", "-p", "--", job->target, NULL};
     if (!app_run((char *const *)(uintptr_t)make_target))
         return false;
 
-    snprintf(fresh, sizeof fresh, "%s/.generated.XXXXXX", scratch);
+    snprintf(fresh, sizeof fresh, "%s/.generated.XXXXXX", job->scratch);
     char *absolute = mkdtemp(fresh) ? realpath(fresh, NULL) : NULL;
     if (!absolute) {
-        fprintf(stderr, "maroonctl: cannot write to %s: %s\n", scratch, strerror(errno));
+        fprintf(stderr, "maroonctl: cannot write to %s: %s\n", job->scratch, strerror(errno));
         return false;
     }
-    const char *arguments[] = {"sh", "-c", PROTOC, variant, absolute, name, NULL};
+    const char *arguments[] = {"sh",     "-c", PROTOC,           job->variant,
+                               absolute, name, job->import_path, NULL};
     bool generated = app_build_step(directory, (char *const *)(uintptr_t)arguments);
     free(absolute);
-    return merge_tree(fresh, target) && generated;
+    return merge_tree(fresh, job->target, job->is_client) && generated;
 }
 
 bool app_generate(const struct app_language *language, const char *directory, const char *name,
                   const char *output) {
     char target[LONG_PATH_BYTES];
     snprintf(target, sizeof target, "%s/%s", directory, output);
-    return generate(language->name, directory, name, target, directory);
+    return generate(
+        directory, name,
+        &(struct generation){
+            .variant = language->name, .import_path = ".", .target = target, .scratch = directory});
+}
+
+static bool add_import_directory(struct buffer *import_path, const char *directory) {
+    char *absolute = realpath(directory, NULL);
+    if (!absolute) {
+        fprintf(stderr, "maroonctl: cannot search `%s` for imports: %s\n", directory,
+                strerror(errno));
+        return false;
+    }
+    buffer_add_text(import_path, ":");
+    buffer_add_text(import_path, absolute);
+    free(absolute);
+    return true;
 }
 
 bool app_generate_client(const struct app_language *language, const char *directory,
-                         const char *name, const char *output) {
+                         const char *name, const struct app_client_options *options) {
     char variant[APP_TARGET_BYTES];
-    snprintf(variant, sizeof variant, "%s-client", language->name);
-    return generate(variant, directory, name, output, output);
+    snprintf(variant, sizeof variant, "%s-client%s%s", language->name,
+             options->prefix ? ",prefix=" : "", options->prefix ? options->prefix : "");
+
+    struct buffer import_path = {0};
+    char *list = ctl_must(strdup(options->import_paths));
+    bool succeeded = true;
+    buffer_add_text(&import_path, ".");
+    for (char *rest, *one = strtok_r(list, ",", &rest); one; one = strtok_r(NULL, ",", &rest))
+        succeeded &= add_import_directory(&import_path, one);
+    free(list);
+
+    succeeded = succeeded && add_import_directory(&import_path, ".") &&
+                generate(directory, name,
+                         &(struct generation){.variant = variant,
+                                              .import_path = buffer_text(&import_path),
+                                              .target = options->output,
+                                              .scratch = options->output,
+                                              .is_client = true});
+    buffer_free(&import_path);
+    return succeeded;
 }
 
 /* ---- the module ---- */

@@ -73,9 +73,16 @@ bool app_find_schema(const char *directory, char ret_name[APP_TARGET_BYTES]);
 bool app_generate(const struct app_language *language, const char *directory, const char *name,
                   const char *output);
 
-/* The same for the application's client. `output` is relative to the current directory. */
+/* Paths are relative to the current directory. */
+struct app_client_options {
+    const char *output;
+    const char *prefix;       /* NULL: the application's name */
+    const char *import_paths; /* separated by commas; the current directory follows them */
+};
+
+/* The same for the application's client. It replaces only a client of the same package. */
 bool app_generate_client(const struct app_language *language, const char *directory,
-                         const char *name, const char *output);
+                         const char *name, const struct app_client_options *options);
 
 /* Whether $PATH has the program. If not, prints "maroonctl: cannot find PROGRAM; ADVICE". */
 bool app_require(const char *program, const char *advice);
