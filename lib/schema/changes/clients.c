@@ -115,9 +115,11 @@ static const char *field_breaks(const struct schema_field *a, const struct schem
         return NULL; /* JSON may give a 64-bit integer as a number or as a string */
     if (json_form(changes_kind(a)) != json_form(changes_kind(n)))
         return "it looks different in JSON";
-    return request || changes_holds_numbers(a, n)
-               ? NULL
-               : "responses may have numbers that clients misread";
+    if (request)
+        return NULL;
+    if (!changes_holds_numbers(a, n))
+        return "responses may have numbers that clients misread";
+    return changes_holds_lengths(a, n) ? NULL : "generated C clients cannot decode longer ones";
 }
 
 /* The field's json_name, which defaults to its name in lowerCamelCase. */

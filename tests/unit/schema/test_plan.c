@@ -46,11 +46,11 @@ static void fill_sizes(struct schema_plan_basis *basis) {
 /* Returns the plan's marks. */
 static uint32_t check(const struct schema *stored, const struct schema *active,
                       const struct schema *next, const char *wanted) {
-    struct schema_plan_basis basis = {.active = active,
-                                      .stored = stored,
-                                      .versions =
-                                          &(struct schema_plan_version){active, 1, 0, false},
-                                      .version_count = active != NULL};
+    struct schema_plan_basis basis = {
+        .active = active,
+        .stored = stored,
+        .versions = &(struct schema_plan_version){.schema = active, .number = 1},
+        .version_count = active != NULL};
     char *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
@@ -96,7 +96,7 @@ static void first_version(void **state) {
     schema_close(first);
 }
 
-static void additions_are_fine(void **state) {
+static void additions_need_no_flag(void **state) {
     (void)state;
     struct schema *first = open_set(0), *second = open_set(1);
     assert_int_equal(
@@ -115,9 +115,11 @@ static void additions_are_fine(void **state) {
               "  Product     rows move                          412,002 rows, in the background\n"
               "  Product     32 -> 56 bytes per row             56 in the state, 0 in indexes\n"
               "  state       100.6 MiB -> 160.3 MiB of 1.0 GiB\n"
+              "! Line        sku string 16 -> string 32         generated C clients cannot decode "
+              "longer ones\n"
               "  Shop.Cancel + method\n"
-              "  clients     old ones keep working\n"),
-        0);
+              "  clients     those that use what is marked get errors\n"),
+        SCHEMA_BREAKS_CLIENTS);
     schema_close(first);
     schema_close(second);
 }
@@ -208,7 +210,7 @@ static void durable_methods(void **state) {
 
 int main(int argument_count, char **arguments) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(first_version),   cmocka_unit_test(additions_are_fine),
+        cmocka_unit_test(first_version),   cmocka_unit_test(additions_need_no_flag),
         cmocka_unit_test(clients_break),   cmocka_unit_test(a_used_number_is_refused),
         cmocka_unit_test(durable_methods),
     };

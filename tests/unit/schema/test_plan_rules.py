@@ -509,9 +509,8 @@ class Rules(unittest.TestCase):
     def test_child_responses(self):
         first = "uint32 a = 1; string<8> b = 2;"
         for after, line in (("uint32 a = 1;", "- b .*no longer get it"), ("uint32 a = 1; string<9> b = 2;", "string 9 .*does not fit")):
-            marks = 0 if "b = 2" in after else CLIENTS
-            self.check_8(marks | WAITING, line + ".*2 calls", version("+2", reply=first), version(reply=after))
-            self.check_8(marks, "clients", version(2, reply=first), version(reply=after))
+            self.check_8(CLIENTS | WAITING, line + ".*2 calls", version("+2", reply=first), version(reply=after))
+            self.check_8(CLIENTS, "clients", version(2, reply=first), version(reply=after))
         self.check_8(0, "keep working", version("+2", reply=first), version(reply=first + "bool c = 3;"))
 
     def test_clients_of_spans(self):
@@ -530,6 +529,9 @@ class Rules(unittest.TestCase):
             """None: Buy does not exist."""
             options = "".join("option (maroon.internal) = true;" if rule == "-" else f'option (maroon.allow) = "{rule}";'
                               for rule in (rules or "").split())
+                ("reply", "string<8> a = 1;", "string a = 1;", "string 8 -> string generated C clients cannot decode"),
+                ("reply", "Part[2] a = 1;", "Part[3] a = 1;", "Part x 2 -> Part x 3 generated C clients cannot decode"),
+                ("reply", "string a = 1; Part[3] b = 2;", "string<8> a = 1; Part[2] b = 2;", None),
             buy = f"rpc Buy(M) returns (M) {{ {options} }}" if rules is not None else ""
             other = "rpc Other(M) returns (M) { option (maroon.internal) = true; }"
             return (f'syntax = "proto3"; package {package}; import "maroon/options.proto"; message M {{}}'

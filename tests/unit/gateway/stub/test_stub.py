@@ -1,8 +1,10 @@
-"""Generated C clients: their encoding against protoc's, under ASan and UBSan, and their names in C and C++.
+"""Generated C clients: their encoding against protoc's, under ASan and UBSan, their names in C and C++, and the changes that a
+deployment's plan calls safe for them.
 test_stub.py BUILD [CASE...]"""
 import os
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -43,6 +45,7 @@ message Words {
   int32 class = 1; int32 default = 2; int32 new = 3; int32 errno = 4; int32 stdin = 5; int32 linux = 6; int32 mrn_unused = 7;
   optional int32 x = 8; int32 has_x = 9; repeated int32 y = 10 [(maroon.max_count) = 2]; int32 y_count = 11;
   google.protobuf.Timestamp at = 12; CreateCallback this = 13; A a = 14; A_B b = 15; Words NULL = 16;
+  bool contract_assert = 17; int32 si_pid = 18;
 }
 service Timer {
   rpc Create(Words) returns (CreateCallback);
@@ -53,6 +56,7 @@ service Every { rpc Echo(Words) returns (Words); }
 service Jobs { option (maroon.actions) = true; rpc Run(A) returns (A); }
 """
 BOTH = """#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <time.h>
 #include "every_client.h"
@@ -67,6 +71,27 @@ int NAME(struct timer_words *words, struct every_all *all) {
            (int)every_echo(NULL, all, NULL, all).code;
 }
 """
+
+
+# Fields of every.proto: the declaration, the path in All, and the most extreme values.
+INT32, INT64 = ("-2147483648", "2147483647"), ("-9223372036854775808", "9223372036854775807")
+UINT32, UINT64 = ("4294967295",), ("18446744073709551615",)
+TYPES = [("int32 {}", (1, 1), INT32), ("int64 {}", (1, 2), INT64), ("uint32 {}", (1, 3), UINT32), ("uint64 {}", (1, 4), UINT64),
+         ("sint32 {}", (1, 5), INT32), ("sint64 {}", (1, 6), INT64), ("fixed32 {}", (1, 7), UINT32), ("fixed64 {}", (1, 8), UINT64),
+         ("sfixed32 {}", (1, 9), INT32), ("sfixed64 {}", (1, 10), INT64), ("float {}", (1, 11), ("3.4e38",)),
+         ("double {}", (1, 12), ("5e-324",)), ("bool {}", (1, 13), ("true",)), ("optional uint64 {}", (15,), UINT64),
+         ("string {}", (2,), (f'"{"x" * 100}"', r'"a\000"')), ("bytes {}", (3,), (f'"{"x" * 100}"', r'"\377"')),
+         ("string {} [(maroon.max_bytes) = 8]", (4,), ('"12345678"',)), ("bytes {} [(maroon.max_bytes) = 4]", (5,), (r'"\377234"',)),
+         ("repeated sint64 {}", (6,), (str([-2 ** 63] * 100),)), ("repeated uint32 {} [(maroon.max_count) = 3]", (7,), ("[1, 2, 3]",)),
+         ("repeated string {}", (8,), (str(["x"] * 100), str(["x" * 100]))), ("repeated bytes {}", (10,), (r'["\377"]',)),
+         ("repeated string {} [(maroon.max_count) = 2, (maroon.max_bytes) = 4]", (9,), ('["1234", "5678"]',))]
+# The client has no field of these types, so they only write.
+OTHER_TYPES = [("string {} [(maroon.max_bytes) = 9]", None, ('"123456789"',)), ("string {} [(maroon.max_bytes) = 7]", None, ('"1234567"',)),
+               ("bytes {} [(maroon.max_bytes) = 5]", None, ('"12345"',)), ("repeated uint32 {}", None, (str([1] * 100),)),
+               ("repeated uint32 {} [(maroon.max_count) = 4]", None, ("[1, 2, 3, 4]",)),
+               ("repeated uint64 {} [(maroon.max_count) = 3]", None, (f"[{UINT64[0]}]",)),
+               ("repeated string {} [(maroon.max_count) = 2, (maroon.max_bytes) = 5]", None, ('["12345"]',))]
+PAY = 'syntax = "proto3"; package {}; message Charge {{ uint64 cents = 1; }} service Pay {{ rpc Take(Charge) returns (Charge); }}'
 
 
 def run(*command, **options):
@@ -157,19 +182,114 @@ class Stub(unittest.TestCase):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         self.assertNotIn("hidden", (self.work / "every_client.h").read_text())
         (self.work / "both.c").write_text(BOTH)
-        compilers = [("cc", "c", "c11"), ("clang", "c", "gnu2x"), ("g++", "c++", "c++11"), ("clang++", "c++", "c++20")]
+        compilers = [("cc", "c", "c11"), ("clang", "c", "gnu2x"), ("g++", "c++", "c++11"), ("g++", "c++", "c++26"),
+                     ("clang++", "c++", "c++20")]
         objects = []
         for compiler, language, standard in (entry for entry in compilers if shutil.which(entry[0])):
-            objects.append(self.work / f"{compiler}.o")
+            objects.append(self.work / f"{compiler}-{standard}.o")
             run(compiler, "-x", language, f"-std={standard}", *WARNINGS, f"-I{ROOT}/include", f"-DNAME=use_{len(objects)}", "-c",
                 self.work / "both.c", "-o", objects[-1])
         run("ld", "-r", *objects, "-o", self.work / "all.o")
+
+    def schema(self, name, fields):
+        """Writes NAME.proto, whose messages Query and Reply have these fields, and returns its descriptor set as in a module."""
+        (self.work / f"{name}.proto").write_text(
+            f'syntax = "proto3"; package shop.v1; import "maroon/options.proto"; message Query {{ {fields} }} '
+            f"message Reply {{ {fields} }} service Shop {{ rpc Find(Query) returns (Reply); }}")
+        self.protoc(name, "--include_imports", f"-o{name}.set")
+        with open(self.work / f"{name}.set", "ab") as file:
+            file.write(b"\xe8\xe0\x18\x02")  # SCHEMA_ABI_2_MARK
+        return self.work / f"{name}.set"
+
+    def protoc(self, name, *flags, data=b""):
+        return run("protoc", f"-I{ROOT}/include", "-I.", *flags, f"{name}.proto", input=data, cwd=self.work)
+
+    def assert_readable(self, writer, reader):
+        """The client's field of the type `reader` gets each extreme value of the type `writer`, and sends it back unchanged."""
+        *outer, number = reader[1]
+        for name, (declaration, _, _) in (("writer", writer), ("reader", reader)):
+            field = declaration.format(f"value = {number}") + ";"
+            self.schema(name, f"message Inner {{ {field} }} Inner inner = 1;" if outer else field)
+        texts = [(f"inner {{ value: {value} }}" if outer else f"value: {value}").encode() for value in writer[2]]
+        sent = [self.protoc("writer", "--encode=shop.v1.Reply", data=text) for text in texts]
+        for theirs, ours in zip(sent, self.relay(*sent)):
+            self.assertIsInstance(ours, bytes)
+            self.assertEqual(self.protoc("reader", "--decode=shop.v1.Reply", data=ours),
+                             self.protoc("writer", "--decode=shop.v1.Reply", data=theirs))
+
+    def test_changes_that_the_plan_calls_safe(self):
+        """Nodes decode requests with the client's codec, so the client also stands in for a node of the new version."""
+        types, safe = TYPES + OTHER_TYPES, set()
+
+        def fields(kinds):
+            return " ".join(declaration.format(f"f{i} = {i + 1}") + ";" for i, (declaration, _, _) in enumerate(kinds))
+        changed = self.schema("new", fields(types))
+        for old in types:
+            plan = run(BUILD / "tests/unit/schema/print_plan", 9, 0, 0, self.schema("old", fields([old] * len(types))), 0, changed).decode()
+            for i, new in enumerate(types):
+                safe |= {pair for message, pair in (("Reply", (new, old)), ("Query", (old, new)))
+                         if new is not old and pair[1] in TYPES and not re.search(rf"^! {message} +f{i} ", plan, re.M)}
+        self.assertGreater(len(safe), 10)
+        for writer, reader in safe:
+            with self.subTest(writer=writer[0], reader=reader[0]):
+                self.assert_readable(writer, reader)
+
+    def compile(self, source, folder):
+        return subprocess.run(["cc", "-xc", "-fsyntax-only", *WARNINGS, f"-I{ROOT}/include", "-"], input=source, text=True,
+                              capture_output=True, cwd=folder)
+
+    def test_packages_with_the_same_name(self):
+        folder = self.work / "same"
+        folder.mkdir()
+        for name, package in (("one", "pay.v1"), ("two", "pay.v2"), ("other", "acme.pay.v1")):
+            (folder / f"{name}.proto").write_text(PAY.format(package))
+        for language, ending in (("c", "h"), ("rust", "rs")):
+            words = ("--lang", language, "--out", ".")
+            for _ in range(2):
+                self.assertEqual(generate("one.proto", *words, cwd=folder).returncode, 0)
+            first = (folder / f"pay_client.{ending}").read_text()
+            for name in ("two", "other"):
+                done = generate(f"{name}.proto", *words, cwd=folder)
+                self.assertEqual(done.returncode, 1)
+                self.assertIn("--prefix", done.stderr)
+                self.assertEqual(generate(f"{name}.proto", *words, "--prefix", name, cwd=folder).returncode, 0)
+                self.assertTrue((folder / f"{name}_client.{ending}").exists())
+            self.assertEqual((folder / f"pay_client.{ending}").read_text(), first)
+
+        includes = "".join(f'#include "{name}_client.h"\n' for name in ("pay", "two", "other", "pay"))
+        use = "void use(struct pay_charge *a, struct two_charge *b) { pay_take(0, a, 0, a); two_take(0, b, 0, b); }"
+        self.assertEqual(self.compile(includes + use, folder).stderr, "")
+        self.assertEqual(generate("two.proto", "--out", "v2", cwd=folder).returncode, 0)
+        self.assertRegex(self.compile(includes + '#include "v2/pay_client.h"\n', folder).stderr, "#error.*pay.v2.*--prefix")
+
+    def test_prefix_avoids_the_names_of_system_headers(self):
+        (self.work / "sched.proto").write_text(PAY.format("sched.v1") + "message Param { Policy policy = 1; } enum Policy { FIFO = 0; }"
+                                               "service Sched { rpc Yield(Param) returns (Param); }")
+        self.assertEqual(generate("sched.proto", "--out", ".", "--prefix", "jobs", cwd=self.work).returncode, 0)
+        source = ('#include <sched.h>\n#include "jobs_client.h"\n'
+                  "void use(struct jobs_param *p) { p->policy = JOBS_FIFO; jobs_yield(0, p, 0, p); }")
+        self.assertEqual(self.compile(source, self.work).stderr, "")
+
+    def test_import_paths(self):
+        root = self.work / "a root"
+        pay = 'import "acme/money/v1/money.proto"; service Pay { rpc Take(money.v1.Money) returns (money.v1.Money); }'
+        for name, text in (("money", "message Money { int64 cents = 1; }"), ("pay", pay)):
+            (root / f"acme/{name}/v1").mkdir(parents=True)
+            (root / f"acme/{name}/v1/{name}.proto").write_text(f'syntax = "proto3"; package acme.{name}.v1; {text}')
+        for language in ("c", "rust"):
+            words = (root / "acme/pay/v1/pay.proto", "--lang", language, "--out", root / "out")
+            self.assertIn("money.proto", generate(*words, cwd=self.work).stderr)
+            for done in (generate(*words, cwd=root), generate(*words, "--import-path", f"{HERE},a root", cwd=self.work)):
+                self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def test_command_errors(self):
         (self.work / "broken.proto").write_text('syntax = "proto3"; package a.v1; message M {}')
         for words, status, cause in (([HERE], 2, "--out"), ([HERE, "--out=o", "--lang=ts"], 2, "C and Rust"),
                                      (["missing", "--out=o"], 1, "No such file"), (["relay", "--out=o"], 1, "nor a .proto file"),
                                      (["broken.proto", "--out=o"], 1, "a service with a method is missing"),
+                                     ([HERE, "--out=o", "--prefix=_a"], 2, "invalid --prefix"),
+                                     ([HERE, "--out=o", "--prefix=a/b"], 2, "invalid --prefix"),
+                                     ([HERE, "--out=o", "--import-path=missing"], 1, "cannot search `missing`"),
                                      ([HERE, "--out=relay/o"], 1, "Not a directory")):
             done = generate(*words, cwd=self.work)
             self.assertEqual(done.returncode, status, done)
