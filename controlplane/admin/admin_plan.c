@@ -34,6 +34,7 @@ static bool merge_version(struct planning *p, const struct codes_entry *entry) {
             memcmp(other->schema.bytes, entry->schema.bytes, entry->schema.length_bytes) != 0)
             continue;
         version->calls += entry->calls;
+        version->unstarted_calls += entry->unstarted_calls;
         version->number = version->number > entry->version ? version->number : entry->version;
         return true;
     }
@@ -47,14 +48,15 @@ static bool open_version(struct planning *p, uint32_t i) {
     struct schema_error error;
     if (!bytes->bytes)
         return false;
-    p->waiting_calls += entry->calls;
+    p->waiting_calls += entry->calls - entry->unstarted_calls;
     if (merge_version(p, entry))
         return true;
     p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
     if (entry->version > 0) {
         p->listed[p->basis.version_count] = entry;
-        p->basis.versions[p->basis.version_count++] = (struct schema_plan_version){
-            p->schemas[i], entry->version, entry->calls, entry->child_calls};
+        p->basis.versions[p->basis.version_count++] =
+            (struct schema_plan_version){p->schemas[i], entry->version, entry->calls,
+                                         entry->child_calls, entry->unstarted_calls};
     }
     if (entry->status != CODES_ACTIVE)
         return p->schemas[i] != NULL;

@@ -118,6 +118,7 @@ static void list_code(struct stage *s, uint32_t place, const struct runtime_vers
         .received_bytes = code->received_bytes,
         .place = place,
         .calls = code->calls,
+        .unstarted_calls = runtime_unstarted_calls(s->execute.runtime, place),
         .status = status_of(code),
         .child_calls = code->child_calls,
         .ready = code->ready};
@@ -175,11 +176,11 @@ static void look(struct stage *s) {
         return;
     d->look_at_ns = s->execute.worker->now_ns + LOOK_INTERVAL_NS;
     d->compiler_news = compiler_news(d->compiler);
+    (void)runtime_census_advance(s->execute.runtime, CENSUS_ROWS, codes_census(codes));
     list_codes(s);
     want_machines(s);
     list_outcomes(s, page);
     runtime_usage(s->execute.runtime, &page->usage);
-    (void)runtime_census_advance(s->execute.runtime, CENSUS_ROWS, codes_census(codes));
     d->has_modules = page->count > 0;
     codes_write_end(codes);
 }

@@ -39,8 +39,9 @@ struct codes_entry {
         progress; /* changes while this node compiles or indexes it, or prunes its application */
     struct codes_schema schema;
     uint32_t length_bytes, received_bytes;
-    uint32_t place; /* in the runtime's catalogue */
-    uint32_t calls; /* unfinished durable calls that belong to it */
+    uint32_t place;           /* in the runtime's catalogue */
+    uint32_t calls;           /* unfinished durable calls that belong to it */
+    uint32_t unstarted_calls; /* those of them that have certainly not started */
     enum codes_status status;
     bool child_calls;             /* its module can make child calls */
     bool ready;                   /* this node has its machine code and indexes */

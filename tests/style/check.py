@@ -17,12 +17,12 @@ LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See engine/runtime/README.md.
 RUNTIME_LAYERS = ("state", "tables", "watch", "deploy", "exec", "tasks", "", "snapshot")
-# Files directly in runtime/ that belong to a lower layer, which limits what they may include and call.
+# Files that belong to another layer than their folder, which limits what they may include and call.
 RUNTIME_LAYER_OF = {"legacy.c": "tables", "legacy.h": "tables", "runtime.h": "state", "deployed.h": "state", "reporting.h": "state",
                     "observer.h": "state", "choice.h": "state", "replay.h": "state", "tracing.h": "state",
                     "crash.h": "exec", "crash.c": "exec", "names.h": "exec",
                     "stored_rows.h": "exec", "stored_rows.c": "exec", "stored_archive.h": "tasks",
-                    "internal.h": "exec", "upcalls.h": "tasks", "watch/tracked_read.c": "exec"}
+                    "internal.h": "exec", "upcalls.h": "tasks", "watch/tracked_read.c": "exec", "deploy/usage.c": "tasks"}
 # Headers that lower layers may include as well, and the lowest such layer.
 RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy", "watch/hooks.h": "tables", "tasks/record.h": "deploy"}
 # Functions that these headers declare may be called from any layer that can include them.

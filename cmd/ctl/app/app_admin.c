@@ -29,12 +29,15 @@ static struct schema_plan *make_plan(const struct runtime *runtime, uint32_t act
     struct schema_plan_version versions[APPLICATIONS_MAX];
     struct schema_plan_basis basis = {.versions = versions};
     struct runtime_version code;
+    struct census census = {0};
+    (void)runtime_census_advance(runtime, UINT32_MAX, &census);
     for (uint32_t slot = 0; slot < runtime_version_slots(runtime); slot++) {
         if (!runtime_version_at(runtime, slot, &code) || code.version == 0)
             continue;
         const struct schema *schema = app_versions_find(&code.hash)->application->schema;
         versions[basis.version_count++] =
-            (struct schema_plan_version){schema, code.version, code.calls, code.child_calls};
+            (struct schema_plan_version){schema, code.version, code.calls, code.child_calls,
+                                         runtime_unstarted_calls(runtime, slot)};
         if (slot == active_slot)
             basis.active = schema;
     }
@@ -45,8 +48,6 @@ static struct schema_plan *make_plan(const struct runtime *runtime, uint32_t act
     basis.stored = stored;
     runtime_usage(runtime, &usage);
     runtime_usage_basis(&usage, active_slot, &basis);
-    struct census census = {0};
-    (void)runtime_census_advance(runtime, UINT32_MAX, &census);
     runtime_census_basis(&census, &basis);
     struct schema_plan *plan = ctl_must(schema_plan_open(&basis, next));
     schema_close(stored);

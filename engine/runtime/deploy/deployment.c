@@ -162,6 +162,7 @@ bool runtime_deployment_fit(struct runtime *runtime) {
     bool done = true;
     d->codes = extend((void *)d->codes, sizeof(struct schema *), d->slot_count, count, &done);
     d->facts = extend(d->facts, sizeof *d->facts, d->slot_count, count, &done);
+    d->started = extend(d->started, sizeof *d->started, d->slot_count, count, &done);
     d->views =
         extend((void *)d->views, sizeof(struct row_application *), d->slot_count, count, &done);
     if (done)
@@ -287,6 +288,7 @@ void runtime_deployment_close(struct rows *rows, struct deployment *deployment) 
         free(deployment->step);
         free((void *)deployment->codes);
         free(deployment->facts);
+        free(deployment->started);
         free((void *)deployment->views);
         free(deployment->joined);
     }

@@ -64,6 +64,18 @@ struct module_facts {
     bool child_calls, abi_3;
 };
 
+/* Upper bounds for one version (tasks/started.h). */
+struct started_calls {
+    uint64_t most, in_pass;
+};
+
+#define STARTED_TABLES 3
+
+struct started_scan {
+    uint64_t rows_left[STARTED_TABLES];
+    bool is_running, has_passed;
+};
+
 #define EPOCH_LEASES_MAX 256 /* belongs to the level */
 
 struct epoch_lease { /* runtime/leases.h */
@@ -80,15 +92,17 @@ struct deployment {
     bool settled;                /* all rows have the newest layouts */
     uint32_t awaited;            /* the module that the next epoch waits for: slot + 1; 0: none */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy/legacy.c) */
-    uint32_t slot_count;         /* of the next three arrays */
+    uint32_t slot_count;         /* of the next four arrays */
     struct schema **codes;       /* of complete modules; at RUNTIME_VERSION_NONE: the system's */
     struct module_facts *facts;
+    struct started_calls *started;
     struct row_application **views; /* older versions that calls still run in */
     bool unused_counted;            /* `unused_count` is current */
     uint32_t unused_count;          /* modules that collection.c may evict */
     uint64_t pruned_seq;            /* the last epoch in which a prune job ended */
     void *joined;                   /* the file of the module `joined_hash` (engines.c), or NULL */
     struct wire_hash joined_hash;
+    struct started_scan started_scan;
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];
     uint32_t expiring_count;
     struct expiring_table expiring[ROWS_TABLES_MAX];

@@ -1,5 +1,7 @@
 #include "runtime/deploy/usage.h"
 #include "runtime/tasks/record.h"
+#include "runtime/tasks/repair/history.h"
+#include "runtime/tasks/started.h"
 
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -67,6 +69,8 @@ void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
     basis->keeps_indexes = level_has(usage->level, FEATURE_KEPT_INDEXES);
     basis->charges_caller = level_has(usage->level, FEATURE_LARGE_CHANGES);
     basis->pauses_calls = level_has(usage->level, FEATURE_BLOCKED_CALLS);
+    basis->find_misread =
+        level_has(usage->level, FEATURE_EXACT_HISTORIES) ? history_recoded_type : NULL;
     for (uint32_t i = 0; i < usage->table_count; i++) {
         const struct codes_table *table = &usage->tables[i];
         if (table->active != place)
@@ -76,7 +80,11 @@ void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
     }
 }
 
-/* ---- registered compensations and watched tables ---- */
+/* ---- started calls, registered compensations and watched tables ---- */
+
+uint32_t runtime_unstarted_calls(const struct runtime *runtime, uint32_t place) {
+    return runtime->deployment != NULL ? tasks_unstarted_count(runtime, place) : 0;
+}
 
 /* Returns method_count if the method is not listed. */
 static uint32_t census_find(const struct census *census, uint32_t service, uint32_t method) {
@@ -127,6 +135,8 @@ bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
                             struct census *census) {
     if (runtime->deployment == NULL)
         return true;
+    tasks_started_advance(runtime, rows_max);
+
     const struct generations *rows = &tasks_table(runtime, TASKS_TABLE_ON_FAILURE)->rows;
     const struct generations *watches = &tasks_table(runtime, TASKS_TABLE_WATCH)->rows;
     const bool starts = census->rows_left == 0 && census->watches_left == 0;

@@ -1,6 +1,6 @@
 /* usage: how much of the state deployed applications take. A deployment's plan is based on it.
  *
- * Read-only. Threads: as the runtime.
+ * It does not change the state. Threads: as the runtime.
  * Ownership: pointers into the state live until the runtime next executes or restores. */
 #ifndef MAROON_RUNTIME_USAGE_H
 #define MAROON_RUNTIME_USAGE_H
@@ -24,7 +24,11 @@ const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
 void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
                          struct schema_plan_basis *basis);
 
-/* Reads at most `rows_max` registrations. Returns true if that ends a pass. */
+/* Returns how many calls of the code at `place` have certainly not started, as far as runtime_census_advance has
+ * found out (tasks/started.h). */
+uint32_t runtime_unstarted_calls(const struct runtime *runtime, uint32_t place);
+
+/* Reads at most `rows_max` rows of each table. Returns true if that ends a pass of `census`. */
 bool runtime_census_advance(const struct runtime *runtime, uint32_t rows_max,
                             struct census *census);
 

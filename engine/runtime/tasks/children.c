@@ -18,6 +18,7 @@
 #include "runtime/tasks/queues/queues.h"
 #include "runtime/tasks/repair/checkpoints.h"
 #include "runtime/tasks/repair/history.h"
+#include "runtime/tasks/started.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -347,6 +348,7 @@ void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
     if (succeeded)
         link.state = abandoned(parent, tasks_has_guardian(runtime, parent->id));
     maroon_child_insert(&link);
+    tasks_started_add(runtime, code);
 }
 
 void tasks_child_notified(const struct maroon_task *parent, uint32_t place) {

@@ -11,6 +11,7 @@
 #include "runtime/tasks/repair/misread.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
+#include "runtime/tasks/started.h"
 #include "runtime/tasks/traces.h"
 
 /* A longer request is deleted when its response arrives, so that collecting many responses in one step
@@ -104,6 +105,7 @@ void tasks_change_version(struct runtime *runtime, struct maroon_task *task, uin
     count_living(runtime, task, -1);
     task->code = code;
     count_living(runtime, task, 1);
+    tasks_started_add(runtime, code);
 }
 
 /* ---- starting and waiting ---- */
@@ -138,6 +140,7 @@ void call_suspend(struct runtime *runtime, struct maroon_task *task, uint64_t pl
     task->turn = turn;
     tasks_reserve(runtime, task, reserved_bytes);
     tasks_store_at(runtime, task, place);
+    tasks_started_note(runtime, task);
 }
 
 void call_start_at(struct runtime *runtime, struct maroon_task *task, uint64_t turn) {

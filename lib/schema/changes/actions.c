@@ -99,7 +99,7 @@ static const char *refusal(const struct schema_method *old, const struct schema_
 static void check_waiting(struct changes *c) {
     char name[SCHEMA_SUBJECT_BYTES];
     const struct schema *old = c->old->schema;
-    for (uint32_t i = 0; c->old->calls > 0 && i < old->outside_count; i++) {
+    for (uint32_t i = 0; changes_staying_calls(c, c->old) > 0 && i < old->outside_count; i++) {
         const struct schema_method *o = &old->outside[i];
         if (schema_is_route_action(o) || refusal(o, find_external(c->active, o)) != NULL)
             continue; /* no call waits for it, or an earlier deployment has caused it */

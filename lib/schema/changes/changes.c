@@ -17,7 +17,8 @@ static struct schema_change *find_or_append(struct changes *c, const struct sche
     if (plan->count == c->capacity) {
         uint32_t capacity = 2 * c->capacity + 16;
         struct schema_change *more = realloc(plan->changes, capacity * sizeof more[0]);
-        bool *counted = realloc(c->counted, (size_t)capacity * c->basis->version_count + 1);
+        uint32_t *counted = reallocarray(c->counted, (size_t)capacity * c->basis->version_count + 1,
+                                         sizeof *counted);
         plan->changes = more != NULL ? more : plan->changes;
         c->counted = counted != NULL ? counted : c->counted;
         if (more == NULL || counted == NULL) {
@@ -26,7 +27,8 @@ static struct schema_change *find_or_append(struct changes *c, const struct sche
         }
         c->capacity = capacity;
     }
-    memset(c->counted + (size_t)plan->count * c->basis->version_count, 0, c->basis->version_count);
+    memset(c->counted + (size_t)plan->count * c->basis->version_count, 0,
+           c->basis->version_count * sizeof *c->counted);
     plan->changes[plan->count] = *like;
     return &plan->changes[plan->count++];
 }
@@ -34,11 +36,13 @@ static struct schema_change *find_or_append(struct changes *c, const struct sche
 static void count_calls(const struct changes *c, struct schema_change *change) {
     assert(c->old != NULL);
     const size_t version = (size_t)(c->old - c->basis->versions);
-    bool *counted =
+    const uint32_t calls = c->unstarted_matter ? c->old->calls : changes_staying_calls(c, c->old);
+    uint32_t *counted =
         &c->counted[(size_t)(change - c->plan->changes) * c->basis->version_count + version];
-    if (!*counted)
-        change->calls += c->old->calls;
-    *counted = true;
+    if (calls > *counted) {
+        change->calls += calls - *counted;
+        *counted = calls;
+    }
     change->versions |= UINT64_C(1) << version % 64;
 }
 

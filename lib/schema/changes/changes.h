@@ -30,15 +30,17 @@ struct changes_seen {
 struct changes {
     struct schema_plan *plan;
     uint32_t capacity;
-    bool *counted; /* for each change and version: its `calls` include that version's */
+    uint32_t *counted; /* for each change and version: how many of its `calls` are that version's */
+    bool *keeps_requests; /* for each version: the next one cannot run all its stored requests */
     bool failed;
     const struct schema_plan_basis *basis;
     const struct schema *active, *next;
     const struct schema *before, *after; /* stored schemas; `after` is NULL if there can be none */
     struct schema_stored made;           /* the bytes of `after`, and where its tables came from */
     bool rollback;
-    bool clients_wait; /* the clients being checked are the waiting calls of `old` */
-    bool workers_stay; /* a rollback's own calls are being checked against the newest workers */
+    bool clients_wait;     /* the clients being checked are the waiting calls of `old` */
+    bool unstarted_matter; /* the check also concerns the calls of `old` that have not started */
+    bool workers_stay;     /* a rollback's own calls are being checked against the newest workers */
     const struct schema_plan_version *old; /* the version being compared, or NULL */
     struct changes_seen *seen;
     uint32_t seen_count, seen_capacity;
@@ -150,8 +152,13 @@ void changes_method_name(const struct schema_method *method, char ret_name[SCHEM
 void changes_index_text(const struct schema_table *active, const struct schema_index *index,
                         char ret_text[SCHEMA_WHAT_BYTES]);
 
-/* changes/waiting.c: whether waiting calls may run the code of c->old after the deployment. A call that
- * has not started yet runs in the active version, if that has its method. */
+/* changes/waiting.c: the value of c->keeps_requests for this version. */
+bool changes_keeps_requests(const struct changes *c, const struct schema *version);
+
+/* changes/waiting.c: how many calls remain in this version after the deployment. */
+uint32_t changes_staying_calls(const struct changes *c, const struct schema_plan_version *version);
+
+/* changes/waiting.c: whether any of them may run the code of c->old. */
 bool changes_old_code_runs(const struct changes *c);
 
 /* changes/waiting.c: whether the indexes of `version` stay when c->next becomes active. */

@@ -103,8 +103,12 @@ static struct schema *stored_alone(const struct schema *version) {
 /* ---- the plan ---- */
 
 static void check_all(struct changes *c) {
-    for (uint32_t i = 0; i < c->basis->version_count; i++)
-        c->rollback |= c->basis->versions[i].schema == c->next;
+    for (uint32_t i = 0; i < c->basis->version_count; i++) {
+        const struct schema_plan_version *version = &c->basis->versions[i];
+        c->rollback |= version->schema == c->next;
+        c->keeps_requests[i] = version->calls > 0 && version->schema != c->next &&
+                               changes_keeps_requests(c, version->schema);
+    }
     if (c->active != NULL && c->basis->version_count > 0)
         check_package(c);
     check_tables(c);
@@ -123,6 +127,7 @@ static void check_all(struct changes *c) {
 struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,
                                      const struct schema *next) {
     struct changes c = {.plan = calloc(1, sizeof *c.plan),
+                        .keeps_requests = calloc(basis->version_count + 1, sizeof(bool)),
                         .basis = basis,
                         .active = basis->active,
                         .next = next,
@@ -130,7 +135,7 @@ struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,
     struct schema *derived = NULL;
     if (c.before == NULL && c.active != NULL)
         c.before = derived = stored_alone(c.active);
-    c.failed = c.plan == NULL || (c.before == NULL && c.active != NULL);
+    c.failed = c.plan == NULL || c.keeps_requests == NULL || (c.before == NULL && c.active != NULL);
     if (!c.failed) {
         c.plan->after_bytes = basis->settled_bytes;
         check_all(&c);
@@ -138,6 +143,7 @@ struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,
     schema_close(derived);
     free(c.seen);
     free(c.counted);
+    free(c.keeps_requests);
     if (!c.failed)
         return c.plan;
     schema_plan_close(c.plan);

@@ -40,6 +40,8 @@ struct schema_plan_version {
     uint64_t number;
     uint32_t calls;   /* unfinished calls that belong to it, including those scheduled for later */
     bool child_calls; /* its module can make child calls */
+    uint32_t
+        unstarted_calls; /* those of `calls` that will start in the active version, if it can run them */
 };
 
 struct schema_plan_basis {
@@ -61,6 +63,10 @@ struct schema_plan_basis {
     /* Whether one waits for a row of this table of its own version. NULL: none does. */
     bool (*is_watched)(const struct census *census, const struct schema_table *table);
     bool census_is_partial;
+    /* Returns a field of `next` that may misread a stored `old`, so that the request runs in its own version.
+     * NULL: the cluster's level does not check that. */
+    const struct schema_field *(*find_misread)(const struct schema_message *old,
+                                               const struct schema_message *next);
 
     /* Returns what one row adds to the state. NULL: the plan has no sizes or row counts. */
     uint32_t (*row_bytes)(const struct schema_table *table);

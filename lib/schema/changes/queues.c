@@ -130,6 +130,7 @@ static void check_successors(struct changes *c, bool (*has)(const struct schema_
 }
 
 void changes_exclusions(struct changes *c) {
+    c->unstarted_matter = true;
     for (uint32_t i = 0; i < c->basis->version_count; i++) {
         c->old = &c->basis->versions[i];
         if (c->old->calls == 0)
@@ -139,4 +140,5 @@ void changes_exclusions(struct changes *c) {
         check_successors(c, has_schedule, "schedule");
     }
     c->old = NULL;
+    c->unstarted_matter = false;
 }

@@ -469,8 +469,9 @@ static const struct schema_method *method_in(const struct schema *schema, enum c
 
 /* Whether calls of c->old would send this method's requests to a worker of another version. */
 static bool reaches_worker(const struct changes *c, const struct schema_method *method) {
-    return c->workers_stay || (method->action && !schema_is_route_action(method) &&
-                               c->old->calls > 0 && c->old->schema->version <= c->next->version);
+    return c->workers_stay ||
+           (method->action && !schema_is_route_action(method) &&
+            changes_staying_calls(c, c->old) > 0 && c->old->schema->version <= c->next->version);
 }
 
 static void walk_versions(struct changes *c, enum changes_use use, const struct schema_method *old,
@@ -509,10 +510,12 @@ void changes_stored_requests(struct changes *c) {
         c->old = &c->basis->versions[v];
         c->seen_count = 0;
         const struct schema *old = c->old->schema;
-        bool waiting = c->old->calls > 0;
-        for (uint32_t i = 0; waiting && i < old->method_count; i++) {
-            if (!old->methods[i].reads || c->old->child_calls)
+        const bool waiting = changes_staying_calls(c, c->old) > 0;
+        for (uint32_t i = 0; c->old->calls > 0 && i < old->method_count; i++) {
+            c->unstarted_matter = true;
+            if (!old->methods[i].reads || (waiting && c->old->child_calls))
                 walk_method(c, CHANGES_STORED_REQUEST, &old->methods[i]);
+            c->unstarted_matter = false;
             if (c->old->child_calls && changes_old_code_runs(c))
                 walk_method(c, CHANGES_CHILD_RESPONSE, &old->methods[i]);
         }

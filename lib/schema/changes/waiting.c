@@ -3,19 +3,43 @@
 
 #include "schema/changes/changes.h"
 
-bool changes_old_code_runs(const struct changes *c) {
-    const struct schema *old = c->old->schema;
-    if (c->old->calls == 0 || old == c->next)
-        return false;
-    for (uint32_t i = 0; i < old->method_count; i++) {
-        const struct schema_method *method = &old->methods[i];
-        if (method->durable ||
-            (!method->reads &&
-             changes_find_method(c->next->methods, c->next->method_count, method) == NULL))
+/* ---- calls that stay in their version ---- */
+
+bool changes_keeps_requests(const struct changes *c, const struct schema *version) {
+    for (uint32_t i = 0; i < version->method_count; i++) {
+        const struct schema_method *method = &version->methods[i];
+        if (method->reads)
+            continue;
+        const struct schema_method *next =
+            changes_find_method(c->next->methods, c->next->method_count, method);
+        if (next == NULL || (c->basis->find_misread != NULL &&
+                             c->basis->find_misread(method->request, next->request) != NULL))
             return true;
     }
     return false;
 }
+
+static bool keeps_requests(const struct changes *c, const struct schema_plan_version *version) {
+    return c->keeps_requests[version - c->basis->versions];
+}
+
+uint32_t changes_staying_calls(const struct changes *c, const struct schema_plan_version *version) {
+    return version->calls - (keeps_requests(c, version) ? 0 : version->unstarted_calls);
+}
+
+static bool has_durable_method(const struct schema *version) {
+    for (uint32_t i = 0; i < version->method_count; i++)
+        if (version->methods[i].durable)
+            return true;
+    return false;
+}
+
+bool changes_old_code_runs(const struct changes *c) {
+    return changes_staying_calls(c, c->old) > 0 && c->old->schema != c->next &&
+           (keeps_requests(c, c->old) || has_durable_method(c->old->schema));
+}
+
+/* ---- indexes that stay ---- */
 
 static const struct schema_index *find_same(const struct schema_table *table,
                                             const struct schema_index *like) {
@@ -25,13 +49,8 @@ static const struct schema_index *find_same(const struct schema_table *table,
     return NULL;
 }
 
-/* ---- indexes that stay ---- */
-
 bool changes_keeps_indexes(const struct changes *c, const struct schema *version) {
-    for (uint32_t i = 0; i < version->method_count; i++)
-        if (version->methods[i].durable)
-            return c->basis->keeps_indexes && version != c->next;
-    return false;
+    return c->basis->keeps_indexes && version != c->next && has_durable_method(version);
 }
 
 /* Returns the number of the newest version that keeps this index. */
@@ -224,7 +243,8 @@ void changes_compensations(struct changes *c) {
     const struct schema_plan_basis *basis = c->basis;
     bool has_older_calls = false;
     for (uint32_t i = 0; i < basis->version_count; i++)
-        has_older_calls |= basis->versions[i].calls > 0 && basis->versions[i].schema != c->next;
+        has_older_calls |= changes_staying_calls(c, &basis->versions[i]) > 0 &&
+                           basis->versions[i].schema != c->next;
     if (!has_older_calls || basis->is_registered == NULL || c->next == c->active)
         return;
 

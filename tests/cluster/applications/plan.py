@@ -11,6 +11,21 @@ from lib.cases import SharedCluster
 from lib.plans import EVERYTHING, FIRST, PROTO, Shop, has, write
 from lib.process import Process, wait_until
 
+TIMERS_PROTO = """enum Reason { NONE = 0; %s }
+message Order { option (maroon.table) = {key: "id"}; uint32 id = 1; Reason reason = 2; }
+message Key { %s id = 1; }
+service Desk {
+  rpc Place(Order) returns (Order);
+  rpc Expire(Key) returns (Key) { option (maroon.internal) = true; option (maroon.durable) = true; }
+}
+"""
+TIMERS_SOURCE = """enum mrn_code desk_place(const struct desk_order *in, struct desk_order *out) {
+    desk_expire_later(86400 * MRN_SECOND, &(struct desk_key){in->id});
+    return MRN_CODE_OK;
+}
+enum mrn_code desk_expire(struct mrn_task *task, const struct desk_key *in, struct desk_key *out) { return MRN_CODE_OK; }
+"""
+
 
 class Plans(SharedCluster):
     @classmethod
@@ -70,6 +85,17 @@ class Plans(SharedCluster):
         assert "by_customer" not in said, "an earlier plan has listed the index"
         has(shop.deploy(1, stages="OPEN = 0; PAID = 1; SENT = 2;"), r"^! Stage \+ SENT .*\[--allow waiting-calls: 1 call\]")
         shop.finish(105)
+
+    def test_delayed_calls_start_in_the_new_version(self):
+        shop = self.start_shop()
+
+        def deploy(status, values, key, *flags):
+            return shop.ctl(status, "app", "deploy", shop.solo.write("desk", TIMERS_PROTO % (values, key), TIMERS_SOURCE), "--yes", *flags)
+        deploy(0, "", "uint32")
+        assert shop.solo.call("desk.v1.Desk", "Place", {"id": 1}).status == 200
+        assert "call waits" not in deploy(0, "LATE = 1;", "uint32")
+        deploy(0, "LATE = 1;", "fixed32", "--allow", "waiting-calls")  # the call stays in the version that can read its request
+        has(deploy(1, "LATE = 1; LOST = 2;", "fixed32"), r"^! Reason \+ LOST .*\[--allow waiting-calls: 1 call\]")
 
     def test_rollback_package_and_prune(self):
         shop = self.start_shop()

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "family_cluster.h"
+#include "runtime/deploy/usage.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
 #include "tests/unit/seed.h"
@@ -224,6 +225,21 @@ static void test_operators(void **state) {
     feed_free(feed);
 }
 
+/* A child starts in its parent's version, so a deployment's plan must count it. */
+static void test_children_count_as_started(void **state) {
+    (void)state;
+    struct feed *feed = cluster_feed(STATE_BYTES);
+    const uint32_t place = runtime_version_find(feed->runtime, &cluster_module()->code);
+    assert_int_equal(cluster_change(feed, 0, MAROON_CHANGE_PAUSE), MRN_CODE_OK);
+    assert_true(runtime_census_advance(feed->runtime, UINT32_MAX, &(struct census){0}));
+    (void)cluster_start(feed, "Run", (struct family_plan){.depth = 1, .width = 2});
+    assert_int_equal(cluster_living(feed), 3);
+    assert_int_equal(runtime_unstarted_calls(feed->runtime, place), 0);
+    assert_true(runtime_census_advance(feed->runtime, UINT32_MAX, &(struct census){0}));
+    assert_int_equal(runtime_unstarted_calls(feed->runtime, place), 0);
+    feed_free(feed);
+}
+
 static void test_versions(void **state) {
     (void)state;
     struct feed *feed = cluster_feed(STATE_BYTES);
@@ -362,6 +378,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(test_success_leaves_children_running),
         cmocka_unit_test(test_orphans_are_canceled_or_released),
         cmocka_unit_test(test_operators),
+        cmocka_unit_test(test_children_count_as_started),
         cmocka_unit_test(test_versions),
         cmocka_unit_test(test_a_full_state),
         cmocka_unit_test(test_the_check_finds_damaged_links),

@@ -414,6 +414,24 @@ static void check_census(const struct runtime *runtime) {
     assert_int_equal(slow.method_count, fresh.method_count);
 }
 
+/* However far the census lags, only delayed calls count as not started. A whole pass finds all of them. */
+static void check_unstarted(bool is_current) {
+    const struct runtime *runtime = h->feed->runtime;
+    for (uint32_t v = 0; v < h->version_count; v++) {
+        const uint32_t place = runtime_version_find(runtime, &h->versions[v]->code);
+        uint32_t least = 0, most = 0;
+        for (const struct ticket *t = h->tickets; t < h->tickets + h->ticket_count; t++) {
+            const bool is_delayed = t->version == v && t->job == JOB_LATER && t->waits && !t->done;
+            most += is_delayed;
+            least += is_delayed && is_current && !t->at_risk;
+        }
+        const uint32_t count =
+            place != RUNTIME_VERSION_NONE ? runtime_unstarted_calls(runtime, place) : 0;
+        CHECK(least <= count && count <= most,
+              "%u calls of version %u count as not started, not %u to %u", count, v, least, most);
+    }
+}
+
 /* As a node makes it. ret_versions: for each of the basis' versions, its place in the history. */
 static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIONS_MAX]) {
     const struct runtime *runtime = h->feed->runtime;
@@ -422,13 +440,18 @@ static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIO
     struct codes_usage usage;
     struct runtime_version code;
     size_t stored_bytes;
+    check_census(runtime);
+    for (int pass = 0; pass < 2; pass++) /* the first one had begun */
+        (void)runtime_census_advance(runtime, UINT32_MAX, &(struct census){0});
+    check_unstarted(true);
     for (uint32_t v = 0; v < h->version_count; v++) {
         uint32_t place = runtime_version_find(runtime, &h->versions[v]->code);
         if (!runtime_version_at(runtime, place, &code) || code.version == 0)
             continue;
         ret_versions[basis.version_count] = v;
         basis.versions[basis.version_count++] =
-            (struct schema_plan_version){h->schemas[v], code.version, code.calls, false};
+            (struct schema_plan_version){h->schemas[v], code.version, code.calls, false,
+                                         runtime_unstarted_calls(runtime, place)};
     }
     uint32_t active = runtime_version_find(runtime, &h->versions[h->active]->code);
     const void *bytes = runtime_stored_schema(runtime, active, &stored_bytes);
@@ -437,7 +460,6 @@ static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIO
     basis.stored = stored;
     runtime_usage(runtime, &usage);
     runtime_usage_basis(&usage, active, &basis);
-    check_census(runtime);
     struct schema_plan *plan = schema_plan_open(&basis, h->schemas[next]);
     assert_non_null(plan);
     schema_close(stored);
@@ -665,8 +687,11 @@ static void play_step(void) {
 
 static void play_history(uint64_t seed, uint64_t level) {
     open_history(seed, level);
-    for (uint32_t i = 0; i < STEPS; i++)
+    for (uint32_t i = 0; i < STEPS; i++) {
         play_step();
+        (void)runtime_census_advance(h->feed->runtime, 1, &(struct census){0});
+        check_unstarted(false);
+    }
     pass_time(WAIT_MAX_S + 1);
     start_call(JOB_VISIT);
     for (uint32_t t = 0; t < h->ticket_count; t++) {

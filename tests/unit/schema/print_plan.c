@@ -3,7 +3,8 @@
  *     print_plan LEVEL EXTERNAL-CALLS ROWS [SET CALLS ...] NEXT-SET
  *
  * The sets are activated in order. A path that repeats is the same version, so that is a rollback. Each
- * table has ROWS rows, and state-bytes is 1 MiB. A + before CALLS marks a module with child calls. */
+ * table has ROWS rows, and state-bytes is 1 MiB. A + before CALLS marks a module with child calls,
+ * and /N after it says that N of the calls have not started. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,7 +48,9 @@ static void activate(const char *path, const char *calls) {
     struct schema_stored made;
     struct schema_error error;
     basis.version_count += version == &basis.versions[basis.version_count];
-    version->calls = (uint32_t)strtoul(calls, NULL, 10);
+    char *end;
+    version->calls = (uint32_t)strtoul(calls, &end, 10);
+    version->unstarted_calls = *end == '/' ? (uint32_t)strtoul(end + 1, NULL, 10) : 0;
     version->child_calls = *calls == '+';
     (void)schema_stored_next_keeping(stored, version->schema, NULL, 0, basis.indexes_slots, &made,
                                      &error);

@@ -506,6 +506,18 @@ class Rules(unittest.TestCase):
         self.check_8(0, "- expires a", table("a"), table())
         self.check_8(0, r"\+ table", version(options=None), table("a"))
 
+    def test_calls_that_have_not_started(self):
+        first = {"row": "Stage stage = 2;", "receipt": "uint32 a = 1;", "job": "uint32 a = 1;"}
+        stages = {"stage": "OPEN = 0; PAID = 1; SENT = 2;"}
+        for change, line in ((stages, r"Stage \+ SENT"), ({"row": ""}, "Order - stage"), ({"receipt": ""}, "Receipt - a")):
+            changed = {**first, **change}
+            self.check_8(0, "keep working", version("5/5", **first), version(**changed))
+            self.check_8(WAITING, f"! {line} .*: 2 calls", version("5/3", **first), version(**changed))
+            self.check_8(WAITING, f"! {line} .*: 5 calls", version("5/5", **first), version(**changed, run=""))
+        for calls in ("5/5", "5/3"):
+            self.check_8(WAITING, "! Job - a .*: 5 calls", version(calls, **first), version(**{**first, "job": ""}))
+        self.check(0, "keep working", acting("3/3"), acting(number=2, method=""), levels=[9])
+
     def test_child_responses(self):
         first = "uint32 a = 1; string<8> b = 2;"
         for after, line in (("uint32 a = 1;", "- b .*no longer get it"), ("uint32 a = 1; string<9> b = 2;", "string 9 .*does not fit")):
@@ -517,6 +529,9 @@ class Rules(unittest.TestCase):
         for where, before, after, line in (
                 ("query", "string<8> a = 1; Part[2] b = 2;", "string a = 1; repeated Part b = 2;", None),
                 ("query", "string a = 1;", "string<8> a = 1;", "longer ones are refused"),
+                ("reply", "string<8> a = 1;", "string a = 1;", "string 8 -> string generated C clients cannot decode"),
+                ("reply", "Part[2] a = 1;", "Part[3] a = 1;", "Part x 2 -> Part x 3 generated C clients cannot decode"),
+                ("reply", "string a = 1; Part[3] b = 2;", "string<8> a = 1; Part[2] b = 2;", None),
                 ("query", "repeated string a = 1;", "string[2] a = 1;", "repeated string -> string x 2 longer"),
                 ("reply", "map<string, uint32> a = 1;", "map<string, uint64> a = 1;", "value uint32 -> uint64"),
                 ("reply", "google.protobuf.Struct a = 1;", "message S { map<string, google.protobuf.Value> fields = 1; } S a = 1;",
@@ -529,9 +544,6 @@ class Rules(unittest.TestCase):
             """None: Buy does not exist."""
             options = "".join("option (maroon.internal) = true;" if rule == "-" else f'option (maroon.allow) = "{rule}";'
                               for rule in (rules or "").split())
-                ("reply", "string<8> a = 1;", "string a = 1;", "string 8 -> string generated C clients cannot decode"),
-                ("reply", "Part[2] a = 1;", "Part[3] a = 1;", "Part x 2 -> Part x 3 generated C clients cannot decode"),
-                ("reply", "string a = 1; Part[3] b = 2;", "string<8> a = 1; Part[2] b = 2;", None),
             buy = f"rpc Buy(M) returns (M) {{ {options} }}" if rules is not None else ""
             other = "rpc Other(M) returns (M) { option (maroon.internal) = true; }"
             return (f'syntax = "proto3"; package {package}; import "maroon/options.proto"; message M {{}}'

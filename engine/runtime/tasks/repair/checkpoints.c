@@ -12,6 +12,7 @@
 #include "runtime/tasks/repair/history.h"
 #include "runtime/tasks/repair/misread.h"
 #include "runtime/tasks/repair/seen_rows.h"
+#include "runtime/tasks/started.h"
 
 struct checkpoint tasks_checkpoint_of(const struct runtime *runtime,
                                       const struct maroon_task *task) {
@@ -56,6 +57,7 @@ static void count_pin(const struct pin *pin, int32_t more) {
 static void pin_store(uint64_t text, struct pin pin) {
     pieces_write(text, PIECE_PIN, 0, &pin, sizeof pin);
     count_pin(&pin, 1);
+    tasks_started_add(module_current->runtime, (uint32_t)pin.code);
 }
 
 bool tasks_pin_read(const struct runtime *runtime, struct request_label label,
