@@ -161,12 +161,14 @@ static void compare_numbers(struct changes *c, const struct schema_message *acti
     if (same != NULL && strcmp(a->name, same->name) == 0 &&
         strcmp(was, json_name(next, same, buffers[1])) == 0)
         return;
-    for (const struct schema_field *n = next->fields; n < next->fields + next->field_count; n++)
+    for (uint32_t i = 0; i < next->field_count; i++) {
+        const struct schema_field *n = &next->fields[i];
         if (n != same &&
             (strcmp(a->name, n->name) == 0 || strcmp(was, json_name(next, n, buffers[1])) == 0))
             changes_add(c, MISREAD, changes_short_name(next->name),
                         MISREAD_NOTE "keep the number, or use a new name too", "%.60s = %u -> %u",
                         a->name, a->number, n->number);
+    }
 }
 
 static void compare_messages(struct changes *c, const struct schema_message *active,

@@ -1,4 +1,5 @@
 /* What the plan says of four versions of a shop, each over the one before. */
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +18,7 @@ static struct schema *open_set(uint32_t version) {
     static char bytes[1 << 20];
     struct schema_error error;
     FILE *file = fopen(sets[version], "rb");
-    assert_non_null(file);
+    assert(file != NULL);
     size_t count = fread(bytes, 1, sizeof bytes, file);
     fclose(file);
     struct schema *schema = schema_open(bytes, count, &error);
