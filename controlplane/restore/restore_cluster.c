@@ -128,7 +128,8 @@ int restore_cluster_directory_check(const char *dir, char *text) {
         return errno == ENOENT ? 0 : wrong(text, MRN_ERR_IO, dir, strerror(errno));
     bool empty = true;
     for (struct dirent *entry; (entry = readdir(list));)
-        empty &= strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+        empty &= strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+                 strcmp(entry->d_name, "lost+found") == 0; /* it may be a mount point */
     closedir(list);
     snprintf(mark, sizeof mark, "%.500s/" MARK, dir);
     if (!empty && access(mark, F_OK))

@@ -210,8 +210,9 @@ static void do_head(struct dir_store *dir, const struct operation *operation,
     char path[PATH_BYTES_MAX];
     struct stat info;
     path_of(dir, operation->name, path);
-    if (stat(path, &info) < 0 || !S_ISREG(info.st_mode)) {
-        errno = ENOENT;
+    const bool exists = stat(path, &info) == 0;
+    if (!exists || !S_ISREG(info.st_mode)) {
+        errno = exists ? ENOENT : errno;
         fail(dir, outcome, "find", operation->name);
         return;
     }
@@ -241,6 +242,18 @@ typedef bool (*file_handler)(struct dir_store *dir, const struct operation *oper
                              const char *name, const char *path, const struct stat *info,
                              struct outcome *outcome);
 
+/* Whether this file or folder can be, or hold, an object or a temporary file under the prefix. The store's directory may
+ * have other entries, such as lost+found, which the node may not read. */
+static bool is_on_walk(const char *prefix, const char *name, const char *last_part) {
+    const size_t prefix_bytes = strlen(prefix), name_bytes = strlen(name);
+    if (strncmp(last_part, TEMPORARY, strlen(TEMPORARY)) != 0 &&
+        !object_store_name_valid(name, false))
+        return false;
+    return name_bytes < prefix_bytes
+               ? strncmp(name, prefix, name_bytes) == 0 && prefix[name_bytes] == '/'
+               : strncmp(name, prefix, prefix_bytes) == 0;
+}
+
 static bool walk(struct dir_store *dir, const struct operation *operation, const char *name,
                  int depth, file_handler handler, struct outcome *outcome) {
     char path[PATH_BYTES_MAX], below[OBJECT_NAME_MAX];
@@ -253,15 +266,28 @@ static bool walk(struct dir_store *dir, const struct operation *operation, const
         return false;
     }
     bool more = true;
-    for (struct dirent *entry; more && (entry = readdir(directory));) {
-        bool hidden = entry->d_name[0] == '.' && strncmp(entry->d_name, TEMPORARY, 5) != 0;
+    while (more) {
         struct stat info;
-        if (hidden || (size_t)snprintf(below, sizeof below, "%s%s%s", name, *name ? "/" : "",
-                                       entry->d_name) >= sizeof below)
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (!entry) {
+            more = errno == 0 || errno == ENOENT;
+            if (!more)
+                fail(dir, outcome, "read", name);
+            break;
+        }
+        if ((size_t)snprintf(below, sizeof below, "%s%s%s", name, *name ? "/" : "",
+                             entry->d_name) >= sizeof below ||
+            !is_on_walk(operation->name, below, entry->d_name))
             continue;
+
         path_of(dir, below, path);
-        if (lstat(path, &info) < 0)
+        if (lstat(path, &info) < 0) {
+            more = errno == ENOENT; /* removed meanwhile */
+            if (!more)
+                fail(dir, outcome, "find", below);
             continue;
+        }
         if (S_ISDIR(info.st_mode) && depth < DEPTH_MAX)
             more = walk(dir, operation, below, depth + 1, handler, outcome);
         else if (S_ISREG(info.st_mode))

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -128,6 +129,40 @@ static void test_a_killed_writer_leaves_nothing_visible(void **state) {
     assert_int_equal(access(path, F_OK), -1);
 }
 
+static void make_folder(const char *name, mode_t mode) {
+    char path[256];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    (void)mkdir(path, 0);
+    assert_int_equal(chmod(path, mode), 0);
+}
+
+/* Root obeys the permissions only with another file system user. */
+static void test_only_the_prefix_must_be_readable(void **state) {
+    (void)state;
+    make_folder("", 0755);
+    make_folder("dumps", 0755);
+    write_file("dumps/a", "");
+    make_folder("lost+found", 0);
+    (void)setfsuid(65534);
+    const int listed_count = store_list(&client, "")->count,
+              clean_error = store_clean(&client, 0)->error;
+    (void)setfsuid(getuid());
+    assert_int_equal(listed_count, 1);
+    assert_int_equal(clean_error, 0);
+
+    make_folder("dump", 0755);
+    write_file("dump/b", "");
+    make_folder("dump", 0444); /* its names can be read, but not its files */
+    (void)setfsuid(65534);
+    const int beside_error = store_list(&client, "dumps/")->error,
+              inside_error = store_list(&client, "dump/")->error;
+    (void)setfsuid(getuid());
+    make_folder("dump", 0755);
+    make_folder("lost+found", 0755);
+    assert_int_equal(beside_error, 0);
+    assert_int_equal(inside_error, MRN_ERR_DENIED);
+}
+
 static void test_a_missing_directory_is_not_made(void **state) {
     (void)state;
     rmdir(dir);
@@ -178,6 +213,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_killed_writer_leaves_nothing_visible, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_missing_directory_is_not_made, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_the_prefix_must_be_readable, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_rate_is_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_full_disk, set_up, tear_down),
     };
