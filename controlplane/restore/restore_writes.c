@@ -10,7 +10,6 @@
 #include "controlplane/dump/dump_time.h"
 #include "controlplane/restore/restore_message.h"
 #include "maroon/error.h"
-#include "runtime/replay.h"
 #include "runtime/tasks/external/takeover.h"
 #include "schema/schema.h"
 #include "transcode/json_read.h"
@@ -67,22 +66,24 @@ static struct origin *origin_of(struct restore_writes *writes, uint64_t id) {
     return find(&writes->origins, id);
 }
 
+/* This includes a call that only joins a queue now. */
 static void on_request(void *user, const struct runtime_request *request) {
-    if (request->runs && request->method->durable)
+    if (request->method->durable)
         (void)origin_of(user, request->call);
 }
 
 static void on_event(void *user, const struct runtime_event *event) {
     struct restore_writes *writes = user;
-    const struct origin *creator = event->kind == RUNTIME_EVENT_CREATED
-                                       ? origin_of(writes, runtime_replay_running(writes->runtime))
-                                       : NULL;
+    if (event->kind != RUNTIME_EVENT_CREATED)
+        return;
+
     /* The id of a call whose creation was rolled back is used again. */
+    const struct origin *creator = origin_of(writes, event->other);
     struct origin *created =
         creator ? add(&writes->origins, &(struct origin){.id = event->call}, sizeof *created)
-                : NULL;
+                : find(&writes->origins, event->call);
     if (created)
-        created->client_call = creator->client_call;
+        created->client_call = creator ? creator->client_call : (struct runtime_omitted_call){0};
 }
 
 /* ---- the list ---- */

@@ -1,5 +1,6 @@
 /* restore_writes: observes a replay, and writes the two outputs of restore_omitted.h: the list of external writes, and an
- * array of struct runtime_omitted_call. A write belongs to the client's call that made it, or that started the call that did.
+ * array of struct runtime_omitted_call. A write belongs to the client's call that made it, or that started the call that did,
+ * directly or in a compensation.
  *
  * Threads: as the runtime. Errors: it is for a child process, which it ends if memory runs out. */
 #ifndef MAROON_RESTORE_WRITES_H

@@ -230,6 +230,13 @@ enum mrn_code tasks_suspend(struct mrn_context *context,
 
 /* ---- calls that no client submits ---- */
 
+/* A compensation has an id of its own, and the runtime's own transactions have none. */
+static uint64_t creator_of_call(const struct runtime *runtime) {
+    const bool is_for_stored_call =
+        runtime->context.compensates || module_current->method->name == NULL;
+    return is_for_stored_call ? runtime->deployment->step->task.id : runtime->context.id;
+}
+
 uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code,
                      const void *request, uint32_t request_bytes, uint64_t turn) {
     uint64_t id = tasks_id(runtime);
@@ -255,6 +262,7 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
         tasks_observe_method(runtime,
                              (struct runtime_event){.kind = RUNTIME_EVENT_CREATED,
                                                     .call = task.id,
+                                                    .other = creator_of_call(runtime),
                                                     .number = module_current->method->name == NULL,
                                                     .message = request,
                                                     .message_bytes = request_bytes,
