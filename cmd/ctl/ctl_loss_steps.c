@@ -97,8 +97,8 @@ static enum ctl_admin_state check_step(void *context, struct ctl_admin_attempt *
 
 static void make_path(const struct ctl_loss_attempt *attempt, const char *step, const char *query,
                       char ret_path[2 * QUERY_BYTES]) {
-    snprintf(ret_path, (size_t)2 * QUERY_BYTES, "/v1/loss?attempt=%" PRIu64 "&step=%s%s",
-             attempt->id, step, query);
+    snprintf(ret_path, (size_t)2 * QUERY_BYTES, "/v1/loss?attempt=%" PRIu64 "&step=%s%s%s",
+             attempt->id, step, attempt->restores_backup ? "&backup=1" : "", query);
 }
 
 /* Sends a step without waiting for it. */

@@ -13,6 +13,7 @@
 struct ctl_loss_attempt {
     const struct ctl_options *options;
     uint64_t id;
+    bool restores_backup;      /* the command is `restore` */
     struct loss_survey survey; /* its statuses are from before the attempt */
 };
 

@@ -139,7 +139,7 @@ static void start_replay(void *context, uint64_t epoch_count) {
 
 static void print_warning(void *context, const char *message) {
     (void)context;
-    fprintf(stderr, "maroonctl: %s\n", message);
+    fprintf(stderr, "maroonctl: warning: %s\n", message);
 }
 
 /* ---- what is left out ---- */
@@ -174,18 +174,20 @@ static const char *path_beside(const struct restoring *r, const char *suffix,
     return ret_path;
 }
 
+static bool create_list(struct restoring *r) {
+    char stem[RESTORE_OMITTED_PATH_BYTES];
+    return ctl_restore_create_list(r->c->options, path_beside(r, ".omitted-writes", stem),
+                                   r->omitted.path);
+}
+
 static void list_omitted(struct restoring *r, uint64_t cluster_id, uint64_t seq) {
     const struct ctl_options *options = r->c->options;
     struct restore_omitted *omitted = &r->omitted;
-    *omitted = (struct restore_omitted){.cluster_id = cluster_id,
-                                        .seq = seq,
-                                        .start_child = fork_replay,
-                                        .progress = show_omitted,
-                                        .context = r};
-    if (options->out)
-        snprintf(omitted->path, sizeof omitted->path, "%s", options->out);
-    else
-        (void)path_beside(r, "." LOSS_OMITTED_FILE, omitted->path);
+    omitted->cluster_id = cluster_id;
+    omitted->seq = seq;
+    omitted->start_child = fork_replay;
+    omitted->progress = show_omitted;
+    omitted->context = r;
     snprintf(omitted->directory, sizeof omitted->directory, "%s",
              options->from_dir ? options->from_dir : "");
     restore_omitted_list(omitted);
@@ -244,7 +246,8 @@ static int create_cluster(struct restoring *r) {
     struct object_store_config store = {0};
     (void)store_from_config(config, &store);
     restore_cluster_plan(&r->config, &r->look, &r->state, &r->plan);
-    restore_ranges_reserve(&r->look, r->state.runtime, &store, &r->plan);
+    if (!restore_ranges_reserve(&r->look, r->state.runtime, &store, &r->plan, c->text))
+        print_warning(r, c->text);
     int error = runtime_found(r->state.runtime, r->plan.configuration_id, &r->plan.genesis_hash);
     if (error)
         return say(r, error, "cannot create a new cluster from this state");
@@ -276,10 +279,12 @@ static int create_cluster(struct restoring *r) {
     return error;
 }
 
-/* Returns 1 if the operator declines. */
+/* Returns 1 if the operator declines, or after reporting an error. */
 static int make(struct restoring *r) {
     struct dump_command *c = r->c;
     char prefix[RESTORE_OMITTED_PATH_BYTES];
+    if (!create_list(r))
+        return 1;
     list_omitted(r, r->state.any->cluster_id, r->to_seq == RESTORE_NEWEST ? r->end : r->to_seq);
     int error = restore_reach_run(&r->reach, &r->state, path_beside(r, "", prefix), c->text);
     if (error)
@@ -484,7 +489,7 @@ static void report_lost_keys(const struct key_file_salvage *salvage, uint64_t fi
                 salvage->lost_count);
 }
 
-/* Returns 1 if the operator declines. */
+/* Returns 1 as `make` does. */
 static int make_from_source(struct restoring *r, struct ctl_restore_source *source) {
     static struct restore_hooks hooks;
     char scratch[RESTORE_OMITTED_PATH_BYTES];
@@ -500,8 +505,11 @@ static int make_from_source(struct restoring *r, struct ctl_restore_source *sour
     const uint64_t last_seq = to_seq < directory->last_seq ? to_seq : directory->last_seq;
     if (last_seq > directory->origin.head.seq)
         r->epochs_total = last_seq - directory->origin.head.seq;
-    if (to_seq < directory->last_seq)
+    if (to_seq < directory->last_seq) {
+        if (!create_list(r))
+            return 1;
         list_omitted(r, directory->origin.cluster_id, to_seq);
+    }
     (void)path_beside(r, ".download", scratch);
     int error = ctl_restore_source_load(source, &r->state, scratch, &hooks, r->c->text);
     if (error)

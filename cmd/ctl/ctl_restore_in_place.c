@@ -1,6 +1,4 @@
 /* restore without directories: the nodes restore a backup in place (protocol.md §16). */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -27,7 +25,7 @@ struct restoring {
     struct ctl_loss_attempt attempt;
     struct loss_target target;
     json_t *statuses[CTL_NODES_MAX];
-    char path[600]; /* of the omitted writes */
+    char path[RESTORE_OMITTED_PATH_BYTES];
     struct loss_omissions omissions;
 };
 
@@ -104,17 +102,9 @@ static bool check_nodes(const struct restoring *r) {
 static bool create_list(struct restoring *r) {
     const time_t now = time(NULL);
     struct tm parts;
-    if (r->attempt.options->out)
-        snprintf(r->path, sizeof r->path, "%s", r->attempt.options->out);
-    else
-        (void)strftime(r->path, sizeof r->path, "omitted-writes-%Y%m%d-%H%M%S.jsonl",
-                       gmtime_r(&now, &parts));
-    const int fd = open(r->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return ctl_fail("nothing was changed: cannot create %s: %s; name another file with --out",
-                        r->path, strerror(errno));
-    close(fd);
-    return true;
+    char stem[48];
+    (void)strftime(stem, sizeof stem, "omitted-writes-%Y%m%d-%H%M%S", gmtime_r(&now, &parts));
+    return ctl_restore_create_list(r->attempt.options, stem, r->path);
 }
 
 /* ---- the last dump ---- */
@@ -220,7 +210,7 @@ static bool prepare(struct restoring *r, bool dumps) {
     attempt->survey.source = best ? best : attempt->survey.nodes;
     printf("restoring on node %" PRIu64 "\n", attempt->survey.source->index);
     snprintf(query, sizeof query,
-             "&backup=1&cluster=%" PRIu64 "&epoch=%" PRIu64 "&time=%" PRIu64 "&force=%d",
+             "&cluster=%" PRIu64 "&epoch=%" PRIu64 "&time=%" PRIu64 "&force=%d",
              r->target.cluster_id, r->target.seq, r->target.time_us, attempt->options->force);
     return ctl_loss_restore(attempt, query) && take_report(r) &&
            ctl_agreed(attempt->options, "Switch the cluster to this state?");
@@ -273,8 +263,8 @@ int ctl_restore_in_place(const struct ctl_options *options) {
     if (!ctl_restore_read_target(options, &r.target))
         return 2;
 
-    r.attempt =
-        (struct ctl_loss_attempt){.options = with_all_members(options), .id = arbiter_random()};
+    r.attempt = (struct ctl_loss_attempt){
+        .options = with_all_members(options), .id = arbiter_random(), .restores_backup = true};
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     survey(&r);
     const bool has_list = end_earlier_attempt(&r) && check_nodes(&r) && create_list(&r);

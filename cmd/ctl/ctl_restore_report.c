@@ -1,11 +1,44 @@
 /* What both kinds of restore tell the operator about the omitted epochs (ctl_restore.h). */
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "common/text.h"
 #include "ctl/ctl_deploy.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/ctl_restore.h"
 #include "transcode/json_read.h"
+
+static bool create_file(const char *name, const char *suffix,
+                        char ret_path[RESTORE_OMITTED_PATH_BYTES]) {
+    if (snprintf(ret_path, RESTORE_OMITTED_PATH_BYTES, "%s%s", name, suffix) >=
+        RESTORE_OMITTED_PATH_BYTES) {
+        errno = ENAMETOOLONG;
+        return false;
+    }
+    const int fd = open(ret_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd >= 0 && close(fd) == 0;
+}
+
+bool ctl_restore_create_list(const struct ctl_options *options, const char *stem,
+                             char ret_path[RESTORE_OMITTED_PATH_BYTES]) {
+    bool is_created = options->out ? create_file(options->out, "", ret_path)
+                                   : create_file(stem, ".jsonl", ret_path);
+    for (uint32_t number = 2; !is_created && errno == EEXIST && !options->out; number++) {
+        char suffix[24];
+        snprintf(suffix, sizeof suffix, ".%" PRIu32 ".jsonl", number);
+        is_created = create_file(stem, suffix, ret_path);
+    }
+    if (is_created)
+        return true;
+    (void)ctl_fail("nothing was changed: cannot create %s: %s; name another file with --out",
+                   ret_path, strerror(errno));
+    ret_path[0] = '\0';
+    return false;
+}
 
 static void print_methods(FILE *out, const char *path) {
     FILE *file = fopen(path, "re");

@@ -73,8 +73,11 @@ void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_f
         ALARM_RAISE(alarms, published_epoch_missing, json_string_value(missing));
     if (setup->rollback && rollback_has_diverged(setup->rollback))
         ALARM_RAISE(alarms, history_diverged);
-    if (setup->config->loss && setup->config->loss->attempt)
-        ALARM_RAISE(alarms, commits_stopped, "maroonctl accept-loss has stopped it",
+    const struct loss *loss = setup->config->loss;
+    if (loss && loss->attempt)
+        ALARM_RAISE(alarms, commits_stopped,
+                    loss->has_target ? "maroonctl restore has stopped it"
+                                     : "maroonctl accept-loss has stopped it",
                     "if that command has ended, repeat it, or restart the node");
     json_decref(lacking);
     json_decref(missing);

@@ -76,7 +76,6 @@ static const char *read_restore(const struct admin_setup *setup,
     const uint64_t dump_seq = request->dump_seq;
     loss->members = admin_loss_members(setup);
     loss->empty_nodes = request->empty_nodes;
-    loss->has_target = request->has_target;
     loss->target = request->target;
     loss->accepts_lost_revocations = request->is_forced;
     loss->dump = dump_seq && setup->rollback ? setup->rollback->dump : (struct loss_epoch){0};
@@ -128,6 +127,7 @@ const char *admin_loss_begin(const struct admin_setup *setup, const struct loss_
         return refusal;
     mrn_log_warning("loss_step", "step=%s attempt=%" PRIu64, STEPS[step], attempt);
     loss->attempt = attempt;
+    loss->has_target = request->has_target;
     atomic_store(&loss->requested, step);
     loss->wake(step);
     return NULL;

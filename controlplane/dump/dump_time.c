@@ -14,11 +14,9 @@
 struct search {
     struct dump_store *store;
     const struct dump_key *key;
-    uint64_t time_us;
+    struct dump_time_search point;
     struct dump_listed *list;
     uint32_t count;
-    uint64_t seq;        /* the last epoch up to that time, so far */
-    uint64_t passed_seq; /* the first epoch after that time, so far; 0: none */
     char *text;
 };
 
@@ -34,27 +32,31 @@ const char *dump_time_text(uint64_t time_us, char ret_text[DUMP_TIME_BYTES]) {
     return ret_text;
 }
 
-static int refuse_rewind(const struct search *search, uint64_t passed_seq, uint64_t again_seq) {
-    snprintf(search->text, DUMP_TEXT_BYTES,
+static int refuse_rewind(uint64_t passed_seq, uint64_t again_seq, char *text) {
+    snprintf(text, DUMP_TEXT_BYTES,
              "that time is ambiguous, because the clock was rewound: epoch %" PRIu64
              " is later than it, and epoch %" PRIu64 " is not; use --to-epoch",
              passed_seq, again_seq);
     return MRN_ERR_INVALID;
 }
 
+int dump_time_visit(struct dump_time_search *point, const struct wire_record *record, char *text) {
+    struct wire_epoch_head head;
+    memcpy(&head, record->epoch, sizeof head);
+    if (head.logical_time_us > point->time_us)
+        point->passed_seq = point->passed_seq ? point->passed_seq : record->seq;
+    else if (point->passed_seq)
+        return refuse_rewind(point->passed_seq, record->seq, text);
+    else
+        point->seq = record->seq;
+    return 0;
+}
+
 static int visit_epoch(void *context, const struct wire_record *record,
                        const struct wire_hash *state_hash) {
     struct search *search = context;
-    struct wire_epoch_head head;
     (void)state_hash;
-    memcpy(&head, record->epoch, sizeof head);
-    if (head.logical_time_us > search->time_us)
-        search->passed_seq = search->passed_seq ? search->passed_seq : record->seq;
-    else if (search->passed_seq)
-        return refuse_rewind(search, search->passed_seq, record->seq);
-    else
-        search->seq = record->seq;
-    return 0;
+    return dump_time_visit(&search->point, record, search->text);
 }
 
 /* Reads the epochs that lead to dumps[0], which follow `after_seq`. Those of a base may be in the next dump.
@@ -84,19 +86,20 @@ static int search_epochs(struct search *search, const struct dump_listed *dumps,
 
 static int search_cluster(struct search *search, const struct dump_listed *dumps, uint32_t count) {
     uint32_t next = count; /* after the last dump up to that time */
-    while (next > 0 && dumps[next - 1].time_us > search->time_us)
+    while (next > 0 && dumps[next - 1].time_us > search->point.time_us)
         next--;
     for (uint32_t i = 1; i < next; i++)
-        if (dumps[i - 1].time_us <= search->time_us && dumps[i].time_us > search->time_us)
-            return refuse_rewind(search, dumps[i].seq, dumps[next - 1].seq);
+        if (dumps[i - 1].time_us <= search->point.time_us &&
+            dumps[i].time_us > search->point.time_us)
+            return refuse_rewind(dumps[i].seq, dumps[next - 1].seq, search->text);
 
-    search->seq = next > 0 ? dumps[next - 1].seq : 0;
-    search->passed_seq = 0;
+    search->point.seq = next > 0 ? dumps[next - 1].seq : 0;
+    search->point.passed_seq = 0;
     if (next == count)
         return 0;
-    const int error =
-        search_epochs(search, dumps + next, count - next, next > 0 ? search->seq : UINT64_MAX);
-    if (next == 0 && (error == MRN_ERR_NOT_FOUND || (!error && search->seq == 0)))
+    const int error = search_epochs(search, dumps + next, count - next,
+                                    next > 0 ? search->point.seq : UINT64_MAX);
+    if (next == 0 && (error == MRN_ERR_NOT_FOUND || (!error && search->point.seq == 0)))
         return TOO_EARLY;
 
     char from[DUMP_TIME_BYTES], to[DUMP_TIME_BYTES];
@@ -129,7 +132,7 @@ static int complete_list(struct search *search) {
     const uint32_t old_count = count == 0 || list[0].number ? 0 : dump_catalog_end(list, count, 0);
     int error = 0;
     search->count = 0;
-    if (old_count == count || list[old_count].time_us > search->time_us)
+    if (old_count == count || list[old_count].time_us > search->point.time_us)
         error = dump_catalog_read(search->store, search->key, list, old_count, add_old_dump, search,
                                   search->text);
     memmove(list + search->count, list + old_count, (count - old_count) * sizeof *list);
@@ -141,8 +144,8 @@ static int complete_list(struct search *search) {
 static int check_handover(const struct search *search, const struct dump_listed *last) {
     const struct dump_listed *first = last + 1;
     char from[DUMP_TIME_BYTES], to[DUMP_TIME_BYTES];
-    if (first == search->list + search->count || search->time_us <= last->time_us ||
-        search->time_us / 1000 <= last->modified_ms)
+    if (first == search->list + search->count || search->point.time_us <= last->time_us ||
+        search->point.time_us / 1000 <= last->modified_ms)
         return 0;
     snprintf(search->text, DUMP_TEXT_BYTES,
              "the store lacks the epochs between %" PRIu64 " of the cluster %016" PRIx64
@@ -181,18 +184,18 @@ static int search_clusters(struct search *search, uint64_t *cluster_id) {
     return MRN_ERR_NOT_FOUND;
 }
 
-int dump_time_find(struct dump_store *store, const struct dump_key *key, uint64_t time_us,
-                   uint64_t *cluster_id, uint64_t *ret_seq, char *text) {
-    struct search search = {.store = store, .key = key, .time_us = time_us, .text = text};
+int dump_time_find(struct dump_store *store, const struct dump_key *key,
+                   struct dump_time_search *point, char *text) {
+    struct search search = {.store = store, .key = key, .point = *point, .text = text};
     int error = dump_list(store, &search.list, &search.count, text);
-    if (!error && !*cluster_id)
+    if (!error && !point->cluster_id)
         error = dump_catalog_check_order(search.list, search.count, text);
     if (!error)
         error = complete_list(&search);
     if (!error)
-        error = search_clusters(&search, cluster_id);
+        error = search_clusters(&search, &search.point.cluster_id);
     if (!error)
-        *ret_seq = search.seq;
+        *point = search.point;
     free(search.list);
     return error;
 }

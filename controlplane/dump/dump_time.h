@@ -8,9 +8,22 @@
 
 #include "controlplane/dump/dump_store.h"
 
-/* If *cluster_id is 0, it receives the id of the last cluster that had started by that time. */
-int dump_time_find(struct dump_store *store, const struct dump_key *key, uint64_t time_us,
-                   uint64_t *cluster_id, uint64_t *ret_seq, char *text);
+struct dump_time_search {
+    uint64_t time_us;
+    uint64_t
+        cluster_id; /* 0 is replaced by the id of the last cluster that had started by that time */
+
+    /* The results. Unless there is a passed_seq, the store may lack further epochs up to that time. */
+    uint64_t seq;        /* the last epoch up to that time */
+    uint64_t passed_seq; /* the first epoch after that time; 0: none was seen */
+};
+
+int dump_time_find(struct dump_store *store, const struct dump_key *key,
+                   struct dump_time_search *point, char *text);
+
+/* Continues a search with the next epoch. */
+struct wire_record;
+int dump_time_visit(struct dump_time_search *point, const struct wire_record *record, char *text);
 
 #define DUMP_TIME_BYTES 40
 

@@ -271,47 +271,73 @@ static int collect(void *salvage, const void *bytes, size_t count) {
 }
 
 /* Stops at the first incomplete record. */
-static int execute_salvage(const struct restore_directory *directory,
-                           const struct dump_bytes *salvage, struct restore_state *state) {
+static int visit_salvage(struct restore_journal_walk *walk, const struct dump_bytes *salvage) {
     struct wire_salvage head;
     struct wire_record record;
     char why[WIRE_RECORD_TEXT_BYTES];
-    int error = 0;
     memcpy(&head, salvage->at, sizeof head);
     for (size_t at = sizeof head + head.loose_bytes;
-         !error && at < salvage->count && state->seq < directory->to_seq;) {
+         at < salvage->count && walk->seq < walk->to_seq;) {
         const int64_t length = wire_record_next(salvage->at + at, salvage->count - at, &record);
-        if (length < 0 || wire_record_check(&record, state->seq + 1, &state->epoch_hash,
-                                            &directory->origin.digest_key, why))
+        if (length < 0 ||
+            wire_record_check(&record, walk->seq + 1, &walk->hash, &walk->digest_key, why))
             break;
-        error = restore_state_execute(state, &record);
+        const int error = walk->visit(walk->context, &record);
+        if (error)
+            return error;
+        walk->seq = record.seq;
+        walk->hash = record.hash;
         at += (size_t)length;
     }
-    return error;
+    return 0;
 }
 
-/* Returns 0 only if it has executed an epoch. */
-static int salvage_some(const struct restore_directory *directory, struct restore_state *state,
-                        char *text) {
+/* Returns 0 only if it has visited an epoch. */
+static int salvage_some(const char *path, struct restore_journal_walk *walk, char *text) {
     char journal[PATH_BYTES];
     struct dump_bytes salvage = {0};
-    snprintf(journal, sizeof journal, "%.490s/journal", directory->path);
+    snprintf(journal, sizeof journal, "%.490s/journal", path);
     const struct salvage_request request = {.directory = journal,
-                                            .after_seq = state->seq,
-                                            .after_hash = state->epoch_hash,
-                                            .digest_key = directory->origin.digest_key,
+                                            .after_seq = walk->seq,
+                                            .after_hash = walk->hash,
+                                            .digest_key = walk->digest_key,
                                             .bytes_max = SALVAGE_BYTES,
                                             .write = collect,
                                             .context = &salvage};
     const int read_error = salvage_read(&request);
-    const int error = read_error ? 0 : execute_salvage(directory, &salvage, state);
+    const int error = read_error ? 0 : visit_salvage(walk, &salvage);
     dump_bytes_free(&salvage);
-    if (error || state->seq > request.after_seq)
+    if (error || walk->seq > request.after_seq)
         return error;
-    snprintf(text, DUMP_TEXT_BYTES, "cannot read epoch %" PRIu64 " from %.200s: %s", state->seq + 1,
+    snprintf(text, DUMP_TEXT_BYTES, "cannot read epoch %" PRIu64 " from %.200s: %s", walk->seq + 1,
              journal, mrn_error_text(read_error ? read_error : MRN_ERR_CORRUPT));
     return read_error == MRN_ERR_IO || read_error == MRN_ERR_NO_MEMORY ? read_error
                                                                        : MRN_ERR_CORRUPT;
+}
+
+int restore_directory_walk(const char *path, struct restore_journal_walk *walk, char *text) {
+    int error = 0;
+    while (!error && walk->seq < walk->to_seq)
+        error = salvage_some(path, walk, text);
+    return error;
+}
+
+static int execute_salvaged(void *state, const struct wire_record *record) {
+    return restore_state_execute(state, record);
+}
+
+int restore_directory_continue(const char *path, struct restore_state *state, uint64_t to_seq,
+                               char *text) {
+    struct restore_journal_walk walk = {.seq = state->seq,
+                                        .hash = state->epoch_hash,
+                                        .to_seq = to_seq,
+                                        .digest_key = state->any->digest_key,
+                                        .visit = execute_salvaged,
+                                        .context = state};
+    const int error = restore_directory_walk(path, &walk, text);
+    if (!error)
+        state->state_hash = runtime_state_hash(state->runtime);
+    return error;
 }
 
 int restore_directory_salvage(struct restore_directory *directory, const char *path, uint64_t seq,
@@ -328,12 +354,10 @@ int restore_directory_salvage(struct restore_directory *directory, const char *p
         error = read_origin(directory, &file, text);
     if (!error)
         error = load(directory, state, scratch, &hooks, text);
-    while (!error && state->seq < seq)
-        error = salvage_some(directory, state, text);
+    if (!error)
+        error = restore_directory_continue(path, state, seq, text);
     if (error)
         return error;
-
-    state->state_hash = runtime_state_hash(state->runtime);
     return memcmp(&state->epoch_hash, hash, sizeof *hash) != 0
                ? fail(directory, MRN_ERR_MISMATCH, "its journal differs from the node's log", text)
                : 0;
@@ -357,13 +381,4 @@ int restore_directory_load(struct restore_directory *directory, const char *path
     return restore_state_load(state, &directory->origin,
                               *directory->snapshot ? directory->snapshot : NULL, scratch, hooks,
                               text);
-}
-
-int restore_directory_continue(const char *path, struct restore_state *state, char *text) {
-    const struct restore_directory directory = {
-        .path = path, .origin.digest_key = state->any->digest_key, .to_seq = RESTORE_NEWEST};
-    int error = 0;
-    while (!error)
-        error = salvage_some(&directory, state, text);
-    return error;
 }

@@ -44,8 +44,21 @@ int restore_directory_load(struct restore_directory *directory, const char *path
                            struct restore_state *state, const char *scratch,
                            const struct restore_hooks *hooks, char *text);
 
-/* Executes all epochs of a node's journal that continue the state, committed or not. It takes no lock,
- * and always ends with an error: CORRUPT if the journal has no further epoch. */
-int restore_directory_continue(const char *path, struct restore_state *state, char *text);
+struct restore_journal_walk {
+    uint64_t seq; /* the walk starts after this epoch, and advances it and its hash */
+    struct wire_hash hash;
+    uint64_t to_seq; /* with RESTORE_NEWEST, the walk always ends with an error */
+    struct wire_digest_key digest_key;
+    int (*visit)(void *context, const struct wire_record *record); /* an error ends the walk */
+    void *context;
+};
+
+/* Visits the epochs of a node's journal, committed or not. It takes no lock. Returns CORRUPT if the journal
+ * lacks the next epoch. */
+int restore_directory_walk(const char *path, struct restore_journal_walk *walk, char *text);
+
+/* The same walk, which executes the epochs that continue the state. */
+int restore_directory_continue(const char *path, struct restore_state *state, uint64_t to_seq,
+                               char *text);
 
 #endif

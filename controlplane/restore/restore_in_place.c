@@ -84,10 +84,18 @@ static void show_omitted(void *loss, uint64_t done, uint64_t total) {
 
 /* ---- restore ---- */
 
+static void add_warning(struct loss *loss, const char *message) {
+    char *warning = loss->report.warning;
+    const size_t length = strlen(warning);
+    mrn_log_warning("restore_damage", "why=%s", mrn_log_quote(message));
+    (void)snprintf(warning + length, sizeof loss->report.warning - length, "%s%s",
+                   length ? "; " : "", message);
+}
+
 static int write_state(struct restore_in_place *restore, struct restore_state *state) {
     struct loss *loss = restore->loss;
     struct restore_plan *plan = &restore->plan;
-    char path[PATH_BYTES], names[MEMBERSHIP_TEXT_BYTES];
+    char path[PATH_BYTES], names[MEMBERSHIP_TEXT_BYTES], warning[DUMP_TEXT_BYTES];
     struct wire_members members = runtime_members(state->runtime);
     if (members.cluster_id != restore->look.genesis.cluster_id ||
         members.generation <= loss->members.generation)
@@ -109,7 +117,9 @@ static int write_state(struct restore_in_place *restore, struct restore_state *s
 
     show(loss, "Writing the state", 0, 0, NULL);
     restore_cluster_plan_in_place(restore->config, &restore->look, state, &members, plan);
-    restore_ranges_reserve(&restore->look, state->runtime, &restore->config->store, plan);
+    if (!restore_ranges_reserve(&restore->look, state->runtime, &restore->config->store, plan,
+                                warning))
+        add_warning(loss, warning);
     int error = members.generation ? runtime_members_store(state->runtime, &plan->members) : 0;
     if (!error)
         error = runtime_found(state->runtime, plan->configuration_id, &plan->genesis_hash);
@@ -165,9 +175,7 @@ static void on_executed(void *context, uint64_t seq) {
 }
 
 static void on_warning(void *context, const char *message) {
-    struct loss_report *report = &((struct store_replay *)context)->loss->report;
-    mrn_log_warning("restore_damage", "why=%s", mrn_log_quote(message));
-    snprintf(report->warning, sizeof report->warning, "%.*s", DUMP_TEXT_BYTES - 1, message);
+    add_warning(((struct store_replay *)context)->loss, message);
 }
 
 /* The newest list applies, whichever epoch is restored. */
@@ -216,6 +224,7 @@ static int replay_store(struct restore_in_place *restore, struct store_replay *r
 
     loss->report.stored_seq = state->any->head.seq;
     error = restore_reach_run(&replay->reach, state, scratch, loss->text);
+    loss->report.is_from_log = state->seq > reach->end_seq;
     if (!error && loss->has_target &&
         state->seq < restore->omitted.seq) /* damage has ended it early */
         list_omitted(restore, state->any->cluster_id, state->seq);
@@ -241,6 +250,14 @@ static bool is_log_newer(const struct restore_in_place *restore, const struct st
                : newest->cluster_id == restore->look.genesis.restored.cluster_id;
 }
 
+static struct restore_log own_log(const struct restore_in_place *restore) {
+    const struct loss *loss = restore->loss;
+    return (struct restore_log){.directory = restore->config->data_dir,
+                                .cluster_id = loss->has_target ? restore->cluster_id : 0,
+                                .last_seq = loss->log_end.seq,
+                                .lacks_epochs = restore->look.latest_seq > loss->log_end.seq};
+}
+
 static int restore_from_store(struct restore_in_place *restore, const char *scratch) {
     struct loss *loss = restore->loss;
     struct dump_key key;
@@ -248,6 +265,7 @@ static int restore_from_store(struct restore_in_place *restore, const char *scra
     struct store_replay replay = {
         .reach = {.store = &store,
                   .key = &key,
+                  .log = own_log(restore),
                   .replay_starts = on_replay_start,
                   .warn = on_warning,
                   .hooks = {.progress = on_base, .executed = on_executed, .context = &replay}},

@@ -66,8 +66,8 @@ static bool can_borrow(void *context, const struct key_file_name *name) {
 static int finish_replay(struct search *search, struct restore_state *state, int error) {
     const bool has_state = !error || state->seq > 0;
     if (has_state && !search->is_written && search->config->durable) {
-        const int journal_error =
-            restore_directory_continue(search->config->data_dir, state, search->text);
+        const int journal_error = restore_directory_continue(search->config->data_dir, state,
+                                                             RESTORE_NEWEST, search->text);
         error = !error || is_final(error) ? journal_error : error;
     }
     if (!search->is_written) {

@@ -64,6 +64,7 @@ static const char *run_child(const struct restore_omitted *omitted, struct omitt
 
 void restore_omitted_list(struct restore_omitted *omitted) {
     char path[OMITTED_SCRATCH_BYTES];
+    omitted->omissions = (struct loss_omissions){0};
     files_remove_tree(omitted_scratch(omitted->path, "", path));
     (void)mkdir(path, 0700);
     struct omitted_job *job = omitted_job_map(omitted_scratch(omitted->path, "job", path));
@@ -96,11 +97,16 @@ void restore_omitted_hold(struct restore_omitted *omitted, struct runtime *runti
     struct runtime_omitted_call call;
     int error = 0;
     FILE *calls = fopen(omitted_scratch(omitted->path, "calls", path), "re");
-    if (!calls)
+    if (!calls) {
+        if (errno != ENOENT) /* a child that has not created it has been reported */
+            omitted_note(&omitted->omissions, "cannot read %s: %s", path, strerror(errno));
         return;
+    }
     while (fread(&call, sizeof call, 1, calls) == 1 &&
            !(error = runtime_hold_retries(runtime, &call)))
         omitted->omissions.held_count++;
+    if (ferror(calls))
+        omitted_note(&omitted->omissions, "cannot read %s", path);
     (void)fclose(calls);
     if (error)
         omitted_note(&omitted->omissions,

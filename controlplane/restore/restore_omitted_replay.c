@@ -22,7 +22,7 @@ struct replay {
     struct restore_writes writes;
     uint64_t cluster_id,
         counted_seq; /* the epochs up to this one are restored, listed or reported as missing */
-    uint64_t directory_cluster_id; /* 0: there is no directory */
+    struct dump_cluster_file directory; /* cluster_id 0: there is none */
     bool is_at_crash;
     char scratch[OMITTED_SCRATCH_BYTES], text[DUMP_TEXT_BYTES];
 };
@@ -61,7 +61,8 @@ static void skip_to(struct replay *replay, uint64_t seq) {
     replay->counted_seq = seq;
 }
 
-static void replay_store(struct replay *replay) {
+/* Leaves the state at the last stored epoch that it reaches. Without `needs_state`, it runs only for uncounted epochs. */
+static void replay_store(struct replay *replay, bool needs_state) {
     struct restore_state *state = &replay->state;
     uint64_t end_seq;
     restore_state_close(state);
@@ -71,7 +72,7 @@ static void replay_store(struct replay *replay) {
     const uint64_t base_seq = state->base ? state->base->head.seq : 0;
     note_position(replay, base_seq);
     replay->job->total_epochs += end_seq - base_seq;
-    if (end_seq > replay->counted_seq &&
+    if ((needs_state || end_seq > replay->counted_seq) &&
         !restore_state_run(state, end_seq, replay->scratch, &replay->hooks, replay->text))
         replay->text[0] = '\0';
     restore_code_discard(replay->scratch);
@@ -81,31 +82,44 @@ static void replay_store(struct replay *replay) {
 static void replay_dumps(struct replay *replay, const struct dump_listed *dumps, uint32_t count) {
     if (count == 0 || dumps[count - 1].seq <= replay->counted_seq)
         return;
-    replay_store(replay);
+    replay_store(replay, false);
     for (uint32_t i = 0; i < count; i++) {
         if (!dump_listed_has_state(&dumps[i]) || dumps[i].seq <= replay->counted_seq)
             continue;
         skip_to(replay, dumps[i].seq);
-        replay_store(replay);
+        replay_store(replay, false);
     }
 }
 
-/* The journal continues either the state from the store, or one of the node's snapshots. */
-static void replay_journal(struct replay *replay) {
+static void continue_with_journal(struct replay *replay) {
+    char ignored[DUMP_TEXT_BYTES]; /* the caller reports the epochs that are not reached */
+    if (replay->state.runtime)
+        (void)restore_directory_continue(replay->job->directory, &replay->state, RESTORE_NEWEST,
+                                         ignored);
+}
+
+/* The journal continues either the state from the store, or one of the node's snapshots. With `is_beyond_store`, no
+ * dump was omitted, so that state is loaded only if no snapshot is old enough. */
+static void replay_journal(struct replay *replay, bool is_beyond_store) {
     static struct restore_directory directory;
     struct restore_state *state = &replay->state;
-    const char *path = replay->job->directory;
-    char text[DUMP_TEXT_BYTES];
-    if (state->runtime && state->seq == replay->counted_seq)
-        (void)restore_directory_continue(path, state, text);
-    if (restore_directory_open(path, replay->counted_seq, true, &directory, replay->text) == 0 &&
-        directory.last_seq > replay->counted_seq) {
+    if (state->seq == replay->counted_seq)
+        continue_with_journal(replay);
+    const int error = restore_directory_open(replay->job->directory, replay->counted_seq, true,
+                                             &directory, replay->text);
+    if (error && !directory.last_seq && error != MRN_ERR_NOT_FOUND)
+        omitted_note(&replay->job->omissions, "%s", replay->text);
+    if (!error && directory.last_seq > replay->counted_seq) {
         restore_state_close(state);
         note_position(replay, directory.origin.head.seq);
         directory.to_seq = RESTORE_NEWEST;
         replay->job->total_epochs += directory.last_seq - directory.origin.head.seq;
         (void)restore_directory_replay(&directory, state, replay->scratch, &replay->hooks,
                                        replay->text);
+    }
+    if (is_beyond_store && directory.last_seq > replay->counted_seq && !replay->is_at_crash) {
+        replay_store(replay, true);
+        continue_with_journal(replay);
     }
     skip_to(replay, directory.last_seq);
 }
@@ -120,8 +134,8 @@ static void replay_cluster(struct replay *replay, uint64_t cluster_id, uint64_t 
         omitted_note(&replay->job->omissions, "%s", replay->text);
 
     replay_dumps(replay, dumps, count);
-    if (cluster_id == replay->directory_cluster_id)
-        replay_journal(replay);
+    if (cluster_id == replay->directory.cluster_id)
+        replay_journal(replay, count > 0 && dumps[count - 1].seq <= after_seq);
     if (count > 0)
         skip_to(replay, dumps[count - 1].seq);
     restore_writes_end_cluster(&replay->writes);
@@ -151,6 +165,11 @@ static uint64_t first_seq_of(struct replay *replay, const struct dump_listed *fi
         if (!calls.restored && has_deployed_code(state.runtime) && state.base &&
             state.base->stretch_count > 0)
             seq = state.base->stretches[0].first_seq - 1;
+    } else {
+        omitted_note(&replay->job->omissions,
+                     "epochs up to %" PRIu64 " of the cluster %016" PRIx64
+                     " cannot be replayed (%.100s)",
+                     seq, first->cluster_id, replay->text);
     }
     restore_state_close(&state);
     restore_code_discard(replay->scratch);
@@ -158,17 +177,25 @@ static uint64_t first_seq_of(struct replay *replay, const struct dump_listed *fi
 }
 
 static void replay_successors(struct replay *replay) {
+    const struct dump_cluster_file *own = &replay->directory;
+    const uint64_t restored_id = replay->job->restored.cluster_id;
     struct dump_listed *dumps = NULL;
     uint32_t count = 0;
-    bool is_later = false;
-    if (!replay->store || dump_list(replay->store, &dumps, &count, replay->text))
+    if (replay->store && dump_list(replay->store, &dumps, &count, replay->text)) {
+        omitted_note(&replay->job->omissions, "cannot look for later clusters: %s", replay->text);
         return;
+    }
+
+    bool is_later = false, is_own_known = own->cluster_id == 0 || own->cluster_id == restored_id;
     for (uint32_t i = 0; i < count; i = dump_catalog_end(dumps, count, i)) {
         if (is_later)
             replay_cluster(replay, dumps[i].cluster_id, first_seq_of(replay, &dumps[i]));
-        is_later |= dumps[i].cluster_id == replay->job->restored.cluster_id;
+        is_later |= dumps[i].cluster_id == restored_id;
+        is_own_known |= dumps[i].cluster_id == own->cluster_id;
     }
     free(dumps);
+    if (!is_own_known) /* the node's cluster has no dump yet */
+        replay_cluster(replay, own->cluster_id, own->restored_seq);
 }
 
 static bool finish_file(FILE *file) {
@@ -179,7 +206,6 @@ static bool finish_file(FILE *file) {
 int restore_omitted_replay(const char *job_path, struct dump_store *store,
                            const struct dump_key *key) {
     static struct replay replay;
-    struct dump_cluster_file file;
     struct omitted_job *job = omitted_job_map(job_path);
     if (!job)
         return 1;
@@ -194,8 +220,10 @@ int restore_omitted_replay(const char *job_path, struct dump_store *store,
     replay.writes.list = fopen(job->path, "we");
     replay.writes.calls = fopen(omitted_scratch(job->path, "calls", replay.scratch), "we");
     (void)omitted_scratch(job->path, "base", replay.scratch);
-    if (*job->directory && !dump_cluster_file_load(job->directory, &file))
-        replay.directory_cluster_id = file.cluster_id;
+    if (*job->directory && dump_cluster_file_load(job->directory, &replay.directory)) {
+        replay.directory.cluster_id = 0;
+        omitted_note(&job->omissions, "cannot read %.200s/" DUMP_CLUSTER_FILE, job->directory);
+    }
 
     job->done_epochs = job->total_epochs = 0;
     if (replay.writes.list && replay.writes.calls) {

@@ -1,5 +1,6 @@
 #include "controlplane/restore/restore_ranges.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,28 +47,38 @@ static bool read_record(struct dump_store *store, uint64_t *ret_range) {
     return !error || error == MRN_ERR_NOT_FOUND;
 }
 
-static void write_record(struct dump_store *store, uint64_t range) {
+static bool write_record(struct dump_store *store, uint64_t range) {
     struct dump_bytes bytes = {0};
     char *text = arbiter_encode_number(RECORD_FIELD, range);
-    if (text && dump_bytes_add(&bytes, text, strlen(text)) &&
-        !dump_store_put(store, RECORD, &bytes, 0))
-        (void)dump_store_wait(store);
+    const bool is_written = text && dump_bytes_add(&bytes, text, strlen(text)) &&
+                            !dump_store_put(store, RECORD, &bytes, 0) && !dump_store_wait(store);
     free(text);
+    return is_written;
 }
 
-void restore_ranges_reserve(const struct restore_look *look, struct runtime *runtime,
-                            const struct object_store_config *store, struct restore_plan *plan) {
+bool restore_ranges_reserve(const struct restore_look *look, struct runtime *runtime,
+                            const struct object_store_config *store, struct restore_plan *plan,
+                            char *text) {
     struct dump_store records;
     uint64_t recorded = 0;
-    const bool is_open = store->url && *store->url && !dump_store_open(&records, store, NULL);
+    const bool has_store = store->url && *store->url;
+    const bool is_open = has_store && !dump_store_open(&records, store, NULL);
     const bool is_readable = is_open && read_record(&records, &recorded);
 
     const uint64_t known = greater(greater(next_range_of(runtime), recorded),
                                    greater(look->next_range, look->genesis.restored.first_range));
     plan->genesis.restored.first_range = known + MARGIN_RANGES + minutes_since(runtime);
+    if (!has_store)
+        return true;
 
-    if (is_readable)
-        write_record(&records, plan->genesis.restored.first_range);
+    const bool is_recorded =
+        is_readable && write_record(&records, plan->genesis.restored.first_range);
+    if (!is_recorded)
+        snprintf(text, DUMP_TEXT_BYTES,
+                 "clients' call ids may repeat those of another cluster that is restored from "
+                 "this store: %.200s",
+                 records.text);
     if (is_open)
         dump_store_close(&records);
+    return is_recorded;
 }

@@ -3,22 +3,75 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "controlplane/dump/dump_time.h"
+#include "controlplane/restore/restore_directory.h"
 #include "maroon/error.h"
 
 #define WARNING_BYTES (DUMP_TEXT_BYTES + 160)
 
+static bool log_reaches(const struct restore_log *log, uint64_t cluster_id, uint64_t seq) {
+    return log->cluster_id == cluster_id && log->last_seq >= seq;
+}
+
+struct log_search {
+    struct dump_time_search *point;
+    char *text;
+};
+
+static int visit_logged(void *context, const struct wire_record *record) {
+    const struct log_search *search = context;
+    return dump_time_visit(search->point, record, search->text);
+}
+
+/* For a time that no epoch in the store has passed. The newest dump has all that preceded its writing. A later time
+ * needs a log that passes it, or that has the cluster's last epoch. */
+static int search_beyond_store(const struct restore_log *log, const struct dump_manifest *newest,
+                               struct dump_time_search *point, char *text) {
+    char time[DUMP_TIME_BYTES], why[DUMP_TEXT_BYTES] = "";
+    struct log_search search = {point, why};
+    struct restore_journal_walk walk = {.seq = newest->head.seq,
+                                        .hash = newest->head.epoch_hash,
+                                        .to_seq = log->last_seq,
+                                        .digest_key = newest->digest_key,
+                                        .visit = visit_logged,
+                                        .context = &search};
+    const bool has_log = log_reaches(log, newest->cluster_id, newest->head.seq);
+    const int error = has_log ? restore_directory_walk(log->directory, &walk, why) : 0;
+    if (error == MRN_ERR_INVALID) {
+        memcpy(text, why, sizeof why);
+        return error;
+    }
+
+    const uint64_t stored_us = MAX(newest->head.logical_time_us, newest->wall_us);
+    if (point->passed_seq ||
+        (!error && (point->time_us <= stored_us || (has_log && !log->lacks_epochs))))
+        return 0;
+    snprintf(text, DUMP_TEXT_BYTES,
+             "epochs before that time may be missing: the backups end at %s, and %.100s; restore "
+             "the newest state without --to-time, or epoch %" PRIu64 " with --to-epoch",
+             dump_time_text(stored_us, time),
+             error     ? why
+             : has_log ? "the best log lacks epochs that were committed"
+                       : "no node's log continues them",
+             point->seq);
+    return MRN_ERR_NOT_FOUND;
+}
+
 int restore_reach_open(struct restore_reach *reach, struct loss_target target,
                        struct restore_state *ret_state, char *text) {
+    struct dump_time_search point = {.time_us = target.time_us,
+                                     .cluster_id = target.cluster_id,
+                                     .seq = target.seq ? target.seq : RESTORE_NEWEST};
     *ret_state = (struct restore_state){0};
-    reach->to_seq = target.seq ? target.seq : RESTORE_NEWEST;
-    int error = target.time_us ? dump_time_find(reach->store, reach->key, target.time_us,
-                                                &target.cluster_id, &reach->to_seq, text)
-                               : 0;
+    int error = target.time_us ? dump_time_find(reach->store, reach->key, &point, text) : 0;
     if (!error)
-        error = restore_state_open_until(ret_state, reach->store, reach->key, target.cluster_id,
-                                         reach->to_seq, reach->to_seq, &reach->end_seq, text);
+        error = restore_state_open_until(ret_state, reach->store, reach->key, point.cluster_id,
+                                         point.seq, point.seq, &reach->end_seq, text);
+    if (!error && target.time_us && !point.passed_seq)
+        error = search_beyond_store(&reach->log, ret_state->any, &point, text);
+    reach->to_seq = point.seq;
     if (error)
         return error;
 
@@ -28,7 +81,8 @@ int restore_reach_open(struct restore_reach *reach, struct loss_target target,
                  ret_state->history.damaged, ret_state->history.damage);
         reach->warn(reach->hooks.context, warning);
     }
-    if (reach->to_seq == RESTORE_NEWEST || reach->to_seq <= reach->end_seq)
+    if (reach->to_seq == RESTORE_NEWEST || reach->to_seq <= reach->end_seq ||
+        log_reaches(&reach->log, ret_state->any->cluster_id, reach->to_seq))
         return 0;
     snprintf(text, DUMP_TEXT_BYTES,
              "the store reaches only epoch %" PRIu64 " (from the dump of epoch %" PRIu64 ")",
@@ -98,13 +152,14 @@ static int stop_before_damage(const struct restore_reach *reach, struct restore_
                                     reached, &(uint64_t){0}, text);
 }
 
-int restore_reach_run(struct restore_reach *reach, struct restore_state *state, const char *prefix,
-                      char *text) {
+static int replay_store(struct restore_reach *reach, struct restore_state *state,
+                        const char *prefix, char *text) {
     char warning[WARNING_BYTES];
-    for (uint64_t to = reach->to_seq == RESTORE_NEWEST ? reach->end_seq : reach->to_seq;;) {
+    for (uint64_t to = MIN(reach->to_seq, reach->end_seq);;) {
         const uint64_t base = state->base ? state->base->head.seq : 0;
         snprintf(reach->file, sizeof reach->file, "%.500s.dump-%016" PRIx64, prefix, base);
-        reach->replay_starts(reach->hooks.context, to - base);
+        reach->replay_starts(reach->hooks.context,
+                             (reach->to_seq == RESTORE_NEWEST ? to : reach->to_seq) - base);
         int error = restore_state_run(state, to, reach->file, &reach->hooks, text);
         if (!is_lost(error))
             return error;
@@ -124,4 +179,12 @@ int restore_reach_run(struct restore_reach *reach, struct restore_state *state, 
                  base, text, to);
         reach->warn(reach->hooks.context, warning);
     }
+}
+
+int restore_reach_run(struct restore_reach *reach, struct restore_state *state, const char *prefix,
+                      char *text) {
+    const int error = replay_store(reach, state, prefix, text);
+    if (error || reach->to_seq == RESTORE_NEWEST || state->seq == reach->to_seq)
+        return error;
+    return restore_directory_continue(reach->log.directory, state, reach->to_seq, text);
 }

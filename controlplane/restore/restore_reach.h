@@ -1,5 +1,6 @@
 /* restore_reach: brings a state to an epoch of the store, and works around what the store has lost. An earlier base and
  * more of the log replace a damaged base. If the newest epoch is wanted, it stops before a damaged part of the log.
+ * A node's log can continue the store's. A requested epoch or time is reached exactly, or refused.
  *
  * Threads: one that may block. Errors: those of restore_state.h and dump_time.h. */
 #ifndef MAROON_RESTORE_REACH_H
@@ -8,9 +9,17 @@
 #include "controlplane/loss.h"
 #include "controlplane/restore/restore_state.h"
 
+/* The log of a stopped node. */
+struct restore_log {
+    const char *directory;
+    uint64_t cluster_id, last_seq; /* 0: there is no log */
+    bool lacks_epochs;             /* the cluster has published a later epoch */
+};
+
 struct restore_reach {
     struct dump_store *store;
     const struct dump_key *key;
+    struct restore_log log;
     struct restore_hooks hooks;
     /* Both get hooks.context. A replay starts again after damage. */
     void (*replay_starts)(void *context, uint64_t epoch_count);
@@ -18,7 +27,7 @@ struct restore_reach {
 
     /* The results. */
     uint64_t to_seq;  /* of the target, or RESTORE_NEWEST */
-    uint64_t end_seq; /* the log continues at least up to here */
+    uint64_t end_seq; /* the store's log continues at least up to here */
     char file[600];   /* of the base; another attempt reuses it, until restore_code_discard */
 };
 

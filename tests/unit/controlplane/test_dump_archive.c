@@ -266,10 +266,10 @@ static uint32_t count_damaged(void) {
 }
 
 static int find_time(uint64_t time_us, uint64_t cluster_id, uint64_t expected_seq) {
-    uint64_t seq = 0;
-    const int error = dump_time_find(&own.store, &key, time_us, &cluster_id, &seq, text);
-    assert_int_equal(seq, expected_seq);
-    return error ? error : (int)cluster_id;
+    struct dump_time_search point = {.time_us = time_us, .cluster_id = cluster_id};
+    const int error = dump_time_find(&own.store, &key, &point, text);
+    assert_int_equal(point.seq, expected_seq);
+    return error ? error : (int)point.cluster_id;
 }
 
 /* Returns the number of dumps that it deleted, or an error. */
