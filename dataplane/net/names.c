@@ -14,6 +14,7 @@
 #include <maroon/error.h>
 
 #include "common/clock.h"
+#include "common/fork_guard.h"
 
 #define AGAIN_LEAST_MS 1000 /* not known, or silent */
 #define AGAIN_MOST_MS 8000
@@ -134,7 +135,9 @@ static void *run(void *argument) {
         uint32_t answers[NET_NAMES_ANSWERS_MAX];
         const char *why = "";
         bool silent = atomic_exchange(&name->wanted, false);
+        fork_guard_enter();
         uint32_t count = names->config.resolve(name->host, answers, NET_NAMES_ANSWERS_MAX, &why);
+        fork_guard_leave();
         take(name, answers, count, why, silent);
         if (count && !silent)
             again_ms = AGAIN_LEAST_MS;

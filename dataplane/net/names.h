@@ -15,6 +15,7 @@
  *   used      the address at which the node last responded, or is being tried
  *
  * Threads: one opens and closes; any may call the other functions. Only net_names_wait blocks.
+ * Processes: fork waits for the lookups that are running (common/fork_guard.h).
  * Ownership: host names are copied. A thread that is still waiting for DNS after net_names_close
  * exits by itself.
  * Errors: reported to `told`, and retried. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/fork_guard.h"
 #include "common/queue.h"
 #include "security/gateway_log.h"
 #include "security/handshaker_tls.h"
@@ -18,6 +19,7 @@
 #define SESSION_LIFE_US (2 * (uint64_t)HANDSHAKE_TIMEOUT_US)
 #define IDLE_US 1000000   /* between looks for abandoned sessions */
 #define RING_FULL_US 1000 /* between looks at a port that does not take its events */
+#define EXIT_WAIT_US 1000000
 #define NS_PER_US 1000
 
 enum kind { NODES, GATEWAYS, KIND_COUNT };
@@ -212,10 +214,12 @@ static void *run(void *unused) {
      * by a thread that polls. */
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
     for (bool announced = false;;) {
+        fork_guard_enter();
         pthread_mutex_lock(&engine.mutex);
         bool stopping = engine.stopping;
         uint64_t wait_us = stopping ? 0 : step();
         pthread_mutex_unlock(&engine.mutex);
+        fork_guard_leave();
         if (stopping)
             return NULL;
         if (wait_us && !announced) { /* and look once more: sleeper.h */
@@ -256,7 +260,33 @@ static int start_thread(void) {
     return 0;
 }
 
+/* The thread and the links stay with the parent, so the child's first link starts another thread. */
+static void reset_in_child(void) {
+    if (engine.users)
+        sleeper_close(&engine.sleeper);
+    engine.users = 0;
+    engine.links = NULL;
+    pthread_mutex_init(&engine.life, NULL);
+    pthread_mutex_init(&engine.mutex, NULL);
+}
+
+static void follow_forks(void) {
+    (void)pthread_atfork(NULL, NULL, reset_in_child);
+}
+
+/* A program may exit with open links. GnuTLS then frees its global state, after this has run. */
+[[gnu::destructor]] static void stop_at_exit(void) {
+    const struct timespec until = clock_deadline(EXIT_WAIT_US);
+    if (pthread_mutex_clocklock(&engine.mutex, CLOCK_MONOTONIC, &until) != 0)
+        return; /* a signal handler has called exit on the thread that holds it */
+    engine.stopping = true;
+    pthread_mutex_unlock(&engine.mutex);
+}
+
 int handshaker_start(void) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, follow_forks);
+
     pthread_mutex_lock(&engine.life);
     int error = engine.users ? 0 : start_thread();
     engine.users += !error;

@@ -6,6 +6,7 @@
  *
  * Threads: start, stop, open and close: any; they may block. The other functions belong to the one
  * thread that uses the link, and never block or allocate.
+ * Processes: a child of fork must not touch inherited links, and may open its own.
  * Ownership: `security` and the sleeper must outlive the link. */
 #ifndef MAROON_SECURITY_HANDSHAKER_H
 #define MAROON_SECURITY_HANDSHAKER_H

@@ -13,6 +13,7 @@
 #include <maroon/error.h>
 
 #include "common/alarms.h"
+#include "common/fork_guard.h"
 #include "common/log.h"
 #include "config/config.h"
 #include "security/certificate.h"
@@ -244,6 +245,7 @@ static void *watch(void *argument) {
     pthread_setname_np(pthread_self(), "identity");
     while (wait_for_next_check(security)) {
         struct identity_files files;
+        fork_guard_enter();
         identity_files_read(security->path, &files);
         bool is_stable = memcmp(files.digest, seen, sizeof seen) == 0;
         if (is_stable && memcmp(files.digest, tried, sizeof tried) != 0) {
@@ -256,6 +258,7 @@ static void *watch(void *argument) {
         memcpy(seen, files.digest, sizeof seen);
         identity_files_free(&files);
         check_expiry(security);
+        fork_guard_leave();
     }
     identity_release(candidate);
     return NULL;

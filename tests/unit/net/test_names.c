@@ -9,8 +9,11 @@
 #include <cmocka.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "common/fork_guard.h"
 #include "dataplane/net/names.h"
 
 /* A DNS of one name, and what was told of it. */
@@ -130,6 +133,47 @@ static void a_stuck_resolver_is_waited_for_by_nobody(void **state) {
     assert_int_equal(dns.found, 0); /* nothing is told after the end */
 }
 
+static pthread_mutex_t resolver_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static uint32_t answer_under_lock(const char *host, uint32_t *ret_ipv4, uint32_t max,
+                                  const char **ret_why) {
+    pthread_mutex_lock(&resolver_lock);
+    const uint32_t count = answer(host, ret_ipv4, max, ret_why);
+    usleep(100000);
+    pthread_mutex_unlock(&resolver_lock);
+    return count;
+}
+
+/* Returns whether the child finds the resolver's lock free. */
+static bool fork_and_lock(void) {
+    int status = -1;
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(pthread_mutex_trylock(&resolver_lock) != 0);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    return status == 0;
+}
+
+static void a_fork_waits_for_a_lookup_unless_it_is_stuck(void **state) {
+    (void)state;
+    const struct net_names_config c = {.count = 1, .hosts = {"n2"}, .resolve = answer_under_lock};
+    struct net_names *names = NULL;
+    set(1, 0x0a000002, 0);
+    dns.asked = 0;
+    dns.stuck = true;
+    assert_int_equal(net_names_open(&c, &names), 0);
+    wait_for(&dns.asked, 1);
+    assert_false(fork_and_lock());
+
+    pthread_mutex_lock(&dns.mutex);
+    dns.stuck = false;
+    pthread_cond_broadcast(&dns.changed);
+    pthread_mutex_unlock(&dns.mutex);
+    const uint64_t since_us = clock_read_us(CLOCK_MONOTONIC);
+    assert_true(fork_and_lock() || clock_read_us(CLOCK_MONOTONIC) - since_us >= FORK_GUARD_WAIT_US);
+    net_names_close(names);
+}
+
 static void asks_libc(void **state) {
     (void)state;
     struct net_names_config c = {.count = 1, .hosts = {"localhost"}};
@@ -145,6 +189,7 @@ int main(void) {
         cmocka_unit_test(asks_until_it_knows_and_then_keeps_it),
         cmocka_unit_test(keeps_one_of_several_while_it_is_heard),
         cmocka_unit_test(a_stuck_resolver_is_waited_for_by_nobody),
+        cmocka_unit_test(a_fork_waits_for_a_lookup_unless_it_is_stuck),
         cmocka_unit_test(asks_libc),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
