@@ -55,6 +55,7 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
         return;
     }
     if (d->ordered && !d->refused && call->waits_for_reader) {
+        call->read.waives_from_seq = g->now_us - call->since_us >= GATEWAY_READS_EPOCH_WAIT_US;
         call->repeat_us = g->now_us + READER_REPEAT_US;
         gateway_calls_expire_at(g, call->repeat_us);
         return;

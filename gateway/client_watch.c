@@ -124,6 +124,15 @@ void gateway_watch_refresh(struct mrn_gateway *g, struct gateway_watch *watch, u
     gateway_watches_refresh(&g->watches, &watch->core, epoch_seq);
 }
 
+bool gateway_watch_may_reach(struct mrn_gateway *g, struct gateway_watch *watch,
+                             uint64_t since_us) {
+    const uint64_t until_us = since_us + GATEWAY_READS_EPOCH_WAIT_US;
+    if (watch->core.own.read_us >= until_us)
+        return false;
+    gateway_watches_repeat_at(&g->watches, &watch->core, until_us);
+    return true;
+}
+
 void gateway_watch_close(struct mrn_gateway *g, struct gateway_watch *watch) {
     gateway_watches_close(&g->watches, &watch->core);
     free(watch);

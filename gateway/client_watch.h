@@ -61,6 +61,11 @@ uint64_t gateway_watch_newest_epoch(const struct mrn_gateway *gateway);
 void gateway_watch_refresh(struct mrn_gateway *gateway, struct gateway_watch *watch,
                            uint64_t epoch_seq);
 
+/* From the callback, with an answer that lacks an epoch which a client has asked for since `since_us`.
+ * Returns false if that epoch cannot be from this cluster. Otherwise another answer follows in time. */
+bool gateway_watch_may_reach(struct mrn_gateway *gateway, struct gateway_watch *watch,
+                             uint64_t since_us);
+
 /* Ends the watch and frees it. The callback is not called again. */
 void gateway_watch_close(struct mrn_gateway *gateway, struct gateway_watch *watch);
 

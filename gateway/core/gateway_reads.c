@@ -57,6 +57,12 @@ void gateway_reads_forget(struct gateway_reads *r) {
     memset(r->nodes, 0, sizeof r->nodes);
 }
 
+/* The lowest epoch that a response may have. */
+static uint64_t needed_seq(const struct gateway_read *read) {
+    const uint64_t from_seq = read->waives_from_seq ? 0 : read->from_seq;
+    return from_seq > read->own.seen_seq ? from_seq : read->own.seen_seq;
+}
+
 static void end(struct gateway_reads *r, struct gateway_read *read,
                 const struct gateway_reads_done *done) {
     gateway_reads_cancel(r, read);
@@ -154,16 +160,16 @@ static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
     release(r, read);
     uint8_t before = read->own.try_count ? read->own.node : (uint8_t)255;
     uint32_t avoided = read->own.try_count ? 1u << before : avoided_at_first(r, read);
-    uint8_t node = choose(r, now_us, read->from_seq, leader, avoided);
+    uint8_t node = choose(r, now_us, needed_seq(read), leader, avoided);
     if (node == 255 && avoided && !read->own.try_count)
-        node = choose(r, now_us, read->from_seq, leader, 0);
+        node = choose(r, now_us, needed_seq(read), leader, 0);
     if (node == 255) /* there may be no other one */
         node = before;
     if (node == 255 || !r->nodes[node].able || read->own.try_count == TRIES_MAX) {
         order(r, read, read->own.try_count > 0);
         return;
     }
-    struct wire_read head = {read->own.nonce, read->from_seq, read->service, read->method};
+    struct wire_read head = {read->own.nonce, needed_seq(read), read->service, read->method};
     read->own.node = node;
     read->own.try_count++;
     read->own.sent_us = now_us;
@@ -255,8 +261,8 @@ void gateway_reads_begin(struct gateway_reads *r, uint64_t now_us, uint8_t leade
                          struct gateway_read *read) {
     memset(&read->own, 0, sizeof read->own);
     r->wanted = true;
-    if (read->from_seq < r->newest_seq && !MUTANT(watch_read_of_any_epoch))
-        read->from_seq = r->newest_seq;
+    if (!MUTANT(watch_read_of_any_epoch))
+        read->own.seen_seq = r->newest_seq;
     read->own.since_us = now_us;
     uint32_t bytes = expected_bytes(r, read);
     if (read->length_bytes > WIRE_READ_MAX_BYTES - caller_prefix_bytes(read->caller))
@@ -435,7 +441,7 @@ static enum wire_drop take_pending(struct gateway_reads *r, uint64_t now_us, uin
             send_pull(r, node, WIRE_READ_PULL_CANCEL, reply);
         return WIRE_DROP_NONE;
     }
-    if (pending.total_bytes && pending.epoch_seq < read->from_seq)
+    if (pending.total_bytes && pending.epoch_seq < needed_seq(read))
         return WIRE_DROP_FRAME_VALUE;
     if (frame->flags & WIRE_READ_PENDING_CONFIRM && !MUTANT(pending_unconfirmed))
         send_pull(r, node, 0, reply);
@@ -474,13 +480,13 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
         n->untracked = !result.tracked;
     switch ((enum wire_read_outcome)result.outcome) {
     case WIRE_READ_DONE:
-        if (result.epoch_seq < read->from_seq)
+        if (result.epoch_seq < needed_seq(read))
             return WIRE_DROP_FRAME_VALUE;
         answered(r, now_us, read, node, &result, frame->payload + sizeof result,
                  frame->length_bytes - (uint32_t)sizeof result);
         break;
     case WIRE_READ_BEHIND:
-        if (result.epoch_seq >= read->from_seq)
+        if (result.epoch_seq >= needed_seq(read))
             n->away_until_us = now_us + AWAY_US;
         if (node == read->own.node && read->own.phase == GATEWAY_READ_ASKED)
             ask(r, now_us, leader, read);

@@ -41,19 +41,24 @@
 #define GATEWAY_READS_WINDOW_BYTES 196608 /* fits a socket under Linux's default rmem_max */
 #define GATEWAY_READS_SIZES 1024
 #define GATEWAY_READS_PULLS_MAX 2
+/* A node answers only from a state that is at most a second old. If a read starts this long after an
+ * epoch was reported, and its response lacks that epoch, the epoch is not from this cluster. */
+#define GATEWAY_READS_EPOCH_WAIT_US 2000000
 
 enum gateway_read_phase { GATEWAY_READ_ASKED = 0, GATEWAY_READ_OFFERED, GATEWAY_READ_PULLED };
 
 struct gateway_read {
     uint32_t service, method, length_bytes;
     const void *bytes;
-    uint64_t from_seq; /* the minimum epoch that the response must reflect */
+    uint64_t from_seq;    /* the minimum epoch that the response must reflect */
+    bool waives_from_seq; /* except if this is set; the caller then compares the epochs */
     void *user;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
     bool tracked;          /* WIRE_READ_TRACKED; its first try avoids nodes that ignore the flag */
     uint8_t avoided_nodes; /* bits of further nodes that its first try avoids */
     struct {               /* private */
         uint64_t nonce, since_us, started_us, sent_us, epoch_seq;
+        uint64_t seen_seq; /* newest_seq when this attempt began */
         uint32_t have_bytes, total_bytes;
         uint32_t window_bytes; /* its share of the window */
         uint8_t *memory;       /* holds a long response */
@@ -176,7 +181,8 @@ static inline void gateway_reads_node_has(struct gateway_reads *reads, uint8_t n
 /* The node has restarted: probes it at once. */
 void gateway_reads_node_began(struct gateway_reads *reads, uint8_t node);
 
-/* Forgets all epochs, because the nodes now belong to another cluster. */
+/* Forgets all epochs, because the nodes now belong to another cluster. A read in flight that needs one
+ * of them ends as "ordered". If it is begun again, it needs only its own `from_seq`. */
 void gateway_reads_forget(struct gateway_reads *reads);
 
 #endif

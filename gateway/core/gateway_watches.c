@@ -221,6 +221,12 @@ void gateway_watches_refresh(struct gateway_watches *w, struct watched_read *wat
     pursue(w, watch);
 }
 
+void gateway_watches_repeat_at(struct gateway_watches *w, struct watched_read *watch,
+                               uint64_t at_us) {
+    if (watch->own.state == WATCH_CURRENT)
+        delay(w, watch, at_us);
+}
+
 /* ---- asking for changes ---- */
 
 static void stop_following(struct gateway_watches *w) {

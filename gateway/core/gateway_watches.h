@@ -114,6 +114,10 @@ int gateway_watches_open(struct gateway_watches *watches, struct watched_read *w
 void gateway_watches_refresh(struct gateway_watches *watches, struct watched_read *watch,
                              uint64_t epoch_seq);
 
+/* From the callback: reads the watch again at this time, unless something causes an earlier read. */
+void gateway_watches_repeat_at(struct gateway_watches *watches, struct watched_read *watch,
+                               uint64_t at_us);
+
 /* Closing the last watch frees all memory. */
 void gateway_watches_close(struct gateway_watches *watches, struct watched_read *watch);
 

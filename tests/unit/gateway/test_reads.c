@@ -164,6 +164,38 @@ static void test_time_never_goes_back(void **state) {
     free(w);
 }
 
+/* The restored cluster is at epoch 3. */
+static void answer_until_done(struct world *w) {
+    for (const uint32_t before = w->done_count; w->done_count == before;) {
+        const struct sent last = w->sent[w->sent_count - 1];
+        say(w, last.node, last.nonce, 3, last.from_seq > 3 ? WIRE_READ_BEHIND : WIRE_READ_DONE, 0,
+            0, 0);
+    }
+}
+
+static void test_a_repeated_read_drops_the_epochs_of_the_previous_cluster(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read read;
+    gateway_reads_saw(&w->reads, 300);
+    begin(w, &read, 0);
+    gateway_reads_forget(&w->reads);
+    answer_until_done(w);
+    assert_true(w->done.ordered);
+    gateway_reads_begin(&w->reads, w->now_us, LEADER, &read);
+    answer_until_done(w);
+    assert_true(!w->done.ordered && w->done.epoch_seq == 3);
+
+    /* The caller's own epoch holds until the caller waives it. */
+    begin(w, &read, 300);
+    answer_until_done(w);
+    assert_true(w->done.ordered);
+    read.waives_from_seq = true;
+    gateway_reads_begin(&w->reads, w->now_us, LEADER, &read);
+    assert_int_equal(w->sent[w->sent_count - 1].from_seq, 3);
+    free(w);
+}
+
 static void test_refusals(void **state) {
     (void)state;
     struct world *w = world_new();
@@ -468,6 +500,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_spread_over_nodes_that_have_it),
         cmocka_unit_test(test_time_never_goes_back),
+        cmocka_unit_test(test_a_repeated_read_drops_the_epochs_of_the_previous_cluster),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_zones_and_non_voters),
         cmocka_unit_test(test_silence),
