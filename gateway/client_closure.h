@@ -9,9 +9,10 @@
 
 struct client_closure {
     void (*deliver)(const struct client_closure *closure, const struct mrn_client_result *result);
-    void (*callback)(void); /* these three are for `deliver` */
+    void (*callback)(void); /* these four are for `deliver` */
     void *user;
     const void *context;
+    uint64_t ticket;
 };
 
 int client_submit_closure(struct mrn_client *client, const struct mrn_client_request *request,

@@ -1,17 +1,9 @@
 /* Threads that a net starts in a program that may not be ours. */
 #include <errno.h>
-#include <signal.h>
 
+#include "common/signals.h"
 #include "dataplane/net/internal.h"
 #include <maroon/error.h>
-
-/* Blocking a signal that a fault raises would kill the process without running its handler. */
-static void asynchronous_signals(sigset_t *ret_signals) {
-    static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS};
-    sigfillset(ret_signals);
-    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)
-        sigdelset(ret_signals, faults[i]);
-}
 
 int net_thread_create_on(const uint32_t *cpu, pthread_t *ret_thread, void *(*run)(void *),
                          void *argument) {
@@ -19,7 +11,7 @@ int net_thread_create_on(const uint32_t *cpu, pthread_t *ret_thread, void *(*run
     sigset_t blocked;
     if (pthread_attr_init(&attributes))
         return MRN_ERR_NO_MEMORY;
-    asynchronous_signals(&blocked);
+    signals_asynchronous(&blocked);
     int error = pthread_attr_setsigmask_np(&attributes, &blocked);
     if (!error && cpu) {
         cpu_set_t cpus;

@@ -22,9 +22,13 @@ static struct mrn_client_result failure(enum mrn_code code, enum mrn_client_effe
 struct mrn_client_result connection_refusal(int error) {
     const enum mrn_client_effect none = MRN_EFFECT_NONE;
     switch (error) {
+    case MRN_ERR_FULL:
+        return failure(MRN_CODE_RESOURCE_EXHAUSTED, none, true,
+                       "the connection has too many open calls");
     case MRN_ERR_TOO_LARGE:
         return failure(MRN_CODE_RESOURCE_EXHAUSTED, none, false,
-                       "the request is longer than the cluster's max-transaction-bytes");
+                       "the request is longer than the cluster's max-transaction-bytes, or too "
+                       "long for a watch");
     case MRN_ERR_INVALID:
         return failure(MRN_CODE_INVALID_ARGUMENT, none, false,
                        "the call's kind, idempotency key, caller or id is invalid");
@@ -40,6 +44,27 @@ struct mrn_client_result connection_refusal(int error) {
     default: /* an enum mrn_error */
         return failure(MRN_CODE_FAILED_PRECONDITION, none, false, mrn_error_text(error));
     }
+}
+
+struct mrn_client_result mrn_client_refusal(const struct mrn_client *client,
+                                            const struct mrn_client_options *options, int error) {
+    struct mrn_client_result result = connection_refusal(error);
+    if (error == MRN_ERR_CLOSED && mrn_client_is_inherited(client))
+        result = failure(MRN_CODE_FAILED_PRECONDITION, MRN_EFFECT_NONE, false,
+                         "the connection belongs to the parent process; open one after fork");
+    /* An AWAIT reports on another call, about which its own failure says nothing. */
+    if (options && options->kind == MRN_CLIENT_AWAIT) {
+        result.effect = MRN_EFFECT_UNKNOWN;
+        result.id = options->id;
+    }
+    return result;
+}
+
+struct mrn_client_result connection_other_epoch(void) {
+    return failure(
+        MRN_CODE_FAILED_PRECONDITION, MRN_EFFECT_NONE, false,
+        "the cluster has not reached after_epoch: that epoch is from another cluster, or "
+        "from before this one was restored or replaced");
 }
 
 struct mrn_client_result connection_other_cluster(void) {

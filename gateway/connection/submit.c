@@ -3,7 +3,6 @@
 #include "gateway/connection/connection.h"
 
 #include <errno.h>
-#include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,11 +20,10 @@ void connection_call_deliver(const struct call *call, const struct mrn_client_re
     gateway_lock(client->gateway);
     client->open_calls--;
     gateway_unlock(client->gateway);
-    client->callback_count++;
     struct mrn_client_result marked = *result;
     if (marked.id.number)
         marked.id.cluster = call->cluster_mark;
-    call->closure.deliver(&call->closure, &marked);
+    connection_deliver(client, &call->closure, &marked, NULL);
 }
 
 static void take_answer(void *user, const struct mrn_gateway_answer *answer) {
@@ -35,6 +33,8 @@ static void take_answer(void *user, const struct mrn_gateway_answer *answer) {
     char message[CONNECTION_MESSAGE_BYTES];
     struct mrn_gateway *g = connection_of(call)->gateway;
     struct mrn_client_result result = connection_result(g, answer, progress, message);
+    if (call->reads && !answer->error && answer->epoch_seq < call->read.from_seq)
+        result = connection_other_epoch();
 
     /* An older node's failure may be the end of a durable call whose acceptance was lost. */
     const bool seems_rolled_back = !call->reads && result.effect == MRN_EFFECT_NONE &&
@@ -162,7 +162,7 @@ static int admit(struct mrn_client *client, struct call *call, bool is_limited) 
     gateway_lock(g);
     const bool is_full = client->open_calls >= CONNECTION_CALLS_MAX ||
                          client->pool.used_bytes > CONNECTION_BYTES_MAX;
-    if (g->closing) {
+    if (client->is_closing) {
         error = MRN_ERR_CLOSED;
     } else if (is_limited && is_full) {
         error = MRN_ERR_FULL;
@@ -184,7 +184,7 @@ static uint32_t request_max_bytes(struct mrn_gateway *g) {
 
 static int submit(struct mrn_client *client, const struct mrn_client_request *request,
                   const struct client_closure *closure, bool is_limited) {
-    if (connection_is_inherited(client))
+    if (mrn_client_is_inherited(client))
         return MRN_ERR_CLOSED;
     int error = connection_request_check(request);
     if (error)
@@ -221,7 +221,8 @@ static void call_back(const struct client_closure *closure,
 }
 
 struct client_closure connection_closure(mrn_client_callback callback, void *user) {
-    return (struct client_closure){call_back, (void (*)(void))callback, user, NULL};
+    return (struct client_closure){
+        .deliver = call_back, .callback = (void (*)(void))callback, .user = user};
 }
 
 int mrn_client_submit(struct mrn_client *client, const struct mrn_client_request *request,
@@ -238,13 +239,6 @@ struct result_buffer {
     uint8_t bytes[];
 };
 
-struct waiter {
-    struct mrn_client_result result;
-    struct result_buffer *buffer;
-    bool is_done;
-    sem_t *wake; /* NULL: the waiting thread is the driver */
-};
-
 static pthread_key_t buffer_key;
 static bool has_buffer_key;
 
@@ -253,7 +247,8 @@ static void create_buffer_key(void) {
 }
 
 /* Returns NULL if there is no memory. */
-static const uint8_t *keep(struct waiter *waiter, const void *bytes, size_t length_bytes) {
+static const uint8_t *keep(struct connection_waiter *waiter, const void *bytes,
+                           size_t length_bytes) {
     if (!waiter->buffer || waiter->buffer->capacity_bytes < length_bytes) {
         const size_t capacity_bytes = length_bytes + length_bytes / 2 + CONNECTION_MESSAGE_BYTES;
         struct result_buffer *larger = malloc(sizeof *larger + capacity_bytes);
@@ -268,7 +263,10 @@ static const uint8_t *keep(struct waiter *waiter, const void *bytes, size_t leng
 
 static void wake_waiter(const struct client_closure *closure,
                         const struct mrn_client_result *result) {
-    struct waiter *waiter = closure->user;
+    struct connection_waiter *waiter = closure->user;
+    if (closure->ticket != waiter->ticket) /* a callback has jumped out of that blocking call */
+        return;
+
     struct mrn_client_result *kept = &waiter->result;
     *kept = *result;
     kept->message = "";
@@ -289,21 +287,41 @@ static void wake_waiter(const struct client_closure *closure,
         sem_post(waiter->wake);
 }
 
-/* Each thread has one such call at most, so it need not wait for room. */
-static int submit_and_wait(struct mrn_client *client, const struct mrn_client_request *request,
-                           struct waiter *waiter) {
-    const struct client_closure closure = {.deliver = wake_waiter, .user = waiter};
-    if (client->gateway->is_polled) {
-        const int error = submit(client, request, &closure, false);
-        while (!error && !waiter->is_done)
-            (void)mrn_client_poll(client, UINT64_MAX);
-        return error;
-    }
+/* Each thread has one blocking call at most, so it need not wait for room. */
+static int submit_for(struct mrn_client *client, const struct mrn_client_request *request,
+                      struct connection_waiter *waiter) {
+    const struct client_closure closure = {
+        .deliver = wake_waiter, .user = waiter, .ticket = waiter->ticket};
+    return submit(client, request, &closure, false);
+}
 
+static int submit_and_poll(struct mrn_client *client, const struct mrn_client_request *request,
+                           struct connection_waiter *waiter) {
+    free(client->waiter.buffer);
+    waiter->ticket = client->waiter.ticket + 1;
+    client->waiter = *waiter;
+    const int error = submit_for(client, request, &client->waiter);
+    if (!error)
+        connection_drive_waiter(client);
+
+    *waiter = client->waiter;
+    client->waiter.buffer = NULL;
+    if (error)
+        return error;
+    if (!waiter->is_done) { /* the parent gets the result */
+        waiter->result = mrn_client_refusal(client, &request->options, MRN_ERR_CLOSED);
+        waiter->result.effect = MRN_EFFECT_UNKNOWN;
+    }
+    connection_leave(client);
+    return 0;
+}
+
+static int submit_and_sleep(struct mrn_client *client, const struct mrn_client_request *request,
+                            struct connection_waiter *waiter) {
     sem_t wake;
     sem_init(&wake, 0, 0);
     waiter->wake = &wake;
-    const int error = submit(client, request, &closure, false);
+    const int error = submit_for(client, request, waiter);
     while (!error && sem_wait(&wake) != 0)
         assert(errno == EINTR);
     waiter->wake = NULL;
@@ -311,36 +329,23 @@ static int submit_and_wait(struct mrn_client *client, const struct mrn_client_re
     return error;
 }
 
-/* An AWAIT reports on another call, about which its own failure says nothing. */
-static struct mrn_client_result refuse(const struct mrn_client_request *request, int error) {
-    struct mrn_client_result result = connection_refusal(error);
-    if (request->options.kind == MRN_CLIENT_AWAIT) {
-        result.effect = MRN_EFFECT_UNKNOWN;
-        result.is_retryable = false;
-        result.id = request->options.id;
-    }
-    return result;
-}
-
 struct mrn_client_result mrn_client_call(struct mrn_client *client,
                                          const struct mrn_client_request *request) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, create_buffer_key);
     if (!has_buffer_key)
-        return refuse(request, MRN_ERR_NO_MEMORY);
-    if (connection_is_inherited(client)) {
-        struct mrn_client_result result = refuse(request, MRN_ERR_DENIED);
-        result.message = "the connection belongs to the parent process; open one after fork";
-        return result;
-    }
+        return mrn_client_refusal(client, &request->options, MRN_ERR_NO_MEMORY);
+    if (mrn_client_is_inherited(client))
+        return mrn_client_refusal(client, &request->options, MRN_ERR_CLOSED);
     if (connection_is_driver(client))
-        return refuse(request, MRN_ERR_DENIED);
+        return mrn_client_refusal(client, &request->options, MRN_ERR_DENIED);
 
     /* A callback may call another connection meanwhile, and must get a buffer of its own. */
-    struct waiter waiter = {.buffer = pthread_getspecific(buffer_key)};
+    struct connection_waiter waiter = {.buffer = pthread_getspecific(buffer_key)};
     (void)pthread_setspecific(buffer_key, NULL);
-    const int error = submit_and_wait(client, request, &waiter);
+    const int error = client->gateway->is_polled ? submit_and_poll(client, request, &waiter)
+                                                 : submit_and_sleep(client, request, &waiter);
     free(pthread_getspecific(buffer_key));
     (void)pthread_setspecific(buffer_key, waiter.buffer);
-    return error ? refuse(request, error) : waiter.result;
+    return error ? mrn_client_refusal(client, &request->options, error) : waiter.result;
 }

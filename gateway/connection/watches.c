@@ -13,7 +13,7 @@ struct mrn_client_watch {
     /* The driver's. */
     LIST_ENTRY(mrn_client_watch) link;
     struct gateway_watch *reads; /* NULL once it has ended */
-    uint64_t after_epoch;
+    uint64_t after_epoch, since_us;
     bool has_result;
     uint32_t code;
     struct wire_hash hash; /* of the latest result's bytes */
@@ -30,8 +30,7 @@ static void deliver(struct mrn_client_watch *watch, const struct mrn_client_resu
     if (!is_wanted)
         return;
 
-    client->callback_count++;
-    watch->closure.deliver(&watch->closure, result);
+    connection_deliver(client, &watch->closure, result, &watch->is_unwatched);
 
     gateway_lock(g);
     client->running_watch = NULL;
@@ -47,6 +46,11 @@ static void stop_reading(struct mrn_client_watch *watch) {
 }
 
 /* Delivers the watch's last result. */
+static void end_with(struct mrn_client_watch *watch, struct mrn_client_result result) {
+    stop_reading(watch);
+    deliver(watch, &result);
+}
+
 static void end(struct mrn_client_watch *watch, int error) {
     struct mrn_client_result result = connection_refusal(error);
     if (error == MRN_ERR_UNSUPPORTED) {
@@ -58,8 +62,7 @@ static void end(struct mrn_client_watch *watch, int error) {
         result.is_retryable = true;
         result.message = "the cluster was restored or replaced; start the watch again";
     }
-    stop_reading(watch);
-    deliver(watch, &result);
+    end_with(watch, result);
 }
 
 static void take_answer(void *user, const struct mrn_gateway_answer *answer) {
@@ -70,7 +73,10 @@ static void take_answer(void *user, const struct mrn_gateway_answer *answer) {
         return;
     }
     if (answer->epoch_seq < watch->after_epoch) {
-        gateway_watch_refresh(g, watch->reads, watch->after_epoch);
+        if (gateway_watch_may_reach(g, watch->reads, watch->since_us))
+            gateway_watch_refresh(g, watch->reads, watch->after_epoch);
+        else
+            end_with(watch, connection_other_epoch());
         return;
     }
 
@@ -93,6 +99,7 @@ static void start_watch(struct mrn_gateway *g, struct call *call) {
     struct mrn_client_watch *watch = call->user;
     const struct gateway_watch_request request = {
         .bytes = call->bytes, .length_bytes = call->length_bytes, .caller = call->caller};
+    watch->since_us = g->now_us;
     LIST_INSERT_HEAD(&watch->client->watches, watch, link);
     const int error = gateway_watch_open_by_id(g, call->service, call->method, &request,
                                                take_answer, watch, &watch->reads);
@@ -114,7 +121,7 @@ static void start_unwatch(struct mrn_gateway *g, struct call *call) {
 }
 
 static int check(struct mrn_client *client, const struct mrn_client_request *request) {
-    if (connection_is_inherited(client))
+    if (mrn_client_is_inherited(client) || client->is_closing)
         return MRN_ERR_CLOSED;
     const struct mrn_client_options *options = &request->options;
     const int error = connection_request_check(request);
@@ -122,10 +129,7 @@ static int check(struct mrn_client *client, const struct mrn_client_request *req
         return MRN_ERR_INVALID;
     if (request->length_bytes + caller_prefix_bytes(options->caller) > WIRE_READ_MAX_BYTES)
         return MRN_ERR_TOO_LARGE;
-    gateway_lock(client->gateway);
-    const bool is_closing = client->gateway->closing;
-    gateway_unlock(client->gateway);
-    return is_closing ? MRN_ERR_CLOSED : 0;
+    return 0;
 }
 
 int client_watch_closure(struct mrn_client *client, const struct mrn_client_request *request,
@@ -176,11 +180,11 @@ int mrn_client_watch(struct mrn_client *client, const struct mrn_client_request 
 
 void mrn_client_unwatch(struct mrn_client *client, struct mrn_client_watch *watch) {
     struct mrn_gateway *g = client->gateway;
-    if (!watch || connection_is_inherited(client))
+    if (!watch || mrn_client_is_inherited(client))
         return;
     gateway_lock(g);
     watch->is_unwatched = true;
-    const bool is_closing = g->closing; /* then connection_watches_end frees it */
+    const bool is_closing = g->closing; /* then connection_watches_free frees it */
     while (!is_closing && client->running_watch == watch && !connection_is_driver(client))
         pthread_cond_wait(&client->watch_returned, &g->mutex);
     gateway_unlock(g);
@@ -194,7 +198,10 @@ void connection_watches_end(struct mrn_client *client) {
         if (watch->reads)
             end(watch, MRN_ERR_CLOSED);
     }
-    for (watch = LIST_FIRST(&client->watches); watch;) {
+}
+
+void connection_watches_free(struct mrn_client *client) {
+    for (struct mrn_client_watch *watch = LIST_FIRST(&client->watches); watch;) {
         struct mrn_client_watch *next = LIST_NEXT(watch, link);
         free_watch(watch);
         watch = next;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "gateway/client_closure.h"
+#include "gateway/stack_mark.h"
 #include "gateway/stub/scratch.h"
 
 #define FIRST_REQUEST_BYTES 4096
@@ -23,8 +24,7 @@ struct workspace {
     struct request_buffer call_request, submit_request;
     struct scratch map_order, call_response, callback_response;
     bool is_registered; /* for freeing at the thread's end */
-    bool is_calling;
-    uint32_t callback_depth;
+    struct stack_mark blocking_call, outermost_callback;
     char refusal[SCHEMA_ERROR_BYTES], call_message[MESSAGE_BYTES];
 };
 
@@ -187,6 +187,14 @@ static void decode(const struct mrn_client_stub *stub, struct scratch *scratch,
     fail_decoding(result, cause, ret_message);
 }
 
+[[gnu::noinline]] static void invoke(struct stack_mark *mark, const struct client_closure *closure,
+                                     const struct mrn_client_result *result, const void *response) {
+    const struct mrn_client_stub *stub = closure->context;
+    *mark = STACK_MARK_HERE;
+    stub->invoke(closure->callback, closure->user, result, response);
+    stack_mark_clear(mark);
+}
+
 static void deliver(const struct client_closure *closure,
                     const struct mrn_client_result *received) {
     static _Alignas(8) uint8_t no_response[SCHEMA_MESSAGE_MAX_BYTES]; /* never written */
@@ -196,7 +204,8 @@ static void deliver(const struct client_closure *closure,
     char message[MESSAGE_BYTES];
 
     /* A callback that drives another connection must keep its own response. */
-    if (workspace->callback_depth == 0)
+    const bool is_nested = stack_mark_is_running(&workspace->outermost_callback);
+    if (!is_nested)
         scratch_reset(&workspace->callback_response);
     void *response = scratch_alloc(&workspace->callback_response, stub->response_bytes);
     if (response != NULL)
@@ -204,22 +213,31 @@ static void deliver(const struct client_closure *closure,
     else if (result.code == MRN_CODE_OK)
         fail_decoding(&result, "out of memory", message);
 
-    workspace->callback_depth++;
-    stub->invoke(closure->callback, closure->user, &result,
-                 response != NULL ? response : no_response);
-    workspace->callback_depth--;
+    struct stack_mark nested;
+    invoke(is_nested ? &nested : &workspace->outermost_callback, closure, &result,
+           response != NULL ? response : no_response);
 }
 
 /* ---- Calls ---- */
 
-/* A refused await says nothing about the call that it was meant to wait for. */
-static struct mrn_client_result refused_call(const struct workspace *workspace,
-                                             enum mrn_client_kind kind, int error) {
-    return (struct mrn_client_result){
-        .code = error == MRN_ERR_INVALID ? MRN_CODE_INVALID_ARGUMENT : MRN_CODE_RESOURCE_EXHAUSTED,
-        .effect = kind == MRN_CLIENT_AWAIT ? MRN_EFFECT_UNKNOWN : MRN_EFFECT_NONE,
-        .message = workspace->refusal,
-        .bytes = (const uint8_t *)""};
+static struct mrn_client_result refused_call(const struct mrn_client *client,
+                                             enum mrn_client_kind kind, const void *request,
+                                             int error) {
+    struct mrn_client_options options = {.kind = kind};
+    if (kind == MRN_CLIENT_AWAIT && request != NULL)
+        options.id = *(const struct mrn_client_id *)request;
+    struct mrn_client_result result = mrn_client_refusal(client, &options, error);
+    result.message = mrn_client_stub_error();
+    return result;
+}
+
+[[gnu::noinline]] static struct mrn_client_result
+call_marked(struct stack_mark *mark, struct mrn_client *client,
+            const struct mrn_client_request *request) {
+    *mark = STACK_MARK_HERE;
+    const struct mrn_client_result result = mrn_client_call(client, request);
+    stack_mark_clear(mark);
+    return result;
 }
 
 struct mrn_client_result mrn_client_stub_call(struct mrn_client *client,
@@ -230,19 +248,16 @@ struct mrn_client_result mrn_client_stub_call(struct mrn_client *client,
     struct workspace *workspace = own_workspace();
     struct mrn_client_request encoded;
     const int error =
-        workspace->is_calling
-            ? refuse(workspace, MRN_ERR_INVALID, "a callback must not make a blocking call")
+        stack_mark_is_running(&workspace->blocking_call)
+            ? refuse(workspace, MRN_ERR_DENIED, "a callback must not make a blocking call")
             : prepare(workspace, &workspace->call_request, stub, kind, request, options, &encoded);
     if (error != 0) {
         if (ret_response != NULL)
             memset(ret_response, 0, stub->response_bytes);
-        return refused_call(workspace, kind, error);
+        return refused_call(client, kind, request, error);
     }
 
-    workspace->is_calling = true;
-    struct mrn_client_result result = mrn_client_call(client, &encoded);
-    workspace->is_calling = false;
-
+    struct mrn_client_result result = call_marked(&workspace->blocking_call, client, &encoded);
     if (ret_response != NULL) {
         memset(ret_response, 0, stub->response_bytes);
         scratch_reset(&workspace->call_response);

@@ -8,6 +8,7 @@
  * Threads: connections are independent. One thread at a time uses a connection, and drives it with
  * mrn_client_poll or mrn_client_call. After mrn_client_start_thread, any thread may use it.
  * Processes: in a child of fork, an inherited connection counts as closed.
+ * Signals: no function is async-signal-safe, and a handler must not jump out of one.
  * Ownership: requests are copied. A result's bytes and message are valid until its callback returns.
  * Errors: functions that return int return 0 or a negative enum mrn_error. */
 #ifndef MAROON_CLIENT_H
@@ -39,8 +40,12 @@ int mrn_client_open(const char *const settings[], struct mrn_client **ret_client
                     char ret_error[MRN_CLIENT_ERROR_BYTES]);
 
 /* Completes every open call, ends every watch, and releases the connection's key range. No other
- * thread may be using the connection, and a callback must not call this. Accepts NULL. */
+ * thread may be using the connection. In a callback, it returns at once, and the connection closes
+ * when that callback has returned. Accepts NULL. */
 void mrn_client_close(struct mrn_client *client);
+
+/* Whether this process is a child of the one that opened the connection, and so cannot use it. */
+bool mrn_client_is_inherited(const struct mrn_client *client);
 
 /* ---- Requests ---- */
 
@@ -105,7 +110,9 @@ struct mrn_client_result {
     uint64_t epoch; /* in which the call executed, or which the read saw; 0: not known */
 };
 
-/* A callback may submit calls, and start and end watches. It must not poll or block. */
+/* A callback may submit calls, start and end watches, close the connection, and exit. It must not
+ * poll or block. Except on a library thread, it may also leave by an exception or a longjmp; the next
+ * poll then delivers the remaining results. */
 typedef void (*mrn_client_callback)(void *user, const struct mrn_client_result *result);
 
 /* ---- Calls ---- */
@@ -117,8 +124,13 @@ typedef void (*mrn_client_callback)(void *user, const struct mrn_client_result *
 int mrn_client_submit(struct mrn_client *client, const struct mrn_client_request *request,
                       mrn_client_callback callback, void *user);
 
-/* Submits a call and waits for its result. Callbacks of other calls may run meanwhile. The bytes
- * and the message are valid until this thread's next mrn_client_call, or its end. */
+/* The result that mrn_client_call gives to a request which mrn_client_submit refuses with `error`.
+ * `options` are the request's, or NULL. The message is static. */
+struct mrn_client_result mrn_client_refusal(const struct mrn_client *client,
+                                            const struct mrn_client_options *options, int error);
+
+/* Submits a call and waits for its result, whatever signals arrive. Callbacks of other calls may run
+ * meanwhile. The bytes and the message are valid until this thread's next mrn_client_call, or its end. */
 struct mrn_client_result mrn_client_call(struct mrn_client *client,
                                          const struct mrn_client_request *request);
 
@@ -134,8 +146,9 @@ void mrn_client_unwatch(struct mrn_client *client, struct mrn_client_watch *watc
 /* ---- Driving a connection ---- */
 
 /* Sends queued calls, receives results and runs their callbacks. Waits up to `timeout_us` for the
- * first result; 0 never blocks. Returns the number of callbacks that ran, or MRN_ERR_INVALID in a
- * callback or with a library thread. A connection recovers from any pause in polling. */
+ * first result, or until a signal handler has run; 0 never blocks. Returns the number of callbacks that
+ * ran, MRN_ERR_INVALID in a callback or with a library thread, or MRN_ERR_CLOSED if a callback has
+ * closed the connection, which is then freed. A connection recovers from any pause in polling. */
 int mrn_client_poll(struct mrn_client *client, uint64_t timeout_us);
 
 /* For an event loop: poll when this descriptor is readable, or when the deadline has come. It is -1
@@ -146,7 +159,8 @@ int mrn_client_fd(const struct mrn_client *client);
 uint64_t mrn_client_deadline_us(struct mrn_client *client);
 
 /* Lets a library thread drive the connection and run its callbacks. The setting `cpus` pins that
- * thread. Call this before other threads use the connection, and don't poll afterwards. */
+ * thread. Call this before other threads use the connection, and don't poll afterwards. It returns
+ * MRN_ERR_INVALID in a callback, and while results wait behind a callback that has not returned. */
 int mrn_client_start_thread(struct mrn_client *client);
 
 #ifdef __cplusplus

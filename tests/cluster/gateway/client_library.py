@@ -51,6 +51,16 @@ class OneNode(Client):
         time.sleep(RANGE_TTL_S)
         wait_until(lambda: int(http.request(self.solo.admin, "/v1/status").json()["rangeCount"]) == 1, 120, "the ranges have ended")
 
+    def replace_cluster(self):
+        """Without its data, the node starts a new cluster, as it always does with memory durability."""
+        self.solo.node.kill()
+        self.solo.gateway.kill()
+        shutil.rmtree(self.solo.workdir / "data")
+        self.solo.node.start()
+        self.solo.gateway.start()
+        self.solo.wait_ready()
+        self.solo.deploy(self.tally)
+
     def add_over_http(self, counter, key):
         answer = self.solo.call("tally.v1.Tally", "Add", {"id": counter}, {"idempotency-key": key})
         self.assertEqual(answer.expect(200).json()["value"], "1")
@@ -70,21 +80,20 @@ class OneNode(Client):
     def test_many_connections(self):
         self.run_client()
 
+    def test_forked_child(self):
+        self.run_client()
+
+    def test_exit_in_callback(self):
+        self.run_client()
+
+    def test_close_at_once(self):
+        self.run_client()
+
     def test_pause_in_polling(self):
         self.run_client()
 
 
 class Plain(OneNode):
-    def replace_cluster(self):
-        """Without its data, the node starts a new cluster, as it always does with memory durability."""
-        self.solo.node.kill()
-        self.solo.gateway.kill()
-        shutil.rmtree(self.solo.workdir / "data")
-        self.solo.node.start()
-        self.solo.gateway.start()
-        self.solo.wait_ready()
-        self.solo.deploy(self.tally)
-
     def pause_node(self):
         self.solo.node.pause()
 
@@ -124,7 +133,16 @@ class Plain(OneNode):
     def test_result_before_await(self):
         self.run_client()
 
-    def test_forked_child(self):
+    def test_fork_in_callback(self):
+        self.run_client()
+
+    def test_close_in_callback(self):
+        self.run_client()
+
+    def test_jump_from_callback(self):
+        self.run_client()
+
+    def test_signals(self):
         self.run_client()
 
     def test_sealed(self):
@@ -165,6 +183,9 @@ class Secure(OneNode):
 
     def test_timeouts_behind_window(self):
         """With this node's small window, calls also time out after they got an id, and before they were sent."""
+        self.run_client()
+
+    def test_read_after_replacement(self):
         self.run_client()
 
     def test_long_responses(self):

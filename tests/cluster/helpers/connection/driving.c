@@ -2,13 +2,16 @@
 #include <dirent.h>
 #include <pthread.h>
 #include <sched.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <unwind.h>
 
 #include "tests/cluster/helpers/connection/harness.h"
 
@@ -315,6 +318,12 @@ static void result_before_await(void) {
 
 /* ---- child processes ---- */
 
+static void expect_exit(pid_t child, int expected) {
+    int status;
+    CHECK(waitpid(child, &status, 0) == child);
+    CHECK(WIFEXITED(status) && WEXITSTATUS(status) == expected);
+}
+
 static void use_in_child(struct mrn_client *inherited, struct mrn_client_watch *watch,
                          struct step step) {
     struct outcome outcome = {0};
@@ -324,6 +333,8 @@ static void use_in_child(struct mrn_client *inherited, struct mrn_client_watch *
     CHECK(mrn_client_submit(inherited, &request, keep_outcome, &outcome) == MRN_ERR_CLOSED);
     CHECK(mrn_client_watch(inherited, &request, keep_outcome, &outcome, &refused) ==
           MRN_ERR_CLOSED);
+    CHECK(mrn_client_is_inherited(inherited) && mrn_client_fd(inherited) == -1);
+    EXPECT(mrn_client_refusal(inherited, NULL, MRN_ERR_CLOSED), FAILED_PRECONDITION, NONE);
     CHECK(mrn_client_poll(inherited, 0) == MRN_ERR_CLOSED);
     CHECK(mrn_client_start_thread(inherited) == MRN_ERR_CLOSED);
     mrn_client_unwatch(inherited, watch);
@@ -355,11 +366,227 @@ static void forked_child(void) {
             CHECK(queued.count == has_thread);
             _exit(0);
         }
-        int status;
-        CHECK(waitpid(child, &status, 0) == child && status == 0);
+        expect_exit(child, 0);
         CHECK(reading_of(EXPECT(call(client, "Add", step), OK, APPLIED)).value == 3);
         mrn_client_close(client);
         EXPECT(queued.result, OK, APPLIED);
+    }
+}
+
+static void fork_now(void *user, const struct mrn_client_result *result) {
+    (void)result;
+    _Atomic pid_t *child = user;
+    *child = fork();
+}
+
+/* The child returns from the callback into the library. */
+static void fork_in_callback(void) {
+    for (uint32_t has_thread = 0; has_thread <= 1; has_thread++) {
+        struct mrn_client *client = open_ready(NULL);
+        const struct step step = {.id = new_counter()};
+        const struct mrn_client_request request = request_of("Add", step);
+        _Atomic pid_t child = -1;
+        CHECK(!has_thread || mrn_client_start_thread(client) == 0);
+        CHECK(mrn_client_submit(client, &request, fork_now, &child) == 0);
+        const struct mrn_client_result result =
+            call(client, "Slow", (struct step){.id = step.id, .sleep_us = 100000});
+        if (child == 0) {
+            CHECK(strstr(EXPECT(result, FAILED_PRECONDITION, UNKNOWN).message, "fork"));
+            _exit(0);
+        }
+        EXPECT(result, OK, APPLIED);
+        mrn_client_close(client);
+        expect_exit(child, 0);
+    }
+}
+
+/* ---- callbacks that close, exit or jump ---- */
+
+static struct mrn_client *global_client;
+
+static void close_global(void) {
+    mrn_client_close(global_client);
+}
+
+static void close_at_first_result(void *user, const struct mrn_client_result *result) {
+    struct outcome *outcome = user;
+    const uint32_t count = outcome->count;
+    if (count == 0)
+        close_global();
+    const struct mrn_client_request request = request_of("Add", (struct step){.id = 1});
+    CHECK(mrn_client_submit(global_client, &request, keep_outcome, user) == MRN_ERR_CLOSED);
+    CHECK(outcome->count == count);
+    keep_outcome(outcome, result);
+}
+
+static void close_in_callback(void) {
+    enum { COUNT = 100 };
+    enum { POLLED, BLOCKING, THREADED };
+    mrn_client_close(open_ready(NULL));
+    const uint32_t descriptors = count_entries("/proc/self/fd");
+    for (uint32_t mode = POLLED; mode <= THREADED; mode++) {
+        struct outcome outcome = {0}, seen = {0};
+        struct mrn_client_watch *watch;
+        global_client = open_ready(NULL);
+        struct mrn_client_request request = request_of("Get", (struct step){.id = new_counter()});
+        CHECK(mrn_client_watch(global_client, &request, keep_outcome, &seen, &watch) == 0);
+        poll_until(global_client, &seen, 1);
+        request = request_of("Add", (struct step){.id = 1});
+        for (uint32_t i = 0; i < COUNT; i++)
+            CHECK(mrn_client_submit(global_client, &request, close_at_first_result, &outcome) == 0);
+
+        const struct step endless = {.id = 1, .sleep_us = FOREVER_US};
+        if (mode == POLLED)
+            CHECK(mrn_client_poll(global_client, PATIENCE_US) == MRN_ERR_CLOSED);
+        else if (mode == BLOCKING)
+            CHECK(call(global_client, "Slow", endless).is_retryable);
+        else
+            CHECK(mrn_client_start_thread(global_client) == 0);
+        const uint64_t until_us = now_us() + (mode == THREADED ? PATIENCE_US : 0);
+        while (seen.count < 2 || count_entries("/proc/self/fd") != descriptors)
+            CHECK(now_us() < until_us && usleep(1000) == 0);
+        CHECK(outcome.count == COUNT && !EXPECT(seen.result, CANCELED, NONE).is_running);
+    }
+}
+
+static void exit_now(void *user, const struct mrn_client_result *result) {
+    (void)user;
+    static int status = 7;
+    EXPECT(*result, OK, APPLIED);
+    exit(status++);
+}
+
+static void exit_on_signal(int number) {
+    (void)number;
+    exit(7); /* NOLINT(bugprone-signal-handler): programs do it */
+}
+
+/* The connection is closed at exit, as by the destructor of a global. */
+static void exit_in_callback(void) {
+    enum { POLLED, THREADED, HANDLER };
+    for (uint32_t mode = POLLED; mode <= HANDLER; mode++) {
+        const pid_t child = fork();
+        if (child != 0) {
+            expect_exit(child, 7);
+            continue;
+        }
+        global_client = open_ready(NULL);
+        CHECK(atexit(close_global) == 0);
+        const struct mrn_client_request request = request_of("Add", (struct step){.id = 1});
+        for (uint32_t i = 0; i < 2 && mode != HANDLER; i++)
+            CHECK(mrn_client_submit(global_client, &request, exit_now, NULL) == 0);
+        if (mode == HANDLER)
+            CHECK(signal(SIGALRM, exit_on_signal) != SIG_ERR && ualarm(50000, 0) == 0);
+        if (mode == THREADED)
+            CHECK(mrn_client_start_thread(global_client) == 0 && pause() == 0);
+        for (;;)
+            CHECK(mrn_client_poll(global_client, FOREVER_US) >= 0);
+    }
+}
+
+static jmp_buf landing;
+static bool unwinds;
+
+static _Unwind_Reason_Code land(int version, _Unwind_Action actions, _Unwind_Exception_Class class,
+                                struct _Unwind_Exception *exception,
+                                struct _Unwind_Context *context, void *frame) {
+    (void)version, (void)class, (void)exception;
+    CHECK(!(actions & _UA_END_OF_STACK));
+    if (_Unwind_GetCFA(context) > (uintptr_t)frame)
+        longjmp(landing, 1);
+    return _URC_NO_REASON;
+}
+
+static void *catching_frame;
+
+/* An exception unwinds each frame of the library, and a longjmp skips them. */
+static void jump_out(void *outcome, const struct mrn_client_result *result) {
+    static struct _Unwind_Exception exception;
+    CHECK(mrn_client_poll(global_client, 0) == MRN_ERR_INVALID);
+    keep_outcome(outcome, result);
+    if (unwinds)
+        CHECK(_Unwind_ForcedUnwind(&exception, land, catching_frame) == _URC_NO_REASON);
+    longjmp(landing, 1);
+}
+
+/* Runs `action` below `depth` further frames, and requires that a callback jumps out of it. */
+[[gnu::noinline]] static void expect_jump(void (*action)(void), uint32_t depth) {
+    volatile char ballast[4096] = {0};
+    catching_frame = __builtin_frame_address(0);
+    if (depth > 0) {
+        expect_jump(action, depth - 1);
+    } else if (setjmp(landing) == 0) {
+        action();
+        CHECK(false);
+    }
+    CHECK(ballast[0] == 0);
+}
+
+static void poll_global(void) {
+    while (mrn_client_poll(global_client, PATIENCE_US) > 0)
+        continue;
+}
+
+static void call_global(void) {
+    (void)call(global_client, "Slow", (struct step){.id = 1, .sleep_us = 200000});
+}
+
+static void jump_from_callback(void) {
+    enum { COUNT = 50 };
+    for (uint32_t round = 0; round < 2; round++) {
+        static struct outcome outcomes[2][COUNT + 2];
+        struct outcome *outcome = outcomes[round];
+        unwinds = round == 1;
+        global_client = open_ready(NULL);
+        const struct step step = {.id = new_counter()};
+        struct mrn_client_request request = request_of("Add", step);
+        for (uint32_t i = 0; i < COUNT; i++)
+            CHECK(mrn_client_submit(global_client, &request, jump_out, &outcome[i]) == 0);
+        for (uint32_t i = 0; i < COUNT; i++)
+            expect_jump(poll_global, i % 3);
+
+        /* The next blocking call must not get the result of the one that was left. */
+        CHECK(mrn_client_submit(global_client, &request, jump_out, &outcome[COUNT]) == 0);
+        expect_jump(call_global, 0);
+        const struct step slower = {.id = step.id, .sleep_us = 400000};
+        CHECK(reading_of(EXPECT(call(global_client, "Slow", slower), OK, APPLIED)).value ==
+              COUNT + 2);
+
+        request = request_of("Add", step);
+        CHECK(mrn_client_submit(global_client, &request, jump_out, &outcome[COUNT + 1]) == 0);
+        expect_jump(close_global, 0);
+        close_global();
+        for (uint32_t i = 0; i < COUNT + 2; i++)
+            CHECK(outcome[i].count == 1 && (i > COUNT || outcome[i].reading.value == i + 1));
+    }
+}
+
+/* ---- signals ---- */
+
+static volatile sig_atomic_t signal_count;
+
+static void count_signal(int number) {
+    (void)number;
+    signal_count++;
+}
+
+/* A poll that missed all signals would last for an hour. */
+static void signals(void) {
+    const char *const modes[] = {"poll=adaptive", "poll=busy"};
+    const struct sigaction action = {.sa_handler = count_signal, .sa_flags = SA_RESTART};
+    CHECK(sigaction(SIGALRM, &action, NULL) == 0);
+    for (size_t i = 0; i < 2; i++) {
+        struct mrn_client *client = open_ready(modes[i]);
+        (void)ualarm(20000, 20000);
+        for (uint32_t round = 0; round < 3; round++) {
+            const sig_atomic_t before = signal_count;
+            CHECK(mrn_client_poll(client, FOREVER_US) == 0 && signal_count != before);
+        }
+        EXPECT(call(client, "Slow", (struct step){.id = 1, .sleep_us = 100000}), OK, APPLIED);
+        (void)ualarm(0, 0);
+        sigset_t blocked;
+        CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && !sigismember(&blocked, SIGALRM));
+        mrn_client_close(client);
     }
 }
 
@@ -472,6 +699,11 @@ const struct test_case DRIVING_CASES[] = {{"many_connections", many_connections}
                                           {"timeout_during_pause", timeout_during_pause},
                                           {"result_before_await", result_before_await},
                                           {"forked_child", forked_child},
+                                          {"fork_in_callback", fork_in_callback},
+                                          {"close_in_callback", close_in_callback},
+                                          {"exit_in_callback", exit_in_callback},
+                                          {"jump_from_callback", jump_from_callback},
+                                          {"signals", signals},
                                           {"watches", watches},
                                           {"threads", threads},
                                           {NULL, NULL}};

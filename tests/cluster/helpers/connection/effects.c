@@ -350,6 +350,51 @@ static void replaced_cluster(void) {
     mrn_client_close(later);
 }
 
+/* The connection is idle while the cluster is replaced by one with fewer epochs. */
+static void read_after_replacement(void) {
+    struct mrn_client *client = open_ready(NULL);
+    struct step step = {.id = new_counter()};
+    uint64_t epoch = 0;
+    for (uint32_t i = 0; i < 1000; i++)
+        epoch = EXPECT(call(client, "Add", step), OK, APPLIED).epoch;
+    ask("replace_cluster");
+
+    step.options.kind = MRN_CLIENT_READ;
+    CHECK(reading_of(EXPECT(call(client, "Get", step), OK, NONE)).value == 0);
+
+    struct outcome seen = {0};
+    struct mrn_client_watch *watch;
+    step.options.after_epoch = epoch + 1000000; /* a slow run must not reach it */
+    const struct mrn_client_request request = request_of("Get", step);
+    CHECK(mrn_client_watch(client, &request, keep_outcome, &seen, &watch) == 0);
+    CHECK(strstr(EXPECT(call(client, "Get", step), FAILED_PRECONDITION, NONE).message, "restored"));
+    poll_until(client, &seen, 1);
+    CHECK(!EXPECT(seen.result, FAILED_PRECONDITION, NONE).is_running);
+    mrn_client_close(client);
+}
+
+/* On a busy machine, a connection may fail to get its key range in the time that closing allows. */
+static void close_at_once(void) {
+    const uint64_t until_us = now_us() + PATIENCE_US / 4;
+    for (uint32_t has_thread = 0; has_thread <= 1; has_thread++) {
+        struct outcome outcome = {0};
+        while (outcome.result.effect != MRN_EFFECT_APPLIED) {
+            CHECK(now_us() < until_us);
+            struct mrn_client *client = open_with(NULL);
+            CHECK(!has_thread || mrn_client_start_thread(client) == 0);
+            submit(client, "Add", (struct step){.id = 1}, &outcome);
+            mrn_client_close(client);
+        }
+    }
+
+    struct outcome unsent = {0};
+    drops_sends = true;
+    struct mrn_client *unheard = open_with(NULL);
+    submit(unheard, "Add", (struct step){.id = 1}, &unsent);
+    mrn_client_close(unheard);
+    EXPECT(unsent.result, CANCELED, NONE);
+}
+
 static void close_with_calls(void) {
     enum { COUNT = 20000 };
     static struct outcome outcomes[COUNT], durable, lost;
@@ -401,6 +446,8 @@ const struct test_case EFFECT_CASES[] = {{"refusals", refusals},
                                          {"lost_range", lost_range},
                                          {"awaits", awaits},
                                          {"replaced_cluster", replaced_cluster},
+                                         {"read_after_replacement", read_after_replacement},
+                                         {"close_at_once", close_at_once},
                                          {"close_with_calls", close_with_calls},
                                          {"refused_identity", refused_identity},
                                          {NULL, NULL}};

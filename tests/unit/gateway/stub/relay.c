@@ -3,6 +3,7 @@
  * Without input, it prints a request that is written out in C, and checks the rest of the interface. */
 #include <inttypes.h>
 #include <pthread.h>
+#include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -41,6 +42,19 @@ struct mrn_client_result mrn_client_call(struct mrn_client *client,
         while_waiting();
     record(request);
     return answer;
+}
+
+/* The code is the error's number, so that the checks see which error the stub has chosen. */
+struct mrn_client_result mrn_client_refusal(const struct mrn_client *client,
+                                            const struct mrn_client_options *options, int error) {
+    (void)client;
+    const bool is_await = options->kind == MRN_CLIENT_AWAIT;
+    return (struct mrn_client_result){.code = (enum mrn_code)(-error),
+                                      .effect = is_await ? MRN_EFFECT_UNKNOWN : MRN_EFFECT_NONE};
+}
+
+static bool is_refusal(struct mrn_client_result result, int error) {
+    return (int)result.code == -error;
 }
 
 int client_submit_closure(struct mrn_client *client, const struct mrn_client_request *request,
@@ -144,28 +158,28 @@ static void check_literal(void) {
     assert(!strcmp(mrn_text_of(all.branch.left->label), "leaf") && !*mrn_text_of(all.name));
 }
 
-static void check_refusal(const struct every_all *request, enum mrn_code code, const char *cause) {
+static void check_refusal(const struct every_all *request, int expected, const char *cause) {
     struct every_all response = {.has_at = true};
     sent.length_bytes = SIZE_MAX;
     const struct mrn_client_result result = every_echo(NULL, request, NULL, &response);
-    assert(result.code == code && result.effect == MRN_EFFECT_NONE && !response.has_at);
+    assert(is_refusal(result, expected) && result.effect == MRN_EFFECT_NONE && !response.has_at);
     assert(strstr(result.message, cause) != NULL);
     const int error = every_echo_submit(NULL, request, NULL, print_outcome, NULL);
-    assert(error == (code == MRN_CODE_INVALID_ARGUMENT ? MRN_ERR_INVALID : MRN_ERR_TOO_LARGE));
+    assert(error == expected);
     assert(strstr(mrn_client_stub_error(), cause) != NULL && sent.length_bytes == SIZE_MAX);
 }
 
 static void check_refusals(void) {
     static uint8_t huge[9 << 20];
     struct every_all loop = {.has_tree = true, .tree = {.has_left = true, .left = &loop.tree}};
-    const enum mrn_code invalid = MRN_CODE_INVALID_ARGUMENT;
+    const int invalid = MRN_ERR_INVALID;
     check_refusal(NULL, invalid, "NULL");
     check_refusal(&loop, invalid, "nested more than");
     check_refusal(&(struct every_all){.text = mrn_string_of("\xff")}, invalid, "All.text is not");
     check_refusal(&(struct every_all){.few_count = 4}, invalid, "few_count is 4");
     check_refusal(&(struct every_all){.batch = {NULL, 1}}, invalid, "invalid pointer");
     check_refusal(&(struct every_all){.has_name = true, .has_zero = true}, invalid, "oneof");
-    check_refusal(&(struct every_all){.data = {huge, sizeof huge}}, MRN_CODE_RESOURCE_EXHAUSTED,
+    check_refusal(&(struct every_all){.data = {huge, sizeof huge}}, MRN_ERR_TOO_LARGE,
                   "max-transaction-bytes");
 }
 
@@ -196,7 +210,7 @@ static void check_kinds(void) {
     answer.is_running = false;
 
     const struct mrn_client_options start = {.kind = MRN_CLIENT_START};
-    assert(every_wait(NULL, &request, &start, NULL).code == MRN_CODE_INVALID_ARGUMENT);
+    assert(is_refusal(every_wait(NULL, &request, &start, NULL), MRN_ERR_INVALID));
     assert(every_wait_await(NULL, sent.options.id, &start, NULL).effect == MRN_EFFECT_UNKNOWN);
 
     /* The bytes of a failure are not a response. */
@@ -211,7 +225,7 @@ static void check_kinds(void) {
 static void submit_another(void) {
     const struct every_numbers request = {.u64 = 2};
     (void)every_count_submit(NULL, &request, NULL, count_result, NULL);
-    assert(every_count(NULL, &request, NULL, NULL).code == MRN_CODE_INVALID_ARGUMENT);
+    assert(is_refusal(every_count(NULL, &request, NULL, NULL), MRN_ERR_DENIED));
 }
 
 static void check_callbacks_leave_a_waiting_request_alone(void) {
@@ -219,6 +233,35 @@ static void check_callbacks_leave_a_waiting_request_alone(void) {
     (void)every_count(NULL, &(struct every_numbers){.u64 = 1}, NULL, NULL);
     while_waiting = NULL;
     assert(sent.length_bytes == 2 && sent_bytes[1] == 1);
+}
+
+static jmp_buf landing;
+
+static void jump_out(void *user, const struct mrn_client_result *result,
+                     const struct every_numbers *response) {
+    (void)user, (void)result, (void)response;
+    longjmp(landing, 1);
+}
+
+static void deliver_pending(void) {
+    pending.deliver(&pending, &answer);
+}
+
+/* A thread that still counted as being in a callback would never reuse the memory of responses. */
+static void check_callbacks_that_jump_out(void) {
+    const struct every_numbers request = {.u64 = 1};
+    (void)every_count_submit(NULL, &request, NULL, jump_out, NULL);
+    answer_with_request();
+    const size_t before = malloc_count;
+    while_waiting = deliver_pending;
+    for (volatile int i = 0; i < 1000; i++) {
+        if (setjmp(landing) == 0) {
+            (void)every_count(NULL, &request, NULL, NULL);
+            abort();
+        }
+    }
+    while_waiting = NULL;
+    assert(every_count(NULL, &request, NULL, NULL).code == MRN_CODE_OK && malloc_count == before);
 }
 
 static void check_batch(void *user, const struct mrn_client_result *result,
@@ -262,6 +305,7 @@ int main(void) {
     check_refusals();
     check_kinds();
     check_callbacks_leave_a_waiting_request_alone();
+    check_callbacks_that_jump_out();
     pthread_t thread;
     return pthread_create(&thread, NULL, check_steady_state, NULL) || pthread_join(thread, NULL);
 }
