@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use crate::sys::{self, Kind, Options, Refusal, Request};
+use crate::sys::{self, Kind, Options, Request};
 use crate::{CallId, Caller, Failure, Message, Started};
 
 /// Marks a method that is one transaction.
@@ -82,8 +82,8 @@ impl<'a, Q, R, K> Method<'a, Q, R, K> {
     }
 
     /// The failure of a call that was not queued. It has an id only if it is about an earlier call.
-    pub(crate) fn refused(self, refusal: Refusal) -> Failure {
-        Failure { id: self.options.id, ..refusal.into() }
+    pub(crate) fn refused(self, failure: Failure) -> Failure {
+        Failure { id: self.options.id, ..failure }
     }
 
     /// Encodes the request in this thread's buffer, and lends it to `send`.

@@ -93,7 +93,8 @@ impl Lease {
     }
 
     fn take<R: Response>(&self) -> Option<CallResult<R>> {
-        self.slot.mailbox.borrow_mut().take()
+        let result = self.slot.mailbox.borrow_mut().take();
+        result.or_else(|| self.shared.connection.inherited())
     }
 
     fn wait<R: Response>(&self) -> CallResult<R> {
@@ -138,7 +139,7 @@ impl Client {
     }
 
     /// Queues a call, which the next poll sends. After an error, nothing has been queued: see
-    /// [`CallResult::refused`]. If it is retryable, the connection is full: poll, and submit again.
+    /// [`CallResult::refused`]. If it is retryable, poll, and submit again.
     pub fn submit<Q: Message, R: Response, K>(
         &self,
         method: Method<'_, Q, R, K>,
@@ -147,7 +148,7 @@ impl Client {
         let lease = Lease::new(&self.shared);
         method
             .send(request, |request| self.shared.connection.submit(request, lease.slot.clone()))
-            .map_err(|refusal| method.refused(refusal))?;
+            .map_err(|failure| method.refused(failure))?;
         Ok(Pending { lease: Some(lease), response: PhantomData })
     }
 
@@ -164,7 +165,8 @@ impl Client {
     }
 
     /// Sends queued calls, and receives results. It waits up to `timeout` for the first result, and
-    /// returns the number of results.
+    /// returns the number of results. A signal handler ends the wait. In a child of `fork`, it
+    /// returns 0 at once.
     pub fn poll(&self, timeout: Duration) -> usize {
         self.shared.connection.poll(timeout)
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::sys::{Refusal, Status};
+use crate::sys::Status;
 use crate::{CallId, DecodeError, Message};
 
 /// How a call ended. Each kind of failure is a variant of its own, because each needs another
@@ -97,12 +97,6 @@ impl<R> CallResult<R> {
     }
 }
 
-impl Failure {
-    fn local(code: Code, message: String) -> Failure {
-        Failure { code, message, is_retryable: false, is_running: false, id: None }
-    }
-}
-
 impl fmt::Display for Failure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}: {}", self.code.name(), self.message)
@@ -122,21 +116,6 @@ impl fmt::Display for CallError {
 
 impl std::error::Error for Failure {}
 impl std::error::Error for CallError {}
-
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Failure {
-        let (code, message) = match refusal {
-            Refusal::FULL => (Code::ResourceExhausted, "the connection has too many open calls"),
-            Refusal::NO_MEMORY => (Code::ResourceExhausted, "this process is out of memory"),
-            Refusal::TOO_LARGE => (Code::ResourceExhausted, "the request is too large"),
-            Refusal::INVALID => (Code::InvalidArgument, "the idempotency key or the id is invalid"),
-            Refusal::UNAVAILABLE => (Code::Unavailable, "the network port is dead"),
-            _ => return Failure::local(Code::Unavailable, refusal.text()),
-        };
-        let is_retryable = matches!(refusal, Refusal::FULL | Refusal::NO_MEMORY);
-        Failure { is_retryable, ..Failure::local(code, message.into()) }
-    }
-}
 
 macro_rules! codes {
     ($($variant:ident $name:ident $number:literal,)*) => {

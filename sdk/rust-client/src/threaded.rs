@@ -29,7 +29,15 @@ impl Slot {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn poll<R: Response>(&self, context: &Context<'_>) -> Poll<CallResult<R>> {
+    fn poll<R: Response>(
+        &self,
+        connection: &Threaded,
+        context: &Context<'_>,
+    ) -> Poll<CallResult<R>> {
+        // The parent's library thread may have held the lock at the fork.
+        if let Some(result) = connection.inherited() {
+            return Poll::Ready(result);
+        }
         let mut waker = Some(context.waker().clone());
         let mut state = self.lock();
         let mut mailbox = mem::take(&mut state.0);
@@ -69,8 +77,8 @@ impl AsyncClient {
         let slot = Arc::<Slot>::default();
         let submitted =
             method.send(request, |request| self.connection.submit(request, slot.clone()));
-        let state = Some(submitted.map(|()| slot).map_err(|refusal| method.refused(refusal)));
-        AsyncCall { state, _connection: self.connection.clone(), response: PhantomData }
+        let state = Some(submitted.map(|()| slot).map_err(|failure| method.refused(failure)));
+        AsyncCall { state, connection: self.connection.clone(), response: PhantomData }
     }
 
     /// Repeats a read whenever its response changes.
@@ -82,7 +90,7 @@ impl AsyncClient {
         let slot = Arc::<Slot>::default();
         let watching =
             method.send(request, |request| self.connection.watch(request, slot.clone()))?;
-        Ok(AsyncWatch { _watching: watching, slot, has_ended: false, response: PhantomData })
+        Ok(AsyncWatch { watching, slot, has_ended: false, response: PhantomData })
     }
 }
 
@@ -91,7 +99,7 @@ impl AsyncClient {
 pub struct AsyncCall<R> {
     /// `None` once the result has been returned.
     state: Option<Result<Arc<Slot>, Failure>>,
-    _connection: Arc<Threaded>,
+    connection: Arc<Threaded>,
     response: PhantomData<fn() -> R>,
 }
 
@@ -110,7 +118,7 @@ impl<R: Response> Future for AsyncCall<R> {
             Ok(slot) => slot,
             Err(failure) => return Poll::Ready(CallResult::refused(failure)),
         };
-        let result = slot.poll(context);
+        let result = slot.poll(&self.connection, context);
         if result.is_pending() {
             self.state = Some(Ok(slot));
         }
@@ -121,7 +129,7 @@ impl<R: Response> Future for AsyncCall<R> {
 /// The changing result of a read. It keeps only the latest result. Dropping it ends the watch.
 #[must_use = "dropping a watch ends it"]
 pub struct AsyncWatch<R> {
-    _watching: Watching<Arc<Threaded>>,
+    watching: Watching<Arc<Threaded>>,
     slot: Arc<Slot>,
     has_ended: bool,
     response: PhantomData<fn() -> R>,
@@ -139,7 +147,7 @@ impl<R: Response> AsyncWatch<R> {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        self.slot.poll(context).map(|result| {
+        self.slot.poll(self.watching.connection(), context).map(|result| {
             self.has_ended = result.ends_watch();
             Some(result)
         })

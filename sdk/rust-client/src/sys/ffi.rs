@@ -87,12 +87,18 @@ extern "C" {
         ret_error: &mut [c_char; ERROR_BYTES],
     ) -> c_int;
     pub fn mrn_client_close(client: *mut Client);
+    pub fn mrn_client_is_inherited(client: *const Client) -> bool;
     pub fn mrn_client_submit(
         client: *mut Client,
         request: &Request,
         callback: Callback,
         user: *mut c_void,
     ) -> c_int;
+    pub fn mrn_client_refusal(
+        client: *const Client,
+        options: *const Options,
+        error: c_int,
+    ) -> Result;
     pub fn mrn_client_call(client: *mut Client, request: &Request) -> Result;
     pub fn mrn_client_watch(
         client: *mut Client,

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, mem, ptr, slice, thread};
 
-use crate::{Code, Effect};
+use crate::{CallResult, Code, Effect, Failure};
 pub use ffi::{CallId, Kind};
 
 const NO_ID: CallId = CallId { number: 0, owner: 0, cluster: 0 };
@@ -42,16 +42,14 @@ pub fn micros(span: Duration) -> u64 {
 
 /// An `enum mrn_error`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Refusal(c_int);
+struct Refusal(c_int);
 
 impl Refusal {
-    pub const INVALID: Refusal = Refusal(-1);
-    pub const NO_MEMORY: Refusal = Refusal(-2);
-    pub const FULL: Refusal = Refusal(-3);
-    pub const TOO_LARGE: Refusal = Refusal(-5);
-    pub const UNAVAILABLE: Refusal = Refusal(-10);
+    const INVALID: Refusal = Refusal(-1);
+    const TOO_LARGE: Refusal = Refusal(-5);
+    const CLOSED: Refusal = Refusal(-16);
 
-    pub fn text(self) -> String {
+    fn text(self) -> String {
         // SAFETY: the function returns a static string for every number.
         unsafe { CStr::from_ptr(ffi::mrn_error_text(self.0)) }.to_string_lossy().into_owned()
     }
@@ -251,9 +249,28 @@ impl Handle {
         Ok(Handle(client))
     }
 
+    /// The library decides what each of its errors means.
+    fn failure(&self, refusal: Refusal) -> Failure {
+        // SAFETY: the connection is open, and the message is a static string.
+        let (result, message) = unsafe {
+            let result = ffi::mrn_client_refusal(self.0, ptr::null(), refusal.0);
+            let message = CStr::from_ptr(result.message).to_string_lossy().into_owned();
+            (result, message)
+        };
+        let (code, is_retryable) = (Code::from_number(result.code), result.is_retryable);
+        Failure { code, message, is_retryable, is_running: false, id: None }
+    }
+
+    /// In a child of `fork`, the outcome of whatever is in flight: only the parent gets results.
+    fn inherited<R>(&self) -> Option<CallResult<R>> {
+        // SAFETY: the connection is open.
+        let is_inherited = unsafe { ffi::mrn_client_is_inherited(self.0) };
+        is_inherited.then(|| CallResult::Unknown(self.failure(Refusal::CLOSED)))
+    }
+
     /// # Safety
     /// The thread that drives the connection must be allowed to use and drop `receiver`.
-    unsafe fn submit<P>(&self, request: Request<'_>, receiver: P) -> Result<(), Refusal>
+    unsafe fn submit<P>(&self, request: Request<'_>, receiver: P) -> Result<(), Failure>
     where
         P: Counted + 'static,
         P::Target: Receiver + Sized,
@@ -265,7 +282,7 @@ impl Handle {
             if status < 0 {
                 drop(P::from_user(user));
             }
-            check(status).map(drop)
+            check(status).map(drop).map_err(|refusal| self.failure(refusal))
         }
     }
 }
@@ -284,7 +301,7 @@ pub struct Watching<C> {
     watch: *mut ffi::Watch,
     user: *mut c_void,
     release: unsafe fn(*mut c_void),
-    _connection: C,
+    connection: C,
 }
 
 // SAFETY: a threaded connection, and the receivers that it accepts, may be used by any thread.
@@ -292,6 +309,10 @@ unsafe impl Send for Watching<Arc<Threaded>> {}
 unsafe impl Sync for Watching<Arc<Threaded>> {}
 
 impl<C> Watching<C> {
+    pub fn connection(&self) -> &C {
+        &self.connection
+    }
+
     /// # Safety
     /// As for `Handle::submit`. `connection` must own `handle`.
     unsafe fn new<P>(
@@ -299,7 +320,7 @@ impl<C> Watching<C> {
         connection: C,
         request: Request<'_>,
         receiver: P,
-    ) -> Result<Self, Refusal>
+    ) -> Result<Self, Failure>
     where
         P: Counted + 'static,
         P::Target: Receiver + Sized,
@@ -314,14 +335,9 @@ impl<C> Watching<C> {
             if status < 0 {
                 release(user);
             }
-            check(status).map(|_| Watching {
-                client,
-                watch,
-                user,
-                release,
-                _connection: connection,
-            })
+            check(status).map_err(|refusal| handle.failure(refusal))?;
         }
+        Ok(Watching { client, watch, user, release, connection })
     }
 }
 
@@ -348,7 +364,7 @@ impl Polled {
         &self,
         request: Request<'_>,
         receiver: Rc<impl Receiver + 'static>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Failure> {
         unsafe { self.0.submit(request, receiver) }
     }
 
@@ -360,14 +376,19 @@ impl Polled {
         self: &Rc<Self>,
         request: Request<'_>,
         receiver: Rc<impl Receiver + 'static>,
-    ) -> Result<Watching<Rc<Self>>, Refusal> {
+    ) -> Result<Watching<Rc<Self>>, Failure> {
         unsafe { Watching::new(&self.0, self.clone(), request, receiver) }
     }
 
     #[inline]
     pub fn poll(&self, timeout: Duration) -> usize {
         let status = unsafe { ffi::mrn_client_poll(self.0 .0, micros(timeout)) };
-        usize::try_from(status).expect("no callback polls")
+        // No callback polls or closes, so the only error is that of a child process.
+        usize::try_from(status).unwrap_or(0)
+    }
+
+    pub fn inherited<R>(&self) -> Option<CallResult<R>> {
+        self.0.inherited()
     }
 
     pub fn fd(&self) -> Option<BorrowedFd<'_>> {
@@ -399,11 +420,15 @@ impl Threaded {
         self.0.as_ref().expect("the connection is open")
     }
 
+    pub fn inherited<R>(&self) -> Option<CallResult<R>> {
+        self.handle().inherited()
+    }
+
     pub fn submit(
         &self,
         request: Request<'_>,
         receiver: Arc<impl Receiver + Send + Sync + 'static>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Failure> {
         unsafe { self.handle().submit(request, receiver) }
     }
 
@@ -411,7 +436,7 @@ impl Threaded {
         self: &Arc<Self>,
         request: Request<'_>,
         receiver: Arc<impl Receiver + Send + Sync + 'static>,
-    ) -> Result<Watching<Arc<Self>>, Refusal> {
+    ) -> Result<Watching<Arc<Self>>, Failure> {
         unsafe { Watching::new(self.handle(), self.clone(), request, receiver) }
     }
 }

@@ -54,8 +54,7 @@ fn declarations_match_the_header() {
         ("MRN_EFFECT_NONE", ffi::EFFECT_NONE as i32),
         ("MRN_EFFECT_APPLIED", ffi::EFFECT_APPLIED as i32),
         ("MRN_ERR_INVALID", Refusal::INVALID.0),
-        ("MRN_ERR_NO_MEMORY", Refusal::NO_MEMORY.0),
-        ("MRN_ERR_FULL", Refusal::FULL.0),
+        ("MRN_ERR_CLOSED", Refusal::CLOSED.0),
         ("MRN_ERR_TOO_LARGE", Refusal::TOO_LARGE.0),
         ("MRN_CODE_COUNT", 17),
     ] {

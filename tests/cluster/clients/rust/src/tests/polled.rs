@@ -260,3 +260,35 @@ fn calls_do_not_allocate() {
     // A result that arrives late may need one more slot.
     assert!(ALLOCATIONS.load(Ordering::Relaxed) - before < 10);
 }
+
+#[test]
+fn a_child_process_gets_failures_that_name_the_fork() {
+    extern "C" {
+        fn fork() -> i32;
+        fn waitpid(child: i32, status: &mut i32, options: i32) -> i32;
+        fn _exit(status: i32) -> !;
+    }
+    let (client, shared) = (open(), maroon_client::AsyncClient::open(settings()).unwrap());
+    let pending = client.submit(abacus::ADD, &count("fork", 1)).unwrap();
+    let mut watch = client.watch(abacus::GET, &"fork".into()).unwrap();
+    let held = shared.call(abacus::ADD_AND_WAIT, &count("held at a fork", 1));
+
+    let child = unsafe { fork() };
+    if child == 0 {
+        let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            assert_eq!(client.poll(Duration::MAX), 0);
+            let refused = variant!(NoEffect, client.call(abacus::ADD, &count("fork", 1)));
+            assert!(refused.message.contains("fork") && !refused.is_retryable);
+            assert_eq!(client.submit(abacus::ADD, &count("fork", 1)).err().unwrap(), refused);
+            assert_eq!(variant!(Unknown, pending.wait()), refused);
+            assert_eq!(variant!(Unknown, held.wait()), refused);
+            assert_eq!(variant!(Unknown, watch.wait().unwrap()), refused);
+            assert!(watch.wait().is_none());
+            assert_eq!(value(open().call(abacus::ADD, &count("fork", 10))), 10);
+        }));
+        unsafe { _exit(outcome.is_err().into()) }
+    }
+    let mut status = -1;
+    assert_eq!((unsafe { waitpid(child, &mut status, 0) }, status), (child, 0));
+    assert_eq!(value(pending.wait()), 11);
+}
