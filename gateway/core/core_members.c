@@ -35,6 +35,8 @@ void gateway_core_node_began(struct gateway_core *c, uint8_t node) {
     const bool request_was_lost = node == c->ask_node || !wire_nodes_have(c->began, c->ask_node);
     c->began |= wire_node_bit(node);
     c->renew_at_us = 0;
+    if (c->close_at_us != UINT64_MAX)
+        gateway_ranges_close(c, earlier(c->close_wait_us, CLOSE_AGAIN_US));
     if (!request_was_lost)
         return;
     c->ask_node = node;

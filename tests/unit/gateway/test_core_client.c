@@ -158,6 +158,25 @@ static void a_pause_loses_no_range_and_gives_up_no_body(void **state) {
     assert_int_equal(w->done_count, 2);
 }
 
+/* Leaves a RANGE_CLOSE that is repeated only once a second. */
+static void close_in_vain(struct world *w) {
+    w->is_ordered = true;
+    world_restart(w, WIRE_RANGE_NONE, 64);
+    world_grant(w, R, 0);
+    gateway_core_change_cluster(w->core);
+    for (int i = 0; i < 50; i++)
+        world_tick(w, 100000);
+}
+
+static void a_new_session_repeats_a_close_at_once(void **state) {
+    struct world *w = *state;
+    close_in_vain(w);
+    w->sent_count = 0;
+    gateway_core_node_began(w->core, 1);
+    world_tick(w, 0);
+    assert_true(was_closed(w, R));
+}
+
 static void a_release_gives_back_both_ranges(void **state) {
     struct world *w = *state;
     world_grant(w, R, WIRE_RANGE_OFFSETS - 9);
@@ -262,6 +281,7 @@ int main(void) {
         TEST(only_an_unsent_transaction_can_be_withdrawn),
         TEST(a_query_has_a_deadline),
         TEST(a_pause_loses_no_range_and_gives_up_no_body),
+        TEST(a_new_session_repeats_a_close_at_once),
         TEST(a_release_gives_back_both_ranges),
         TEST(a_release_gives_back_a_grant_in_flight),
         TEST(a_core_that_never_asked_is_released_at_once),
