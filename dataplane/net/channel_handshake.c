@@ -12,6 +12,7 @@
 #define BUSY_US 100000         /* after progress, the next message is expected within this time */
 #define RESPOND_US 5000        /* between two copies of a server's flight */
 #define RETRY_MIN_US 250000    /* after a failure; quadruples up to HANDSHAKE_TIMEOUT_US */
+#define PAUSE_US 500000        /* a longer gap between two passes counts as this much */
 #define PROMPT_COOKIES_MAX 3   /* later cookies wait for the resend timer */
 #define NODE_PORT_STRANGERS 16 /* the other handshakes of a node port are reserved for members */
 #define PACKET_BYTES                                                        \
@@ -261,6 +262,17 @@ struct net_address net_channels_take_silent(struct net_sessions *s) {
     int number = __builtin_ctz(*nodes);
     *nodes &= *nodes - 1;
     return s->peers[number].address;
+}
+
+/* A handshake takes several passes, and a pause between them is not the node's failure. After a long one, the
+ * node has forgotten the handshake, so a new one starts at once. */
+void channel_handshakes_resume(struct net_channels *all, uint64_t gap_us) {
+    for (uint32_t i = 0; gap_us > PAUSE_US && i < WIRE_NODES_MAX; i++) {
+        if (gap_us >= HANDSHAKE_TIMEOUT_US)
+            channel_handshake_cancel(all, &all->handshakes[i]);
+        else
+            all->handshakes[i].deadline_us += gap_us - PAUSE_US;
+    }
 }
 
 void channel_handshake_timers(struct net_sessions *s) {

@@ -259,6 +259,8 @@ void channel_handshake_hurry(struct net_channels *all, struct channel_handshake 
 /* The first packet on a client's channel has verified. */
 void channel_handshake_confirmed(struct net_sessions *s, struct channel *channel);
 void channel_handshake_timers(struct net_sessions *s);
+/* Call before the timers, on a gateway whose last pass was `gap_us` ago. */
+void channel_handshakes_resume(struct net_channels *all, uint64_t gap_us);
 /* Takes a HANDSHAKE frame. Returns WIRE_DROP_NONE, or a reason that is not yet counted. */
 enum wire_drop channel_handshake_receive(struct net_sessions *s, const struct wire_frame *frame,
                                          struct net_address source);

@@ -248,6 +248,8 @@ static void sweep(struct net_sessions *s) {
 
 void net_channels_pass(struct net_sessions *s, uint64_t now_us) {
     struct net_channels *all = s->channels;
+    if (s->own.role == WIRE_ROLE_GATEWAY && now_us > all->now_us)
+        channel_handshakes_resume(all, now_us - all->now_us);
     all->now_us = now_us;
     all->cookie_budget = NET_COOKIES_PER_PASS;
     if (now_us >= all->sweep_us)

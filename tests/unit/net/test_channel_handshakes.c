@@ -21,6 +21,34 @@ static const struct net_channel_counters *counters(const struct side *side) {
     return net_channel_counters(side->table);
 }
 
+static void a_pause_of_the_gateway_fails_no_handshake(void **state) {
+    for (uint32_t steps = 1; steps <= 4; steps++) {
+        node_and_gateway();
+        side_start(b);
+        side_start(a);
+        for (uint32_t i = 0; i < steps; i++)
+            step();
+        world.now_us += 60 * SECOND_US;
+        assert_in_range(connect_us(a, b), 0, SECOND_US / 10);
+        assert_int_equal(counters(a)->handshakes_failed, 0);
+        assert_int_equal(world_teardown(state), 0);
+        assert_int_equal(world_setup(state), 0);
+    }
+}
+
+static void a_gateway_that_rarely_polls_finishes_its_handshake(void **state) {
+    (void)state;
+    node_and_gateway();
+    side_start(b);
+    side_start(a);
+    for (uint32_t i = 0; i < 12; i++) {
+        step();
+        world.now_us += 3 * SECOND_US / 2;
+    }
+    assert_true(reaches(a, b) && reaches(b, a));
+    assert_int_equal(a->starts, 1);
+}
+
 static void silent_nodes_reconnect_at_once_after_a_restart(void **state) {
     (void)state;
     two_nodes(WIRE_STAGE_FETCH);
@@ -548,6 +576,8 @@ static void a_node_moves_with_its_name(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        WORLD_TEST(a_pause_of_the_gateway_fails_no_handshake),
+        WORLD_TEST(a_gateway_that_rarely_polls_finishes_its_handshake),
         WORLD_TEST(silent_nodes_reconnect_at_once_after_a_restart),
         WORLD_TEST(a_gateway_follows_restarts_queues_addresses_and_owners),
         WORLD_TEST(any_one_packet_may_be_lost),
