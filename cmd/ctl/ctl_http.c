@@ -387,30 +387,40 @@ long ctl_http_post_stream(const char *address, const char *path, const char *jso
     return status;
 }
 
-int ctl_statuses(const struct ctl_options *options, json_t *ret_statuses[CTL_NODES_MAX]) {
+int ctl_statuses_or_waiting(const struct ctl_options *options, json_t *ret_statuses[],
+                            json_t *ret_waiting[]) {
     int answered = 0;
+    for (int i = 0; i < CTL_NODES_MAX; i++) {
+        ret_statuses[i] = NULL;
+        if (ret_waiting)
+            ret_waiting[i] = NULL;
+    }
     for (int i = 0; i < options->node_count; i++) {
         char *body = NULL;
-        long status = ctl_http(options->nodes[i], "GET", STATUS_PATH, &body);
-        ret_statuses[i] = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
-        if (ret_statuses[i] && json_is_object(ret_statuses[i])) {
+        const long status = ctl_http(options->nodes[i], "GET", STATUS_PATH, &body);
+        json_t *page = status && body ? json_loads(body, 0, NULL) : NULL;
+        const bool is_waiting = status == 503 && strcmp(ctl_text(page, "status"), "waiting") == 0;
+        if (status == 200 && json_is_object(page)) {
+            ret_statuses[i] = json_incref(page);
             answered++;
+        } else if (is_waiting && ret_waiting) {
+            ret_waiting[i] = json_incref(page);
+        } else if (is_waiting) {
+            fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i], ctl_message(body));
+        } else if (status) {
+            fprintf(stderr, "maroonctl: %s: HTTP status %ld\n", options->nodes[i], status);
         } else {
-            json_decref(ret_statuses[i]);
-            ret_statuses[i] = NULL;
-            if (status == 503 && body && strstr(body, "\"waiting\""))
-                fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i], ctl_message(body));
-            else if (status)
-                fprintf(stderr, "maroonctl: %s: HTTP status %ld\n", options->nodes[i], status);
-            else
-                fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i],
-                        body ? body : "out of memory");
+            fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[i],
+                    body ? body : "out of memory");
         }
+        json_decref(page);
         free(body);
     }
-    for (int i = options->node_count; i < CTL_NODES_MAX; i++)
-        ret_statuses[i] = NULL;
     return answered;
+}
+
+int ctl_statuses(const struct ctl_options *options, json_t *ret_statuses[CTL_NODES_MAX]) {
+    return ctl_statuses_or_waiting(options, ret_statuses, NULL);
 }
 
 void ctl_statuses_free(json_t *statuses[CTL_NODES_MAX]) {

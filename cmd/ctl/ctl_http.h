@@ -17,6 +17,13 @@
 /* Whether a node has ever responded to this process at this address. */
 bool ctl_http_was_node(const char *address);
 
+struct ctl_options;
+
+/* As ctl_statuses, but a node that has not joined a cluster yet is not reported on stderr: its response goes
+ * to `ret_waiting`, unless that is NULL. Both arrays have CTL_NODES_MAX entries, for ctl_statuses_free. */
+int ctl_statuses_or_waiting(const struct ctl_options *options, json_t *ret_statuses[],
+                            json_t *ret_waiting[]);
+
 /* Of the last call to this address. */
 enum ctl_obstacle ctl_http_obstacle(const char *address);
 bool ctl_http_timed_out(const char *address);

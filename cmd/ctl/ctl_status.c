@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_dump.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_leader.h"
 #include "ctl/ctl_member.h"
 #include "ctl/ctl_progress.h"
@@ -15,6 +16,7 @@
 
 #define CTL_RTT_BYTES 256
 #define POLL_US 500000
+#define READER_STALLED_MS 30000 /* as for the alert MaroonReaderLag */
 
 static int print_json(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
     json_t *array = json_array();
@@ -114,6 +116,46 @@ static void usage_print(json_t *statuses[CTL_NODES_MAX]) {
         printf("durable calls parked for lack of room: %" PRIu64 "\n", parked);
 }
 
+/* ---- readers ---- */
+
+static bool is_connected(const json_t *reader) {
+    return json_is_true(json_object_get(reader, "connected"));
+}
+
+/* Returns each reader by its id, as a node reports it that still hears it. The caller frees the object. */
+static json_t *find_readers(json_t *statuses[CTL_NODES_MAX]) {
+    json_t *readers = ctl_must(json_object()), *reader;
+    size_t place;
+    for (int i = 0; i < CTL_NODES_MAX; i++)
+        json_array_foreach(json_object_get(statuses[i], "readers"), place, reader) {
+            const char *id = ctl_text(reader, "id");
+            if (!is_connected(json_object_get(readers, id)))
+                (void)json_object_set(readers, id, reader);
+        }
+    return readers;
+}
+
+static void readers_print(json_t *statuses[CTL_NODES_MAX]) {
+    json_t *readers = find_readers(statuses), *reader;
+    const char *id;
+    json_object_foreach(readers, id, reader) {
+        const char *name = ctl_text(reader, "name");
+        const uint64_t lag_ms = ctl_number(reader, "lagMs");
+        if (!is_connected(reader))
+            printf("WARNING: reader %s has stopped responding; check that it runs, and that it "
+                   "reaches the nodes\n",
+                   name);
+        else if (json_is_null(json_object_get(reader, "retainsAfter")))
+            printf("WARNING: reader %s has stopped serving data; its /readyz gives the cause\n",
+                   name);
+        else if (lag_ms >= READER_STALLED_MS)
+            printf("WARNING: reader %s has stalled, and has not been current for %" PRIu64
+                   " s; see its /v1/status and its log\n",
+                   name, lag_ms / 1000);
+    }
+    json_decref(readers);
+}
+
 /* ---- can the cluster lose a server? ---- */
 
 /* Returns the nodes that report each risk, by its text. The caller frees the object. */
@@ -186,10 +228,10 @@ static void wait_for_spare_server(const struct ctl_options *options) {
 }
 
 int ctl_status(const struct ctl_options *options) {
-    json_t *statuses[CTL_NODES_MAX];
+    json_t *statuses[CTL_NODES_MAX], *waiting[CTL_NODES_MAX] = {0};
     if (options->check)
         wait_for_spare_server(options);
-    int answered = ctl_statuses(options, statuses);
+    int answered = ctl_statuses_or_waiting(options, statuses, options->json ? NULL : waiting);
     const bool fails_check = options->check && !can_lose_server(statuses);
     if (options->json) {
         bool failed = print_json(options, statuses) || !states_agree(statuses) || fails_check;
@@ -203,8 +245,10 @@ int ctl_status(const struct ctl_options *options) {
     for (int i = 0; i < options->node_count; i++) {
         char hash[20];
         if (!statuses[i]) {
-            ctl_table_row(&table, columns, "?", options->nodes[i], "no answer", "", "", "", "", "",
-                          "", "", "", "");
+            const char *node =
+                json_object_get(waiting[i], "node") ? ctl_text(waiting[i], "node") : "?";
+            ctl_table_row(&table, columns, node, options->nodes[i],
+                          waiting[i] ? "waiting" : "no answer", "", "", "", "", "", "", "", "", "");
             continue;
         }
         snprintf(hash, sizeof hash, "%.16s", ctl_text(statuses[i], "resultHash"));
@@ -226,10 +270,18 @@ int ctl_status(const struct ctl_options *options) {
         const char *why = statuses[i] ? ctl_text(statuses[i], "notReady") : "";
         if (*why && strcmp(why, "-") != 0)
             printf("node %s is not ready: %s\n", ctl_text(statuses[i], "node"), why);
+        if (waiting[i]) {
+            char text[1024];
+            const char *message = json_string_value(json_object_get(waiting[i], "message"));
+            snprintf(text, sizeof text, "%s", message ? message : "?");
+            printf("%s is waiting: %s\n", options->nodes[i], text_clean_string(text));
+        }
         ctl_alarms_print(statuses[i]);
         sentences_print(statuses[i], "notes", "NOTE");
         fetches_print(statuses[i]);
     }
+    ctl_statuses_free(waiting);
+    readers_print(statuses);
     ctl_task_long(options, statuses);
     bool agree = states_agree(statuses);
     if (!agree)

@@ -386,8 +386,9 @@ static void registration_path(struct nodes *nodes, char *ret_path, size_t path_b
     reader_status(nodes->reader, &status);
     if (status.phase != READER_STOPPED)
         snprintf(after, sizeof after, "&after=%" PRIu64, status.checkpoint_epoch);
-    snprintf(ret_path, path_bytes, "/v1/reader?id=%" PRIu64 "&name=%s&level=%" PRIu32 "%s",
-             nodes->id, nodes->name, wire_level_newest, after);
+    snprintf(ret_path, path_bytes,
+             "/v1/reader?id=%" PRIu64 "&name=%s&level=%" PRIu32 "&lag_ms=%" PRIu64 "%s", nodes->id,
+             nodes->name, wire_level_newest, status.lag_ms, after);
 }
 
 static void ask(struct probe *probe, enum probe_question question) {

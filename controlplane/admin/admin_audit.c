@@ -205,7 +205,7 @@ static void on_progress(void *context) {
 /* ---- repeated data accesses ---- */
 
 /* Who read what, as malloc'ed text. NULL if the access always gets its own record. The client's port
- * and the cursors of the application log and of a reader are left out, because they change from poll to
+ * and the positions of the application log and of a reader are left out, because they change from poll to
  * poll. */
 static char *access_key(const json_t *record, const char *path, const char *host) {
     json_t *copy = strcmp(path, "/v1/snapshot") != 0 ? json_deep_copy(record) : NULL;
@@ -215,6 +215,8 @@ static char *access_key(const json_t *record, const char *path, const char *host
     set(copy, "address", admin_text(host));
     if (strcmp(path, "/v1/logs") == 0 || strcmp(path, "/v1/reader") == 0)
         (void)json_object_del(json_object_get(copy, "arguments"), "after");
+    if (strcmp(path, "/v1/reader") == 0)
+        (void)json_object_del(json_object_get(copy, "arguments"), "lag_ms");
     /* A replay reads thousands of objects, and a sink confirms a new epoch every second. */
     if (strcmp(path, "/v1/archive") == 0 || strcmp(path, "/v1/expired/confirm") == 0 ||
         strcmp(path, "/v1/changes/confirm") == 0)

@@ -23,7 +23,7 @@
 
 struct registration {
     uint64_t id, seen_ms; /* seen_ms 0: the entry is free */
-    uint64_t retain_after;
+    uint64_t retain_after, lag_ms;
     uint32_t level;
     char name[NAME_BYTES];
 };
@@ -267,11 +267,13 @@ static bool parse_registration(struct admin_request *request, struct registratio
     const char *name = admin_request_argument(request, "name");
     const char *level = admin_request_argument(request, "level");
     const char *after = admin_request_argument(request, "after");
+    const char *lag = admin_request_argument(request, "lag_ms");
     uint64_t number = 0;
     *ret_entry = (struct registration){.seen_ms = clock_now_ms(), .retain_after = UINT64_MAX};
     if (!id || !name || !level || strlen(name) >= NAME_BYTES || !decimal_read(id, &ret_entry->id) ||
         !decimal_read(level, &number) || number > INT32_MAX ||
-        (after && !decimal_read(after, &ret_entry->retain_after)))
+        (after && !decimal_read(after, &ret_entry->retain_after)) ||
+        (lag && !decimal_read(lag, &ret_entry->lag_ms)))
         return false;
     ret_entry->level = (uint32_t)number;
     memcpy(ret_entry->name, name, strlen(name) + 1);
@@ -310,7 +312,7 @@ enum MHD_Result admin_readers_register(struct admin *admin, struct admin_request
     if (!parse_registration(request, &wanted))
         return admin_reply_message(
             request->connection, MHD_HTTP_BAD_REQUEST,
-            "id, level and after must be numbers, and name at most 63 bytes");
+            "id, level, after and lag_ms must be numbers, and name at most 63 bytes");
     struct registration *entry = entry_for(readers, wanted.id);
     if (!entry)
         return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
@@ -334,6 +336,7 @@ json_t *admin_readers_json(const struct admin_readers *readers) {
                                    (int)entry->level, "connected",
                                    clock_now_ms() - entry->seen_ms < CONNECTED_MS, "retainsAfter");
         admin_number(object, "id", entry->id);
+        admin_number(object, "lagMs", entry->lag_ms);
         if (entry->retain_after != UINT64_MAX)
             admin_number(object, "retainsAfter", entry->retain_after);
         (void)json_array_append_new(array, object);

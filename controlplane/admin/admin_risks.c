@@ -108,7 +108,7 @@ static const bool IS_RISK[ALARM_COUNT] = {
     [ALARM_node_under_repair] = true, [ALARM_published_epoch_missing] = true,
     [ALARM_history_diverged] = true,  [ALARM_journal_full] = true,
     [ALARM_disk_too_small] = true,    [ALARM_zone_placement] = true,
-    [ALARM_quorum_lost] = true,
+    [ALARM_quorum_lost] = true,       [ALARM_disk_full] = true,
 };
 
 struct sieve {

@@ -12,6 +12,7 @@
 #include "runtime/state/key_files.h"
 
 #define ALARM_PERCENT 80
+#define DISK_FULL_BYTES (UINT64_C(128) << 20)
 #define PARKED_ALARM_MS 10000
 #define ARCHIVE_LATE_S 3600
 #define LARGE_ARCHIVE_LATE_S 10
@@ -75,17 +76,27 @@ static uint64_t key_files_most_bytes(const struct mailbox_status *status, uint64
                : 0;
 }
 
+/* Returns false if the free space is not known. */
+static bool read_free_disk(const struct admin_setup *setup, uint64_t *ret_bytes) {
+    struct statvfs disk;
+    *ret_bytes = atomic_load(&mailbox_status(setup->mailbox)->storage.free_bytes);
+    if (*ret_bytes)
+        return true;
+
+    /* Without a journal, no other thread watches the disk. */
+    if (statvfs(setup->config->data_dir, &disk) != 0)
+        return false;
+    *ret_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    return true;
+}
+
 /* Snapshots count by the state's usage, because `auto` sizes its limit for the memory. */
 bool admin_usage_disk_refuses(const struct admin_setup *setup, uint64_t key_bytes,
                               char ret_why[CONTROL_WHY_BYTES]) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
-    uint64_t free_bytes = atomic_load(&status->storage.free_bytes);
-    struct statvfs disk;
-    /* Without a journal, no other thread watches the disk. */
-    if (!free_bytes && statvfs(setup->config->data_dir, &disk) != 0)
+    uint64_t free_bytes;
+    if (!read_free_disk(setup, &free_bytes))
         return false;
-    if (!free_bytes)
-        free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
 
     const uint64_t room_bytes = free_bytes + atomic_load(&status->key_files.bytes) +
                                 atomic_load(&status->log_reserved_bytes) +
@@ -222,6 +233,10 @@ void admin_usage_alarms(const struct admin_setup *setup, struct alarms *alarms) 
     parked_alarm(status, alarms);
     archive_alarm(status, alarms);
     memory_alarm(setup, alarms);
+
+    uint64_t free_bytes;
+    if (read_free_disk(setup, &free_bytes) && free_bytes < DISK_FULL_BYTES)
+        ALARM_RAISE(alarms, disk_full, free_bytes >> 20);
 
     char cause[CONTROL_WHY_BYTES];
     if (admin_usage_disk_refuses(setup, limit_of(status, WIRE_SETTING_idempotency_bytes).max,

@@ -61,6 +61,10 @@ class DiskFull(SharedCluster):
             small_disks.resize(disk, 560)
             wait_until(lambda: not small_disks.alarm(solo), 60, "the alarm ends")
             assert "needs 576 for idempotency-bytes" in solo.ctl("set", "idempotency-bytes", "64M", check=False).stderr
+
+            assert "is full" not in solo.ctl("status").stdout
+            (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (32 << 20)))
+            wait_until(lambda: "the disk of data-dir is full" in solo.ctl("status").stdout, 60, "status reports the full disk")
             solo.node.kill()
             solo.gateway.kill()
 

@@ -8,6 +8,7 @@ test('ctl_app_env', executable('test_app_env', 'test_app_env.c', '../../../cmd/c
 test('ctl_app_build', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,
   args: [files('test_app_build.py'), maroonctl_exe, meson.project_source_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 deployed_state = executable('deployed_state', 'deployed_state.c', dependencies: runtime_test_dep, link_with: deployed_test_lib)
+test('ctl_status', find_program('python3'), suite: 'unit', timeout: 60, args: [files('test_status.py'), maroonctl_exe])
 test('ctl_rows', find_program('python3'), suite: 'unit', timeout: 60, args: [files('test_rows.py'), maroonctl_exe, deployed_state],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('ctl_app_test_code', find_program('python3'), suite: 'unit', timeout: 600, depends: protoc_gen_maroon,
