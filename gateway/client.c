@@ -25,7 +25,6 @@
 #define LEAVE_US 1000000     /* most that giving the range back takes */
 #define AWAY_US 1000000      /* silent for so long */
 #define FAILOVER_US 3000000  /* without a leader for longer, the gateway is not ready */
-#define ALONE_US 5000000     /* without a node: the cluster may be another one by now */
 
 _Static_assert((int)WIRE_DROP_COUNT <= MRN_GATEWAY_DROPS_MAX, "a place for every reason");
 
@@ -39,6 +38,8 @@ static void core_send(void *context, uint8_t node, enum wire_kind kind, uint8_t 
                       const void *payload, uint32_t payload_bytes, const void *tail,
                       uint32_t tail_bytes) {
     struct mrn_gateway *g = context;
+    if (!g->search.has_chosen)
+        return;
     if (kind == WIRE_RANGE_RENEW)
         gateway_limits_say(g, node);
     outbox_frame(&g->port.outbox, g->peers[node], g->now_us, kind, flags, payload, payload_bytes,
@@ -71,7 +72,7 @@ static void core_ranges(void *context, uint64_t owner, const uint64_t ranges[2])
 static void follow_cluster(struct mrn_gateway *g) {
     const uint64_t now = net_session_configuration(g->port.sessions);
     const uint64_t before = atomic_load_explicit(&g->configuration_id, memory_order_relaxed);
-    if (now == 0 || now == before)
+    if (now == before || now == 0 || !g->search.has_chosen)
         return;
     atomic_store(&g->configuration_id, now);
     if (before == 0)
@@ -92,6 +93,8 @@ static void take_frame(void *context, struct net_received *received,
     follow_cluster(g);
     if (frame->kind == WIRE_DIRECTORY)
         drop = gateway_members_take(g, node, frame);
+    else if (!g->search.has_chosen)
+        return;
     else if (frame->kind == WIRE_LIMITS)
         gateway_limits_take(g, node, frame);
     else if (!(g->members.member_slots >> node & 1))
@@ -135,12 +138,24 @@ static uint32_t narrow_paths(const struct mrn_gateway *g) {
 
 /* The core remembers the last leader until it hears another, which it never does if the new one is
  * not among its nodes. */
+static bool hears_leader(const struct mrn_gateway *g, const struct gateway_core_facts *c) {
+    return c->leader != 255 && !g->leader_resigned &&
+           g->now_us - g->peers[c->leader]->heard_us < AWAY_US;
+}
+
+/* A leader speaks only to a gateway that has a range, but a refused range also shows a working cluster. */
+static bool is_led(struct mrn_gateway *g, const struct gateway_core_facts *c) {
+    const bool is_refused =
+        c->range_outcome == WIRE_RANGE_TAKEN || c->range_outcome == WIRE_RANGE_EXHAUSTED;
+    if (c->range == WIRE_RANGE_NONE && is_refused)
+        return c->nodes_heard > 0;
+    return hears_leader(g, c) && !gateway_commits_stopped(g);
+}
+
 static uint64_t measure_leaderless(struct mrn_gateway *g, const struct gateway_core_facts *c) {
-    bool has_leader = c->leader != 255 && !g->leader_resigned &&
-                      g->now_us - g->peers[c->leader]->heard_us < AWAY_US;
-    if (has_leader || !c->nodes_heard || !g->leader_seen_us)
-        g->leader_seen_us = g->now_us;
-    uint64_t leaderless_us = g->now_us - g->leader_seen_us;
+    if (hears_leader(g, c) || !c->nodes_heard || !g->leader_seen_us)
+        g->leader_seen_us = g->attended_us;
+    uint64_t leaderless_us = g->attended_us - g->leader_seen_us;
     atomic_store_explicit(&g->leaderless_us, leaderless_us, memory_order_relaxed);
     return leaderless_us;
 }
@@ -171,6 +186,16 @@ uint32_t gateway_refusal(struct mrn_gateway *g) {
     return atomic_load_explicit(&g->refusal, memory_order_relaxed);
 }
 
+/* Before anything is sent, so that a successor gets nothing that was meant for the previous cluster. */
+static void find_cluster(struct mrn_gateway *g) {
+    struct gateway_core_facts c;
+    gateway_core_facts(g->core, g->now_us, &c);
+    if (g->search.has_chosen)
+        gateway_cluster_check(g, c.nodes_heard > 0, is_led(g, &c));
+    else
+        gateway_cluster_choose(g);
+}
+
 static void publish(struct mrn_gateway *g) {
     struct gateway_core_facts c;
     struct net_counters n;
@@ -182,10 +207,12 @@ static void publish(struct mrn_gateway *g) {
     if (measure_leaderless(g, &c) >= FAILOVER_US)
         c.leader = 255;
     c.leader = gateway_members_list(g, c.leader, &members);
+    const uint64_t configuration_id =
+        g->search.has_chosen ? net_session_configuration(g->port.sessions) : 0;
     struct mrn_gateway_facts f = {.range = c.range,
                                   .next_range = c.next_range,
                                   .owner = g->owner,
-                                  .configuration_id = net_session_configuration(g->port.sessions),
+                                  .configuration_id = configuration_id,
                                   .offset = c.offset,
                                   .committed = c.committed,
                                   .limit = c.limit,
@@ -296,19 +323,6 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
     return 0;
 }
 
-/* When no node responds, the cluster may have a successor (proto/wire_lineage.h), which refuses the
- * old configuration id. Without an id, the session table accepts either of the two. */
-static void look_for_successor(struct mrn_gateway *g, const struct gateway_core_facts *c) {
-    if (c->nodes_heard)
-        g->heard_us = g->now_us;
-    if (g->now_us - g->heard_us < ALONE_US || !net_session_configuration(g->port.sessions))
-        return;
-    g->heard_us = g->now_us;
-    net_session_set_configuration(g->port.sessions, 0);
-    g->members.follows = false;
-    gateway_members_update(g);
-}
-
 static void leave(struct mrn_gateway *g) {
     struct gateway_core_facts c;
     gateway_core_facts(g->core, g->now_us, &c);
@@ -363,8 +377,7 @@ static bool pass(struct mrn_gateway *g) {
     const uint64_t previous_us = g->now_us;
     g->now_us = gateway_clock_us();
     const bool was_paused = g->now_us - previous_us >= AWAY_US;
-    if (was_paused) /* the nodes had no reason to send anything */
-        g->heard_us = g->now_us;
+    g->attended_us += was_paused ? AWAY_US : g->now_us - previous_us;
     const bool publishes = g->now_us - g->published_us > FACTS_INTERVAL_US;
     /* A connection knows when its calls are due, and need not look through them regularly. */
     const bool expires = g->now_us >= g->expires_us || (publishes && !g->is_connection);
@@ -376,6 +389,8 @@ static bool pass(struct mrn_gateway *g) {
     /* A call whose result has arrived must not time out, however long the result has waited. */
     const bool may_be_late = was_paused || g->now_us >= g->expires_us;
     uint32_t work = receive(g, may_be_late ? DRAIN_BURSTS_MAX : 1);
+    if (publishes || !g->search.has_chosen)
+        find_cluster(g);
     follow_cluster(g);
     gateway_calls_take(g);
     uint32_t waited = g->waiting.count;
@@ -399,7 +414,6 @@ static bool pass(struct mrn_gateway *g) {
                  g->reads.queued_count;
     measure_room(g, &c);
     gateway_limits_tick(g, c.outstanding_parts);
-    look_for_successor(g, &c);
     const bool is_active = work || g->waiting.count != waited;
     if (is_active || !expected)
         g->active_us = g->now_us;

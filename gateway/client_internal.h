@@ -98,6 +98,14 @@ struct members { /* client_members.c */
     } slots[WIRE_NODES_MAX];
 };
 
+struct cluster_search { /* client_cluster.c */
+    bool has_chosen;
+    uint64_t heard_us, led_us; /* the `attended_us` at which a node, and a leader, was last heard */
+    uint64_t greet_at_us;
+    char conflict[GATEWAY_CAUSE_BYTES]; /* written under the mutex; "": the seeds agree */
+    char silence[GATEWAY_CAUSE_BYTES];
+};
+
 struct mrn_gateway {
     struct mrn_gateway_config config;
     mrn_gateway_callback late;         /* mrn_gateway_on_late */
@@ -117,17 +125,19 @@ struct mrn_gateway {
     uint32_t said_kept;         /* that so many may be unanswered here */
     _Atomic bool follows, told;
     _Atomic uint32_t transaction_bytes, outstanding_max;
-    uint64_t owner, now_us, heard_us; /* heard_us: a node was heard lately */
+    uint64_t owner, now_us;
+    uint64_t attended_us; /* a clock on which a pause in polling lasts one second at most */
     uint64_t resent_seen;
-    uint8_t leader;                   /* of nodes; 255: none is known */
-    bool leader_resigned;             /* its latest vector says that it no longer leads */
-    _Atomic bool commits_stopped;     /* the leader's latest vector says so */
-    uint64_t leader_seen_us;          /* when there last was a leader, or no node was heard */
-    _Atomic uint64_t leaderless_us;   /* gateway_leaderless_us */
-    _Atomic uint32_t refusal;         /* gateway_refusal */
-    uint64_t refusals_before_silence; /* of the sessions, when a node was last heard */
+    uint8_t leader;                 /* of nodes; 255: none is known */
+    bool leader_resigned;           /* its latest vector says that it no longer leads */
+    _Atomic bool commits_stopped;   /* the leader's latest vector says so */
+    uint64_t leader_seen_us;        /* the last `attended_us` with a leader, or without any node */
+    _Atomic uint64_t leaderless_us; /* gateway_leaderless_us */
+    _Atomic uint32_t refusal;       /* gateway_refusal */
+    uint64_t refusals_before_silence;              /* of the sessions, when a node was last heard */
     struct net_peer *peers[MRN_GATEWAY_NODES_MAX]; /* by slot; role 0: unused */
     struct members members;
+    struct cluster_search search;
     pthread_t thread;
     bool is_polled;     /* it has no thread */
     bool is_connection; /* it serves maroon/client.h */
@@ -325,6 +335,15 @@ void gateway_limits_take(struct mrn_gateway *g, uint8_t node, const struct wire_
 void gateway_limits_say(struct mrn_gateway *g, uint8_t node);
 /* Tells all when it has become less; `outstanding`: bodies without an answer. */
 void gateway_limits_tick(struct mrn_gateway *g, uint32_t outstanding);
+
+/* ---- client_cluster.c ---- */
+
+/* Each pass, after its packets, until `search.has_chosen`. */
+void gateway_cluster_choose(struct mrn_gateway *g);
+/* Every few milliseconds: moves the session table to a successor if the cluster is lost. */
+void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led);
+/* Why no node is heard, and what to do. The text is valid until the next pass or call. */
+const char *gateway_cluster_silence(struct mrn_gateway *g);
 
 /* ---- client_members.c ---- */
 

@@ -96,7 +96,8 @@ enum wire_drop gateway_members_take(struct mrn_gateway *g, uint8_t slot,
 void gateway_members_poll(struct mrn_gateway *g) {
     struct members *m = &g->members;
     gateway_members_update(g);
-    for (uint8_t slot = 0; m->directory.known && slot < m->slot_count; slot++) {
+    const bool asks = m->directory.known || !g->search.has_chosen;
+    for (uint8_t slot = 0; asks && slot < m->slot_count; slot++) {
         if (!g->peers[slot]->session || g->now_us < m->slots[slot].poll_at_us)
             continue;
         m->slots[slot].poll_at_us = g->now_us + POLL_US;

@@ -73,6 +73,11 @@ bool gateway_commits_stopped(struct mrn_gateway *gateway);
  * (proto/peer_identity.h). Otherwise, or if none failed, 0. */
 uint32_t gateway_refusal(struct mrn_gateway *gateway);
 
+#define GATEWAY_CAUSE_BYTES 256
+
+/* Whether the gateway serves no cluster because its seeds belong to two, which `ret_text` then names. */
+bool gateway_seeds_conflict(struct mrn_gateway *gateway, char ret_text[GATEWAY_CAUSE_BYTES]);
+
 /* How often a node and this gateway disagreed on whether packets may be plaintext, and the last such node. */
 struct gateway_plaintext_refusal {
     uint64_t count;

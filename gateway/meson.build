@@ -4,7 +4,7 @@ gateway_core_sources = files('core/gateway_core.c', 'core/core_ranges.c', 'core/
 gateway_core_lib = static_library('gateway_core', gateway_core_sources, 'core/gateway_directory.c', gateway_watch_core_sources, 'core/gateway_tasks.c', 'core/task_state.c', include_directories: root_inc, dependencies: proto_dep)
 gateway_core_dep = declare_dependency(link_with: gateway_core_lib, include_directories: root_inc, dependencies: proto_dep)
 gateway_schedule_sources = files('schedule/fair_queue.c', 'schedule/pacer.c')
-gateway_lib = static_library('maroon_gateway', 'call_pool.c', 'client.c', 'client_callers.c', 'client_calls.c', 'client_limits.c', 'client_members.c', 'client_parts.c', 'client_reads.c', 'client_schedule.c', 'client_tasks.c', 'client_watch.c', gateway_schedule_sources, include_directories: root_inc,
+gateway_lib = static_library('maroon_gateway', 'call_pool.c', 'client.c', 'client_callers.c', 'client_calls.c', 'client_cluster.c', 'client_limits.c', 'client_members.c', 'client_parts.c', 'client_reads.c', 'client_schedule.c', 'client_tasks.c', 'client_watch.c', gateway_schedule_sources, include_directories: root_inc,
   dependencies: [gateway_core_dep, port_dep, sodium_dep])
 gateway_dep = declare_dependency(link_with: gateway_lib, include_directories: root_inc,
   dependencies: [gateway_core_dep, port_dep, sodium_dep, dependency('threads')])

@@ -11,6 +11,9 @@
 
 #include "proto/wire.h"
 
+/* Flag of a node's HELLO to a gateway: its cluster has a leader that commits. Earlier releases never set it. */
+#define WIRE_HELLO_HAS_LEADER 32
+
 /* Two hashes from 1 to WIRE_RANGE_COUNT - 1. Both are 0 for a node of an earlier release. */
 struct wire_lineage {
     uint64_t origin;   /* of the state; a restore keeps it */

@@ -220,6 +220,18 @@ void net_session_set_configuration(struct net_sessions *s, uint64_t configuratio
         gateway_release(s, &s->peers[s->oldest]);
 }
 
+void net_session_follow(struct net_sessions *s, const struct net_cluster *cluster) {
+    assert(s->own.role == WIRE_ROLE_GATEWAY);
+    net_session_set_configuration(s, cluster->configuration_id);
+    s->lineage = cluster->lineage;
+}
+
+void net_session_greet(struct net_sessions *s) {
+    for (uint32_t i = 0; i < s->node_count; i++)
+        if (s->peers[i].knows_us) /* the others get HELLOs already, with backoff */
+            session_introduce(s, &s->peers[i]);
+}
+
 void net_session_leave_first(struct net_sessions *s) {
     if (s->left_first)
         return;

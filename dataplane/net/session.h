@@ -53,6 +53,7 @@
 #include "dataplane/net/address.h"
 #include "dataplane/net/names.h"
 #include "proto/wire_directory.h"
+#include "proto/wire_lineage.h"
 
 #define NET_SESSIONS_DEFAULT_COUNT 2048
 #define NET_INDEX_UNKNOWN 255 /* of a node whose HELLO has not come yet */
@@ -83,6 +84,7 @@ struct net_session_config {
     uint32_t payload_bytes; /* the longest that our interface takes; 0: NET_SESSION_PAYLOAD_BYTES */
     bool follows_members;   /* gateway: its HELLOs have WIRE_HELLO_FOLLOWS_MEMBERS */
     bool takes_segments;    /* its HELLOs have WIRE_HELLO_SEGMENTS */
+    const _Atomic bool *has_leader; /* node: for WIRE_HELLO_HAS_LEADER; may be NULL */
 };
 
 struct net_peer {
@@ -158,6 +160,32 @@ void net_session_leave_first(struct net_sessions *sessions);
 void net_session_set_owner(struct net_sessions *sessions, uint32_t session, uint64_t owner);
 void net_session_set_ranges(struct net_sessions *sessions, const uint64_t ranges[2]);
 void net_session_set_configuration(struct net_sessions *sessions, uint64_t configuration_id);
+
+/* What a node's last HELLO told a gateway about its cluster, whether or not the HELLO was accepted. */
+struct net_cluster {
+    uint64_t configuration_id, heard_us;
+    struct wire_lineage lineage;
+    struct net_address address;
+    char name[WIRE_CLUSTER_BYTES]; /* as in wire_hello, so it may lack a final zero */
+    bool has_leader;
+    bool is_successor; /* of the gateway's cluster at that time */
+};
+
+/* An address with which a gateway was configured. */
+struct net_seed {
+    struct net_address address; /* a stand-in while its name is unresolved; port 0: no seed */
+    bool is_member;             /* the directory has its node */
+    const struct net_cluster *cluster; /* NULL: it has never responded */
+};
+
+/* The seed of the record `number`, which is below WIRE_NODES_MAX. */
+struct net_seed net_session_seed(const struct net_sessions *sessions, uint32_t number);
+
+/* Sends a HELLO to every node. A node of another cluster responds to nothing else. */
+void net_session_greet(struct net_sessions *sessions);
+
+/* Moves a gateway to this cluster, as net_session_set_configuration does. */
+void net_session_follow(struct net_sessions *sessions, const struct net_cluster *cluster);
 
 struct net_received {
     struct net_peer *peer; /* NULL: session 0 without a HELLO; no frame follows */

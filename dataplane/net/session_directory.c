@@ -5,6 +5,9 @@
  * invitation instead, and the first HELLO on the new channel moves it. */
 #include "dataplane/net/channel_private.h"
 
+#include <string.h>
+
+#define GRACE_US 100000 /* after a gateway's pause, for the nodes to respond */
 #define SEARCH_FIRST_US 100000
 #define RETURN_TRIES 3 /* HELLOs to the configured address of a node that responds elsewhere */
 
@@ -233,15 +236,47 @@ static struct net_peer *configured_at(struct net_sessions *s, struct net_address
     return NULL;
 }
 
-/* Whether a gateway that has lost its cluster may follow this node's. Any address may have passed to
- * an unrelated cluster. */
-static bool may_follow(struct net_sessions *s, const struct wire_hello *hello,
-                       struct net_address source) {
-    if (!s->previous_configuration_id || hello->configuration_id == s->previous_configuration_id)
-        return true;
+/* Any address may have passed to an unrelated cluster. */
+static bool is_successor(struct net_sessions *s, const struct wire_hello *hello,
+                         struct net_address source) {
     const struct net_peer *seed = configured_at(s, source);
     return seed && wire_lineage_succeeds(s->lineage, wire_lineage_of_hello(hello),
                                          !addresses_of(s, seed)->retired);
+}
+
+/* Whether a gateway that has lost its cluster may follow this node's. */
+static bool may_follow(struct net_sessions *s, const struct wire_hello *hello,
+                       struct net_address source) {
+    return !s->previous_configuration_id ||
+           hello->configuration_id == s->previous_configuration_id ||
+           is_successor(s, hello, source);
+}
+
+void session_note_cluster(struct net_sessions *s, const struct wire_hello *hello, uint8_t flags,
+                          struct net_address source, uint64_t now_us) {
+    const struct net_peer *node = channel_node_near(s, source);
+    if (!node)
+        return;
+    if (s->own.configuration_id && s->own.configuration_id != hello->configuration_id)
+        note_retired_seeds(s);
+    struct net_cluster *cluster = &addresses_of(s, node)->cluster;
+    *cluster = (struct net_cluster){.configuration_id = hello->configuration_id,
+                                    .heard_us = now_us,
+                                    .lineage = wire_lineage_of_hello(hello),
+                                    .address = source,
+                                    .has_leader = (flags & WIRE_HELLO_HAS_LEADER) != 0,
+                                    .is_successor = is_successor(s, hello, source)};
+    memcpy(cluster->name, hello->cluster, sizeof cluster->name);
+}
+
+struct net_seed net_session_seed(const struct net_sessions *s, uint32_t number) {
+    assert(number < WIRE_NODES_MAX);
+    const struct session_addresses *a = &s->addresses[number];
+    if (!a->configured.port)
+        return (struct net_seed){0};
+    return (struct net_seed){.address = configured_of(s, &s->peers[number]),
+                             .is_member = a->incarnation != 0,
+                             .cluster = a->cluster.configuration_id ? &a->cluster : NULL};
 }
 
 enum wire_drop session_address_allowed(struct net_sessions *s, struct net_peer *node,
@@ -269,7 +304,10 @@ void session_claim_seed(struct net_sessions *s, struct net_peer *node, struct ne
         return;
     struct session_addresses *ours = addresses_of(s, node), *theirs = addresses_of(s, other);
     struct net_address seed = theirs->configured;
+    const struct net_cluster cluster = theirs->cluster;
     uint8_t name = other->name;
+    theirs->cluster = ours->cluster;
+    ours->cluster = cluster;
     theirs->configured = ours->configured;
     other->name = node->name;
     ours->configured = seed;
@@ -347,9 +385,20 @@ static void search(struct net_sessions *s, struct net_peer *node, uint64_t now_u
         greet(s, node, a->registered);
 }
 
+/* Nodes had no reason to send anything during a gateway's pause, so their silence does not mean that they have
+ * moved. A grace period never follows another directly, or a gateway that always pauses would never search. */
+static bool has_just_resumed(struct net_sessions *s, uint64_t now_us) {
+    const bool has_paused = s->followed_us && now_us - s->followed_us >= NET_NAME_SILENT_US / 2;
+    if (has_paused && s->followed_us >= s->grace_until_us)
+        s->grace_until_us = now_us + GRACE_US;
+    s->followed_us = now_us;
+    return now_us < s->grace_until_us;
+}
+
 void session_follow_nodes(struct net_sessions *s, uint64_t now_us) {
+    const bool is_patient = s->own.role == WIRE_ROLE_GATEWAY && has_just_resumed(s, now_us);
     for (uint32_t i = 0; i < s->node_count; i++) {
-        if (!s->peers[i].role)
+        if (!s->peers[i].role || (is_patient && s->peers[i].session))
             continue;
         follow_name(s, &s->peers[i], now_us);
         if (s->has_directory)

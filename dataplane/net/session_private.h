@@ -5,7 +5,6 @@
 #include <assert.h>
 
 #include "dataplane/net/session.h"
-#include "proto/wire_lineage.h"
 
 #define NONE UINT32_MAX
 /* HELLOs and PONGs asked for by packets, not sent yet; more are dropped: they ask again */
@@ -55,7 +54,8 @@ struct session_addresses {         /* of a node; zero: it has none */
     uint64_t search_at_us; /* when the address that is not in use may get a HELLO */
     uint32_t search_delay_us;
     uint8_t returns_left;
-    bool retired; /* gateway: the previous cluster had no member at this seed */
+    bool retired;               /* gateway: the previous cluster had no member at this seed */
+    struct net_cluster cluster; /* gateway: configuration_id is 0 until a node has responded */
 };
 
 struct net_sessions {
@@ -69,7 +69,8 @@ struct net_sessions {
     uint32_t node_count, gateway_count; /* node_count includes dropped nodes */
     uint32_t oldest, newest, free;
     uint32_t answer_first, answer_count;
-    uint64_t quiet_until_us; /* no node wants an unasked HELLO before; 0: not known */
+    uint64_t followed_us, grace_until_us; /* of session_follow_nodes */
+    uint64_t quiet_until_us;              /* no node wants an unasked HELLO before; 0: not known */
     struct answer answers[ANSWERS_MAX];
     struct session_limits limits;
     struct session_path paths[WIRE_NODES_MAX];
@@ -125,6 +126,9 @@ void session_forget_directory(struct net_sessions *sessions);
  * Returns the record of `index` in that case, otherwise NULL. */
 struct net_peer *session_relocated_node(struct net_sessions *sessions, uint8_t index,
                                         struct net_address source);
+/* Records a node's HELLO for net_session_seed. */
+void session_note_cluster(struct net_sessions *sessions, const struct wire_hello *hello,
+                          uint8_t flags, struct net_address source, uint64_t now_us);
 /* Whether a HELLO from `source` may move the node there. */
 enum wire_drop session_address_allowed(struct net_sessions *sessions, struct net_peer *node,
                                        const struct wire_hello *hello, struct net_address source,

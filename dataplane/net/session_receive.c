@@ -221,6 +221,8 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
         return refuse(s, WIRE_DROP_FRAME_ROLE, source, hello);
     if (via && !channel_may_claim(via, hello->role))
         return refuse(s, WIRE_DROP_IDENTITY, source, hello);
+    if (s->own.role == WIRE_ROLE_GATEWAY && hello->configuration_id)
+        session_note_cluster(s, hello, flags, source, now_us);
     uint64_t id = s->own.configuration_id;
     bool may_be_unknown = hello->role == WIRE_ROLE_GATEWAY && hello->configuration_id == 0;
     if (id ? hello->configuration_id != id && !may_be_unknown : hello->configuration_id == 0) {
@@ -530,6 +532,8 @@ static uint32_t write_hello(struct net_sessions *s, void *bytes, struct channel 
         flags |= WIRE_HELLO_FOLLOWS_MEMBERS | WIRE_HELLO_LEVEL_10;
     if (s->own.takes_segments)
         flags |= WIRE_HELLO_SEGMENTS;
+    if (s->own.has_leader && *s->own.has_leader)
+        flags |= WIRE_HELLO_HAS_LEADER;
     struct wire_hello *hello =
         wire_writer_frame(&writer, WIRE_HELLO, flags, sizeof(struct wire_hello));
     assert(hello);

@@ -13,7 +13,15 @@ void stage_directory_apply(struct stage *s, struct port *port, uint8_t kept_node
         net_session_set_directory(port->sessions, nodes, kept_nodes);
 }
 
+static bool has_leader(const struct mailbox_facts *facts) {
+    return (facts->role == MAILBOX_ROLE_LEADER || facts->role == MAILBOX_ROLE_FOLLOWER) &&
+           facts->leader != MAILBOX_NODE_NONE && facts->leader_wait_ns < REPLICA_STALLED_NS &&
+           facts->commit_wait_ns < REPLICA_STALLED_NS;
+}
+
 void stage_directory_poll(struct stage *s, const struct mailbox_facts *facts) {
+    atomic_store_explicit(&s->directory.has_leader, has_leader(facts), memory_order_relaxed);
+
     uint32_t sequence = atomic_load_explicit(&s->status->directory_sequence, memory_order_acquire);
     if (!sequence || (sequence == s->directory.sequence && facts->peers == s->directory.peers &&
                       facts->committed_members.generation == s->directory.generation))

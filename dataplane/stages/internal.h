@@ -451,6 +451,7 @@ struct stage {
     struct {
         _Atomic uint32_t version; /* rises when one of the others changes */
         _Atomic uint8_t peers;    /* as in the facts */
+        _Atomic bool has_leader;  /* for WIRE_HELLO_HAS_LEADER */
         uint32_t sequence;        /* gossip only: of the mailbox's directory */
         uint64_t generation;      /* gossip only: of the committed membership */
     } directory;

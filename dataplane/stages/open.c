@@ -122,6 +122,8 @@ static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uin
                                    .gateway_timeout_us = GATEWAY_SILENT_US,
                                    .capacity = stage == WIRE_STAGE_INGRESS ? GATEWAYS_MAX : 16};
     memcpy(c.cluster, g->cluster, strnlen(g->cluster, sizeof c.cluster));
+    if (stage == WIRE_STAGE_INGRESS)
+        c.has_leader = &s->directory.has_leader;
     int error = port_open(port, s->setup.net, queue, &c);
     port_wakes(port, &worker->sleeper);
     if (!error && stage != WIRE_STAGE_INGRESS)

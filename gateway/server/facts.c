@@ -265,6 +265,11 @@ void server_ready(struct request *r) {
         server_respond_text(r, 503, "text/plain", text);
         return;
     }
+    char conflict[GATEWAY_CAUSE_BYTES];
+    if (gateway_seeds_conflict(r->server->gateway, conflict)) {
+        server_respond_text(r, 503, "text/plain", "node-urls names two clusters; see the log\n");
+        return;
+    }
     const char *unfit = auth_not_ready(r->server->gateway);
     if (unfit) {
         char text[128];

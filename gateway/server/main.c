@@ -92,6 +92,15 @@ static void tell_refused(const struct mrn_gateway_facts *f) {
         f->refused_configuration_id, f->configuration_id);
 }
 
+static void tell_conflict(void) {
+    static bool was_conflict;
+    char text[GATEWAY_CAUSE_BYTES];
+    const bool is_conflict = gateway_seeds_conflict(server.gateway, text);
+    if (is_conflict && !was_conflict)
+        mrn_log_error("seeds_refused", "why=%s", mrn_log_quote(text));
+    was_conflict = is_conflict;
+}
+
 #define PLAINTEXT_REPEAT_MS 60000
 
 static void tell_plaintext(void) {
@@ -239,6 +248,7 @@ static const char *wait_for_end(void) {
         mrn_gateway_facts(server.gateway, &f);
         limits_tell_cluster(&server.config, server.gateway);
         tell_refused(&f);
+        tell_conflict();
         tell_plaintext();
         tell_lost(&f);
         tell_undelivered();

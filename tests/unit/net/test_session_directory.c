@@ -295,6 +295,35 @@ static void test_a_gateway_follows_only_a_successor(void **state) {
     }
 }
 
+static void test_a_gateway_sees_a_successor_beside_a_node_that_responds(void **state) {
+    (void)state;
+    static _Atomic bool has_leader = true;
+    struct side *old = node(0, WIRE_STAGE_INGRESS), *restored = node(1, WIRE_STAGE_INGRESS);
+    struct side *gateway = seeded_gateway(old->address);
+    assert_non_null(net_session_add_node(gateway->table, NET_INDEX_UNKNOWN, restored->address));
+    old->config.ranges[0] = old->config.ranges[1] = 1;
+    restored->config.ranges[0] = restored->config.ranges[1] = 1;
+    side_start(old);
+    side_start(restored);
+    publish(0);
+    assert_connects(gateway, restored);
+
+    restored->config.configuration_id++;
+    restored->config.has_leader = &has_leader;
+    side_start(restored);
+    net_session_greet(gateway->table);
+    run(FOUND_US);
+    const struct net_cluster *cluster = net_session_seed(gateway->table, 1).cluster;
+    assert_int_equal(cluster->configuration_id, restored->config.configuration_id);
+    assert_true(cluster->is_successor && cluster->has_leader);
+    assert_false(net_session_seed(gateway->table, 0).cluster->has_leader);
+    assert_true(reaches(gateway, old));
+
+    net_session_follow(gateway->table, cluster);
+    assert_connects(gateway, restored);
+    assert_false(reaches(old, gateway));
+}
+
 static int setup(void **state) {
     memset(directory, 0, sizeof directory);
     port = 3000;
@@ -315,6 +344,7 @@ int main(void) {
         TEST(test_members_displace_seven_dead_seeds),
         TEST(test_only_a_seed_may_introduce_another_cluster),
         TEST(test_a_gateway_follows_only_a_successor),
+        TEST(test_a_gateway_sees_a_successor_beside_a_node_that_responds),
     };
     mode = SECURITY_OFF;
     int failed = cmocka_run_group_tests_name("off", tests, NULL, NULL);
