@@ -101,6 +101,7 @@ struct channel_step { /* a step without a flight, waiting to be sent */
 struct net_channels {
     struct net_channels_config config;
     uint64_t now_us;
+    uint64_t passed_us;     /* of the last net_channels_pass */
     uint64_t due_us;        /* of handshakes and links */
     uint64_t sweep_us;      /* when the sweep over all channels continues */
     uint64_t next_sweep_us; /* the earliest deadline that this sweep has seen */

@@ -248,9 +248,9 @@ static void sweep(struct net_sessions *s) {
 
 void net_channels_pass(struct net_sessions *s, uint64_t now_us) {
     struct net_channels *all = s->channels;
-    if (s->own.role == WIRE_ROLE_GATEWAY && now_us > all->now_us)
-        channel_handshakes_resume(all, now_us - all->now_us);
-    all->now_us = now_us;
+    if (s->own.role == WIRE_ROLE_GATEWAY && all->passed_us)
+        channel_handshakes_resume(all, now_us - all->passed_us);
+    all->now_us = all->passed_us = now_us;
     all->cookie_budget = NET_COOKIES_PER_PASS;
     if (now_us >= all->sweep_us)
         sweep(s);
