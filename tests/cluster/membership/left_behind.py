@@ -38,4 +38,4 @@ def left_behind(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(left_behind, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.main(left_behind, programs=(c.NODE, c.GATEWAY, c.CTL), production=True)
