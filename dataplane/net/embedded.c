@@ -231,11 +231,24 @@ static void *open_on_thread(void *argument) {
     return NULL;
 }
 
+/* A child has none of EAL's threads, and shares its hugepages with the parent. */
+static bool has_inherited_eal(void) {
+    static _Atomic pid_t owner;
+    pid_t first = 0;
+    return !atomic_compare_exchange_strong(&owner, &first, getpid()) && first != getpid();
+}
+
 /* EAL pins the thread that starts it and makes it an lcore, and DPDK's threads inherit the signal
  * mask of their creator. A thread of our own keeps both away from the caller's. */
 int net_embedded_open(struct net *net, char *ret_error) {
     struct opening opening = {.net = net, .error_text = ret_error};
     pthread_t thread;
+    if (has_inherited_eal()) {
+        net_text(ret_error, "DPDK does not survive a fork, and the parent process has used it: "
+                            "fork before opening a connection, or use fabric udp");
+        return MRN_ERR_UNSUPPORTED;
+    }
+
     net_devices_lock();
     const int error = net_thread_create_on(NULL, &thread, open_on_thread, &opening);
     if (error)
