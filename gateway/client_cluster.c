@@ -201,5 +201,16 @@ const char *gateway_cluster_silence(struct mrn_gateway *g) {
                      : "correct node-urls, or open a new connection to use that cluster");
         return text;
     }
+
+    for (uint8_t slot = 0; net_names(g->net) && slot < WIRE_NODES_MAX; slot++) {
+        const uint32_t name =
+            net_names_number(net_session_seed(g->port.sessions, slot).address.ipv4);
+        if (name == WIRE_NODES_MAX)
+            continue;
+        snprintf(text, GATEWAY_CAUSE_BYTES,
+                 "the host name \"%.63s\" does not resolve; correct node-urls or its DNS record",
+                 net_names_host(net_names(g->net), name));
+        return text;
+    }
     return "no node answers; check node-urls, and that the nodes are running";
 }

@@ -231,6 +231,10 @@ uint32_t net_names_found(const struct net_names *names, uint32_t number) {
     return atomic_load_explicit(&names->all[number].found, memory_order_relaxed);
 }
 
+const char *net_names_host(const struct net_names *names, uint32_t number) {
+    return names->all[number].host;
+}
+
 uint32_t net_names_used(const struct net_names *names, uint32_t number) {
     return atomic_load_explicit(&names->all[number].used, memory_order_relaxed);
 }

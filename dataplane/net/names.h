@@ -67,6 +67,8 @@ bool net_names_wait(struct net_names *names, uint32_t timeout_ms);
 
 uint32_t net_names_found(const struct net_names *names, uint32_t number); /* 0: not known */
 
+const char *net_names_host(const struct net_names *names, uint32_t number);
+
 /* The address that a node's sessions use, shared with endpoints that rarely hear from it. */
 uint32_t net_names_used(const struct net_names *names, uint32_t number); /* 0: not known */
 void net_names_use(struct net_names *names, uint32_t number, uint32_t ipv4);

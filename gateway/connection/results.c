@@ -84,7 +84,7 @@ static const char *find_obstacle(struct mrn_gateway *g, bool needs_range) {
     if (net_link_is_down(&link))
         return "the network port is down";
     if (facts.nodes_heard == 0)
-        return "no node answers; check node-urls, and that the nodes are running";
+        return gateway_cluster_silence(g);
     /* Only a client with a range is told who leads. */
     const bool lacks_range = needs_range && facts.range == WIRE_RANGE_NONE;
     if (lacks_range &&

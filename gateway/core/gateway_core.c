@@ -455,6 +455,12 @@ static void resend(struct gateway_core *c, uint64_t now_us) {
 /* The deadline is at most RENEW_US away, so a longer gap was a pause. Nothing was resent during it, and
  * no node could correct itself, so it is no evidence that a range is lost or a body stuck. */
 static void skip_pause(struct gateway_core *c, uint64_t pause_us) {
+    /* The nodes may have forgotten the session, and then drop the first frames. */
+    c->renew_wait_us = RENEW_FIRST_US;
+    if (c->close_at_us != UINT64_MAX)
+        gateway_ranges_close(c, earlier(c->close_wait_us, CLOSE_AGAIN_US));
+
+    c->query.until_us += pause_us; /* its answers have waited in the socket */
     if (c->next_denial.since_us)
         c->next_denial.since_us += pause_us;
     for (uint32_t i = 0; i < c->segment_count; i++) {

@@ -349,6 +349,7 @@ foreach name, scenario : {
   'members_gateways': ['membership/members_gateways.py', 400, ['secure']],
   'members_reader': ['membership/members_reader.py', 400, []],
   'reused_address': ['membership/reused_address.py', 400, []],
+  'left_behind': ['membership/left_behind.py', 400, []],
   'members_restore': ['membership/members_restore.py', 400, []],
   'arbiter_import': ['membership/arbiter_import.py', 600, []],
   'grow': ['storage/grow.py', 300, []],

@@ -7,6 +7,7 @@ import sys
 
 from lib import cluster as c
 from lib import http, maroonctl, scenario
+from lib.connection import Connection
 from lib.etcd import CLIENT_PORT
 from lib.hosts import Names
 from lib.network import run
@@ -32,6 +33,8 @@ def check_missing(cluster, names, store):
     done = subprocess.run([c.absolute(c.NODE), "--preflight", f"--nodes={NODES}", "--index=0", f"--data-dir={cluster.workdir}",
                            "--etcd-endpoints=http://127.0.0.1:2379"], capture_output=True, text=True, timeout=60)
     assert re.search(r"^warn  names +n2 of node 2: ", done.stdout, re.M), done
+    with Connection(f"/dns4/n2/udp/{c.PORT}") as connection:
+        assert 'the host name "n2" does not resolve' in connection.failure(0.2)
     cluster.start_network()
     store.start(cluster, "test")
     KEYS.update({**store.keys(direct=True), "dump-interval-s": 0})

@@ -177,6 +177,24 @@ static void a_new_session_repeats_a_close_at_once(void **state) {
     assert_true(was_closed(w, R));
 }
 
+static void the_first_close_after_a_pause_is_repeated_soon(void **state) {
+    struct world *w = *state;
+    close_in_vain(w);
+    world_pause(w, HOUR_US);
+    w->sent_count = 0;
+    world_tick(w, 50000);
+    assert_true(was_closed(w, R));
+}
+
+static void the_answers_to_a_query_outlast_a_pause(void **state) {
+    struct world *w = *state;
+    gateway_core_query(w->core, w->now_us, wire_tx_id(99, 1), 0);
+    w->now_us += HOUR_US;
+    world_state(w, 1, wire_tx_id(99, 1), WIRE_TX_PENDING);
+    world_tick(w, 0);
+    assert_int_equal(w->state_count, 1);
+}
+
 static void a_release_gives_back_both_ranges(void **state) {
     struct world *w = *state;
     world_grant(w, R, WIRE_RANGE_OFFSETS - 9);
@@ -282,6 +300,8 @@ int main(void) {
         TEST(a_query_has_a_deadline),
         TEST(a_pause_loses_no_range_and_gives_up_no_body),
         TEST(a_new_session_repeats_a_close_at_once),
+        TEST(the_first_close_after_a_pause_is_repeated_soon),
+        TEST(the_answers_to_a_query_outlast_a_pause),
         TEST(a_release_gives_back_both_ranges),
         TEST(a_release_gives_back_a_grant_in_flight),
         TEST(a_core_that_never_asked_is_released_at_once),
