@@ -80,15 +80,6 @@ class OneNode(Client):
     def test_many_connections(self):
         self.run_client()
 
-    def test_forked_child(self):
-        self.run_client()
-
-    def test_exit_in_callback(self):
-        self.run_client()
-
-    def test_close_at_once(self):
-        self.run_client()
-
     def test_pause_in_polling(self):
         self.run_client()
 
@@ -131,6 +122,15 @@ class Plain(OneNode):
         self.run_client()
 
     def test_result_before_await(self):
+        self.run_client()
+
+    def test_forked_child(self):
+        self.run_client()
+
+    def test_exit_in_callback(self):
+        self.run_client()
+
+    def test_close_at_once(self):
         self.run_client()
 
     def test_fork_in_callback(self):
@@ -183,6 +183,15 @@ class Secure(OneNode):
 
     def test_timeouts_behind_window(self):
         """With this node's small window, calls also time out after they got an id, and before they were sent."""
+        self.run_client()
+
+    def test_forked_child(self):
+        self.run_client()
+
+    def test_exit_in_callback(self):
+        self.run_client()
+
+    def test_close_at_once(self):
         self.run_client()
 
     def test_read_after_replacement(self):
