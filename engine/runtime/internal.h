@@ -88,6 +88,17 @@ struct result_record {
     uint32_t method_key; /* wire_method_key of the call */
 };
 
+/* Where recent lookups found a kept result. A client fetches a long result in many pieces, and each lookup would otherwise walk all
+ * older results of its range. No part of the state. */
+#define RESULT_BOOKMARKS 64
+struct result_bookmarks {
+    struct result_bookmark {
+        uint64_t range;
+        uint32_t offset, chunk, at; /* chunk 0: unused */
+    } all[RESULT_BOOKMARKS];
+    uint32_t next; /* is replaced next */
+};
+
 /* What is remembered under an idempotency key; slot = counter mod slots. */
 struct key_record {
     uint8_t key[16];
@@ -240,6 +251,7 @@ struct runtime {
     struct runtime_snapshot snapshot;
     struct runtime_watch *watch; /* runtime/watch/ */
     struct lookahead lookahead;
+    struct result_bookmarks bookmarks;
 };
 
 static inline const struct region_header *region(const struct runtime *runtime) {
@@ -372,7 +384,7 @@ void runtime_results_drop_all(struct runtime *runtime, uint64_t range_offset);
 /* 1 and *ret_record and bytes, 0 when not kept. With RESULT_HAS_CALLER it also sets *ret_caller_hash,
  * and the length excludes that hash. */
 int runtime_results_find(const struct runtime *runtime, const struct range_record *range,
-                         uint32_t offset, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
+                         uint64_t id, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
                          struct result_record *ret_record, uint64_t *ret_caller_hash,
                          uint32_t *ret_copied);
 const char *runtime_results_check(const struct runtime *runtime);

@@ -188,7 +188,7 @@ enum runtime_outcome runtime_result_find(const struct runtime *runtime, uint64_t
     uint64_t caller_hash = 0;
     if (offset < record->results_from)
         return RUNTIME_EXPIRED;
-    if (!runtime_results_find(runtime, record, offset, offset_bytes, buffer, room_bytes, &found,
+    if (!runtime_results_find(runtime, record, id, offset_bytes, buffer, room_bytes, &found,
                               &caller_hash, ret_copied))
         return record->is_exact ? RUNTIME_DEFERRED : RUNTIME_EXPIRED;
     *ret_result = (struct runtime_result){.id = id,

@@ -154,6 +154,7 @@ int runtime_growth_load(struct runtime *runtime) {
         return MRN_ERR_CORRUPT;
     if (runtime_grows(runtime))
         prepare(runtime);
+    runtime->bookmarks = (struct result_bookmarks){0};
     runtime_settings_load(runtime);
     runtime_rings_load(runtime);
     if (!tables_load(runtime))

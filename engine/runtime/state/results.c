@@ -1,6 +1,6 @@
 /* Kept results: per range a chain of 1 KiB chunks of one shared pool, written at the tail, dropped
- * from the head. Appending is sequential; a lookup walks the range's chain (it is for resends
- * only). */
+ * from the head. Appending is sequential; a lookup walks the range's chain from the nearest
+ * bookmark. */
 #include <assert.h>
 #include <string.h>
 
@@ -323,34 +323,77 @@ void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
     keep_any(runtime, range_offset, range, &record, &caller_hash, bytes);
 }
 
+/* ---- finding ---- */
+
+/* The last record at or before the id that is known without a walk. A kept record never moves. */
+static struct chain_cursor nearest_record(const struct runtime *runtime,
+                                          const struct range_record *range, uint64_t id) {
+    struct chain_cursor cursor = {range->head_chunk, range->head_at};
+    uint32_t from = range->results_from;
+    for (uint32_t i = 0; i < RESULT_BOOKMARKS; i++) {
+        const struct result_bookmark *mark = &runtime->bookmarks.all[i];
+        if (mark->chunk == 0 || mark->range != wire_tx_range(id) || mark->offset < from ||
+            mark->offset > wire_tx_offset(id))
+            continue;
+        cursor = (struct chain_cursor){mark->chunk, mark->at};
+        from = mark->offset;
+    }
+    return cursor;
+}
+
+static void add_bookmark(const struct runtime *runtime, struct result_bookmark mark) {
+    struct result_bookmarks *bookmarks = (void *)(uintptr_t)&runtime->bookmarks; /* a cache */
+    bookmarks->all[bookmarks->next] = mark;
+    bookmarks->next = (bookmarks->next + 1) % RESULT_BOOKMARKS;
+}
+
+/* Leaves the cursor at the bytes of the id's record. Returns false if it has none. */
+static bool seek_record(const struct runtime *runtime, const struct range_record *range,
+                        uint64_t id, struct chain_cursor *cursor,
+                        struct result_record *ret_record) {
+    struct result_bookmark last = {0};
+    uint32_t passed_count = 0;
+    bool is_found = false;
+    *cursor = nearest_record(runtime, range, id);
+    while (!is_found && (cursor->chunk != range->tail_chunk || cursor->at != range->tail_at)) {
+        const struct chain_cursor start = *cursor;
+        chain_read(runtime, cursor, ret_record, sizeof *ret_record);
+        if (ret_record->offset > wire_tx_offset(id))
+            break;
+        last =
+            (struct result_bookmark){wire_tx_range(id), ret_record->offset, start.chunk, start.at};
+        passed_count++;
+        is_found = ret_record->offset == wire_tx_offset(id);
+        if (!is_found)
+            chain_read(runtime, cursor, NULL, ret_record->length_bytes);
+    }
+
+    if (passed_count > 1)
+        add_bookmark(runtime, last);
+    return is_found;
+}
+
 int runtime_results_find(const struct runtime *runtime, const struct range_record *range,
-                         uint32_t offset, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
+                         uint64_t id, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
                          struct result_record *ret_record, uint64_t *ret_caller_hash,
                          uint32_t *ret_copied) {
-    struct chain_cursor cursor = {range->head_chunk, range->head_at};
-    for (uint32_t i = 0; i < range->kept_count; i++) {
-        struct result_record record;
-        chain_read(runtime, &cursor, &record, sizeof record);
-        if (record.offset > offset)
-            return 0;
-        if (record.offset < offset) {
-            chain_read(runtime, &cursor, NULL, record.length_bytes);
-            continue;
-        }
-        if (record.code & RESULT_HAS_CALLER) {
-            chain_read(runtime, &cursor, ret_caller_hash, sizeof *ret_caller_hash);
-            record.length_bytes -= (uint32_t)sizeof *ret_caller_hash;
-        }
-        uint32_t skip = offset_bytes < record.length_bytes ? offset_bytes : record.length_bytes;
-        uint32_t left = record.length_bytes - skip;
-        uint32_t copied = left < room_bytes ? left : room_bytes;
-        chain_read(runtime, &cursor, NULL, skip);
-        chain_read(runtime, &cursor, buffer, copied);
-        *ret_record = record;
-        *ret_copied = copied;
-        return 1;
+    struct chain_cursor cursor;
+    struct result_record record;
+    if (!seek_record(runtime, range, id, &cursor, &record))
+        return 0;
+
+    if (record.code & RESULT_HAS_CALLER) {
+        chain_read(runtime, &cursor, ret_caller_hash, sizeof *ret_caller_hash);
+        record.length_bytes -= (uint32_t)sizeof *ret_caller_hash;
     }
-    return 0;
+    uint32_t skip = offset_bytes < record.length_bytes ? offset_bytes : record.length_bytes;
+    uint32_t left = record.length_bytes - skip;
+    uint32_t copied = left < room_bytes ? left : room_bytes;
+    chain_read(runtime, &cursor, NULL, skip);
+    chain_read(runtime, &cursor, buffer, copied);
+    *ret_record = record;
+    *ret_copied = copied;
+    return 1;
 }
 
 /* ---- check: safe on any bytes ---- */
