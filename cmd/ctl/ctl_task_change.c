@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/text.h"
@@ -12,8 +13,10 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
+#include "ctl/ctl_task_resolve.h"
 #include "maroon/error.h"
 #include "proto/levels.h"
+#include "proto/parts.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
 #include "transcode/plan.h"
@@ -647,46 +650,113 @@ int ctl_task_skip(const struct ctl_options *options) {
 
 /* ---- resolve ---- */
 
-/* Converts --response to protobuf, in hexadecimal. The nodes check its bounds. False: reported. */
+/* The outcome to enter for an external call: a response, or the name of an error code. */
+struct resolution {
+    const char *key, *response, *refused;
+    bool is_listed; /* by a restore, perhaps with the schema of another version or with none */
+};
+
+struct encoded {
+    uint8_t *bytes;
+    size_t length_bytes;
+};
+
+/* A restore lists a message that no schema describes as a string in base64. */
+static bool decode_base64(const char *json, struct encoded *ret_response) {
+    const size_t json_bytes = strlen(json);
+    if (json_bytes < 2 || json[0] != '"')
+        return false;
+    ret_response->bytes = ctl_must(malloc(json_bytes));
+    return !sodium_base642bin(ret_response->bytes, json_bytes, json + 1, json_bytes - 2, NULL,
+                              &ret_response->length_bytes, NULL, sodium_base64_VARIANT_ORIGINAL);
+}
+
+/* Converts the response to protobuf, which the caller frees in any case. The nodes check its bounds. False: reported. */
 static bool encode_response(const struct ctl_options *options, const json_t *call,
-                            const json_t *external,
-                            char ret_hex[2 * ADMIN_TASKS_RESPONSE_BYTES + 1]) {
+                            const json_t *external, const struct resolution *resolution,
+                            struct encoded *ret_response) {
     char error[TRANSCODE_TEXT_BYTES] = "the call's version does not declare this method";
-    uint8_t *bytes = NULL;
-    size_t length_bytes = 0;
-    ret_hex[0] = '\0';
-    const char *stage = ctl_said(call, "stage");
+    const char *stage = ctl_said(call, "stage"), *json = resolution->response;
     if (!strcmp(stage, "ended") || !strcmp(stage, "unknown"))
         return true; /* no method reads the response, and the version may be pruned */
     struct schema *schema = fetch_schema(options, call, ctl_number(call, "version"));
-    if (!schema) {
-        fprintf(stderr, "maroonctl: cannot read the schema of the call's version\n");
-        return false;
-    }
+    if (!schema)
+        return ctl_fail("cannot read the schema of the call's version");
+
     struct plan_owner plans = {.declared = NULL};
     struct descriptors *types = descriptors_of_schema(schema, &plans);
     plans.declared = types;
     const ProtobufCMethodDescriptor *method = descriptors_method(
         types, ctl_said(external, "service"), ctl_said(external, "method"), NULL);
-    bool done =
-        method && !gateway_transcode_in(method->output, options->response,
-                                        strlen(options->response), &bytes, &length_bytes, error);
-    if (!done)
-        fprintf(stderr, "maroonctl: --response is not a response of %s/%s in version %s: %s\n",
-                ctl_said(external, "service"), ctl_said(external, "method"),
-                ctl_text(call, "version"), text_clean_string(error));
-    else if (length_bytes > ADMIN_TASKS_RESPONSE_BYTES)
-        fprintf(stderr,
-                "maroonctl: --response has %zu bytes as protobuf, and the limit is %d; leave out "
-                "what the method does not read\n",
-                length_bytes, ADMIN_TASKS_RESPONSE_BYTES);
-    else if (length_bytes > 0)
-        (void)sodium_bin2hex(ret_hex, 2 * ADMIN_TASKS_RESPONSE_BYTES + 1, bytes, length_bytes);
-    free(bytes);
+    const bool is_encoded =
+        (method && !(resolution->is_listed ? gateway_transcode_lenient : gateway_transcode_in)(
+                       method->output, json, strlen(json), &ret_response->bytes,
+                       &ret_response->length_bytes, error)) ||
+        (resolution->is_listed && decode_base64(json, ret_response));
     plan_owner_end(&plans);
     descriptors_close(types);
     schema_close(schema);
-    return done && length_bytes <= ADMIN_TASKS_RESPONSE_BYTES;
+    return is_encoded || ctl_fail("%s is not a response of %s/%s in version %s: %s",
+                                  resolution->is_listed ? "the listed value" : "--response",
+                                  ctl_said(external, "service"), ctl_said(external, "method"),
+                                  ctl_text(call, "version"), text_clean_string(error));
+}
+
+static bool check_length(const struct ctl_options *options, size_t length_bytes) {
+    if (length_bytes <= ADMIN_TASKS_RESPONSE_BYTES)
+        return true;
+    if (length_bytes > PARTS_MESSAGE_BYTES)
+        return ctl_fail("the response has %zu bytes as protobuf, and the limit is %" PRIu32,
+                        length_bytes, PARTS_MESSAGE_BYTES);
+
+    json_t *status = ctl_task_ask(options, "/v1/status", true);
+    const bool is_allowed =
+        level_has((uint32_t)ctl_number(status, "level"), FEATURE_LONG_RESOLUTIONS);
+    if (status && !is_allowed)
+        (void)ctl_fail(
+            "the response has %zu bytes as protobuf, and below cluster level 12 the limit is %d; "
+            "run `maroonctl upgrade`, or leave out what the method does not read",
+            length_bytes, ADMIN_TASKS_RESPONSE_BYTES);
+    json_decref(status);
+    return is_allowed;
+}
+
+static bool order_resolve(const struct ctl_options *options, uint64_t id, const char *key,
+                          const char *argument, const char *value) {
+    char query[CTL_TASK_PATH_BYTES];
+    struct changed changed;
+    snprintf(query, sizeof query, "&id=%" PRIu64 "&key=%.64s&%s=%s", id, key, argument, value);
+    return order(options, "resolve", query, 0, &changed);
+}
+
+static bool send_bytes(const struct ctl_options *options, uint64_t id, const char *key,
+                       const void *bytes, size_t length_bytes) {
+    char hex[2 * ADMIN_TASKS_RESPONSE_BYTES + 1] = "";
+    if (length_bytes > 0)
+        (void)sodium_bin2hex(hex, sizeof hex, bytes, length_bytes);
+    return order_resolve(options, id, key, "response", hex);
+}
+
+static bool send_response(const struct ctl_options *options, uint64_t id, const char *key,
+                          struct encoded response) {
+    if (response.length_bytes <= ADMIN_TASKS_RESPONSE_BYTES)
+        return send_bytes(options, id, key, response.bytes, response.length_bytes);
+
+    struct {
+        struct parts_resolution head;
+        uint8_t bytes[ADMIN_TASKS_RESPONSE_BYTES - sizeof(struct parts_resolution)];
+    } part = {.head = {.total_bytes = (uint32_t)response.length_bytes,
+                       .checksum = parts_checksum(response.bytes, response.length_bytes)}};
+    bool is_sent = true;
+    for (size_t at = 0; is_sent && at < response.length_bytes; at += sizeof part.bytes) {
+        const size_t length_bytes = MIN(sizeof part.bytes, response.length_bytes - at);
+        part.head.offset_bytes = (uint32_t)at;
+        memcpy(part.bytes, response.bytes + at, length_bytes);
+        ctl_progress("Sending the response", at, response.length_bytes, "bytes");
+        is_sent = send_bytes(options, id, key, &part, sizeof part.head + length_bytes);
+    }
+    ctl_progress_end();
+    return is_sent;
 }
 
 static bool is_error_code(const char *name) {
@@ -700,42 +770,72 @@ static bool is_error_code(const char *name) {
     return false;
 }
 
-static const char *effect_of(const struct ctl_options *options, const json_t *external) {
-    if (options->response)
+static const char *effect_of(const struct resolution *resolution, const json_t *external) {
+    if (resolution->response)
         return "did the work";
     return json_is_true(json_object_get(external, "undoes"))
                ? "did not do the work, so the compensation is repeated under a new key"
                : "did not do the work, so the method gets an error and may compensate";
 }
 
-static bool resolve(const struct ctl_options *options, uint64_t id, const json_t *call,
-                    const json_t *external) {
-    char hex[2 * ADMIN_TASKS_RESPONSE_BYTES + 1], query[CTL_TASK_PATH_BYTES];
+static bool resolve_external(const struct ctl_options *options, uint64_t id, const json_t *call,
+                             const json_t *external, const struct resolution *resolution) {
     char question[QUESTION_BYTES];
-    struct changed changed;
-    if (!json_is_true(json_object_get(external, "resolvable"))) {
-        fprintf(stderr, "maroonctl: task resolve needs cluster level 8; see `maroonctl upgrade "
-                        "--check`\n");
-        return false;
-    }
-    if (options->response && !encode_response(options, call, external, hex))
-        return false;
+    struct encoded response = {0};
+    if (!json_is_true(json_object_get(external, "resolvable")))
+        return ctl_fail("task resolve needs cluster level 8; see `maroonctl upgrade --check`");
+
     snprintf(question, sizeof question, "Record that %.200s/%.100s %s?",
              ctl_said(external, "service"), ctl_said(external, "method"),
-             effect_of(options, external));
-    snprintf(query, sizeof query, "&id=%" PRIu64 "&key=%.64s&%s=%s", id, ctl_said(external, "key"),
-             options->response ? "response" : "refused",
-             options->response ? hex : options->refused);
-    if (!ctl_agreed(options, question) || !order(options, "resolve", query, 0, &changed))
-        return false;
-    printf("%" PRIu64 ": resolved\n", id);
-    return true;
+             effect_of(resolution, external));
+    const bool is_resolved =
+        (!resolution->response ||
+         encode_response(options, call, external, resolution, &response)) &&
+        check_length(options, response.length_bytes) &&
+        (resolution->is_listed || ctl_agreed(options, question)) &&
+        (resolution->response
+             ? send_response(options, id, resolution->key, response)
+             : order_resolve(options, id, resolution->key, "refused", resolution->refused));
+    free(response.bytes);
+    if (is_resolved)
+        printf("%" PRIu64 ": resolved\n", id);
+    return is_resolved;
+}
+
+static bool resolve(const struct ctl_options *options, uint64_t id,
+                    const struct resolution *resolution) {
+    const json_t *external, *found = NULL;
+    size_t place;
+    json_t *call = fetch_call(options, id);
+    json_array_foreach(json_object_get(call, "outside"), place, external) {
+        if (!strcmp(ctl_said(external, "key"), resolution->key))
+            found = external;
+    }
+    if (call && !found)
+        fprintf(stderr,
+                "maroonctl: call %" PRIu64 " has no open external call with the key \"%.100s\"; "
+                "`maroonctl task show %" PRIu64 "` lists them\n",
+                id, resolution->key, id);
+    const bool is_resolved = found && resolve_external(options, id, call, found, resolution);
+    json_decref(call);
+    return is_resolved;
+}
+
+bool ctl_task_resolve_listed(const struct ctl_options *options, uint64_t id, const json_t *write) {
+    const bool is_done = !strcmp(ctl_said(write, "outcome"), "done");
+    char *response = is_done ? ctl_must(json_dumps(json_object_get(write, "response"),
+                                                   JSON_COMPACT | JSON_ENCODE_ANY))
+                             : NULL;
+    const struct resolution resolution = {ctl_said(write, "key"), response, ctl_said(write, "code"),
+                                          true};
+    const bool is_resolved =
+        (is_done || is_error_code(resolution.refused)) && resolve(options, id, &resolution);
+    free(response);
+    return is_resolved;
 }
 
 int ctl_task_resolve(const struct ctl_options *options) {
-    const json_t *external, *found = NULL;
     uint64_t id;
-    size_t place;
     const bool names_file = options->words[2][strspn(options->words[2], "0123456789")] != '\0';
     if (names_file && !options->key && !options->response && !options->refused)
         return ctl_task_resolve_file(options);
@@ -747,17 +847,6 @@ int ctl_task_resolve(const struct ctl_options *options) {
     if (!ctl_task_id(options->words[2], &id) ||
         (options->refused && !is_error_code(options->refused)))
         return 2;
-    json_t *call = fetch_call(options, id);
-    json_array_foreach(json_object_get(call, "outside"), place, external) {
-        if (!strcmp(ctl_said(external, "key"), options->key))
-            found = external;
-    }
-    if (call && !found)
-        fprintf(stderr,
-                "maroonctl: call %" PRIu64 " has no open external call with the key \"%.100s\"; "
-                "`maroonctl task show %" PRIu64 "` lists them\n",
-                id, options->key, id);
-    bool done = found && resolve(options, id, call, found);
-    json_decref(call);
-    return done ? 0 : 1;
+    return !resolve(options, id,
+                    &(struct resolution){options->key, options->response, options->refused, false});
 }

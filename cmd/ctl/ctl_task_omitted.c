@@ -8,6 +8,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
+#include "ctl/ctl_task_resolve.h"
 #include "transcode/json_read.h"
 
 int ctl_task_release(const struct ctl_options *options) {
@@ -28,7 +29,7 @@ int ctl_task_release(const struct ctl_options *options) {
     return count == 0 && !options->all;
 }
 
-/* Returns the writes with a known outcome, by key, or NULL after reporting an error. */
+/* Returns the writes with a known outcome, by key and with their `line`, or NULL after reporting an error. */
 static json_t *read_writes(const char *path) {
     FILE *file = fopen(path, "re");
     if (!file) {
@@ -56,6 +57,7 @@ static json_t *read_writes(const char *path) {
             json_decref(writes);
             writes = NULL;
         } else if (is_known) {
+            (void)json_object_set_new(write, "line", json_integer((json_int_t)number));
             (void)json_object_set(writes, ctl_said(write, "key"), write);
         }
         json_decref(write);
@@ -65,58 +67,53 @@ static json_t *read_writes(const char *path) {
     return writes;
 }
 
-static bool resolve_as_listed(const struct ctl_options *options, const json_t *held,
-                              const json_t *write) {
-    struct ctl_options single = *options;
-    const bool is_done = !strcmp(ctl_said(write, "outcome"), "done");
-    char id[24], *response = is_done ? ctl_must(json_dumps(json_object_get(write, "response"),
-                                                           JSON_COMPACT | JSON_ENCODE_ANY))
-                                     : NULL;
-    snprintf(id, sizeof id, "%" PRIu64, ctl_number(held, "task"));
-    single.words[2] = id;
-    single.key = ctl_said(write, "key");
-    single.response = response;
-    single.refused = is_done ? NULL : ctl_said(write, "code");
-    single.yes = true;
-    const bool is_resolved = ctl_task_resolve(&single) == 0;
-    free(response);
-    return is_resolved;
-}
+struct tally {
+    uint64_t resolved_count, failed_count;
+    size_t held_count; /* at the start of the last round */
+};
 
-/* Resolves each held write that is listed, and removes it from `writes`. Returns their number, or -1 after an error. */
-static int64_t resolve_round(const struct ctl_options *options, json_t *writes,
-                             size_t *ret_held_count) {
+/* Tries to resolve each held write that is listed, and removes it from `writes`. Returns false if no node responds. */
+static bool resolve_round(const struct ctl_options *options, json_t *writes, struct tally *tally) {
     json_t *all_held = ctl_task_all_held(options, UINT64_MAX), *held;
     const char *id;
-    int64_t count = all_held ? 0 : -1;
+    if (!all_held)
+        return false;
     json_object_foreach(all_held, id, held) {
-        const json_t *write = json_object_get(writes, ctl_said(held, "key"));
-        if (count >= 0 && write)
-            count = resolve_as_listed(options, held, write) ? count + 1 : -1;
-        (void)json_object_del(writes, ctl_said(held, "key"));
+        const char *key = ctl_said(held, "key");
+        const json_t *write = json_object_get(writes, key);
+        if (!write)
+            continue;
+        if (ctl_task_resolve_listed(options, ctl_number(held, "task"), write)) {
+            tally->resolved_count++;
+        } else {
+            tally->failed_count++;
+            (void)ctl_fail("%s, line %" PRIu64 ": the write of call %" PRIu64
+                           " with the key %.64s is not resolved",
+                           options->words[2], ctl_number(write, "line"), ctl_number(held, "task"),
+                           key);
+        }
+        (void)json_object_del(writes, key);
     }
-    *ret_held_count = json_object_size(all_held);
+    tally->held_count = json_object_size(all_held);
     json_decref(all_held);
-    return count;
+    return true;
 }
 
 int ctl_task_resolve_file(const struct ctl_options *options) {
+    struct tally tally = {0};
     json_t *writes = read_writes(options->words[2]);
-    int64_t count =
-        writes && ctl_agreed(options,
-                             "Enter the listed outcome for each held write with the same key?")
-            ? 1
-            : -1;
-    uint64_t total = 0;
-    size_t held_count = 0;
-    while (count > 0) { /* a call that continues may reach its next listed write */
-        count = resolve_round(options, writes, &held_count);
-        total += count > 0 ? (uint64_t)count : 0;
+    bool is_running =
+        writes &&
+        ctl_agreed(options, "Enter the listed outcome for each held write with the same key?");
+    /* A call that continues may reach its next listed write. */
+    for (uint64_t before = UINT64_MAX; is_running && before != tally.resolved_count;) {
+        before = tally.resolved_count;
+        is_running = resolve_round(options, writes, &tally);
     }
-    if (count == 0)
+    if (is_running)
         printf("resolved: %" PRIu64
                "; still held: %zu; listed writes that no restored call waits for: %zu\n",
-               total, held_count, json_object_size(writes));
+               tally.resolved_count, tally.held_count, json_object_size(writes));
     json_decref(writes);
-    return count < 0;
+    return !is_running || tally.failed_count > 0;
 }

@@ -223,7 +223,6 @@ static bool change_one(struct runtime *runtime, const struct maroon_change_reque
     struct maroon_task task;
     uint64_t work = 0;
     if (request->change == MAROON_CHANGE_RESOLVE) {
-        observe_change(runtime, request->id, request->change);
         tasks_external_resolve(request->id, &request->resolution);
         response->count = 1;
         return true;

@@ -67,7 +67,7 @@ def resolved_in_its_version(desk):
     resolve = ("task", "resolve", call, "--yes", "--key")
     assert "fee" in desk.ctl(*resolve, key, "--response", '{"fee": "1"}', status=1)
     assert "17 bytes, more than 16" in desk.ctl(*resolve, key, "--response", json.dumps({"receiptText": "y" * 17}), status=1)
-    assert "the limit is 768" in desk.ctl(*resolve, key, "--response", json.dumps({"receiptText": "y" * 766}), status=1)
+    assert "766 bytes, more than 16" in desk.ctl(*resolve, key, "--response", json.dumps({"receiptText": "y" * 766}), status=1)
     assert "not a response" in desk.ctl(*resolve, key, "--response", "{", status=1)
     assert "no open external call" in desk.ctl(*resolve, key + "0", "--response", "{}", status=1)
     assert "failed_precondition" in desk.ctl(*resolve, key, "--refused", "ok", status=2)
