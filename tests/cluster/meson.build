@@ -113,6 +113,7 @@ foreach name, scenario : {
   'accept_loss_kills': ['storage/accept_loss_kills.py', 1200, ['3']],
   'accept_loss_kills_single': ['storage/accept_loss_kills.py', 900, ['1']],
   'restore_in_place': ['storage/restore_in_place.py', 900, []],
+  'restore_faults': ['storage/restore_faults.py', 900, []],
   'restore_in_place_single': ['storage/restore_in_place.py', 600, ['--single']],
   'spare_server': ['operations/spare_server.py', 600, []],
   'crash_loop': ['storage/crash_loop.py', 600, []],

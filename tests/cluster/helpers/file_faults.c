@@ -2,7 +2,12 @@
  *
  *   open       a key file cannot be opened (EMFILE)
  *   read       a key file cannot be read (EIO)
- *   snapshot   a new snapshot does not finish its sync */
+ *   snapshot   a new snapshot does not finish its sync
+ *
+ * With $STORE_FAULT, which is "NUMBER ERRNO DIRECTORY", that operation on the store in the directory fails. An operation is a
+ * listing or the opening of an object. All processes count them, by adding a line to $FILE_FAULTS.operations. */
+#include <dirent.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -27,6 +32,34 @@ static bool path_contains(int fd, const char *part) {
     return readlink(link, path, sizeof path - 1) > 0 && strstr(path, part);
 }
 
+static bool fails_store_operation(const char *path, bool is_listing) {
+    char *store = getenv("STORE_FAULT"), log_path[PATH_MAX];
+    if (!store)
+        return false;
+    const long number = strtol(store, &store, 10), error = strtol(store, &store, 10);
+    const size_t store_bytes = strlen(++store);
+    if (strncmp(path, store, store_bytes) != 0 || path[store_bytes] != '/' ||
+        (is_listing && path[store_bytes + 1]))
+        return false;
+
+    snprintf(log_path, sizeof log_path, "%s.operations", getenv("FILE_FAULTS"));
+    FILE *log = fopen(log_path, "a+e");
+    if (!log || fprintf(log, "%s\n", path + store_bytes) < 0 || fseek(log, 0, SEEK_SET))
+        abort();
+    long count = 0;
+    for (int letter; (letter = fgetc(log)) != EOF;)
+        count += letter == '\n';
+    (void)fclose(log);
+    errno = (int)error;
+    return count == number;
+}
+
+DIR *opendir(const char *path) {
+    typeof(opendir) *real;
+    *(void **)&real = dlsym(RTLD_NEXT, "opendir");
+    return fails_store_operation(path, true) ? NULL : real(path);
+}
+
 int open64(const char *path, int flags, ...) {
     va_list arguments;
     va_start(arguments, flags);
@@ -37,6 +70,8 @@ int open64(const char *path, int flags, ...) {
         errno = EMFILE;
         return -1;
     }
+    if (fails_store_operation(path, false))
+        return -1;
     return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
 }
 

@@ -1,138 +1,19 @@
 """`maroonctl restore` without directories, on a secured cluster that takes payments: to a time, after an interruption, and onto empty
 servers. No order is paid twice. With --single, the cluster is one node without etcd."""
-import datetime
+import contextlib
 import json
 import shutil
 import signal
 import subprocess
 import sys
-import time
 
 from lib import cluster as c
-from lib import apps, cases, http, loss, maroonctl, mock
+from lib import http, maroonctl
 from lib.process import wait_until
-
-SERVICE = "till.v1.Till"
-PROTO = """syntax = "proto3";
-package till.v1;
-import "maroon/options.proto";
-option (maroon.semantics) = 2;
-message Order {
-  option (maroon.table) = {key: "id"};
-  uint32 id = 1;
-  bool is_open = 2;
-  string name = 3 [(maroon.max_bytes) = 32];
-  uint32 receipt = 4;
-}
-service Payments { option (maroon.external) = true; rpc Pay(Order) returns (Order); rpc Refund(Order) returns (Order); }
-service Till {
-  rpc Get(Order) returns (Order);
-  rpc Open(Order) returns (Order);
-  rpc Defer(Order) returns (Order);
-  rpc Buy(Order) returns (Order) { option (maroon.durable) = true; }
-  rpc Rent(Order) returns (Order) { option (maroon.durable) = true; }
-}
-"""
-SOURCE = """#include "till.h"
-enum mrn_code till_get(const struct till_order *in, struct till_order *out) {
-    (void)till_order_get(in->id, out);
-    return MRN_CODE_OK;
-}
-enum mrn_code till_open(const struct till_order *in, struct till_order *out) {
-    (void)till_order_get(in->id, out);
-    out->is_open = true;
-    till_order_save(out);
-    return MRN_CODE_OK;
-}
-enum mrn_code till_defer(const struct till_order *in, struct till_order *out) {
-    (void)out, (void)till_buy_later(0, in);
-    return MRN_CODE_OK;
-}
-enum mrn_code till_buy(struct mrn_task *task, const struct till_order *in, struct till_order *out) {
-    for ((void)till_order_get(in->id, out); !in->is_open && !out->is_open;)
-        (void)till_order_wait(task, out, MRN_FOREVER);
-    enum mrn_code code = payments_pay_answer(task, mrn_name(task, payments_pay_ask(task, in), in->name), out);
-    struct till_order row;
-    (void)till_order_get(in->id, &row);
-    row.receipt = out->receipt;
-    till_order_save(&row);
-    return code;
-}
-enum mrn_code till_rent(struct mrn_task *task, const struct till_order *in, struct till_order *out) {
-    uint32_t payment = mrn_name(task, payments_pay_ask(task, in), in->name);
-    mrn_on_failure_of(task, payments_pay, payment, payments_refund, in, receipt, receipt);
-    (void)payments_pay_answer(task, payment, out);
-    mrn_sleep(task, 86400 * MRN_SECOND);
-    return MRN_CODE_OK;
-}
-"""
-DECLINED = 13
+from lib.till import DECLINED, SERVICE, SOURCE, Till, read_list
 
 
-class Payments(mock.Server):
-    """Honors idempotency keys."""
-
-    def __init__(self, host):
-        self.receipts, self.work = {}, []
-        super().__init__(host=host)
-
-    def respond(self, request):
-        key, order = request.headers["Idempotency-Key"], request.json()["id"]
-        if order == DECLINED:
-            return request.reply(400, {"code": "failed_precondition", "message": "declined"})
-        if key not in self.receipts:
-            self.receipts[key] = 1000 + len(self.receipts)
-            self.work.append((request.path.split("/")[-1], order))
-        request.reply(200, {"id": order, "receipt": self.receipts[key]})
-
-
-class RestoreInPlace(cases.SharedCluster):
-    @classmethod
-    def start(cls, node_count):
-        cluster, outside = cls.cluster, cls.cluster.workdir / "outside.conf"
-        outside.write_text("")
-        cls.site = loss.Site(cluster, node_count, {"outside-file": outside})
-        cls.payments = Payments("127.0.0.1" if node_count == 1 else cluster.network.hosts["client"])
-        outside.write_text(f"[till.v1.Payments]\nurl = {cls.payments.url}\n")
-        cls.site.restart_gateway()
-        cls.folder = cluster.workdir / "till"
-        cls.folder.mkdir()
-        for name, text in {"Makefile": apps.makefile("till"), "till.proto": PROTO, "till.c": SOURCE}.items():
-            (cls.folder / name).write_text(text)
-        maroonctl.deploy(cls.folder, admin=cls.site.admins)
-        cls.site.ctl("dump", "now")
-
-    def call(self, method, order, until=http.has_result, headers=None, **fields):
-        return http.call_until(until, self.site.address, SERVICE, method, {"id": order, **fields},
-                               {"Idempotency-Key": f"{method} {order}", **(headers or {})}, seconds=120)
-
-    def begin(self, method, order, **fields):
-        return self.call(method, order, lambda answer: answer.status == 202, {"Prefer": "respond-async"}, **fields).json()["id"]
-
-    def receipt(self, order):
-        return self.site.call(SERVICE, "Get", {"id": order}).json().get("receipt", 0)
-
-    def wait_work(self, method, order, count=1):
-        wait_until(lambda: self.payments.work.count((method, order)) == count, 120, f"{method} {order}, {count} times")
-
-    def moment(self):
-        """A time between the earlier calls and the later ones."""
-        self.site.deposit(1)
-        time.sleep(0.1)
-        now = datetime.datetime.now(datetime.timezone.utc).isoformat()
-        time.sleep(0.1)
-        self.site.deposit(1)
-        return now
-
-    def restore(self, *flags, status=0):
-        said = maroonctl.output("restore", "--yes", *flags, admin=self.site.admins, status=status, cwd=self.cluster.workdir)
-        print(said, flush=True)
-        self.site.restart_gateway()
-        return said
-
-    def finish_reconciling(self):
-        self.site.ctl("task", "resume", "--all", "--reconciled", "--yes")
-
+class RestoreInPlace(Till):
     def test_omitted_writes_are_listed_and_not_repeated(self):
         site, path = self.site, self.cluster.workdir / "omitted.jsonl"
         self.begin("Buy", 1)
@@ -148,7 +29,7 @@ class RestoreInPlace(cases.SharedCluster):
         self.assertIn("the old history is backed up", said)
         self.assertTrue(all((data / f"abandoned-{old_id:x}/journal").is_dir() for data in site.dirs))
         self.assertEqual(path.stat().st_mode & 0o777, 0o600)
-        writes = {write["request"]["id"]: write for write in map(json.loads, path.read_text().splitlines())}
+        writes = {write["request"]["id"]: write for write in read_list(path)}
         self.assertEqual({order: (write["outcome"], "clientCall" in write) for order, write in writes.items()},
                          {1: ("done", False), 2: ("done", True), 3: ("done", True), DECLINED: ("refused", False)})
         self.assertEqual(self.payments.receipts[writes[2]["key"]], writes[2]["response"]["receipt"])
@@ -178,6 +59,45 @@ class RestoreInPlace(cases.SharedCluster):
         self.assertIn("released: 1 call\n", site.ctl("task", "release", "--all", "--yes"))
         wait_until(lambda: not site.status()["alarms"], 120, "no alarm is left")
 
+    def test_retries_of_compensated_and_queued_calls_are_held(self):
+        path, moment = self.cluster.workdir / "indirect.jsonl", self.moment()
+        calls = {20: self.call("Book", 20, isOpen=True).headers["maroon-tx-id"],
+                 21: self.begin("Reserve", 21), 22: self.begin("Reserve", 22, isOpen=True)}
+        self.site.call(SERVICE, "Open", {"id": 21})
+        for order in calls:
+            self.wait_work("Pay", order)
+
+        self.restore("--to-time", moment, "--out", path)
+        self.assertEqual({write["request"]["id"]: write.get("clientCall") for write in read_list(path)}, calls)
+        self.finish_reconciling()
+        self.call("Book", 20, lambda answer: "restore" in answer.body.decode(), isOpen=True)
+        self.assertIn("released: 3 calls\n", self.site.ctl("task", "release", "--all", "--yes"))
+
+    def test_list_is_resolved_despite_long_and_bad_responses(self):
+        site, path, notes = self.site, self.cluster.workdir / "long.jsonl", {30: "", 31: "0123456789" * 300, 32: ""}
+        calls = {order: self.begin("Buy", order, note=note) for order, note in notes.items()}
+        moment = self.moment()
+        for order in notes:
+            site.call(SERVICE, "Open", {"id": order})
+            wait_until(lambda order=order: self.receipt(order), 120, "the order is paid")
+        self.restore("--to-time", moment, "--out", path)
+        writes = read_list(path)
+        writes[0]["response"]["receipt"] = "none"
+        writes[2]["response"]["fieldOfLaterVersion"] = 1
+        path.write_text("".join(json.dumps(write) + "\n" for write in writes))
+
+        site.ctl("task", "resume", "--all", "--yes")
+        for order in notes:
+            site.call(SERVICE, "Open", {"id": order})
+        wait_until(lambda: len(json.loads(site.ctl("task", "held", "--json"))) == 3, 120, "the payments are held")
+        said = site.ctl("task", "resolve", path, "--yes", status=1)
+        self.assertIn("resolved: 2; still held: 1", said)
+        self.assertIn(f"line 1: the write of call {calls[30]} ", said)
+        wait_until(lambda: self.receipt(31) and self.receipt(32), 120, "the restored calls have their receipts")
+        self.assertEqual(site.call(SERVICE, "Get", {"id": 31}).json()["note"], notes[31])
+        site.ctl("task", "resolve", calls[30], "--key", writes[0]["key"], "--response", "{}", "--yes")
+        self.finish_reconciling()
+
     def test_refusals_change_nothing(self):
         before = self.site.status()["clusterId"]
         self.assertIn("needs confirmation", maroonctl.output("restore", admin=self.site.admins, status=1, cwd=self.cluster.workdir))
@@ -198,6 +118,15 @@ class RestoreInPlace(cases.SharedCluster):
         self.restore("--to-time", moment)
         self.assertEqual(self.site.total(), total)
         self.finish_reconciling()
+
+    def test_alarm_names_the_command(self):
+        stop = "/v1/loss?attempt=7&backup=1&step="
+        http.request(self.site.admins[0], stop + "stop", "POST").expect(202)
+        self.site.wait_alarm("maroonctl restore has stopped it", 0)
+        with contextlib.suppress(OSError):  # the node may restart before it responds
+            http.request(self.site.admins[0], stop + "restart", "POST")
+        wait_until(lambda: self.site.status()["loss"] is None, 120, "the node restarts")
+        self.site.wait_ready()
 
     def test_moved_call_pays_under_a_new_key(self):
         call = self.begin("Rent", 5, name="flat")
@@ -232,21 +161,39 @@ class RestoreInPlace(cases.SharedCluster):
         self.assertNotEqual(self.call("Buy", 7, isOpen=True, name="cart-6").json()["receipt"], receipt)
         self.assertEqual(self.payments.work.count(("Pay", 6)), 1)
 
+    def lose_two_disks(self):
+        site = self.site
+        self.cluster.wait_equal()
+        site.kill()
+        for data in site.dirs[:2]:
+            shutil.rmtree(data)
+        site.start()
+        for admin in site.admins:
+            wait_until(lambda admin=admin: "quorum" in http.request(admin, "/v1/status").json(), 120, "the node responds")
+
     def test_last_disk_beats_the_backup(self):
         site = self.site
         site.ctl("dump", "now")
         site.deposit(500)
         total = site.total() + 1
         if len(site.nodes) > 1:
-            self.cluster.wait_equal()
-            site.kill()
-            for data in site.dirs[:2]:
-                shutil.rmtree(data)
-            site.start()
-            for admin in site.admins:
-                wait_until(lambda admin=admin: "quorum" in http.request(admin, "/v1/status").json(), 120, "the node responds")
+            self.lose_two_disks()
         self.assertIn("from the node's log", self.restore())
         self.assertEqual(site.total(), total)
+
+    def test_last_disk_reaches_a_time_after_the_backup(self):
+        site, path = self.site, self.cluster.workdir / "after-backup.jsonl"
+        self.finish_reconciling()
+        site.ctl("dump", "now")
+        site.deposit(500)
+        total = site.total() + 2
+        moment = self.moment()
+        self.call("Buy", 40, isOpen=True)
+        if len(site.nodes) > 1:
+            self.lose_two_disks()
+        self.assertNotIn("warning", self.restore("--to-time", moment, "--out", path))
+        self.assertEqual(site.total(), total)
+        self.assertEqual([(write["request"]["id"], "clientCall" in write) for write in read_list(path)], [(40, True)])
 
 
 if __name__ == "__main__":

@@ -107,7 +107,7 @@ enum harm { FLIP_END, FLIP_KIND, FLIP_VERSION, DELETE, AGE, UNREADABLE };
 static void flip(const char *path, off_t offset, int whence) {
     uint8_t byte = 0;
     const int fd = open(path, O_RDWR | O_CLOEXEC);
-    const off_t at = lseek(fd, offset, whence);
+    const off_t at = fd < 0 ? -1 : lseek(fd, offset, whence);
     assert_int_equal(pread(fd, &byte, 1, at), 1);
     byte ^= 1;
     assert_int_equal(pwrite(fd, &byte, 1, at), 1);
@@ -136,9 +136,7 @@ static void put_pointer(const struct dump_pointer *pointer) {
     char json[DUMP_POINTER_BYTES];
     assert_true(dump_pointer_format(pointer, "", json));
     FILE *file = fopen(file_of("pointers/000000000000000c"), "we");
-    assert_non_null(file);
-    assert_true(fputs(json, file) >= 0);
-    assert_int_equal(fclose(file), 0);
+    assert_true(file && fputs(json, file) >= 0 && fclose(file) == 0);
 }
 
 /* ---- writing ---- */
