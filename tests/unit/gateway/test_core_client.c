@@ -160,10 +160,10 @@ static void a_pause_loses_no_range_and_gives_up_no_body(void **state) {
 
 /* Leaves a RANGE_CLOSE that is repeated only once a second. */
 static void close_in_vain(struct world *w) {
-    w->is_ordered = true;
-    world_restart(w, WIRE_RANGE_NONE, 64);
     world_grant(w, R, 0);
-    gateway_core_change_cluster(w->core);
+    world_submit(w, 3000, 1);
+    world_tick(w, 1);
+    gateway_core_narrow(w->core, 600); /* the core gives up that transaction, and its range */
     for (int i = 0; i < 50; i++)
         world_tick(w, 100000);
 }
