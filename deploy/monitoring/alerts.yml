@@ -217,6 +217,12 @@ groups:
         annotations:
           summary: The node has too little memory for the cluster's limits
           runbook: docs/reference/alarms.md#capacity
+      - alert: MaroonDiskFull
+        expr: maroon_alarm{alarm="disk_full"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The node's disk is full
+          runbook: docs/reference/alarms.md#capacity
       - alert: MaroonDiskTooSmall
         expr: maroon_alarm{alarm="disk_too_small"} == 1
         for: 5m
