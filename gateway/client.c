@@ -389,7 +389,7 @@ static bool pass(struct mrn_gateway *g) {
     /* A call whose result has arrived must not time out, however long the result has waited. */
     const bool may_be_late = was_paused || g->now_us >= g->expires_us;
     uint32_t work = receive(g, may_be_late ? DRAIN_BURSTS_MAX : 1);
-    if (publishes || !g->search.has_chosen)
+    if (publishes || !g->search.has_chosen || g->search.may_move)
         find_cluster(g);
     follow_cluster(g);
     gateway_calls_take(g);

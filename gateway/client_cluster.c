@@ -158,6 +158,15 @@ static const struct net_cluster *find_successor(struct mrn_gateway *g) {
     return NULL;
 }
 
+static bool hears_successor(struct mrn_gateway *g) {
+    for (uint8_t slot = 0; slot < WIRE_NODES_MAX; slot++) {
+        const struct net_cluster *other = other_cluster_at(g, slot);
+        if (other && other->is_successor)
+            return true;
+    }
+    return false;
+}
+
 void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led) {
     struct cluster_search *search = &g->search;
     if (hears_node)
@@ -179,6 +188,9 @@ void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led) 
         net_session_set_configuration(g->port.sessions, 0);
         forget_members(g);
     }
+
+    search->may_move =
+        !net_session_configuration(g->port.sessions) || (!is_led && hears_successor(g));
 }
 
 /* ---- why no node answers ---- */

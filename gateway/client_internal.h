@@ -100,6 +100,7 @@ struct members { /* client_members.c */
 
 struct cluster_search { /* client_cluster.c */
     bool has_chosen;
+    bool may_move; /* new transactions wait, because a move ends those that were sent in doubt */
     uint64_t heard_us, led_us; /* the `attended_us` at which a node, and a leader, was last heard */
     uint64_t greet_at_us;
     char conflict[GATEWAY_CAUSE_BYTES]; /* written under the mutex; "": the seeds agree */

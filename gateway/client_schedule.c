@@ -126,6 +126,8 @@ static void measure_response(struct mrn_gateway *g, const struct call *call,
 /* ---- sending ---- */
 
 static int submit_to_core(struct mrn_gateway *g, struct call *call) {
+    if (g->search.may_move)
+        return MRN_ERR_UNAVAILABLE;
     if (call->system)
         return gateway_core_submit_system(g->core, g->now_us, call->service, call->method,
                                           call->bytes, call->length_bytes, call, &call->id);

@@ -91,7 +91,7 @@ def was_sent(answer):
 
 def has_result(answer):
     """Also false if the outcome is unknown, so the request must be idempotent or have a key."""
-    return answer.status not in (404, 501, 503, 504) and not is_overloaded(answer)
+    return answer.status not in (404, 501, 503, 504) and not is_overloaded(answer) and b"restored or replaced" not in answer.body
 
 
 def call_until(done, address, service, method, message, headers=None, seconds=300, alive=()):
