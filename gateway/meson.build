@@ -75,12 +75,16 @@ gateway_connection_sources = files('connection/await.c', 'connection/connection.
   'connection/watches.c')
 gateway_net_lib = static_library('gateway_net', 'net_open.c', gateway_connection_sources, include_directories: root_inc,
   dependencies: [gateway_dep, config_dep, net_config_dep, security_dep])
-gateway_client_dep = declare_dependency(link_with: gateway_net_lib, dependencies: [gateway_dep, config_dep, net_config_dep, security_dep])
+# stack_mark.h only walks the stack, so it need not share an unwinder with the program. GCC 16's may not be installed at run time.
+own_unwinder = '-static-libgcc'
+gateway_client_dep = declare_dependency(link_with: gateway_net_lib, link_args: own_unwinder,
+  dependencies: [gateway_dep, config_dep, net_config_dep, security_dep])
 # libmaroon: the client library for programs outside this tree; only the names of include/maroon leave it.
 maroon_lib = shared_library('maroon', 'stub/scratch.c', 'stub/stub.c', include_directories: root_inc, install: true,
   version: meson.project_version(), soversion: '0', link_whole: [gateway_lib, gateway_net_lib],
   # DPDK's threads and DNS lookups can outlive the last connection, so dlclose must not unmap the code.
-  link_args: ['-Wl,-z,nodelete', '-Wl,--version-script,' + meson.current_source_dir() / 'libmaroon.map'], link_depends: 'libmaroon.map',
+  link_args: [own_unwinder, '-Wl,-z,nodelete', '-Wl,--version-script,' + meson.current_source_dir() / 'libmaroon.map'],
+  link_depends: 'libmaroon.map',
   dependencies: [config_dep, net_config_dep, gateway_dep, schema_dep])
 import('pkgconfig').generate(maroon_lib, name: 'maroon', filebase: 'maroon',
   description: 'Client library of maroon, a durable deterministic computer for OLTP work')
