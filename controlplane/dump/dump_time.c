@@ -144,8 +144,7 @@ static int complete_list(struct search *search) {
 static int check_handover(const struct search *search, const struct dump_listed *last) {
     const struct dump_listed *first = last + 1;
     char from[DUMP_TIME_BYTES], to[DUMP_TIME_BYTES];
-    if (first == search->list + search->count || search->point.time_us <= last->time_us ||
-        search->point.time_us / 1000 <= last->modified_ms)
+    if (first == search->list + search->count || search->point.time_us <= last->time_us)
         return 0;
     snprintf(search->text, DUMP_TEXT_BYTES,
              "the store lacks the epochs between %" PRIu64 " of the cluster %016" PRIx64

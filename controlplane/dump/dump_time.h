@@ -10,8 +10,8 @@
 
 struct dump_time_search {
     uint64_t time_us;
-    uint64_t
-        cluster_id; /* 0 is replaced by the id of the last cluster that had started by that time */
+    /* 0 is replaced by the id of the last cluster that had started by that time. */
+    uint64_t cluster_id;
 
     /* The results. Unless there is a passed_seq, the store may lack further epochs up to that time. */
     uint64_t seq;        /* the last epoch up to that time */

@@ -254,8 +254,7 @@ static struct restore_log own_log(const struct restore_in_place *restore) {
     const struct loss *loss = restore->loss;
     return (struct restore_log){.directory = restore->config->data_dir,
                                 .cluster_id = loss->has_target ? restore->cluster_id : 0,
-                                .last_seq = loss->log_end.seq,
-                                .lacks_epochs = restore->look.latest_seq > loss->log_end.seq};
+                                .last_seq = loss->log_end.seq};
 }
 
 static int restore_from_store(struct restore_in_place *restore, const char *scratch) {

@@ -25,8 +25,8 @@ static int visit_logged(void *context, const struct wire_record *record) {
     return dump_time_visit(search->point, record, search->text);
 }
 
-/* For a time that no epoch in the store has passed. The newest dump has all that preceded its writing. A later time
- * needs a log that passes it, or that has the cluster's last epoch. */
+/* For a time that no epoch in the store has passed. Only an epoch at or after that time shows that none is missing: a
+ * cluster keeps serving while it writes a dump, and the best surviving log may lack the last epochs. */
 static int search_beyond_store(const struct restore_log *log, const struct dump_manifest *newest,
                                struct dump_time_search *point, char *text) {
     char time[DUMP_TIME_BYTES], why[DUMP_TEXT_BYTES] = "";
@@ -44,16 +44,15 @@ static int search_beyond_store(const struct restore_log *log, const struct dump_
         return error;
     }
 
-    const uint64_t stored_us = MAX(newest->head.logical_time_us, newest->wall_us);
-    if (point->passed_seq ||
-        (!error && (point->time_us <= stored_us || (has_log && !log->lacks_epochs))))
+    const uint64_t stored_us = newest->head.logical_time_us;
+    if (point->passed_seq || point->time_us <= stored_us)
         return 0;
     snprintf(text, DUMP_TEXT_BYTES,
              "epochs before that time may be missing: the backups end at %s, and %.100s; restore "
              "the newest state without --to-time, or epoch %" PRIu64 " with --to-epoch",
              dump_time_text(stored_us, time),
              error     ? why
-             : has_log ? "the best log lacks epochs that were committed"
+             : has_log ? "the best log ends before that time"
                        : "no node's log continues them",
              point->seq);
     return MRN_ERR_NOT_FOUND;

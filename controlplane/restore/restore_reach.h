@@ -13,7 +13,6 @@
 struct restore_log {
     const char *directory;
     uint64_t cluster_id, last_seq; /* 0: there is no log */
-    bool lacks_epochs;             /* the cluster has published a later epoch */
 };
 
 struct restore_reach {

@@ -71,6 +71,14 @@ class RestoreFaults(Till):
         self.assertIn("epochs before that time may be missing", self.restore_directory("--to-time", now, status=1).stderr)
         self.assertEqual(list(self.folder.iterdir()), [])
 
+    def test_time_during_the_last_upload_is_refused(self):
+        """The cluster keeps serving while it uploads a dump, so the dump proves nothing about any time after its last epoch."""
+        dumps = json.loads(maroonctl.run("dump", "list", "--store-url", f"dir:{self.site.store}", "--json").stdout)
+        last = max(datetime.datetime.fromisoformat(dump["time"].replace(" UTC", "Z")) for dump in dumps)
+        later = last + datetime.timedelta(microseconds=1)
+        self.assertIn("epochs before that time may be missing", self.restore_directory("--to-time", later.isoformat(), status=1).stderr)
+        self.restore_directory("--to-time", last.isoformat())
+
     def test_no_list_is_replaced(self):
         earlier = self.folder / "data.omitted-writes.jsonl"
         earlier.write_text("to be refunded\n")
