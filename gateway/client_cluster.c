@@ -148,23 +148,15 @@ static const struct net_cluster *other_cluster_at(struct mrn_gateway *g, uint8_t
     return is_other && g->now_us - cluster->heard_us < RECENT_US ? cluster : NULL;
 }
 
-/* Succession is symmetric, so only the leader tells a restored cluster from a node that it has left behind. */
+/* Prefers a successor with a leader. Returns NULL if none has responded. */
 static const struct net_cluster *find_successor(struct mrn_gateway *g) {
+    const struct net_cluster *best = NULL;
     for (uint8_t slot = 0; slot < WIRE_NODES_MAX; slot++) {
         const struct net_cluster *other = other_cluster_at(g, slot);
-        if (other && other->is_successor && other->has_leader)
-            return other;
+        if (other && other->is_successor && (!best || !best->has_leader))
+            best = other;
     }
-    return NULL;
-}
-
-static bool hears_successor(struct mrn_gateway *g) {
-    for (uint8_t slot = 0; slot < WIRE_NODES_MAX; slot++) {
-        const struct net_cluster *other = other_cluster_at(g, slot);
-        if (other && other->is_successor)
-            return true;
-    }
-    return false;
+    return best;
 }
 
 void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led) {
@@ -176,9 +168,9 @@ void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led) 
     if (g->attended_us - search->led_us >= GREET_US)
         greet_regularly(g);
 
-    const struct net_cluster *successor =
-        g->attended_us - search->led_us >= LOST_US ? find_successor(g) : NULL;
-    if (successor) {
+    /* Succession is symmetric, so only the leader tells a restored cluster from a node that it has left behind. */
+    const struct net_cluster *successor = is_led ? NULL : find_successor(g);
+    if (successor && successor->has_leader && g->attended_us - search->led_us >= LOST_US) {
         search->heard_us = search->led_us = g->attended_us;
         follow(g, successor);
     } else if (!net_session_configuration(g->port.sessions)) {
@@ -190,7 +182,7 @@ void gateway_cluster_check(struct mrn_gateway *g, bool hears_node, bool is_led) 
     }
 
     search->may_move =
-        !net_session_configuration(g->port.sessions) || (!is_led && hears_successor(g));
+        !net_session_configuration(g->port.sessions) || (!is_led && find_successor(g));
 }
 
 /* ---- why no node answers ---- */

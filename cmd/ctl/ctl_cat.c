@@ -287,8 +287,7 @@ static void print_call(struct cat *cat, const struct call *call,
 static void on_result(void *context, const struct runtime_result *result) {
     struct cat *cat = context;
     struct call call = {0};
-    const bool is_filler = result->method_key == 0 && result->code == MRN_CODE_OK;
-    if (!cat->record || is_filler || !take_call(cat, result->id, &call))
+    if (!cat->record || runtime_result_is_filler(result) || !take_call(cat, result->id, &call))
         return;
     char *request =
         message_text(call.method ? call.method->input : NULL, call.payload.at, call.payload.count);

@@ -569,7 +569,7 @@ static void defer_end(struct capture *capture, const struct runtime_result *resu
 void capture_on_result(void *user, const struct runtime_result *result) {
     struct capture *capture = user;
     uint64_t task = result->id;
-    if (result->method_key == 0 && result->code == MRN_CODE_OK && !result->ended) /* a filler */
+    if (runtime_result_is_filler(result))
         return;
     if (result->code != WIRE_CODE_BEGUN)
         defer_end(capture, result);

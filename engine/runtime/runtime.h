@@ -225,6 +225,11 @@ struct runtime_result {
     uint64_t caller_hash; /* from runtime_result_find, for runtime_result_is_visible */
 };
 
+/* Whether the transaction had no method: it only reported a low-water mark or filled a gap, and is no call. */
+static inline bool runtime_result_is_filler(const struct runtime_result *result) {
+    return result->method_key == 0 && result->code == MRN_CODE_OK && !result->ended;
+}
+
 typedef void (*runtime_result_callback)(void *user, const struct runtime_result *result);
 
 /* Executes epoch exec_seq + 1: OPEN and SEAL first, then every transaction; calls back once for

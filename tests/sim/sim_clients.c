@@ -57,8 +57,8 @@ static void start_closing(struct sim *sim, struct sim_gateway *gateway) {
     gateway_core_release(gateway->core, sim->now_ns / 1000);
 }
 
-/* The simulated cluster goes on, as the outside world does after a restore: what has executed since the restore point has had its
- * effect. If the client sends that work again, "10.3 exactly once" fails. */
+/* The simulated cluster keeps its state, because a restore does not undo external effects. If the client sends work again that
+ * executed after the restore point, "10.3 exactly once" fails. */
 static void lose_replies(struct sim *sim, struct sim_gateway *gateway, struct sim_random *random) {
     struct gateway_core_facts facts;
     gateway_core_facts(gateway->core, sim->now_ns / 1000, &facts);

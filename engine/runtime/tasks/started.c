@@ -62,7 +62,7 @@ static void scan(const struct runtime *runtime, const struct scanned_table *scan
         *rows_left = runtime_generations_count(rows);
 
     uint64_t buffer[ROW_WORDS];
-    for (uint32_t i = 0; i<rows_max && * rows_left> 0; i++) {
+    for (uint32_t i = 0; i < rows_max && *rows_left != 0; i++) {
         const uint32_t version =
             scanned->version_of(runtime, runtime_generations_row(rows, --*rows_left, buffer));
         if (version != 0)
