@@ -380,10 +380,8 @@ static void part_end(struct gateway_core *c, const struct part *p) {
     struct gateway_core_done done = {.user = p->user, .id = p->id, .code = MRN_CODE_ABORTED};
     if (p->stuck)
         say_undelivered(&done);
-    if (!p->first)
-        return;
-    c->answered++;
-    report_done(c, &done);
+    if (p->first)
+        report_done(c, &done);
 }
 
 /* Takes the ids away from the numbers from `from` on, which are of the newest range. They stay before all that still waits for an
@@ -491,8 +489,6 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to, 
                                          .bytes = (const uint8_t *)(moved ? MOVED : TAKEN),
                                          .length_bytes =
                                              moved ? sizeof MOVED - 1 : sizeof TAKEN - 1};
-        c->answered++;
-        c->doubt++;
         report_done(c, &done);
     }
     c->is_moving = false;

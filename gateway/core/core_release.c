@@ -47,8 +47,6 @@ static void end_outstanding(struct gateway_core *c) {
             .bytes = (const uint8_t *)(was_sent ? UNKNOWN : UNSENT),
             .length_bytes = was_sent ? sizeof UNKNOWN - 1 : sizeof UNSENT - 1};
         p->answered = true;
-        c->answered++;
-        c->doubt += was_sent;
         report_done(c, &done);
     }
     /* Late frames find no range, and so no transaction. */

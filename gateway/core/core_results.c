@@ -118,7 +118,6 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
     c->answered_us = now_us;
     c->resume_wait_us = 0;
     parts_retire(c);
-    c->answered++;
     if (c->own.id == p->id)
         c->own.id = NO_ID;
     if (!p->committed)

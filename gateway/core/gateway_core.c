@@ -200,7 +200,7 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
     }
     gateway_ranges_place(c);
     assert(c->placed == c->end);
-    c->submitted++;
+    c->submitted += user != &gateway_ranges_filler;
     *ret_id = part_at(c, number)->id;
     return 0;
 }
@@ -258,6 +258,7 @@ bool gateway_core_withdraw(struct gateway_core *c, const void *user) {
         *(struct wire_body_header *)(void *)p->bytes =
             (struct wire_body_header){.parts_following = p->parts_following};
         p->user = (void *)&gateway_ranges_filler;
+        c->answered++; /* it was counted as submitted, and report_done will ignore it */
         return true;
     }
     return false;

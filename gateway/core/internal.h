@@ -221,12 +221,15 @@ static inline uint32_t own_mark(const struct gateway_core *c) {
     return retired_mark(c->config.owner);
 }
 
-/* The shell is not told of the core's own transaction, whose `user` is this address. */
+/* The `user` of the core's own transactions. The shell is not told of them, and the counters of calls omit them. */
 extern const char gateway_ranges_filler;
 
-static inline void report_done(const struct gateway_core *c, const struct gateway_core_done *done) {
-    if (done->user != &gateway_ranges_filler)
-        c->shell.done(c->shell.context, done);
+static inline void report_done(struct gateway_core *c, const struct gateway_core_done *done) {
+    if (done->user == &gateway_ranges_filler)
+        return;
+    c->answered++;
+    c->doubt += done->code == GATEWAY_CORE_DOUBT;
+    c->shell.done(c->shell.context, done);
 }
 
 static inline void event_tell(const struct gateway_core *c, enum gateway_core_event_kind kind,

@@ -113,6 +113,19 @@ static void an_idle_client_reports_long_results_once(void **state) {
     assert_true(w->done_count == 2 && !sent_as(w, ID(3)).kind);
 }
 
+static void a_report_counts_as_no_call(void **state) {
+    struct world *w = start(state, 1);
+    for (uint32_t at = 0; at < 5000; at += 1000)
+        world_piece(w, ID(0), 5000, at, 1000);
+    world_tick(w, SECOND_US);
+    assert_int_equal(sent_as(w, ID(1)).kind, WIRE_TX);
+
+    gateway_core_change_cluster(w->core);
+    assert_int_equal(world_facts(w).submitted, 1);
+    assert_int_equal(world_facts(w).answered, 1);
+    assert_int_equal(world_facts(w).doubt, 0);
+}
+
 static void a_successor_may_be_of_an_earlier_level(void **state) {
     struct world *w = start(state, 0);
     gateway_core_change_cluster(w->core);
@@ -131,6 +144,7 @@ int main(void) {
                                        WORLD_TEST(a_seal_does_not_hide_a_deferral),
                                        WORLD_TEST(a_deferred_id_is_not_final_for_those_who_ask),
                                        WORLD_TEST(an_idle_client_reports_long_results_once),
+                                       WORLD_TEST(a_report_counts_as_no_call),
                                        WORLD_TEST(a_successor_may_be_of_an_earlier_level)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
