@@ -1,12 +1,15 @@
-"""`maroonctl restore` into a new directory reaches the requested point or refuses, whichever operation of the store fails, and it
-replaces no list of omitted writes. The store has two clusters, and each has made a payment after that point."""
+"""`maroonctl restore`, into a new directory or in place, reaches the requested point or refuses, whichever operation of the store
+fails, and it replaces no list of omitted writes. The store has two clusters, and each has made a payment after that point."""
 import datetime
 import errno
+import itertools
 import json
+import re
 import shutil
 
 from lib import cluster as c
-from lib import maroonctl
+from lib import http, maroonctl
+from lib.process import wait_until
 from lib.till import Till, read_list
 
 FILE_FAULTS = c.BUILD / "tests/cluster/cluster-file-faults.so"
@@ -24,12 +27,20 @@ class RestoreFaults(Till):
         till.finish_reconciling()
         till.call("Buy", 2, isOpen=True)
         cls.site.ctl("dump", "now")
-        cls.site.kill()
+        cls.site.save_volumes()
+        shutil.copytree(cls.site.store, cls.site.store.with_suffix(".old"))
         cls.folder = cls.cluster.workdir / "restored"
 
     def setUp(self):
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
+        self.site.roll_back()
+        shutil.rmtree(self.site.store)
+        shutil.copytree(self.site.store.with_suffix(".old"), self.site.store)
+
+    def fault_environment(self, number, error):
+        return {"LD_PRELOAD": str(c.absolute(FILE_FAULTS)), "FILE_FAULTS": str(self.folder / "store"),
+                "STORE_FAULT": f"{number} {error} {self.site.store}"}
 
     def restore_directory(self, *flags, **options):
         shutil.rmtree(self.folder / "data", ignore_errors=True)
@@ -39,8 +50,7 @@ class RestoreFaults(Till):
     def restore_with_fault(self, number, error):
         """Returns the process, the operations that it has tried, and its result."""
         self.setUp()
-        environment = {"LD_PRELOAD": str(c.absolute(FILE_FAULTS)), "FILE_FAULTS": str(self.folder / "store"),
-                       "STORE_FAULT": f"{number} {error} {self.site.store}"}
+        environment = self.fault_environment(number, error)
         done = self.restore_directory("--to-time", self.point, "--out", self.folder / "list", environment=environment, status=None)
         operations = (self.folder / "store.operations").read_text().splitlines()
         if done.returncode:
@@ -65,6 +75,41 @@ class RestoreFaults(Till):
                     else:
                         self.assertEqual(result[0], expected[0], done)
                         self.assertTrue(result == expected or "warning" in done.stderr, done)
+
+    def restore_empty_node_with_fault(self, number):
+        """Returns as restore_with_fault does."""
+        self.setUp()
+        site, log = self.site, self.folder / "store.operations"
+        shutil.rmtree(site.dirs[0])
+        log.write_text("\n" * number)  # the node's start must not reach the fault
+        site.nodes[0].environment.update(self.fault_environment(number, errno.EIO))
+        site.start()
+        wait_until(lambda: b"maroonctl restore" in http.request(site.admins[0], "/readyz").body, 120, "the node waits for a restore")
+
+        log.write_text("")
+        done = maroonctl.run("restore", "--yes", "--to-time", self.point, "--out", self.folder / "list", admin=site.admins, status=None)
+        operations = log.read_text().splitlines()
+        if done.returncode:
+            return done, operations, None
+        writes = read_list(self.folder / "list") if (self.folder / "list").exists() else []
+        return done, operations, (re.search(r"epoch \d+ of the cluster \w+", done.stdout)[0], writes)
+
+    def test_each_failed_operation_in_place_is_reported_or_harmless(self):
+        done, operations, expected = self.restore_empty_node_with_fault(0)
+        self.assertNotIn("warning", done.stdout + done.stderr)
+        self.assertEqual([write["request"]["id"] for write in expected[1]], [1, 2])
+        restored_id = f"{int(self.site.status()['clusterId']):016x}"
+        before_switch = list(itertools.takewhile(lambda name: restored_id not in name, operations))
+        self.assertIn("/", before_switch)
+        for number, name in enumerate(before_switch, 1):
+            with self.subTest(number=number, name=name):
+                done, _, result = self.restore_empty_node_with_fault(number)
+                if result is None:
+                    self.assertIn("nothing was changed", done.stderr)
+                    self.assertEqual(list(self.site.dirs[0].glob("snapshots/snapshot-*")), [])
+                else:
+                    self.assertEqual(result[0], expected[0], done)
+                    self.assertTrue(result == expected or "warning: the omitted writes" in done.stdout, done)
 
     def test_time_after_the_last_dump_is_refused(self):
         now = datetime.datetime.now(datetime.timezone.utc).isoformat()
