@@ -89,6 +89,11 @@ class Stage:
     def deploy_mail(self):
         self.solo.deploy(self.solo.write("mail", MAIL_PROTO.split('options.proto";')[1], MAIL_SOURCE.split("\n", 1)[1]))
 
+    def deploy_namesake(self):
+        """Deploys a second application with the method Mail/Send."""
+        proto, source = MAIL_PROTO.split('options.proto";')[1], MAIL_SOURCE.split("\n", 1)[1]
+        self.solo.deploy(self.solo.write("post", proto, source.replace("mail_letter", "post_letter")))
+
     def kill_node(self):
         self.solo.node.kill()
 

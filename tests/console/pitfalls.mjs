@@ -176,6 +176,9 @@ await step("filters take the names that the screens show", async () => {
   await shot("calls");
   await go("calls?method=Shop/Check");
   await see("No such method");
+  await stage("deploy_namesake");
+  await go("calls?method=Mail/Send");
+  await see(/may mean (mail|post)\.v1\.Mail\/Send or (mail|post)\.v1\.Mail\/Send/);
 });
 
 await step("text in tables and searches", async () => {

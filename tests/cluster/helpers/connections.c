@@ -3,6 +3,7 @@
  *
  *   open SLOT SETTING...                    with maroon/gateway.h; prints ok, or the error
  *   connect SLOT SETTING...                 the same with maroon/client.h
+ *   connect-in-child SLOT SETTING...        the same in a child of fork, which then exits
  *   start-thread SLOT, descriptor SLOT      after connect
  *   deposit SLOT                            ok if it executed. A new thread polls the connection
  *   close SLOT
@@ -20,7 +21,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <maroon/client.h>
 #include <maroon/net.h>
@@ -57,6 +61,21 @@ static const char *open_connection(struct connection *connection, const char *co
 static const char *connect_client(struct connection *connection, const char *const settings[]) {
     return mrn_client_open(settings, &connection->client, connection->error) ? connection->error
                                                                              : OK;
+}
+
+static const char *connect_in_child(struct connection *connection, const char *const settings[]) {
+    char *shared = mmap(NULL, sizeof connection->error, PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    const pid_t child = shared == MAP_FAILED ? -1 : fork();
+    if (child == 0) {
+        snprintf(shared, sizeof connection->error, "%s", connect_client(connection, settings));
+        _exit(0);
+    }
+    if (child < 0 || waitpid(child, NULL, 0) != child)
+        abort();
+    memcpy(connection->error, shared, sizeof connection->error);
+    munmap(shared, sizeof connection->error);
+    return connection->error;
 }
 
 static const char *close_connection(struct connection *connection) {
@@ -197,6 +216,8 @@ static const char *execute(const char *const words[]) {
         return open_connection(&connections[number], words + 2);
     if (strcmp(words[0], "connect") == 0)
         return connect_client(&connections[number], words + 2);
+    if (strcmp(words[0], "connect-in-child") == 0)
+        return connect_in_child(&connections[number], words + 2);
     if (strcmp(words[0], "start-thread") == 0)
         return mrn_client_start_thread(connections[number].client) ? "no thread" : OK;
     if (strcmp(words[0], "descriptor") == 0)

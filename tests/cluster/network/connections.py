@@ -253,6 +253,14 @@ class Connections(SharedCluster):
             program.do("close", 1)
             self.assert_cycles_leak_nothing(program, 1, 40, 1, self.urls, *AF_PACKET)
 
+    def test_child_uses_dpdk_only_if_its_parent_has_not(self):
+        with self.program() as program:
+            program.do("connect-in-child", 0, self.urls, *AF_PACKET)
+            program.do("connect", 0, self.urls, *AF_PACKET)
+            self.assertRegex(program.ask("connect-in-child", 1, self.urls, *AF_PACKET), "DPDK does not survive a fork")
+            program.do("connect-in-child", 1, self.urls)
+            program.do("deposit", 0)
+
     def test_two_programs_share_an_interface(self):
         with self.program() as first, self.program() as second:
             for program in (first, second):

@@ -74,7 +74,7 @@ class RestoreInPlace(Till):
         self.assertIn("released: 3 calls\n", self.site.ctl("task", "release", "--all", "--yes"))
 
     def test_list_is_resolved_despite_long_and_bad_responses(self):
-        site, path, notes = self.site, self.cluster.workdir / "long.jsonl", {30: "", 31: "0123456789" * 300, 32: ""}
+        site, path, notes = self.site, self.cluster.workdir / "long.jsonl", {30: "", 31: "0123456789" * 300, 32: "", 33: ""}
         calls = {order: self.begin("Buy", order, note=note) for order, note in notes.items()}
         moment = self.moment()
         for order in notes:
@@ -84,16 +84,17 @@ class RestoreInPlace(Till):
         writes = read_list(path)
         writes[0]["response"]["receipt"] = "none"
         writes[2]["response"]["fieldOfLaterVersion"] = 1
+        writes[3]["response"] = "IE0="  # receipt 77 in base64, as a response without a schema is listed
         path.write_text("".join(json.dumps(write) + "\n" for write in writes))
 
         site.ctl("task", "resume", "--all", "--yes")
         for order in notes:
             site.call(SERVICE, "Open", {"id": order})
-        wait_until(lambda: len(json.loads(site.ctl("task", "held", "--json"))) == 3, 120, "the payments are held")
+        wait_until(lambda: len(json.loads(site.ctl("task", "held", "--json"))) == 4, 120, "the payments are held")
         said = site.ctl("task", "resolve", path, "--yes", status=1)
-        self.assertIn("resolved: 2; still held: 1", said)
+        self.assertIn("resolved: 3; still held: 1", said)
         self.assertIn(f"line 1: the write of call {calls[30]} ", said)
-        wait_until(lambda: self.receipt(31) and self.receipt(32), 120, "the restored calls have their receipts")
+        wait_until(lambda: self.receipt(31) and self.receipt(32) and self.receipt(33) == 77, 120, "the restored calls have their receipts")
         self.assertEqual(site.call(SERVICE, "Get", {"id": 31}).json()["note"], notes[31])
         site.ctl("task", "resolve", calls[30], "--key", writes[0]["key"], "--response", "{}", "--yes")
         self.finish_reconciling()
