@@ -291,6 +291,9 @@ def truncated_journal(cluster):
     wait_until(is_truncated, 120, "the node truncates its journal")
     assert "`snapshot-bytes`" in site.replay(old, "--since", "1h", status=1)
     assert "set `store-url` on the nodes" in site.replay(old, status=1)
+    command = site.solo.node.command  # another truncation must not take the second step
+    command[command.index("--snapshot-bytes") + 1] = "64M"
+    site.solo.restart()
     site.call("Stock", sku="gin", stock=1)
     site.wait_ended(waiting)
     expect(site.replay(waiting), "earlier * had 1 steps", "step 2", "read stall.Item sku gin", "end ok")
