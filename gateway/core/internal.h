@@ -228,7 +228,8 @@ static inline void report_done(struct gateway_core *c, const struct gateway_core
     if (done->user == &gateway_ranges_filler)
         return;
     c->answered++;
-    c->doubt += done->code == GATEWAY_CORE_DOUBT;
+    /* A method can return the same code, but then the result has an epoch. */
+    c->doubt += done->code == GATEWAY_CORE_DOUBT && done->epoch_seq == 0;
     c->shell.done(c->shell.context, done);
 }
 

@@ -126,6 +126,13 @@ static void a_report_counts_as_no_call(void **state) {
     assert_int_equal(world_facts(w).doubt, 0);
 }
 
+static void a_result_with_the_code_unknown_is_not_in_doubt(void **state) {
+    struct world *w = start(state, 1);
+    world_result(w, ID(0), MRN_CODE_UNKNOWN);
+    assert_int_equal(world_facts(w).answered, 1);
+    assert_int_equal(world_facts(w).doubt, 0);
+}
+
 static void a_successor_may_be_of_an_earlier_level(void **state) {
     struct world *w = start(state, 0);
     gateway_core_change_cluster(w->core);
@@ -145,6 +152,7 @@ int main(void) {
                                        WORLD_TEST(a_deferred_id_is_not_final_for_those_who_ask),
                                        WORLD_TEST(an_idle_client_reports_long_results_once),
                                        WORLD_TEST(a_report_counts_as_no_call),
+                                       WORLD_TEST(a_result_with_the_code_unknown_is_not_in_doubt),
                                        WORLD_TEST(a_successor_may_be_of_an_earlier_level)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
