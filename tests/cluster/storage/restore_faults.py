@@ -103,7 +103,8 @@ class RestoreFaults(Till):
         self.assertIn("/", before_switch)
         for number, name in enumerate(before_switch, 1):
             with self.subTest(number=number, name=name):
-                done, _, result = self.restore_empty_node_with_fault(number)
+                done, tried, result = self.restore_empty_node_with_fault(number)
+                self.assertGreaterEqual(len(tried), number)
                 if result is None:
                     self.assertIn("nothing was changed", done.stderr)
                     self.assertEqual(list(self.site.dirs[0].glob("snapshots/snapshot-*")), [])

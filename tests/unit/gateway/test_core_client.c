@@ -125,6 +125,7 @@ static void only_an_unsent_transaction_can_be_withdrawn(void **state) {
     assert_true(world_last(w, WIRE_TX)->id == ID(1) && world_last(w, WIRE_TX)->body.method == 0);
     world_result(w, ID(1), MRN_CODE_UNIMPLEMENTED);
     assert_int_equal(w->done_count, 0);
+    assert_true(world_facts(w).submitted == 2 && world_facts(w).answered == 1);
 }
 
 static void a_query_has_a_deadline(void **state) {
