@@ -27,7 +27,7 @@ class Result(unittest.TestResult):
 
     def addError(self, test, error):
         if isinstance(error[1], SystemExit):  # a signal
-            self.stop()
+            self.failfast = True  # unlike stop(), this also ends a loop of subtests
         if self.wasSuccessful():
             test.cluster.print_logs(error[1])
         super().addError(test, error)
