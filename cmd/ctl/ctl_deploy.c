@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,6 +21,7 @@
 #include "ctl/ctl_partitions.h"
 #include "ctl/ctl_progress.h"
 #include "proto/levels.h"
+#include "proto/minmax.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 #include "schema/changes/plan.h"
@@ -564,8 +564,8 @@ static uint32_t target_level(const struct ctl_options *options) {
     uint64_t level = 0;
     ctl_list(options, &listed);
     for (int i = 0; i < listed.count; i++)
-        level = MAX(level, MAX(ctl_number(listed.nodes[i], "level"),
-                               ctl_number(listed.nodes[i], "targetLevel")));
+        level = max_of(level, max_of(ctl_number(listed.nodes[i], "level"),
+                                     ctl_number(listed.nodes[i], "targetLevel")));
     ctl_list_free(&listed);
     return (uint32_t)level;
 }

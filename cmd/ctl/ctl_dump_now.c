@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -12,6 +11,7 @@
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
+#include "proto/minmax.h"
 
 #define POLL_US 200000
 #define ASK_AGAIN_MS 3000
@@ -122,8 +122,8 @@ static int wait_for_dump(struct watch *w) {
 
 /* commitSeq is refreshed periodically, so it may lack a write that was just acknowledged. */
 static void raise_target(struct watch *w, const json_t *status) {
-    w->target_seq = MAX(w->target_seq, ctl_number(status, "commitSeq"));
-    w->target_seq = MAX(w->target_seq, ctl_number(status, "executingSeq"));
+    w->target_seq = max_of(w->target_seq, ctl_number(status, "commitSeq"));
+    w->target_seq = max_of(w->target_seq, ctl_number(status, "executingSeq"));
 }
 
 int ctl_dump_now(const struct ctl_options *options) {

@@ -3,6 +3,7 @@
 
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_help.h"
+#include "proto/minmax.h"
 
 #define NAME_BYTES 64
 #define TOO_FAR 3 /* with this many edits, a word is not a misspelling */
@@ -40,10 +41,6 @@ const char *ctl_command_flag_text(const struct ctl_command *command, const struc
 
 /* ---- suggestions ---- */
 
-static unsigned smaller(unsigned a, unsigned b) {
-    return a < b ? a : b;
-}
-
 /* Edit distance, in which swapping two adjacent letters is one edit. At most TOO_FAR. */
 static unsigned distance(const char *typed, const char *known) {
     unsigned edits[NAME_BYTES][NAME_BYTES] = {{0}};
@@ -56,13 +53,13 @@ static unsigned distance(const char *typed, const char *known) {
                 edits[i][j] = (unsigned)(i + j);
                 continue;
             }
-            edits[i][j] = smaller(edits[i - 1][j - 1] + (typed[i - 1] != known[j - 1]),
-                                  smaller(edits[i - 1][j], edits[i][j - 1]) + 1);
+            edits[i][j] = min_of(edits[i - 1][j - 1] + (typed[i - 1] != known[j - 1]),
+                                 min_of(edits[i - 1][j], edits[i][j - 1]) + 1);
             if (i > 1 && j > 1 && typed[i - 1] == known[j - 2] && typed[i - 2] == known[j - 1])
-                edits[i][j] = smaller(edits[i][j], edits[i - 2][j - 2] + 1);
+                edits[i][j] = min_of(edits[i][j], edits[i - 2][j - 2] + 1);
         }
     bool mostly_kept = 2 * (size_t)edits[rows][columns] <= columns;
-    return mostly_kept ? smaller(edits[rows][columns], TOO_FAR) : TOO_FAR;
+    return mostly_kept ? min_of(edits[rows][columns], TOO_FAR) : TOO_FAR;
 }
 
 const char *ctl_flag_nearest(const char *word) {
@@ -74,7 +71,7 @@ const char *ctl_flag_nearest(const char *word) {
     for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++) {
         unsigned edits = distance(name, flag->name + 2);
         nearest = edits < best ? flag->name : nearest;
-        best = smaller(edits, best);
+        best = min_of(edits, best);
     }
     return nearest;
 }
@@ -91,7 +88,7 @@ static unsigned distance_to(const struct ctl_command *command, const char *const
     if (!space)
         return distance(words[0], command->name);
     snprintf(both, sizeof both, "%.63s %.63s", words[0], word_count > 1 ? words[1] : "");
-    return smaller(distance(both, command->name), distance(words[0], space + 1));
+    return min_of(distance(both, command->name), distance(words[0], space + 1));
 }
 
 static void suggest(const char *const *words, uint32_t word_count) {
@@ -101,7 +98,7 @@ static void suggest(const char *const *words, uint32_t word_count) {
         unsigned edits = distance_to(command, words, word_count);
         if (edits < best)
             snprintf(nearest, sizeof nearest, "%s", command->name);
-        best = smaller(edits, best);
+        best = min_of(edits, best);
     }
     for (const struct ctl_command *command = ctl_commands; command->name; command++) {
         snprintf(family, sizeof family, "%.*s", (int)strcspn(command->name, " "), command->name);

@@ -4,7 +4,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/text.h"
@@ -16,6 +15,7 @@
 #include "ctl/ctl_task_resolve.h"
 #include "maroon/error.h"
 #include "proto/levels.h"
+#include "proto/minmax.h"
 #include "proto/parts.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
@@ -749,7 +749,7 @@ static bool send_response(const struct ctl_options *options, uint64_t id, const 
                        .checksum = parts_checksum(response.bytes, response.length_bytes)}};
     bool is_sent = true;
     for (size_t at = 0; is_sent && at < response.length_bytes; at += sizeof part.bytes) {
-        const size_t length_bytes = MIN(sizeof part.bytes, response.length_bytes - at);
+        const size_t length_bytes = min_of(sizeof part.bytes, response.length_bytes - at);
         part.head.offset_bytes = (uint32_t)at;
         memcpy(part.bytes, response.bytes + at, length_bytes);
         ctl_progress("Sending the response", at, response.length_bytes, "bytes");

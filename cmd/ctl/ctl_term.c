@@ -9,25 +9,22 @@
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_member.h"
+#include "proto/minmax.h"
 
 #define TRIES 50
 #define RUNBOOK "docs/how-to/runbooks.md#etcd-came-back-empty"
-
-static uint64_t greater(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
 
 static uint64_t greatest_seen(json_t *statuses[CTL_NODES_MAX]) {
     uint64_t most = 0;
     for (int i = 0; i < CTL_NODES_MAX; i++) {
         size_t place;
         const json_t *peer;
-        most = greater(most, ctl_number(statuses[i], "term"));
-        most = greater(most, ctl_number(statuses[i], "termFloor"));
-        most = greater(most, ctl_number(statuses[i], "termCeiling"));
-        most = greater(most, ctl_number(statuses[i], "incarnation"));
+        most = max_of(most, ctl_number(statuses[i], "term"));
+        most = max_of(most, ctl_number(statuses[i], "termFloor"));
+        most = max_of(most, ctl_number(statuses[i], "termCeiling"));
+        most = max_of(most, ctl_number(statuses[i], "incarnation"));
         json_array_foreach(json_object_get(statuses[i], "peers"), place, peer) most =
-            greater(most, ctl_number(peer, "incarnation"));
+            max_of(most, ctl_number(peer, "incarnation"));
     }
     return most;
 }

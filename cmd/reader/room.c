@@ -1,11 +1,11 @@
 #include "reader/room.h"
 
 #include <inttypes.h>
-#include <sys/param.h>
 #include <sys/statvfs.h>
 
 #include "config/config.h"
 #include "hugepages/preflight/groups.h"
+#include "proto/minmax.h"
 #include "reader/reader_private.h"
 
 static uint64_t proc_bytes(const char *file, const char *field, uint64_t otherwise_kib) {
@@ -32,7 +32,8 @@ void room_alarms(const struct reader *reader, struct alarms *alarms) {
     struct groups groups;
     struct statvfs disk;
     groups_read(&(struct system){""}, &groups);
-    if (raise_if_low(alarms, "memory", resident_bytes, MIN(available_bytes, groups.memory_bytes)) ||
+    if (raise_if_low(alarms, "memory", resident_bytes,
+                     min_of(available_bytes, groups.memory_bytes)) ||
         statvfs(reader->config->data_dir, &disk) != 0)
         return;
 

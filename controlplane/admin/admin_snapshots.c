@@ -5,13 +5,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/decimal.h"
 #include "common/log.h"
 #include "controlplane/loss.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 #include "runtime/snapshot/cursor.h"
 #include "runtime/state/key_file.h"
 
@@ -135,7 +135,7 @@ struct key_download {
 /* The receiver checks each block, so a damaged or truncated file is still of use to it. */
 static ssize_t read_key_file(void *context, uint64_t offset, char *buffer, size_t max_bytes) {
     const struct key_download *download = context;
-    const size_t count = MIN(max_bytes, download->length_bytes - offset);
+    const size_t count = min_of(max_bytes, download->length_bytes - offset);
     (void)key_file_read_unchecked(download->fd, offset, buffer, count);
     download->admin->idle_runs = 0;
     return (ssize_t)count;

@@ -1,7 +1,6 @@
 #include "controlplane/admin/admin_usage.h"
 
 #include <inttypes.h>
-#include <sys/param.h>
 #include <sys/statvfs.h>
 
 #include "common/clock.h"
@@ -9,6 +8,7 @@
 #include "common/metrics.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/arbiter/budget.h"
+#include "proto/minmax.h"
 #include "runtime/state/key_files.h"
 
 #define ALARM_PERCENT 80
@@ -72,7 +72,7 @@ uint64_t admin_usage_memory_bytes(const struct admin_setup *setup) {
 /* Expired files have spare room twice: while a snapshot needs them, and afterwards (key_files.h). */
 static uint64_t key_files_most_bytes(const struct mailbox_status *status, uint64_t key_bytes) {
     return level_has(status->level, FEATURE_KEY_FILES)
-               ? key_bytes + 2 * MAX(key_bytes / 8, KEY_FILES_SPARE_BYTES)
+               ? key_bytes + 2 * max_of(key_bytes / 8, KEY_FILES_SPARE_BYTES)
                : 0;
 }
 

@@ -1,6 +1,5 @@
 #include "controlplane/arbiter/budget.h"
-
-#include <sys/param.h>
+#include "proto/minmax.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define SYSTEM_BYTES (1024 * MIB) /* left to the kernel and other processes */
@@ -80,18 +79,19 @@ bool budget_auto(const struct arbiter_member *members, uint32_t unregistered_cou
 
     const uint64_t usable_bytes = minus(node_bytes, SYSTEM_BYTES);
     state_bytes = state_bytes ? state_bytes : within_bounds(usable_bytes / 100 * STATE_PERCENT);
-    const uint64_t index_bytes = MIN(usable_bytes / 100 * KEY_INDEX_PERCENT,
-                                     minus(usable_bytes, state_memory_bytes(state_bytes)));
-    const uint64_t key_count = MIN(index_bytes * 10 / WIRE_KEY_INDEX_TENTHS,
-                                   wire_setting_of_number(WIRE_SETTING_idempotency_keys)->greatest);
+    const uint64_t index_bytes = min_of(usable_bytes / 100 * KEY_INDEX_PERCENT,
+                                        minus(usable_bytes, state_memory_bytes(state_bytes)));
+    const uint64_t key_count =
+        min_of(index_bytes * 10 / WIRE_KEY_INDEX_TENTHS,
+               wire_setting_of_number(WIRE_SETTING_idempotency_keys)->greatest);
 
     /* A disk that is too small for a full state still gets what keys would have in memory. */
     const uint64_t spare_bytes = minus(disk_bytes, JOURNAL_BYTES + state_bytes / 2 * 5);
-    const uint64_t least_bytes = MIN(budget_of_memory(node_bytes) / 2, disk_bytes / 4);
+    const uint64_t least_bytes = min_of(budget_of_memory(node_bytes) / 2, disk_bytes / 4);
     *ret_limits = (struct budget_limits){
         .state_bytes = state_bytes,
-        .key_bytes = within_bounds(MAX(spare_bytes / 2, least_bytes)),
-        .key_count = MAX(key_count, KEYS_MIN) - (key_count == WIRE_KEYS_UNCAPPED)};
+        .key_bytes = within_bounds(max_of(spare_bytes / 2, least_bytes)),
+        .key_count = max_of(key_count, KEYS_MIN) - (key_count == WIRE_KEYS_UNCAPPED)};
     return true;
 }
 

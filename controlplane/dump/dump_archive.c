@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/clock.h"
 #include "controlplane/dump/dump_check.h"
@@ -11,6 +10,7 @@
 #include "controlplane/dump/dump_history.h"
 #include "controlplane/dump/dump_keys.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 #define DAY_MS (UINT64_C(86400) * 1000)
 #define KEY_CHECK_BYTES (UINT64_C(4) << 20) /* that a dump reads back on average */
@@ -67,7 +67,7 @@ static int check_base(struct dump_writer *writer, const struct dump_pointer *poi
     int error = dump_store_head(writer->store, path, ret_modified_ms);
     if (error)
         return as_damage(store_failed(writer, error, text));
-    if (strcmp(base->path, path) != 0 || number % MAX(base->chunk_count, 1) == 0) {
+    if (strcmp(base->path, path) != 0 || number % max_of(base->chunk_count, 1) == 0) {
         dump_manifest_free(base);
         error = get_manifest(writer, pointer, path, base, text);
     }
@@ -174,7 +174,7 @@ static const char *reason_for_base(struct dump_writer *writer, const struct dump
     for (uint32_t i = 0; i < base->chunk_count; i++)
         base_bytes += base->chunks[i].chunk_bytes;
 
-    if (pointer->log_bytes > MAX(base_bytes, LOG_BYTES_MIN))
+    if (pointer->log_bytes > max_of(base_bytes, LOG_BYTES_MIN))
         return "log_size";
     const bool is_old = clock_read_us(CLOCK_REALTIME) / 1000 >= base->wall_us / 1000 + DAY_MS ||
                         is_old_in_store(writer, base_ms, pointer->manifest);
@@ -192,7 +192,7 @@ static int link_log(struct dump_upload *upload, struct dump_outcome *outcome) {
     const uint64_t after_seq = is_first ? writer->begin_seq : pointer->seq;
     const struct wire_hash *after_hash = is_first ? &writer->genesis_hash : &pointer->epoch_hash;
     manifest->number = pointer->number + 1;
-    manifest->previous_seq = MIN(after_seq, manifest->head.seq);
+    manifest->previous_seq = min_of(after_seq, manifest->head.seq);
     if (after_seq > manifest->head.seq)
         return 0;
 

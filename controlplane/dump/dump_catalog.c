@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 #define READ_BATCH 64
 
@@ -24,7 +24,7 @@ static void add_entry(void *context, const struct object_store_entry *entry) {
     listed.modified_ms = entry->modified_ms;
 
     if (listing->count == listing->capacity) {
-        const uint32_t capacity = MAX(2 * listing->capacity, 64);
+        const uint32_t capacity = max_of(2 * listing->capacity, 64);
         struct dump_listed *grown = realloc(listing->list, capacity * sizeof *grown);
         listing->has_no_memory |= !grown;
         if (!grown)
@@ -77,7 +77,7 @@ uint32_t dump_catalog_end(const struct dump_listed *list, uint32_t count, uint32
 static uint64_t last_number(const struct dump_listed *list, uint32_t count) {
     uint64_t number = 0;
     for (uint32_t i = 0; i < count; i++)
-        number = MAX(number, list[i].number);
+        number = max_of(number, list[i].number);
     return number;
 }
 
@@ -226,6 +226,7 @@ int dump_catalog_read(struct dump_store *store, const struct dump_key *key,
                       void *context, char *text) {
     int error = 0;
     for (uint32_t at = 0; !error && at < count; at += READ_BATCH)
-        error = read_batch(store, key, list + at, MIN(count - at, READ_BATCH), each, context, text);
+        error =
+            read_batch(store, key, list + at, min_of(count - at, READ_BATCH), each, context, text);
     return error;
 }

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 struct object {
     char path[DUMP_NAME_MAX];
@@ -124,15 +124,15 @@ static int remove_bases(struct expiry *expiry, const struct dump_listed *dumps, 
     uint64_t now_ms = 0; /* by the store's clock */
     int error = list(expiry, "bases", dumps[0].cluster_id, &objects, &object_count);
     for (uint32_t i = 0; i < count; i++)
-        now_ms = MAX(now_ms, dumps[i].modified_ms);
+        now_ms = max_of(now_ms, dumps[i].modified_ms);
     for (size_t i = 0; i < object_count; i++)
-        now_ms = MAX(now_ms, objects[i].modified_ms);
+        now_ms = max_of(now_ms, objects[i].modified_ms);
 
     for (size_t at = 0, end = 0; !error && at < object_count; at = end) {
         const uint64_t id = base_id_of(expiry, &objects[at]);
         uint64_t modified_ms = 0;
         for (; end < object_count && base_id_of(expiry, &objects[end]) == id; end++)
-            modified_ms = MAX(modified_ms, objects[end].modified_ms);
+            modified_ms = max_of(modified_ms, objects[end].modified_ms);
         uint32_t owner = 0;
         while (owner < count && dumps[owner].base_id != id)
             owner++;
@@ -161,9 +161,9 @@ static int remove_key_files(struct expiry *expiry, const struct dump_listed *kep
     size_t object_count;
     uint64_t first_day = UINT64_MAX, now_ms = 0; /* by the store's clock */
     for (uint32_t i = 0; i < count; i++) {
-        now_ms = MAX(now_ms, kept[i].modified_ms);
+        now_ms = max_of(now_ms, kept[i].modified_ms);
         if (kept[i].base_id)
-            first_day = MIN(first_day, dump_day_of(kept[i].base_id));
+            first_day = min_of(first_day, dump_day_of(kept[i].base_id));
     }
     if (first_day == UINT64_MAX)
         return 0;
@@ -171,7 +171,7 @@ static int remove_key_files(struct expiry *expiry, const struct dump_listed *kep
     int error = list(expiry, "keys", kept[0].cluster_id, &objects, &object_count);
     for (size_t i = 0; i < object_count; i++)
         if (objects[i].modified_ms + grace_s * 1000 > now_ms)
-            first_day = MIN(first_day, day_of(expiry, &objects[i]));
+            first_day = min_of(first_day, day_of(expiry, &objects[i]));
     for (size_t i = 0; !error && i < object_count; i++)
         if (day_of(expiry, &objects[i]) < first_day)
             error = remove_object(expiry, &objects[i]);

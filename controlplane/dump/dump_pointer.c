@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/decimal.h"
 #include "controlplane/dump/dump_catalog.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 #define PUT_TRIES 3
 
@@ -127,7 +127,7 @@ static int derive(struct dump_writer *writer, struct dump_pointer *pointer, char
         return error;
 
     for (uint32_t i = 0; i < count; i++)
-        pointer->number = MAX(pointer->number, list[i].number);
+        pointer->number = max_of(pointer->number, list[i].number);
     for (uint32_t i = count; !error && !*pointer->manifest && i-- > 0;) {
         const bool is_last = i + 1 == count || list[i + 1].cluster_id != list[i].cluster_id;
         if (is_last || list[i].cluster_id == writer->cluster_id)
@@ -188,7 +188,7 @@ static bool merge(struct dump_pointer *stored, const struct dump_pointer *own) {
         memcpy(stored->base, own->base, sizeof own->base);
         stored->log_bytes = own->log_bytes;
     }
-    stored->number = MAX(stored->number, own->number);
+    stored->number = max_of(stored->number, own->number);
     return true;
 }
 

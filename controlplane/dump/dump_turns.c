@@ -1,9 +1,8 @@
 #include "controlplane/dump/dump_turns.h"
 
-#include <sys/param.h>
-
 #include "controlplane/dump/dump_turns_legacy.h"
 #include "proto/levels.h"
+#include "proto/minmax.h"
 
 #define TICK_MS 500
 #define SECOND_NS UINT64_C(1000000000)
@@ -55,10 +54,10 @@ static uint64_t wanted_since_ns(const struct dump_turns *turns, const struct dum
                                 const struct mailbox_facts *facts) {
     if (turns
             ->fresh_ns) /* After a rest all have waited long: it is the first transaction since that counts. */
-        return MAX(status->latest_change_ns, turns->fresh_ns);
+        return max_of(status->latest_change_ns, turns->fresh_ns);
     const bool is_idle = turns->archives && facts->exec_seq == status->latest_seq &&
                          facts->leader != MAILBOX_NODE_NONE;
-    return is_idle ? MAX(status->latest_write_ns, 1) : 0;
+    return is_idle ? max_of(status->latest_write_ns, 1) : 0;
 }
 
 static bool is_due(const struct dump_turns *turns, const struct dumper_status *status,

@@ -16,6 +16,7 @@
 #include "controlplane/loss.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 #define MARK "restore.unfinished"
 #define PATH_BYTES 600
@@ -27,17 +28,13 @@ static int wrong(char *text, int error, const char *path, const char *what) {
 
 /* ---- plan ---- */
 
-static uint64_t greater(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static void plan_continuation(const struct restore_look *look, const struct restore_state *state,
                               struct restore_plan *plan) {
     uint64_t newest_term = 0;
     for (uint32_t i = 0; i < state->history.manifest_count; i++)
-        newest_term = greater(newest_term, state->history.manifests[i].head.term);
+        newest_term = max_of(newest_term, state->history.manifests[i].head.term);
     plan->term_base =
-        greater(greater(look->term_base, look->latest_term), greater(newest_term, state->term));
+        max_of(max_of(look->term_base, look->latest_term), max_of(newest_term, state->term));
     plan->genesis.restored = (struct arbiter_restored){.seq = state->seq,
                                                        .term = state->term,
                                                        .cluster_id = state->any->cluster_id,
@@ -114,8 +111,7 @@ void restore_cluster_plan_in_place(const struct control_config *config,
                                                           : nodes[i].incarnation;
         plan->registered[i] = nodes[i].mod_revision;
     }
-    genesis->protocol_version =
-        (uint32_t)greater(genesis->protocol_version, runtime_level(state->runtime));
+    genesis->protocol_version = max_of(genesis->protocol_version, runtime_level(state->runtime));
     plan_identity(plan);
 }
 

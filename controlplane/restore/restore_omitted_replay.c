@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include "controlplane/restore/restore_omitted_job.h"
 #include "controlplane/restore/restore_writes.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 struct replay {
     struct omitted_job *job;
@@ -46,7 +46,7 @@ static void end_epoch(void *context, uint64_t seq) {
     replay->job->executing.seq = 0;
     replay->job->done_epochs++;
     replay->job->omissions.epoch_count += seq > replay->counted_seq;
-    replay->counted_seq = MAX(replay->counted_seq, seq);
+    replay->counted_seq = max_of(replay->counted_seq, seq);
     note_position(replay, seq);
 }
 

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 #include "proto/retired.h"
 #include "runtime/exec/import.h"
 
@@ -16,16 +17,12 @@
 #define RECORD_FIELD "firstRange"
 #define RECORD_MAX_BYTES 256
 
-static uint64_t greater(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static void note_range(void *next, const struct runtime_range_facts *range) {
     *(uint64_t *)next = retired_above(*(uint64_t *)next, range->range);
 }
 
 static uint64_t next_range_of(const struct runtime *runtime) {
-    uint64_t next = greater(runtime_ranges_over(runtime), runtime_import_ranges(runtime));
+    uint64_t next = max_of(runtime_ranges_over(runtime), runtime_import_ranges(runtime));
     runtime_ranges(runtime, note_range, &next);
     return next;
 }
@@ -33,7 +30,7 @@ static uint64_t next_range_of(const struct runtime *runtime) {
 static uint64_t minutes_since(struct runtime *runtime) {
     struct runtime_facts facts;
     runtime_facts(runtime, &facts);
-    return (greater(clock_read_us(CLOCK_REALTIME), facts.logical_time_us) - facts.logical_time_us) /
+    return (max_of(clock_read_us(CLOCK_REALTIME), facts.logical_time_us) - facts.logical_time_us) /
            MINUTE_US;
 }
 
@@ -65,8 +62,8 @@ bool restore_ranges_reserve(const struct restore_look *look, struct runtime *run
     const bool is_open = has_store && !dump_store_open(&records, store, NULL);
     const bool is_readable = is_open && read_record(&records, &recorded);
 
-    const uint64_t known = greater(greater(next_range_of(runtime), recorded),
-                                   greater(look->next_range, look->genesis.restored.first_range));
+    const uint64_t known = max_of(max_of(next_range_of(runtime), recorded),
+                                  max_of(look->next_range, look->genesis.restored.first_range));
     plan->genesis.restored.first_range = known + MARGIN_RANGES + minutes_since(runtime);
     if (!has_store)
         return true;

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "controlplane/dump/dump_time.h"
 #include "controlplane/restore/restore_directory.h"
 #include "maroon/error.h"
+#include "proto/minmax.h"
 
 #define WARNING_BYTES (DUMP_TEXT_BYTES + 160)
 
@@ -154,7 +154,7 @@ static int stop_before_damage(const struct restore_reach *reach, struct restore_
 static int replay_store(struct restore_reach *reach, struct restore_state *state,
                         const char *prefix, char *text) {
     char warning[WARNING_BYTES];
-    for (uint64_t to = MIN(reach->to_seq, reach->end_seq);;) {
+    for (uint64_t to = min_of(reach->to_seq, reach->end_seq);;) {
         const uint64_t base = state->base ? state->base->head.seq : 0;
         snprintf(reach->file, sizeof reach->file, "%.500s.dump-%016" PRIx64, prefix, base);
         reach->replay_starts(reach->hooks.context,

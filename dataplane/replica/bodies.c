@@ -1,6 +1,7 @@
 #include "dataplane/replica/internal.h"
 
 #include "common/poison.h"
+#include "proto/minmax.h"
 
 /* ---- chunks: open addressing as in ranges.c ---- */
 
@@ -138,7 +139,7 @@ static void slot_free(struct replica *r, uint32_t slot) {
 
 /* Of `count` offsets from this one on, so many are in its chunk. */
 static uint32_t in_chunk(uint32_t offset, uint32_t count) {
-    return min_u32(count, CHUNK_BODIES - (offset & (CHUNK_BODIES - 1)));
+    return min_of(count, CHUNK_BODIES - (offset & (CHUNK_BODIES - 1)));
 }
 
 static void chunk_free(struct replica *r, struct range *g, struct chunk *c, uint32_t i,
@@ -246,7 +247,7 @@ static void advance_over(struct range *g, uint16_t parts_following) {
 void replica_range_advance(struct replica *r, struct range *g) {
     uint32_t before = g->received, end = g->highest;
     if (g->purging) /* what is above is another's and on its way out */
-        end = min_u32(end, g->purge_from);
+        end = min_of(end, g->purge_from);
     while (g->received < end) {
         struct chunk *c = chunk_find(r, g, g->received);
         uint32_t i = g->received & (CHUNK_BODIES - 1);
@@ -402,8 +403,8 @@ static inline bool bodies_put(struct replica *r, struct range *g, struct chunk *
     r->slots_used += count;
     assert(r->slots_used <= r->config.body_slots); /* I13 */
     r->counts.stored += count;
-    r->counts.changed += offset < g->named ? min_u32(count, g->named - offset) : 0;
-    g->highest = max_u32(g->highest, offset + count);
+    r->counts.changed += offset < g->named ? min_of(count, g->named - offset) : 0;
+    g->highest = max_of(g->highest, offset + count);
     for (uint32_t i = 0; r->config.durable && i < count; i++) {
         struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_BODY);
         a->id = b[i].id;
@@ -424,8 +425,8 @@ static void run_begin(struct replica *r, const struct range *g, const struct chu
         g->purging || g->behind)
         return;
     assert(next <= window_end && r->slots_used <= room);
-    uint32_t left = (uint32_t)min_u64(window_end - next, room - r->slots_used);
-    r->run.left = min_u32(left, -next & (CHUNK_BODIES - 1));
+    uint32_t left = (uint32_t)min_of(window_end - next, room - r->slots_used);
+    r->run.left = min_of(left, -next & (CHUNK_BODIES - 1));
     r->run.id = b->id + 1;
     r->run.owner = b->owner;
     r->run.gateway = b->gateway;
@@ -436,7 +437,7 @@ static void run_begin(struct replica *r, const struct range *g, const struct chu
 /* Those with which the bodies begin, as far as they go on with the run. Returns their number. */
 static uint32_t run_takes(struct replica *r, const struct replica_event_body *b, uint32_t count) {
     uint32_t taken = 0;
-    count = min_u32(count, r->run.left);
+    count = min_of(count, r->run.left);
     while (taken < count && b[taken].id == r->run.id + taken && b[taken].owner == r->run.owner &&
            b[taken].gateway == r->run.gateway && b[taken].peer == REPLICA_NODE_NONE &&
            b[taken].parts_following < r->config.epoch_cap)

@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 static const char *check_positions(const struct replica *r) {
     if (r->exec_seq > r->delivered_seq || r->delivered_seq > r->commit_seq ||
@@ -49,7 +50,7 @@ static const char *check_log(struct replica *r) {
         if (!controls_follow(e))
             return "I7 OPEN of what is not open, SEAL of what is";
         previous = wire_hash_blake2b(e->bytes, e->length_bytes);
-        if (seq > r->held_seq || seq <= max_u64(r->exec_seq, r->base_seq + 1))
+        if (seq > r->held_seq || seq <= max_of(r->exec_seq, r->base_seq + 1))
             continue;
         struct wire_digest sum = {0, 0};
         const struct wire_interval *intervals = wire_epoch_intervals(e->bytes);
@@ -76,7 +77,7 @@ static const char *check_ranges(const struct replica *r) {
             return "I3 released <= executed <= committed <= logged";
         if (g->executed > g->received)
             return "I3 executed <= received";
-        if (g->complete > g->received || g->received > max_u32(g->highest, g->logged))
+        if (g->complete > g->received || g->received > max_of(g->highest, g->logged))
             return "I3 complete <= received";
     }
     if (used_places != r->ranges_used)

@@ -4,6 +4,7 @@
  * A wall clock is kept as its offset from our monotonic clock, modulo 2^64, so that a sample stays valid
  * as time passes. The samples are evaluated on a timer, not for each epoch. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 #define JUMP_MIN_US 1000000u /* a smaller difference is slewed away */
@@ -91,7 +92,7 @@ static uint64_t jump_us(const struct replica *r, const struct clock *c) {
     if (c->lag_us < JUMP_MIN_US || keys)
         return 0;
     uint64_t lag_us = behind_us(r, c->time_us);
-    return lag_us < JUMP_MIN_US || needs_operator(r, lag_us) ? 0 : min_u64(c->lag_us, lag_us);
+    return lag_us < JUMP_MIN_US || needs_operator(r, lag_us) ? 0 : min_of(c->lag_us, lag_us);
 }
 
 /* What is not executed yet may hold keys. */
@@ -117,12 +118,12 @@ bool replica_clock_holds_work(const struct replica *r) {
 static void slew(const struct replica *r, struct clock *c, uint64_t most_us) {
     uint64_t lag_us = behind_us(r, c->time_us), lead_us = ahead_us(r, c->time_us);
     if (MUTANT(clock_own_hurries) && r->wall_us > c->time_us)
-        lag_us = min_u64(r->wall_us - c->time_us, JUMP_MAX_US), lead_us = 0;
+        lag_us = min_of(r->wall_us - c->time_us, JUMP_MAX_US), lead_us = 0;
     if (MUTANT(clock_own_slows) && r->wall_us < c->time_us)
         lead_us = c->time_us - r->wall_us, lag_us = 0;
-    uint64_t gained_us = needs_operator(r, lag_us) ? 0 : min_u64(most_us, lag_us);
-    c->time_us += gained_us - min_u64(most_us, lead_us);
-    c->lag_us -= min_u64(gained_us, c->lag_us);
+    uint64_t gained_us = needs_operator(r, lag_us) ? 0 : min_of(most_us, lag_us);
+    c->time_us += gained_us - min_of(most_us, lead_us);
+    c->lag_us -= min_of(gained_us, c->lag_us);
 }
 
 static void advance(const struct replica *r, struct clock *c, uint64_t elapsed_us) {
@@ -163,7 +164,7 @@ static uint64_t read_clock(const struct replica *r, struct clock *c) {
     c->lag_us -= jump;
     if (c->unsettled_ns && r->walls.known && possible_lag_us(r, c->time_us) < JUMP_MIN_US)
         c->unsettled_ns = 0;
-    return max_u64(replica_log_time(r, r->last_seq) + 1, c->time_us);
+    return max_of(replica_log_time(r, r->last_seq) + 1, c->time_us);
 }
 
 uint64_t replica_clock_read(struct replica *r) {
@@ -182,7 +183,7 @@ uint64_t replica_clock_command(struct replica *r, uint16_t kind) {
     find_majority(r);
     bool rewinds = kind == WIRE_ORDER_REWIND || MUTANT(clock_rewinds_unasked);
     if (rewinds && MUTANT(clock_rewinds_to_own))
-        time_us = min_u64(time_us, r->wall_us);
+        time_us = min_of(time_us, r->wall_us);
     if (rewinds && ahead_us(r, time_us) >= JUMP_MIN_US)
         time_us -= ahead_us(r, time_us);
     if (kind == WIRE_ORDER_CONFIRM_JUMP && !MUTANT(clock_confirmation_ignored))
@@ -254,7 +255,7 @@ static void lead_tick(struct replica *r, struct time_facts *facts) {
     if (lasted && !MUTANT(clock_lag_kept))
         r->clock.lag_us += lag_us - clock.lag_us;
     else if (r->walls.known && lag_us < clock.lag_us) /* the clocks were corrected */
-        r->clock.lag_us -= min_u64(r->clock.lag_us, clock.lag_us - lag_us);
+        r->clock.lag_us -= min_of(r->clock.lag_us, clock.lag_us - lag_us);
     facts->logical_offset_us = offset_us(r, clock.time_us);
     facts->wrong = stays_wrong(r, facts->logical_offset_us, &r->walls.logical_wrong_ns);
     facts->jump_waits = needs_operator(r, lag_us);

@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* How long a silence means that no leader is there, and how long each node in the ring has its turn
  * (protocol.md §6). Both decide only when somebody tries: who leads is decided by etcd and
@@ -16,12 +17,12 @@
 #define STRAIN_DRAIN 5 /* the strain falls by 1 ns in so many */
 
 static uint64_t strain_ns(const struct replica *r) {
-    return (max_u64(r->timeout.strained_until_ns, r->now_ns) - r->now_ns) / STRAIN_DRAIN;
+    return (max_of(r->timeout.strained_until_ns, r->now_ns) - r->now_ns) / STRAIN_DRAIN;
 }
 
 static void strain_add(struct replica *r, uint64_t pause_ns) {
-    const uint64_t added_ns = min_u64(STRAIN_PER_PAUSE * pause_ns, r->timeout.election_ns);
-    const uint64_t total_ns = min_u64(strain_ns(r) + added_ns, r->config.timeout_max_ns);
+    const uint64_t added_ns = min_of(STRAIN_PER_PAUSE * pause_ns, r->timeout.election_ns);
+    const uint64_t total_ns = min_of(strain_ns(r) + added_ns, r->config.timeout_max_ns);
     r->timeout.strained_until_ns = r->now_ns + STRAIN_DRAIN * total_ns;
 }
 
@@ -32,8 +33,8 @@ void replica_timeout_pass(struct replica *r) {
     r->due_ns = 0;
     if (late < r->config.heartbeat_interval_ns / LATE_LEAST)
         return;
-    r->leader_heard_ns = min_u64(r->now_ns, r->leader_heard_ns + late);
-    r->election.able_ns = min_u64(r->now_ns, r->election.able_ns + late);
+    r->leader_heard_ns = min_of(r->now_ns, r->leader_heard_ns + late);
+    r->election.able_ns = min_of(r->now_ns, r->election.able_ns + late);
     r->silence.paused_ns += late;
     r->timeout.late_ns += late;
     r->timeout.late_at_ns = r->now_ns;
@@ -41,18 +42,18 @@ void replica_timeout_pass(struct replica *r) {
     if (late >= r->timeout.election_ns / 2)
         r->timeout.stood_ns = r->now_ns;
     for (uint32_t i = 0; i < peers_count(r); i++)
-        r->peers[i].answered_ns = min_u64(r->now_ns, r->peers[i].answered_ns + late);
+        r->peers[i].answered_ns = min_of(r->now_ns, r->peers[i].answered_ns + late);
 }
 
 /* It ends: until when the next one was promised. */
 void replica_timeout_pass_end(struct replica *r) {
     uint64_t due_ns = r->config.pass_interval_ns ? r->now_ns + r->config.pass_interval_ns
                                                  : replica_next_deadline_ns(r);
-    r->due_ns = max_u64(r->now_ns, due_ns); /* overdue: at once, and no pause of ours until now */
+    r->due_ns = max_of(r->now_ns, due_ns); /* overdue: at once, and no pause of ours until now */
 }
 
 void replica_sleeps(struct replica *r, uint64_t until_ns) {
-    r->due_ns = max_u64(r->due_ns, until_ns);
+    r->due_ns = max_of(r->due_ns, until_ns);
 }
 
 /* ---- the leader's gaps ---- */
@@ -119,21 +120,21 @@ static uint64_t slowest_rtt_ns(const struct replica *r) {
     for (uint32_t i = 0; i < peers_count(r); i++)
         if (is_peer(r, i) && is_voter(r, i) && r->peers[i].heard_ns &&
             r->now_ns - r->peers[i].heard_ns < PEER_RECENT_NS)
-            rtt = max_u64(rtt, r->peers[i].rtt_ns);
+            rtt = max_of(rtt, r->peers[i].rtt_ns);
     return rtt;
 }
 
 void replica_timeout_update(struct replica *r) {
     assert(r->leader_heard_ns <= r->now_ns); /* a silence is what lies between */
-    uint64_t timeout_ns = max_u64(r->config.timeout_floor_ns, 2 * slowest_rtt_ns(r));
-    timeout_ns = max_u64(timeout_ns, gap_usual(r) * 3 / 2);
-    r->timeout.election_ns = min_u64(timeout_ns, r->config.timeout_max_ns);
-    r->timeout.turn_ns = max_u64(r->timeout.election_ns, 2 * r->timeout.etcd_latency_ns);
+    uint64_t timeout_ns = max_of(r->config.timeout_floor_ns, 2 * slowest_rtt_ns(r));
+    timeout_ns = max_of(timeout_ns, gap_usual(r) * 3 / 2);
+    r->timeout.election_ns = min_of(timeout_ns, r->config.timeout_max_ns);
+    r->timeout.turn_ns = max_of(r->timeout.election_ns, 2 * r->timeout.etcd_latency_ns);
 
     /* A follower's pauses have already extended its wait, so they count toward the grace. */
     const uint64_t paused_ns = r->role == REPLICA_ROLE_FOLLOWER ? r->silence.paused_ns : 0;
     const uint64_t granted_ns = r->timeout.election_ns + paused_ns;
-    r->timeout.grace_ns = max_u64(strain_ns(r), granted_ns) - granted_ns;
+    r->timeout.grace_ns = max_of(strain_ns(r), granted_ns) - granted_ns;
 }
 
 uint64_t replica_timeout_delay_ns(const struct replica *r) {
@@ -167,6 +168,6 @@ void replica_timeout_takeover(struct replica *r) {
     t->etcd_ns = r->timeout.etcd_latency_ns;
     t->gap_ns = gap_usual(r);
     t->longest_gap_ns =
-        max_u64(r->timeout.gaps_now.longest_ns[0], r->timeout.gaps_before.longest_ns[0]);
+        max_of(r->timeout.gaps_now.longest_ns[0], r->timeout.gaps_before.longest_ns[0]);
     t->distance = replica_lead_distance(r);
 }

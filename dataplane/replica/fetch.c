@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define GAP_HELD_MAX 8 /* bodies between two that are missing and are asked for at once */
 
@@ -15,18 +16,18 @@ uint64_t replica_hop_ns(const struct replica *r) {
  * after the other, and a packet that waits behind a busy thread is not lost. */
 uint64_t replica_fetch_wait_ns(const struct replica *r) {
     return r->config.fetch_delay_ns ? r->config.fetch_delay_ns
-                                    : max_u64(2 * replica_hop_ns(r), FETCH_WAIT_MIN_NS);
+                                    : max_of(2 * replica_hop_ns(r), FETCH_WAIT_MIN_NS);
 }
 
 /* ---- vectors ---- */
 
 uint64_t replica_vector_pause_ns(const struct replica *r, uint64_t bodies_then) {
     uint32_t busy_bodies = r->config.durable ? BUSY_DURABLE_BODIES : BUSY_BODIES;
-    bool busy = r->counts.stored - bodies_then >= min_u32(busy_bodies, r->config.window / 2) ||
+    bool busy = r->counts.stored - bodies_then >= min_of(busy_bodies, r->config.window / 2) ||
                 r->slots_used > replica_slots_room(r) / 4 ||
                 r->last_seq - r->base_seq > r->config.log_epochs / 4;
     return busy ? r->config.vector_interval_ns
-                : max_u64(r->config.vector_idle_ns, r->config.vector_interval_ns);
+                : max_of(r->config.vector_idle_ns, r->config.vector_interval_ns);
 }
 
 void replica_fetch_vector_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -96,14 +97,14 @@ void replica_fetch_want(struct replica *r, struct range *g, uint64_t at_ns) {
         return; /* nobody to ask: the gateway sends again */
     assert(g->in_use);
     if (g->behind) {
-        g->fetch_at_ns = min_u64(g->fetch_at_ns, max_u64(at_ns, r->now_ns));
+        g->fetch_at_ns = min_of(g->fetch_at_ns, max_of(at_ns, r->now_ns));
     } else {
         g->fetch_at_ns = at_ns;
         g->fetch_tries = 0;
         g->fetch_end = g->received;
         replica_queue_push(&r->behind, range_place(r, g), &g->behind);
     }
-    r->next_fetch_ns = min_u64(r->next_fetch_ns, g->fetch_at_ns);
+    r->next_fetch_ns = min_of(r->next_fetch_ns, g->fetch_at_ns);
 }
 
 /* The interval of this range in an epoch whose digest is wrong here: its bodies are fetched anew.
@@ -122,13 +123,13 @@ static const struct wire_interval *repair_interval(const struct replica *r, cons
 
 /* Position up to which the range's bodies are known to exist somewhere. */
 static uint32_t fetch_target(const struct replica *r, const struct range *g) {
-    uint32_t target = max_u32(g->named, g->highest);
+    uint32_t target = max_of(g->named, g->highest);
     if (g->state != RANGE_SEALED)
         for (uint32_t i = 0; i < peers_count(r); i++)
             if (is_peer(r, i))
-                target = max_u32(target, range_peers(r, g)[i]);
+                target = max_of(target, range_peers(r, g)[i]);
     uint64_t limit = (uint64_t)g->logged + r->config.window;
-    return (uint32_t)min_u64(target, max_u64(g->named, limit));
+    return (uint32_t)min_of(target, max_of(g->named, limit));
 }
 
 /* The next peer by turns among those that claim the body; whoever when none does but an epoch names
@@ -156,9 +157,9 @@ static void fetch_send(struct replica *r, struct range *g, uint8_t peer, uint32_
     g->fetch_first = from;
     g->fetch_end = from + count;
     uint64_t timeout =
-        max_u64(4 * max_u64(r->peers[peer].rtt_ns, RTT_INITIAL_NS / 2), 400000) + count * 1000;
-    g->fetch_at_ns = r->now_ns + min_u64(timeout << min_u32(g->fetch_tries, 10),
-                                         max_u64(r->timeout.election_ns, timeout));
+        max_of(4 * max_of(r->peers[peer].rtt_ns, RTT_INITIAL_NS / 2), 400000) + count * 1000;
+    g->fetch_at_ns = r->now_ns + min_of(timeout << min_of(g->fetch_tries, 10),
+                                        max_of(r->timeout.election_ns, timeout));
     if (g->fetch_tries < 200)
         g->fetch_tries++;
     r->counts.fetches++;
@@ -180,7 +181,7 @@ static void fetch_more(struct replica *r, struct range *g, uint8_t peer, uint32_
         uint32_t from = g->fetch_end;
         if (replica_body_slot(r, g, from, NULL) != REPLICA_SLOT_NONE)
             return;
-        g->fetch_end = gap_end(r, g, from, min_u32(target, from + SERVE_BODIES_MAX));
+        g->fetch_end = gap_end(r, g, from, min_of(target, from + SERVE_BODIES_MAX));
         struct wire_fetch fetch = {wire_tx_id(g->range, from), g->fetch_end - from};
         replica_send_frame(r, peer, WIRE_FETCH, 0, &fetch, sizeof fetch, NULL, 0);
     }
@@ -201,7 +202,7 @@ static bool fetch_range(struct replica *r, struct range *g) {
         g->fetch_at_ns = r->now_ns + replica_hop_ns(r);
         return true;
     }
-    uint32_t limit = min_u32(target, from + SERVE_BODIES_MAX);
+    uint32_t limit = min_of(target, from + SERVE_BODIES_MAX);
     uint32_t end = repair ? limit : gap_end(r, g, from, limit);
     uint8_t peer = fetch_from(r, g, from);
     bool gone = g->gone_mask && g->fetch_tries > 2 * peers_count(r);
@@ -217,15 +218,15 @@ static bool fetch_range(struct replica *r, struct range *g) {
     fetch_send(r, g, peer, from, end - from);
     if (repair && target - from > SERVE_BODIES_MAX) /* the rest of a long interval */
         for (uint32_t at = end; at < target; at += SERVE_BODIES_MAX)
-            fetch_send(r, g, peer, at, min_u32(SERVE_BODIES_MAX, target - at));
+            fetch_send(r, g, peer, at, min_of(SERVE_BODIES_MAX, target - at));
     else if (end == limit)
-        fetch_more(r, g, peer, min_u32(target, g->named));
+        fetch_more(r, g, peer, min_of(target, g->named));
     return true;
 }
 
 /* GONE names an id, of which a full range has none above its last: that one then means all. */
 static void gone_send(struct replica *r, uint8_t peer, uint64_t range, uint32_t position) {
-    struct wire_gone gone = {wire_tx_id(range, min_u32(position, WIRE_RANGE_OFFSETS - 1))};
+    struct wire_gone gone = {wire_tx_id(range, min_of(position, WIRE_RANGE_OFFSETS - 1))};
     replica_send_frame(r, peer, WIRE_GONE, 0, &gone, sizeof gone, NULL, 0);
 }
 
@@ -233,15 +234,15 @@ void replica_fetch_bodies_frame(struct replica *r, const struct replica_event_fr
     const struct wire_fetch *fetch = (const void *)frame->payload;
     struct range *g = replica_range_find(r, wire_tx_range(fetch->first_id));
     uint32_t offset = wire_tx_offset(fetch->first_id);
-    uint32_t end = (uint32_t)min_u64((uint64_t)offset + min_u32(fetch->count, SERVE_BODIES_MAX),
-                                     WIRE_RANGE_OFFSETS);
+    uint32_t end = (uint32_t)min_of((uint64_t)offset + min_of(fetch->count, SERVE_BODIES_MAX),
+                                    WIRE_RANGE_OFFSETS);
     const struct retired *retired =
         g ? NULL : replica_retired_find(r, wire_tx_range(fetch->first_id));
     if (retired && offset < retired_end(retired)) {
         gone_send(r, frame->peer, wire_tx_range(fetch->first_id), retired_end(retired));
         return;
     }
-    if (!g || offset >= max_u32(g->highest, g->received)) {
+    if (!g || offset >= max_of(g->highest, g->received)) {
         struct wire_not_yet not_yet = {fetch->first_id};
         replica_send_frame(r, frame->peer, WIRE_NOT_YET, 0, &not_yet, sizeof not_yet, NULL, 0);
         return;
@@ -266,7 +267,7 @@ void replica_fetch_bodies_frame(struct replica *r, const struct replica_event_fr
     if (gap && offset < g->released) {
         gone_send(r, frame->peer, g->range, g->released);
     } else if (gap) {
-        struct wire_not_yet not_yet = {wire_tx_id(g->range, max_u32(g->received, offset))};
+        struct wire_not_yet not_yet = {wire_tx_id(g->range, max_of(g->received, offset))};
         replica_send_frame(r, frame->peer, WIRE_NOT_YET, 0, &not_yet, sizeof not_yet, NULL, 0);
     }
 }
@@ -293,9 +294,9 @@ void replica_fetch_not_yet_frame(struct replica *r, const struct replica_event_f
         return;
     }
     uint32_t *theirs = &range_peers(r, g)[frame->peer];
-    *theirs = min_u32(*theirs, wire_tx_offset(not_yet->above_id));
-    g->fetch_at_ns = min_u64(g->fetch_at_ns, r->now_ns + replica_hop_ns(r));
-    r->next_fetch_ns = min_u64(r->next_fetch_ns, g->fetch_at_ns);
+    *theirs = min_of(*theirs, wire_tx_offset(not_yet->above_id));
+    g->fetch_at_ns = min_of(g->fetch_at_ns, r->now_ns + replica_hop_ns(r));
+    r->next_fetch_ns = min_of(r->next_fetch_ns, g->fetch_at_ns);
 }
 
 /* ---- epochs ---- */
@@ -309,7 +310,7 @@ void replica_fetch_epochs(struct replica *r, enum epoch_fetch_purpose purpose, u
 }
 
 static uint64_t epochs_from(const struct replica *r) {
-    return r->epoch_fetch.purpose == FETCH_ADOPT ? max_u64(r->matched + 1, r->adoption.from)
+    return r->epoch_fetch.purpose == FETCH_ADOPT ? max_of(r->matched + 1, r->adoption.from)
                                                  : r->last_seq + 1;
 }
 
@@ -320,13 +321,13 @@ static void epochs_ask(struct replica *r) {
     f->asked_to_seq = epochs_from(r);
     for (uint32_t i = 0; i < 2 * batches - 1 && f->asked_to_seq < f->to_seq; i++) {
         struct wire_epoch_fetch ask = {f->asked_to_seq,
-                                       min_u64(f->to_seq, f->asked_to_seq + SERVE_EPOCHS_MAX)};
+                                       min_of(f->to_seq, f->asked_to_seq + SERVE_EPOCHS_MAX)};
         replica_send_frame(r, f->peer, WIRE_EPOCH_FETCH, 0, &ask, sizeof ask, NULL, 0);
         f->asked_to_seq = ask.to_seq;
     }
-    uint64_t timeout = max_u64(4 * max_u64(r->peers[f->peer].rtt_ns, RTT_INITIAL_NS / 2), 1000000);
-    f->retry_at_ns = r->now_ns + min_u64(timeout << min_u32(f->tries, 8),
-                                         max_u64(r->timeout.election_ns, timeout));
+    uint64_t timeout = max_of(4 * max_of(r->peers[f->peer].rtt_ns, RTT_INITIAL_NS / 2), 1000000);
+    f->retry_at_ns =
+        r->now_ns + min_of(timeout << min_of(f->tries, 8), max_of(r->timeout.election_ns, timeout));
     f->tries++;
 }
 
@@ -358,7 +359,7 @@ void replica_fetch_epochs_frame(struct replica *r, const struct replica_event_fr
         return;
     }
     struct wire_epoch_answer answer = {r->commit_seq, r->promised_term};
-    uint64_t to = min_u64(min_u64(ask->to_seq, r->last_seq + 1), ask->from_seq + SERVE_EPOCHS_MAX);
+    uint64_t to = min_of(min_of(ask->to_seq, r->last_seq + 1), ask->from_seq + SERVE_EPOCHS_MAX);
     for (uint64_t seq = ask->from_seq; seq < to; seq++) {
         struct epoch *e = epoch_at(r, seq);
         replica_send_frame(r, frame->peer, WIRE_EPOCH, 0, &answer, sizeof answer, e->bytes,
@@ -472,7 +473,7 @@ void replica_fetch_tick(struct replica *r) {
             g->behind = false;
             if (fetch_range(r, g)) {
                 replica_queue_push(&r->behind, range_place(r, g), &g->behind);
-                r->next_fetch_ns = min_u64(r->next_fetch_ns, g->fetch_at_ns);
+                r->next_fetch_ns = min_of(r->next_fetch_ns, g->fetch_at_ns);
             }
             sent += r->counts.fetches != before;
         }

@@ -2,6 +2,7 @@
  * the epoch is committed (protocol.md §4). That follower, the teller, can send the results to
  * the gateway itself, so a lone transaction takes three network hops instead of four. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define LOOK_NS 100000000u
 #define LATER_NS 150000u /* shorter than a follower's delay before it fetches an epoch */
@@ -86,7 +87,7 @@ uint8_t replica_follower_commit_flags(const struct replica *r, uint8_t peer,
 uint64_t replica_follower_commit_delay_ns(const struct replica *r, uint8_t peer) {
     const struct peer *p = &r->peers[peer];
     if (p->again || p->sent >= r->last_seq || p->sent < r->base_seq ||
-        r->last_seq - p->acked > min_u64(LATER_EPOCHS, r->config.epochs_in_flight))
+        r->last_seq - p->acked > min_of(LATER_EPOCHS, r->config.epochs_in_flight))
         return 0;
     for (uint64_t seq = r->last_seq; seq > p->sent; seq--) {
         const struct epoch *e = epoch_at(r, seq);
@@ -94,7 +95,7 @@ uint64_t replica_follower_commit_delay_ns(const struct replica *r, uint8_t peer)
             head_of(e)->control_count)
             return 0;
     }
-    return min_u64(epoch_at(r, p->sent + 1)->proposed_ns + LATER_NS, r->lead.heartbeat_ns);
+    return min_of(epoch_at(r, p->sent + 1)->proposed_ns + LATER_NS, r->lead.heartbeat_ns);
 }
 
 /* ---- follower ---- */
@@ -104,7 +105,7 @@ void replica_follower_commit_heard(struct replica *r, uint64_t seq, uint8_t flag
         seq <= r->base_seq)
         return;
     if (flags & WIRE_PROPOSE_TELL)
-        r->follower_commit.leader_holds = max_u64(r->follower_commit.leader_holds, seq);
+        r->follower_commit.leader_holds = max_of(r->follower_commit.leader_holds, seq);
     epoch_at(r, seq)->teller = r->config.index;
 }
 
@@ -115,7 +116,7 @@ void replica_follower_commit_forget(struct replica *r, uint32_t peer) {
 
 void replica_follower_commit_advance(struct replica *r, uint64_t acknowledged) {
     uint64_t seq =
-        min_u64(r->follower_commit.leader_holds, MUTANT(second_alone) ? r->matched : acknowledged);
+        min_of(r->follower_commit.leader_holds, MUTANT(second_alone) ? r->matched : acknowledged);
     if (seq > r->commit_seq)
         replica_log_commit(r, seq);
 }

@@ -1,9 +1,10 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- what grows with the ranges in use ---- */
 
 static uint32_t chunk_count(const struct replica_config *c) {
-    return c->body_slots / (CHUNK_BODIES / 4) + min_u32(c->ranges_max, c->body_slots) + 64;
+    return c->body_slots / (CHUNK_BODIES / 4) + min_of(c->ranges_max, c->body_slots) + 64;
 }
 
 static uint32_t table_size(uint32_t count) { /* at most half full */
@@ -53,11 +54,11 @@ static struct room room_wanted(const struct replica *r, uint32_t ranges_max, uin
     uint32_t retired = 0;
     config.ranges_max = ranges_max;
     if (range_places(&config) > r->range_places)
-        room.ranges = max_u32(ranges_max, 2 * r->config.ranges_max);
+        room.ranges = max_of(ranges_max, 2 * r->config.ranges_max);
     for (uint32_t i = 0; i < r->retired_tables; i++)
         retired += r->retired[i].room;
     if (retired_max > retired)
-        room.retired = max_u32(retired_max - retired, retired);
+        room.retired = max_of(retired_max - retired, retired);
     return room;
 }
 

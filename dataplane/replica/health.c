@@ -1,6 +1,7 @@
 /* Everything is sampled on a timer, and durations are sums of the intervals between samples. An
  * interval counts for at most SAMPLE_MAX_NS, so a pause of this process is not blamed on its disk. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define MS UINT64_C(1000000)
 #define SAMPLE_NS (50 * MS)
@@ -26,7 +27,7 @@ static const struct {
 
 /* Times how long `reached` takes to get to `target`, and then starts on the target of that moment. */
 static void wait_sample(struct wait *wait, uint64_t reached, uint64_t target, uint64_t elapsed_ns) {
-    if (reached >= min_u64(wait->target, target))
+    if (reached >= min_of(wait->target, target))
         *wait = (struct wait){.target = target};
     else
         wait->ns += elapsed_ns;
@@ -44,7 +45,7 @@ static bool suffers(const struct replica *r, enum handover_reason reason) {
 /* Only records that a promise or an acknowledgement waits for: others may be written late. */
 static uint64_t awaited_position(const struct replica *r) {
     uint64_t position = r->acked_seq < r->held_seq ? epoch_at(r, r->held_seq)->need_position : 0;
-    return r->config.durable ? max_u64(position, r->promise_position) : 0;
+    return r->config.durable ? max_of(position, r->promise_position) : 0;
 }
 
 static bool commit_expected(const struct replica *r, uint64_t commit_seq) {
@@ -70,7 +71,7 @@ static void sample_self(struct replica *r, uint64_t elapsed_ns) {
     uint64_t commit_seq = r->commit_seq; /* a follower that only lags sees its peers commit */
     for (uint32_t i = 0; i < peers_count(r) && !leads; i++)
         if (is_peer(r, i))
-            commit_seq = max_u64(commit_seq, r->peers[i].commit_seq);
+            commit_seq = max_of(commit_seq, r->peers[i].commit_seq);
     stall_sample(&r->health.commit, commit_seq,
                  commit_expected(r, commit_seq) && !MUTANT(health_stall_unreported), elapsed_ns);
     r->health.stalled =
@@ -112,7 +113,7 @@ static bool does_better(const struct replica *r, uint8_t peer, enum handover_rea
     switch (reason) {
     case HANDOVER_DISK:
         return FASTER * r->health.peers[peer].ack.ns <=
-                   max_u64(r->health.own[reason].ns, rules[reason].limit_ns) ||
+                   max_of(r->health.own[reason].ns, rules[reason].limit_ns) ||
                MUTANT(health_disk_uncompared);
     case HANDOVER_EXECUTION: return p->exec_seq > r->exec_seq || MUTANT(health_exec_uncompared);
     case HANDOVER_ETCD:
@@ -135,7 +136,7 @@ static void sample_peer(struct replica *r, uint8_t peer, uint64_t elapsed_ns) {
 
 uint8_t replica_health_unfit(const struct replica *r) {
     uint64_t ack_max_ns =
-        max_u64(rules[HANDOVER_DISK].limit_ns, FASTER * r->health.own[HANDOVER_DISK].ns);
+        max_of(rules[HANDOVER_DISK].limit_ns, FASTER * r->health.own[HANDOVER_DISK].ns);
     const uint8_t faults = WIRE_PONG_NO_ETCD | WIRE_PONG_DAMAGED | WIRE_PONG_JOURNAL_FULL;
     uint8_t nodes = 0;
     for (uint8_t i = 0; i < peers_count(r) && !MUTANT(health_unfit_chosen); i++)
@@ -162,7 +163,7 @@ static uint8_t promisers(const struct replica *r) {
 /* The longer a fault has lasted for all nodes, the further apart they may recover. */
 static uint8_t successors(const struct replica *r, enum handover_reason reason) {
     uint64_t patience_ns =
-        max_u64(rules[reason].patience_ns, min_u64(r->health.own[reason].ns / 2, PATIENCE_MAX_NS));
+        max_of(rules[reason].patience_ns, min_of(r->health.own[reason].ns / 2, PATIENCE_MAX_NS));
     if (MUTANT(health_impatient))
         patience_ns = 1;
     uint8_t able = promisers(r), better = 0;
@@ -188,7 +189,7 @@ static void hand_over_if_unable(struct replica *r) {
             continue;
         if (!r->health.handover_at_ns) /* the first attempt of this term */
             r->health.handovers[reason]++;
-        r->health.handover_at_ns = r->now_ns + max_u64(REPEAT_NS, r->timeout.turn_ns);
+        r->health.handover_at_ns = r->now_ns + max_of(REPEAT_NS, r->timeout.turn_ns);
         return;
     }
 }
@@ -247,7 +248,7 @@ static void resume(struct replica *r) {
 }
 
 void replica_health_sample(struct replica *r) {
-    uint64_t elapsed_ns = min_u64(r->now_ns - r->health.sampled_ns, SAMPLE_MAX_NS);
+    uint64_t elapsed_ns = min_of(r->now_ns - r->health.sampled_ns, SAMPLE_MAX_NS);
     r->health.sampled_ns = r->now_ns;
     r->health.sample_at_ns = r->now_ns + SAMPLE_NS;
     if (may_resume(r))

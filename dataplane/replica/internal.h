@@ -875,17 +875,4 @@ static inline uint32_t fetch_batches(const struct peer *p) {
     uint64_t batches = 1 + p->rtt_ns / FAR_RTT_NS;
     return batches < FAR_BATCHES_MAX ? (uint32_t)batches : FAR_BATCHES_MAX;
 }
-static inline uint64_t min_u64(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-static inline uint64_t max_u64(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-static inline uint32_t min_u32(uint32_t a, uint32_t b) {
-    return a < b ? a : b;
-}
-static inline uint32_t max_u32(uint32_t a, uint32_t b) {
-    return a > b ? a : b;
-}
-
 #endif

@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- promises ---- */
 
@@ -288,7 +289,7 @@ static void learn_incarnations(struct replica *r) {
     uint64_t newest[WIRE_NODES_MAX] = {0};
     for (uint32_t i = 0; i < peers_count(r) && !MUTANT(incarnations_local); i++)
         for (uint32_t j = 0; j < WIRE_NODES_MAX && r->peers[i].promise.given; j++)
-            newest[j] = max_u64(newest[j], r->peers[i].promise.incarnations[j]);
+            newest[j] = max_of(newest[j], r->peers[i].promise.incarnations[j]);
     for (uint8_t j = 0; j < WIRE_NODES_MAX; j++)
         replica_peer_restarted(r, j, newest[j]);
 }
@@ -386,7 +387,7 @@ void replica_lead_adopted_epoch(struct replica *r, const uint8_t *bytes, uint32_
     const struct wire_epoch_head *head = (const void *)bytes;
     uint64_t seq = head->seq;
     if (r->role != REPLICA_ROLE_PREPARING || !r->adoption.running ||
-        seq != max_u64(r->matched + 1, r->adoption.from) || seq > r->adoption.seq)
+        seq != max_of(r->matched + 1, r->adoption.from) || seq > r->adoption.seq)
         return;
     if (head->term >= r->promised_term || /* ours: nobody else has an epoch of it */
         memcmp(head->previous_hash, replica_log_hash(r, seq - 1)->bytes,
@@ -450,7 +451,7 @@ static void preparing_tick(struct replica *r) {
             if (is_peer(r, i) && (!r->peers[i].promise.given || is_damaged(&r->peers[i].promise)))
                 replica_send_frame(r, i, WIRE_PREPARE, 0, &prepare, sizeof prepare, NULL, 0);
         r->election.prepare_at_ns = r->now_ns + r->election.prepare_ns;
-        r->election.prepare_ns = min_u64(r->election.prepare_ns * 2, r->timeout.election_ns);
+        r->election.prepare_ns = min_of(r->election.prepare_ns * 2, r->timeout.election_ns);
     }
     if (r->now_ns >= r->lead.heartbeat_ns) {
         struct wire_heartbeat beat = {r->promised_term, r->last_seq, r->commit_seq,
@@ -495,7 +496,7 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
         replica_dropped(r, WIRE_DROP_STALE);
         return;
     }
-    rtt = min_u64(rtt, r->config.timeout_max_ns); /* time-outs follow from it */
+    rtt = min_of(rtt, r->config.timeout_max_ns); /* time-outs follow from it */
     if (pong->sent_ns >=
         r->timeout.late_at_ns) /* else it lay here while our own loop stood still */
         p->rtt_ns = p->rtt_ns ? (7 * p->rtt_ns + rtt) / 8 : rtt;
@@ -627,12 +628,12 @@ void replica_lead_tick(struct replica *r) {
         bool calm = r->role == REPLICA_ROLE_LEADER ||
                     r->now_ns - r->leader_heard_ns < r->timeout.election_ns / 2;
         r->election.next_ping_ns =
-            r->now_ns + (calm ? min_u64(PING_CALM_NS, 2 * r->timeout.election_ns)
-                              : max_u64(r->timeout.election_ns / 4, REPEAT_MIN_NS));
+            r->now_ns + (calm ? min_of(PING_CALM_NS, 2 * r->timeout.election_ns)
+                              : max_of(r->timeout.election_ns / 4, REPEAT_MIN_NS));
     } else if (r->role == REPLICA_ROLE_FOLLOWER &&
                r->now_ns - r->leader_heard_ns > r->timeout.election_ns / 2)
         r->election.next_ping_ns =
-            min_u64(r->election.next_ping_ns, r->now_ns + r->timeout.election_ns / 4);
+            min_of(r->election.next_ping_ns, r->now_ns + r->timeout.election_ns / 4);
     if (r->role == REPLICA_ROLE_PREPARING)
         preparing_tick(r);
     else if (r->role == REPLICA_ROLE_LEADER) {

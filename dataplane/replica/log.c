@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 const struct wire_hash *replica_log_hash(struct replica *r, uint64_t seq) {
     if (seq == r->base_seq)
@@ -113,7 +114,7 @@ static void apply(struct replica *r, struct epoch *e, const uint8_t *bytes) {
         struct range *g = replica_range_find(r, wire_tx_range(intervals[i].first_id));
         assert(g->logged == wire_tx_offset(intervals[i].first_id)); /* adjacent: §10.5 */
         g->logged = wire_tx_offset(intervals[i].first_id) + intervals[i].count;
-        g->named = max_u32(g->named, g->logged);
+        g->named = max_of(g->named, g->logged);
         e->body_count += intervals[i].count;
         if (g->received < g->logged)
             replica_fetch_want(r, g, r->now_ns + replica_fetch_wait_ns(r));
@@ -153,7 +154,7 @@ static void undo(struct replica *r, const struct epoch *e) {
         assert(g->logged == wire_tx_offset(intervals[i].first_id) + intervals[i].count);
         g->logged = wire_tx_offset(intervals[i].first_id);
         assert_range(g);
-        g->named = min_u32(g->named, g->logged);
+        g->named = min_of(g->named, g->logged);
         /* Bodies that peers gave us on its word, whosever they were: no digest tells any more. */
         if (e->seq > r->held_seq)
             replica_range_purge(r, g);
@@ -219,9 +220,9 @@ void replica_log_truncate(struct replica *r, uint64_t from_seq) {
         undo(r, epoch_at(r, r->last_seq));
         r->last_seq--;
     }
-    r->held_seq = min_u64(r->held_seq, r->last_seq);
-    r->acked_seq = min_u64(r->acked_seq, r->last_seq);
-    r->matched = min_u64(r->matched, r->last_seq);
+    r->held_seq = min_of(r->held_seq, r->last_seq);
+    r->acked_seq = min_of(r->acked_seq, r->last_seq);
+    r->matched = min_of(r->matched, r->last_seq);
     assert_log(r);
     assert_level(r);
 }
@@ -313,19 +314,19 @@ void replica_log_commit(struct replica *r, uint64_t seq) {
         r->counts.bodies += e->body_count;
         r->vector.news = true;
     }
-    r->matched = max_u64(r->matched, r->commit_seq);
+    r->matched = max_of(r->matched, r->commit_seq);
 }
 
 /* What is committed as far as a stable record says: a replay knows no more, and must not need more
  * room than there was here. */
 static void noted_advance(struct replica *r) {
     if (r->note.waited_position <= r->stable_position) {
-        r->note.stable = max_u64(r->note.stable, r->note.waited);
+        r->note.stable = max_of(r->note.stable, r->note.waited);
         r->note.waited = r->note.newest;
         r->note.waited_position = r->note.newest_position;
     }
     if (r->note.waited_position <= r->stable_position)
-        r->note.stable = max_u64(r->note.stable, r->note.waited);
+        r->note.stable = max_of(r->note.stable, r->note.waited);
     assert(r->note.stable <= r->commit_seq); /* §10.1: what was noted as committed stays so */
 }
 
@@ -394,7 +395,7 @@ static void note_commit(struct replica *r) {
 }
 
 void replica_log_replay_commit(struct replica *r, uint64_t commit_seq) {
-    uint64_t seq = min_u64(commit_seq, r->last_seq);
+    uint64_t seq = min_of(commit_seq, r->last_seq);
     if (seq > r->commit_seq && !MUTANT(replay_commits_nothing))
         replica_log_commit(r, seq);
 }
@@ -423,7 +424,7 @@ static void release(struct replica *r, uint32_t budget) {
         while (r->release.interval < head_of(e)->interval_count) {
             const struct wire_interval *v = &intervals[r->release.interval];
             struct range *g = replica_range_find(r, wire_tx_range(v->first_id));
-            uint32_t count = min_u32(v->count - r->release.offset, budget);
+            uint32_t count = min_of(v->count - r->release.offset, budget);
             replica_bodies_free(r, g, wire_tx_offset(v->first_id) + r->release.offset, count);
             budget -= count;
             r->release.offset += count;
@@ -450,8 +451,8 @@ static void release(struct replica *r, uint32_t budget) {
 static void deliver(struct replica *r) {
     replica_log_advance(r);
     /* A single node has no peer to hold what it executes: only what is stable here. */
-    uint64_t limit = min_u64(MUTANT(uncommitted_executed) ? r->last_seq : r->commit_seq,
-                             r->members.now.quorum == 1 ? r->acked_seq : r->held_seq);
+    uint64_t limit = min_of(MUTANT(uncommitted_executed) ? r->last_seq : r->commit_seq,
+                            r->members.now.quorum == 1 ? r->acked_seq : r->held_seq);
     if (replica_quarantined(r))
         return;
     while (r->delivered_seq < limit && r->delivered_seq - r->exec_seq < r->config.deliver_max) {

@@ -1,6 +1,7 @@
 /* The membership in the log, the peers that follow from it, and their incarnations
  * (protocol.md §15). The newest record applies as soon as it is appended. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- peers ---- */
 
@@ -35,7 +36,7 @@ static void update_peers(struct replica *r) {
         if (wire_nodes_have(peers & (uint8_t)~r->peer_mask, i))
             replica_order_peer_reset(r, &r->peers[i]);
         if (wire_nodes_have(peers, i) || i == r->config.index)
-            r->node_limit = (uint8_t)max_u32(r->node_limit, i + 1u);
+            r->node_limit = (uint8_t)max_of(r->node_limit, i + 1u);
         /* A restore of etcd can erase a mark before its node has read it. If the index is a member
          * again, no leader writes that mark again, so the node would never exit. */
         if (wire_nodes_have(r->members.now.members & r->members.registered, i))
@@ -50,7 +51,7 @@ void replica_members_registered(struct replica *r, const uint64_t *newest, uint8
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
         replica_peer_restarted(r, i, newest[i]);
         if (wire_nodes_have(removed, i) && !MUTANT(members_removed_deposes))
-            r->peers[i].accepted_from = max_u64(r->peers[i].accepted_from, newest[i] + 1);
+            r->peers[i].accepted_from = max_of(r->peers[i].accepted_from, newest[i] + 1);
         else if (newest[i])
             r->members.registered |= wire_node_bit(i);
     }

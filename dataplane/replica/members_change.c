@@ -1,6 +1,7 @@
 /* The leader's part in a membership change (protocol.md §15): it checks a request, proposes the
  * records, and transfers leadership when it is no voter or not in the preferred zone. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define LAG_MAX_NS UINT64_C(1000000000)
 #define SAMPLE_INTERVAL_NS UINT64_C(100000000)
@@ -19,7 +20,7 @@ uint64_t replica_members_lag_ns(const struct replica *r, uint8_t peer) {
     for (uint32_t i = 0; i < LAG_SAMPLES; i++) {
         const struct lag_sample *sample = &r->change.samples[i];
         if (sample->at_ns && sample->exec_seq <= seq)
-            lag_ns = min_u64(lag_ns, r->now_ns - sample->at_ns);
+            lag_ns = min_of(lag_ns, r->now_ns - sample->at_ns);
     }
     return lag_ns;
 }
@@ -87,7 +88,7 @@ check(const struct replica *r, const struct wire_members_change *change, uint8_t
     if (change->generation != now->generation)
         return WIRE_MEMBERS_CONFLICT;
     if (replica_members_due(r) || !r->lead.first_seq ||
-        r->commit_seq < max_u64(r->lead.first_seq, r->members.seq))
+        r->commit_seq < max_of(r->lead.first_seq, r->members.seq))
         return WIRE_MEMBERS_BUSY;
     struct wire_members record = record_of(r, change);
     if (!change->voters || !wire_members_valid(&record) || !wire_members_follows(now, &record) ||

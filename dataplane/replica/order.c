@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define DUE_LOOK_US UINT64_C(1000000) /* what is further away is looked at again by then */
 #define DUE_IDLE_NS UINT64_C(10000000000)
@@ -8,7 +9,7 @@
 /* ---- follower ---- */
 
 static void take_commit(struct replica *r, uint64_t leader_commit) {
-    uint64_t seq = min_u64(leader_commit, MUTANT(commit_unmatched) ? r->last_seq : r->matched);
+    uint64_t seq = min_of(leader_commit, MUTANT(commit_unmatched) ? r->last_seq : r->matched);
     assert(seq <= r->last_seq);
     if (seq > r->commit_seq)
         replica_log_commit(r, seq);
@@ -39,7 +40,7 @@ static enum taken take(struct replica *r, const uint8_t *bytes, uint32_t length)
         if (e->length_bytes == length && !memcmp(e->bytes, bytes, length)) {
             if (MUTANT(repeat_cuts) && seq >= r->commit_seq)
                 replica_log_truncate(r, seq + 1);
-            r->matched = max_u64(r->matched, seq);
+            r->matched = max_of(r->matched, seq);
             return TAKEN;
         }
     }
@@ -103,7 +104,7 @@ void replica_order_propose_frame(struct replica *r, const struct replica_event_f
         return;
     }
     r->peers[frame->peer].commit_seq =
-        max_u64(r->peers[frame->peer].commit_seq, propose->commit_seq);
+        max_of(r->peers[frame->peer].commit_seq, propose->commit_seq);
     if (r->amnesiac) {
         if (propose->term >= r->promised_term)
             replica_lead_heard(r, frame->peer, propose->term);
@@ -143,7 +144,7 @@ void replica_order_propose_frame(struct replica *r, const struct replica_event_f
 
 void replica_order_heartbeat_frame(struct replica *r, const struct replica_event_frame *frame) {
     const struct wire_heartbeat *beat = (const void *)frame->payload;
-    r->peers[frame->peer].commit_seq = max_u64(r->peers[frame->peer].commit_seq, beat->commit_seq);
+    r->peers[frame->peer].commit_seq = max_of(r->peers[frame->peer].commit_seq, beat->commit_seq);
     if (r->amnesiac) {
         if (beat->term >= r->promised_term)
             replica_lead_heard(r, frame->peer, beat->term);
@@ -174,7 +175,7 @@ void replica_order_heartbeat_frame(struct replica *r, const struct replica_event
 static uint64_t throttle_limit_seq(const struct replica *r) {
     const bool holds = r->health.is_throttled && !MUTANT(throttled_follower_acks) &&
                        replica_log_term(r, r->commit_seq) == r->promised_term;
-    return holds ? max_u64(r->ack.sent, r->commit_seq) : UINT64_MAX;
+    return holds ? max_of(r->ack.sent, r->commit_seq) : UINT64_MAX;
 }
 
 void replica_order_tick_follower(struct replica *r) {
@@ -182,9 +183,9 @@ void replica_order_tick_follower(struct replica *r) {
         return;
     if (r->config.durable && r->promise_position > r->stable_position && !MUTANT(promise_volatile))
         return; /* the promise under which we would acknowledge */
-    uint64_t seq = min_u64(MUTANT(ack_unheld) ? r->last_seq : r->acked_seq,
-                           MUTANT(ack_unmatched) ? r->last_seq : r->matched);
-    seq = min_u64(seq, throttle_limit_seq(r));
+    uint64_t seq = min_of(MUTANT(ack_unheld) ? r->last_seq : r->acked_seq,
+                          MUTANT(ack_unmatched) ? r->last_seq : r->matched);
+    seq = min_of(seq, throttle_limit_seq(r));
     replica_follower_commit_advance(r, seq);
     bool again = r->ack.again_due && r->now_ns >= r->ack.again_at_ns;
     if (!r->ack.due && !again && seq <= r->ack.sent)
@@ -194,7 +195,7 @@ void replica_order_tick_follower(struct replica *r) {
         /* A full log drops the resent epochs, but must still learn when they are gone. */
         bool is_full = r->matched >= r->base_seq + r->config.log_epochs;
         uint64_t wait_ns = is_full ? r->timeout.election_ns : 2 * replica_hop_ns(r);
-        r->ack.again_at_ns = r->now_ns + max_u64(wait_ns, REPEAT_MIN_NS);
+        r->ack.again_at_ns = r->now_ns + max_of(wait_ns, REPEAT_MIN_NS);
     }
     struct wire_ack ack = {r->promised_term, seq, r->commit_seq};
     replica_send_frame(r, r->leader, WIRE_ACK, again ? WIRE_ACK_AGAIN : 0, &ack, sizeof ack, NULL,
@@ -233,7 +234,7 @@ void replica_order_ack_frame(struct replica *r, const struct replica_event_frame
         return;
     }
     p->answered_ns = r->now_ns;
-    uint64_t seq = min_u64(ack->seq, r->last_seq);
+    uint64_t seq = min_of(ack->seq, r->last_seq);
     assert(p->acked <= r->last_seq || MUTANT(old_acks_kept));
     if (seq > p->acked) {
         p->acked = seq;
@@ -242,7 +243,7 @@ void replica_order_ack_frame(struct replica *r, const struct replica_event_frame
     }
     if (frame->flags & WIRE_ACK_AGAIN) {
         /* also what it once acknowledged: after a restart it does not know that to be ours */
-        p->sent = min_u64(p->sent, max_u64(ack->commit_seq, ack->seq));
+        p->sent = min_of(p->sent, max_of(ack->commit_seq, ack->seq));
         p->again = true;
     }
 }
@@ -266,7 +267,7 @@ static uint64_t voters_acked(const struct replica *r, uint32_t voters, uint32_t 
         uint32_t i = (uint32_t)__builtin_ctz(voters);
         uint64_t seq = i == r->config.index ? r->acked_seq : r->peers[i].acked;
         if (MUTANT(old_acks_kept))
-            seq = min_u64(seq, r->last_seq);
+            seq = min_of(seq, r->last_seq);
         uint32_t at = count++;
         for (; at > 0 && acked[at - 1] < seq; at--)
             acked[at] = acked[at - 1];
@@ -283,7 +284,7 @@ static uint64_t quorum_acked(const struct replica *r) {
     if (!wire_members_joint(members) || MUTANT(members_acks_old_only))
         return seq;
     uint64_t next_seq = voters_acked(r, members->next_voters, members->next_quorum);
-    return MUTANT(members_acks_new_only) ? next_seq : min_u64(seq, next_seq);
+    return MUTANT(members_acks_new_only) ? next_seq : min_of(seq, next_seq);
 }
 
 /* Commits the highest epoch of our own term that k replicas acknowledged, and with it everything
@@ -299,8 +300,8 @@ void replica_order_quorum(struct replica *r) {
         if (!r->takeover.committed_ns)
             r->takeover.committed_ns = r->now_ns;
         uint64_t notice_ns =
-            max_u64(r->config.vector_interval_ns, r->config.durable ? COMMIT_NOTICE_DURABLE_NS : 0);
-        r->lead.heartbeat_ns = min_u64(r->lead.heartbeat_ns, r->now_ns + notice_ns);
+            max_of(r->config.vector_interval_ns, r->config.durable ? COMMIT_NOTICE_DURABLE_NS : 0);
+        r->lead.heartbeat_ns = min_of(r->lead.heartbeat_ns, r->now_ns + notice_ns);
     }
 }
 
@@ -355,7 +356,7 @@ static bool has_control(const struct wire_control *controls, uint32_t count, uin
 static uint32_t whole_transactions(struct replica *r, struct range *g, uint32_t limit) {
     uint32_t available = g->complete - g->logged;
     if (available <= limit || MUTANT(transaction_split))
-        return min_u32(available, limit);
+        return min_of(available, limit);
     uint32_t offset = g->logged, end = g->logged;
     while (offset < g->logged + limit) { /* walk transactions by their first parts */
         uint16_t parts;
@@ -378,21 +379,21 @@ static uint32_t bodies_room(const struct replica *r) {
     uint32_t named = 0, room = replica_slots_room(r);
     for (uint64_t seq = r->commit_seq + 1; !r->lead.first_seq && seq <= r->last_seq; seq++)
         named += epoch_at(r, seq)->body_count;
-    return min_u32(r->config.epoch_cap, room - min_u32(room, named));
+    return min_of(r->config.epoch_cap, room - min_of(room, named));
 }
 
 static uint32_t cut_intervals(struct replica *r, const struct wire_control *controls,
                               uint32_t control_count, struct wire_interval *intervals,
                               struct wire_digest *digest) {
     uint32_t count = 0, room = replica_clock_holds_work(r) ? 0 : bodies_room(r);
-    uint32_t turns = room ? min_u32(r->waiting.count, WIRE_EPOCH_INTERVALS_MAX) : 0;
-    uint32_t share = turns ? max_u32(1, room / turns) : 0;
+    uint32_t turns = room ? min_of(r->waiting.count, WIRE_EPOCH_INTERVALS_MAX) : 0;
+    uint32_t share = turns ? max_of(1, room / turns) : 0;
     for (uint32_t turn = 0; turn < turns; turn++) {
         struct range *g = &r->ranges[replica_queue_pop(&r->waiting)];
         g->waiting = false;
         if (g->state != RANGE_OPEN || g->complete <= g->logged)
             continue;
-        uint32_t limit = min_u32(room, turn + 1 == turns ? room : max_u32(share, 1));
+        uint32_t limit = min_of(room, turn + 1 == turns ? room : max_of(share, 1));
         uint32_t bodies =
             has_control(controls, control_count, g->range) ? 0 : whole_transactions(r, g, limit);
         if (!bodies && limit < room) /* a long transaction may take more than its share */
@@ -573,7 +574,7 @@ uint64_t replica_due_ns(const struct replica *r) {
 static bool idle_epoch_due(const struct replica *r) {
     uint64_t idle_ns = r->config.idle_epoch_ns;
     if (r->work_due_us != UINT64_MAX && level_has(r->level, FEATURE_DURABLE_CALLS))
-        idle_ns = idle_ns ? min_u64(idle_ns, DUE_IDLE_NS) : DUE_IDLE_NS;
+        idle_ns = idle_ns ? min_of(idle_ns, DUE_IDLE_NS) : DUE_IDLE_NS;
     return idle_ns && r->now_ns - r->lead.proposed_ns >= idle_ns;
 }
 
@@ -628,9 +629,9 @@ static void send_proposals(struct replica *r, uint8_t peer) {
     else if (p->sent >= r->last_seq && !due)
         return;
     if (due) {
-        p->sent = min_u64(p->sent, max_u64(p->acked, r->base_seq));
-        p->repeat_ns = min_u64(p->repeat_ns * 2, max_u64(r->timeout.election_ns, 2 * p->rtt_ns));
-        p->repeat_at_ns = r->now_ns + max_u64(p->repeat_ns, REPEAT_MIN_NS);
+        p->sent = min_of(p->sent, max_of(p->acked, r->base_seq));
+        p->repeat_ns = min_of(p->repeat_ns * 2, max_of(r->timeout.election_ns, 2 * p->rtt_ns));
+        p->repeat_at_ns = r->now_ns + max_of(p->repeat_ns, REPEAT_MIN_NS);
     }
     if (p->sent < r->base_seq) {
         struct wire_epoch_gone gone = {r->base_seq + 1};
@@ -638,7 +639,7 @@ static void send_proposals(struct replica *r, uint8_t peer) {
         p->sent = r->base_seq;
     }
     /* A peer that does not answer gets the newest only as often as the rest is repeated. */
-    uint64_t limit = max_u64(p->acked, r->base_seq) + unacknowledged_max(r, p);
+    uint64_t limit = max_of(p->acked, r->base_seq) + unacknowledged_max(r, p);
     for (uint32_t i = 0; i < TICK_REPEATS_MAX && p->sent < r->last_seq && p->sent < limit; i++)
         send_proposal(r, peer, ++p->sent);
     if (p->sent >= limit)
@@ -654,7 +655,7 @@ static void propose_to(struct replica *r, uint8_t peer) {
         return;
     }
     if (p->held_back)
-        p->repeat_at_ns = r->now_ns + max_u64(p->repeat_ns, REPEAT_MIN_NS);
+        p->repeat_at_ns = r->now_ns + max_of(p->repeat_ns, REPEAT_MIN_NS);
     send_proposals(r, peer);
     p->held_back = 0;
 }
@@ -686,8 +687,7 @@ void replica_order_tick_leader(struct replica *r) {
         replica_order_quorum(r); /* k = 1 */
         for (uint8_t i = 0; i < peers_count(r); i++)
             if (is_peer(r, i) && r->peers[i].acked >= before)
-                r->peers[i].repeat_at_ns =
-                    r->now_ns + max_u64(r->peers[i].repeat_ns, REPEAT_MIN_NS);
+                r->peers[i].repeat_at_ns = r->now_ns + max_of(r->peers[i].repeat_ns, REPEAT_MIN_NS);
         told_with_proposals(r, before);
     }
     uint8_t teller = r->follower_commit.teller; /* first: a client waits for it */

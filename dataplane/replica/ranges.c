@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- tables: open addressing, linear probing, deletion by shifting back (Knuth 6.4 algorithm R)
  * ---- */
@@ -363,8 +364,8 @@ void replica_range_expired(struct replica *r, uint64_t range, uint64_t owner, bo
 static uint32_t window_now(const struct replica *r) {
     uint32_t room = replica_slots_room(r);
     uint32_t free = r->slots_used >= room ? 0 : room - r->slots_used;
-    uint32_t share = free / max_u32(1, min_u32(r->ranges_used, 64));
-    return min_u32(r->config.window, max_u32(share, 64));
+    uint32_t share = free / max_of(1, min_of(r->ranges_used, 64));
+    return min_of(r->config.window, max_of(share, 64));
 }
 
 /* Who has begun a transaction may send the rest of it: until it is whole nothing of it is ordered,
@@ -375,7 +376,7 @@ static uint32_t window_of(struct replica *r, struct range *g) {
     if (g->received <= g->committed || window >= ahead + r->config.epoch_cap ||
         !replica_body_parts(r, g, g->received - 1, &following))
         return window;
-    return min_u32(r->config.window, max_u32(window, ahead + following));
+    return min_of(r->config.window, max_of(window, ahead + following));
 }
 
 /* Progress affirms the range to who claims it, and NOT_OWNER is forgotten with it. What came of
@@ -434,14 +435,14 @@ void replica_ranges_tick(struct replica *r) {
         r->told.bodies = r->counts.stored;
     }
     if (r->counts.stored != r->rotation.bodies)
-        r->rotation.next_ns = min_u64(r->rotation.next_ns, r->now_ns + ROTATE_NS);
+        r->rotation.next_ns = min_of(r->rotation.next_ns, r->now_ns + ROTATE_NS);
     if (r->range_count && r->now_ns >= r->rotation.next_ns) {
         bool few = r->range_count <= ROTATE_RANGES; /* each turn is a full round */
         r->rotation.calm = r->counts.stored != r->rotation.bodies ? 0 : r->rotation.calm + 1;
         r->rotation.bodies = r->counts.stored;
         r->rotation.next_ns =
             r->now_ns + (few && r->rotation.calm > ROTATE_CALM ? VECTOR_FORCED_NS : ROTATE_NS);
-        for (uint32_t i = 0; i < min_u32(ROTATE_RANGES, r->range_count); i++) {
+        for (uint32_t i = 0; i < min_of(ROTATE_RANGES, r->range_count); i++) {
             if (r->rotation.place >= r->range_count) {
                 r->rotation.place = 0;
                 r->sealed_kept = r->sealed_kept_now;

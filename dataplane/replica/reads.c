@@ -6,6 +6,7 @@
  * PONGs includes everything that was committed before the oldest of their PINGs. As in an election,
  * the quorum must be one under the membership of that log. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* When the PING was sent that this node last answered; 0: its log proves nothing. */
 static uint64_t asked_ns(const struct replica *r, uint32_t node) {
@@ -53,7 +54,7 @@ void replica_reads(const struct replica *r, struct replica_reads *ret_reads) {
     }
     if (seq < r->published.seq) { /* the PONGs are older, or volumes were rolled back */
         seq = r->published.seq;
-        term = max_u64(term, r->published.term);
+        term = max_of(term, r->published.term);
     }
     if (members_id != r->members.id && !MUTANT(members_read_stale_quorum))
         confirmed_ns = 0;
@@ -61,5 +62,5 @@ void replica_reads(const struct replica *r, struct replica_reads *ret_reads) {
                                         .exec_seq = r->exec_seq,
                                         .confirmed_ns = confirmed_ns,
                                         .newest_term = term,
-                                        .newest_seq = max_u64(seq, r->commit_seq)};
+                                        .newest_seq = max_of(seq, r->commit_seq)};
 }

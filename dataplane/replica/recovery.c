@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- amnesia (protocol.md §7) ---- */
 
@@ -12,9 +13,8 @@ static void ask(struct replica *r) {
     for (uint8_t i = 0; i < peers_count(r); i++)
         if (is_peer(r, i))
             replica_send_frame(r, i, WIRE_RECOVER, 0, &recover, sizeof recover, NULL, 0);
-    r->recovery.at_ns =
-        r->now_ns +
-        max_u64(r->timeout.election_ns, min_u64(8 * replica_hop_ns(r), r->config.timeout_max_ns));
+    r->recovery.at_ns = r->now_ns + max_of(r->timeout.election_ns,
+                                           min_of(8 * replica_hop_ns(r), r->config.timeout_max_ns));
 }
 
 void replica_recovery_recover_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -69,7 +69,7 @@ static void choose(struct replica *r) {
     for (uint32_t i = 0; i < peers_count(r); i++)
         if (r->peers[i].answer.given) {
             answered |= wire_node_bit(i);
-            highest = max_u64(highest, r->peers[i].answer.promised_term);
+            highest = max_of(highest, r->peers[i].answer.promised_term);
         }
     for (uint8_t i = 0; i < peers_count(r); i++) {
         const struct answer *a = &r->peers[i].answer;
@@ -150,12 +150,12 @@ static void recovered(struct replica *r) {
         r->epoch_fetch.purpose = FETCH_NOTHING;
     r->role = REPLICA_ROLE_FOLLOWER;
     replica_lead_raise_promise(
-        r, max_u64(MUTANT(recovery_without_promise) ? 0 : r->recovery.term, r->promised_term + 1),
+        r, max_of(MUTANT(recovery_without_promise) ? 0 : r->recovery.term, r->promised_term + 1),
         r->recovery.leader, r->recovery.token);
     r->leader = r->last_leader = r->recovery.leader;
     r->leader_heard_ns = r->now_ns;
     /* Up to there it is that leader's log; what is committed is every later leader's. */
-    r->matched = max_u64(r->recovery.seq, r->commit_seq);
+    r->matched = max_of(r->recovery.seq, r->commit_seq);
     assert_log(r);
 }
 
@@ -312,7 +312,7 @@ void replica_recovery_restore_range(struct replica *r, uint64_t range, uint64_t 
     /* What is held below the snapshot is of no more use; what is above stays. */
     if (g->below_from == g->below_to)
         g->below_from = g->released;
-    g->below_to = max_u32(g->below_from, min_u32(position, g->highest));
+    g->below_to = max_of(g->below_from, min_of(position, g->highest));
     r->purge_place = 0;
     g->restored = true;
     g->owner = g->executed_owner = owner;
@@ -321,10 +321,10 @@ void replica_recovery_restore_range(struct replica *r, uint64_t range, uint64_t 
     g->sealed_executed = !open;
     g->for_good = for_good;
     g->logged = g->committed = g->executed = g->released = position;
-    g->named = max_u32(g->named, position);
+    g->named = max_of(g->named, position);
     if (g->received < position)
         g->received = g->complete = g->tx_end = position;
-    g->highest = max_u32(g->highest, g->received);
+    g->highest = max_of(g->highest, g->received);
     assert_range(g);
     replica_range_advance(r, g);
     replica_range_mark(r, g);
@@ -366,11 +366,11 @@ void replica_recovery_restored(struct replica *r, const struct replica_event_res
         r->matched = seq;
     }
     r->base_seq = r->delivered_seq = r->exec_seq = seq;
-    r->note.stable = max_u64(r->note.stable, seq); /* the snapshot is stable */
-    r->commit_seq = max_u64(r->commit_seq, seq);
-    r->held_seq = max_u64(r->held_seq, seq);
-    r->acked_seq = max_u64(r->acked_seq, seq);
-    r->matched = max_u64(r->matched, seq);
+    r->note.stable = max_of(r->note.stable, seq); /* the snapshot is stable */
+    r->commit_seq = max_of(r->commit_seq, seq);
+    r->held_seq = max_of(r->held_seq, seq);
+    r->acked_seq = max_of(r->acked_seq, seq);
+    r->matched = max_of(r->matched, seq);
     r->base_term = restored->term;
     r->base_time_us = restored->logical_time_us;
     r->base_hash = restored->hash;
@@ -445,7 +445,7 @@ void replica_recovery_replay_end(struct replica *r) {
     for (uint32_t i = 0; i < r->range_count;
          i++) /* whose bodies these are, nobody knows any more */
         replica_range_purge(r, &r->ranges[i]);
-    r->note.stable = max_u64(r->note.stable, r->commit_seq);
+    r->note.stable = max_of(r->note.stable, r->commit_seq);
     r->learned_seq = r->commit_seq; /* on whose word is not written down */
     /* What was left out of this replay is left out of the next, too. */
     if (r->config.durable && !MUTANT(drop_of_start_unjournalled)) {

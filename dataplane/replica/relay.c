@@ -2,6 +2,7 @@
  * names them, usually in the same packet. A follower then holds the epoch as soon as it arrives.
  * This is only an optimization: a follower fetches any body that it lacks. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define BODIES_MAX 128       /* larger epochs are not scanned */
 #define FEW_BODIES 8         /* with more per epoch, the leader is too busy to relay */
@@ -56,5 +57,5 @@ void replica_relay_bodies(struct replica *r, uint8_t peer, const struct epoch *e
 bool replica_relay_offered(const struct replica *r) {
     return r->role == REPLICA_ROLE_LEADER && level_has(r->level, FEATURE_BODY_RELAY) &&
            r->peer_mask && r->now_ns - r->lead.many_ns >= CALM_NS &&
-           2 * (r->last_seq - r->commit_seq) <= max_u64(r->config.epochs_in_flight, 2);
+           2 * (r->last_seq - r->commit_seq) <= max_of(r->config.epochs_in_flight, 2);
 }

@@ -1,6 +1,7 @@
 /* Damaged storage (protocol.md §16). A node that may have lost what it acknowledged does not vouch for
  * its absence, and gets it back from a leader or from any journal that has it. */
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define RETRY_TIMEOUTS 10    /* greatest election timeouts, after the first fruitless round */
 #define PATIENCE_TIMEOUTS 80 /* from this delay on, a source that fails counts as searched */
@@ -91,7 +92,7 @@ static uint64_t progress(const struct replica *r) {
 }
 
 static uint64_t lost_term(const struct replica *r) {
-    return max_u64(r->repair.damage.torn_term, r->repair.damage.bound_term);
+    return max_of(r->repair.damage.torn_term, r->repair.damage.bound_term);
 }
 
 /* The nodes that can acknowledge nothing more in the terms of the lost log. Only their journals are
@@ -155,15 +156,15 @@ void replica_repair_salvaged(struct replica *r, bool has_failed) {
         return;
     r->repair.tried_fenced |= source;
     if ((!has_failed && r->role == REPLICA_ROLE_FOLLOWER && progress(r) == r->repair.progress) ||
-        r->repair.retry_ns >= min_u64(PATIENCE_TIMEOUTS * r->config.timeout_max_ns, RETRY_MAX_NS))
+        r->repair.retry_ns >= min_of(PATIENCE_TIMEOUTS * r->config.timeout_max_ns, RETRY_MAX_NS))
         r->repair.searched |= source;
 }
 
 static void end_round(struct replica *r) {
     if (!r->repair.retry_at_ns) {
         r->repair.retry_ns =
-            min_u64(max_u64(2 * r->repair.retry_ns, RETRY_TIMEOUTS * r->config.timeout_max_ns),
-                    RETRY_MAX_NS);
+            min_of(max_of(2 * r->repair.retry_ns, RETRY_TIMEOUTS * r->config.timeout_max_ns),
+                   RETRY_MAX_NS);
         r->repair.retry_at_ns = r->now_ns + r->repair.retry_ns;
     } else if (r->now_ns >= r->repair.retry_at_ns) {
         r->repair.tried = r->repair.tried_fenced = 0;

@@ -1,6 +1,7 @@
 #include "dataplane/replica/internal.h"
 
 #include "common/poison.h"
+#include "proto/minmax.h"
 
 /* ---- actions ---- */
 
@@ -258,7 +259,7 @@ void replica_step(struct replica *r, const struct replica_event *event,
         break;
     case REPLICA_EVENT_STABLE:
         assert(event->stable.position <= r->append_position);
-        r->stable_position = max_u64(r->stable_position, event->stable.position);
+        r->stable_position = max_of(r->stable_position, event->stable.position);
         break;
     case REPLICA_EVENT_EXECUTED:
         replica_log_executed(r, event->executed.seq, &event->executed.result_hash);
@@ -543,20 +544,20 @@ uint64_t replica_next_deadline_ns(const struct replica *r) {
         return r->now_ns;
     uint64_t at = r->election.next_ping_ns;
     if (r->peer_mask)
-        at = min_u64(at, min_u64(r->vector.forced_ns, r->next_fetch_ns));
+        at = min_of(at, min_of(r->vector.forced_ns, r->next_fetch_ns));
     if (r->range_count)
-        at = min_u64(at, r->rotation.next_ns);
-    at = min_u64(at, replica_log_note_ns(r));
+        at = min_of(at, r->rotation.next_ns);
+    at = min_of(at, replica_log_note_ns(r));
     if (r->role == REPLICA_ROLE_LEADER || r->role == REPLICA_ROLE_PREPARING)
-        at = min_u64(at, r->lead.heartbeat_ns);
+        at = min_of(at, r->lead.heartbeat_ns);
     for (uint8_t i = 0; r->role == REPLICA_ROLE_LEADER && i < peers_count(r); i++)
         if (r->peers[i].held_back)
-            at = min_u64(at, max_u64(r->now_ns, replica_follower_commit_delay_ns(r, i)));
-    at = min_u64(at, replica_due_ns(r));
+            at = min_of(at, max_of(r->now_ns, replica_follower_commit_delay_ns(r, i)));
+    at = min_of(at, replica_due_ns(r));
     if (r->epoch_fetch.purpose != FETCH_NOTHING)
-        at = min_u64(at, r->epoch_fetch.retry_at_ns);
+        at = min_of(at, r->epoch_fetch.retry_at_ns);
     if (r->role == REPLICA_ROLE_FOLLOWER && r->election.key_known)
-        at = min_u64(at, max_u64(r->now_ns + r->timeout.election_ns / 8,
-                                 r->leader_heard_ns + replica_timeout_delay_ns(r)));
+        at = min_of(at, max_of(r->now_ns + r->timeout.election_ns / 8,
+                               r->leader_heard_ns + replica_timeout_delay_ns(r)));
     return at;
 }

@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* ---- a table: open addressing, linear probing, nothing is taken out but all of it ---- */
 
@@ -79,12 +80,12 @@ bool replica_range_over(const struct replica *r, uint64_t range) {
 /* A number that somebody chose far ahead uses up none of those before it. */
 void replica_ranges_known(struct replica *r, uint64_t range) {
     if (retired_ahead(r->over_below, range) < WIRE_RANGE_COUNT / 4)
-        r->range_floor = max_u64(r->range_floor, retired_above(r->over_below, range));
+        r->range_floor = max_of(r->range_floor, retired_above(r->over_below, range));
 }
 
 void replica_ranges_over_below(struct replica *r, uint64_t below) {
-    r->over_below = max_u64(r->over_below, below);
-    r->range_floor = max_u64(r->range_floor, r->over_below);
+    r->over_below = max_of(r->over_below, below);
+    r->range_floor = max_of(r->range_floor, r->over_below);
     for (uint32_t i = 0; i < 2; i++)
         if (r->over[i].count)
             replica_ranges_known(r, r->over[i].newest);
@@ -190,7 +191,7 @@ bool replica_range_retire(struct replica *r, struct range *g) {
 /* When all places are taken: gives back one of those that may go. A few are looked at, all when an
  * epoch of the log needs it. */
 bool replica_range_make_room(struct replica *r, bool for_log) {
-    uint32_t looks = for_log ? r->range_count : min_u32(r->range_count, ROTATE_RANGES);
+    uint32_t looks = for_log ? r->range_count : min_of(r->range_count, ROTATE_RANGES);
     for (uint32_t i = 0; i < looks; i++) {
         if (r->retire_place >= r->range_count)
             r->retire_place = 0;

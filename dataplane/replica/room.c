@@ -1,4 +1,5 @@
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 /* Bodies that no epoch names leave memory: those that are not their range's owner's, and when space
  * is short (protocol.md §2). */
@@ -9,7 +10,7 @@
 static void purge_above(struct replica *r, struct range *g, uint32_t from) {
     assert(from >= g->logged); /* I6: what an epoch names stays */
     g->drop_due |= r->config.durable && (!g->purging || from < g->purge_from);
-    g->purge_from = g->purging ? min_u32(g->purge_from, from) : from;
+    g->purge_from = g->purging ? min_of(g->purge_from, from) : from;
     g->purging = true;
     assert(g->purge_from >= g->executed); /* I6 */
     if (g->received > g->purge_from)      /* it begins anew: no transaction stays half */
@@ -65,7 +66,7 @@ static void purge_tick(struct replica *r) {
 
 uint32_t replica_slots_room(const struct replica *r) {
     return r->config.body_slots -
-           min_u32(r->config.epochs_in_flight * r->config.epoch_cap, r->config.body_slots / 2);
+           min_of(r->config.epochs_in_flight * r->config.epoch_cap, r->config.body_slots / 2);
 }
 
 /* Slots that the epoch held next waits for; a repair needs one for the body that it puts in
@@ -76,7 +77,7 @@ static uint32_t slots_wanted(struct replica *r, const struct epoch *e) {
     for (uint32_t i = 0; i < head_of(e)->interval_count; i++) {
         struct range *g = replica_range_find(r, wire_tx_range(intervals[i].first_id));
         uint32_t offset = wire_tx_offset(intervals[i].first_id), end = offset + intervals[i].count;
-        for (offset = max_u32(offset, g->received); offset < end; offset++)
+        for (offset = max_of(offset, g->received); offset < end; offset++)
             wanted += replica_body_slot(r, g, offset, NULL) == REPLICA_SLOT_NONE;
     }
     return wanted;
@@ -149,7 +150,7 @@ static struct range *most_unnamed(struct replica *r, const struct range *but, bo
     uint32_t most = 0;
     for (uint32_t i = 0; i < r->range_count; i++) {
         struct range *g = &r->ranges[i];
-        uint32_t from = above_gap ? max_u32(g->named, g->received) : g->named;
+        uint32_t from = above_gap ? max_of(g->named, g->received) : g->named;
         if (!g->in_use || g == but || g->highest <= from || g->highest - from <= most)
             continue;
         found = g;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/minmax.h"
 #include "runtime/observer.h"
 #include "schema/descriptors.h"
 #include "schema/spans.h"
@@ -311,15 +312,11 @@ char *row_json_row(struct row_json *printer, const void *row) {
     return merged;
 }
 
-static uint32_t smaller(uint32_t a, uint32_t b) {
-    return a < b ? a : b;
-}
-
 char *row_json_field(struct row_json *printer, const void *row, const struct schema_field *field) {
     /* Other fields are left out: they might be long, or too wide for the active version. */
     uint64_t alone[STORED_ROW_WORDS];
-    const uint32_t start = smaller(smaller(field->offset, field->has_offset),
-                                   smaller(field->count_offset, field->length_offset));
+    const uint32_t start = min_of(min_of(field->offset, field->has_offset),
+                                  min_of(field->count_offset, field->length_offset));
     const uint32_t end =
         field->offset + field->value_bytes * (field->max_count > 0 ? field->max_count : 1);
     memset(alone, 0, printer->table.row_bytes);

@@ -13,6 +13,7 @@
 #include "common/signals.h"
 #include "config/config.h"
 #include "gateway/net_open.h"
+#include "proto/minmax.h"
 #include <maroon/net.h>
 
 #define TICK_BUSY_US 1000 /* while calls wait for their turn */
@@ -200,10 +201,6 @@ void connection_deliver(struct mrn_client *client, const struct client_closure *
 
 /* ---- waiting ---- */
 
-static uint64_t earlier(uint64_t a_us, uint64_t b_us) {
-    return a_us < b_us ? a_us : b_us;
-}
-
 /* When the next pass is due if no packet arrives. */
 static uint64_t next_pass_us(const struct mrn_gateway *g) {
     if (g->incoming.first || g->has_backlog || port_has_work(&g->port))
@@ -214,11 +211,11 @@ static uint64_t next_pass_us(const struct mrn_gateway *g) {
     else if (!g->facts.ready)
         tick_us = TICK_CONNECTING_US;
 
-    uint64_t due_us = earlier(g->now_us + tick_us, g->expires_us);
-    due_us = earlier(due_us, gateway_core_deadline_us(g->core));
-    due_us = earlier(due_us, gateway_reads_deadline_us(&g->reads));
-    due_us = earlier(due_us, gateway_tasks_deadline_us(&g->tasks));
-    return earlier(due_us, gateway_watches_deadline_us(&g->watches));
+    uint64_t due_us = min_of(g->now_us + tick_us, g->expires_us);
+    due_us = min_of(due_us, gateway_core_deadline_us(g->core));
+    due_us = min_of(due_us, gateway_reads_deadline_us(&g->reads));
+    due_us = min_of(due_us, gateway_tasks_deadline_us(&g->tasks));
+    return min_of(due_us, gateway_watches_deadline_us(&g->watches));
 }
 
 static bool should_spin(struct mrn_gateway *g, uint64_t since_us, uint64_t now_us) {
@@ -267,7 +264,7 @@ static bool sleep_for_packets(struct mrn_gateway *g, struct wait *wait, uint32_t
 
 /* Returns when a packet may have arrived, a pass is due, or a signal handler has run. */
 static void wait_for_packets(struct mrn_gateway *g, struct wait *wait) {
-    const uint64_t due_us = earlier(next_pass_us(g), wait->until_us);
+    const uint64_t due_us = min_of(next_pass_us(g), wait->until_us);
     uint64_t now_us = gateway_clock_us();
     while (now_us < due_us && should_spin(g, wait->since_us, now_us)) {
         if (g->config.busy)
@@ -295,7 +292,7 @@ static bool has_result(const struct mrn_client *client) {
 static void wait_for_result(struct mrn_client *client, uint64_t timeout_us, bool heeds_signals) {
     struct mrn_gateway *g = client->gateway;
     struct wait wait = {.since_us = g->now_us,
-                        .until_us = g->now_us + earlier(timeout_us, UINT64_MAX - g->now_us),
+                        .until_us = g->now_us + min_of(timeout_us, UINT64_MAX - g->now_us),
                         .signals_due_us = g->now_us + SIGNALS_US};
     sigset_t blocked, user_mask;
     if (heeds_signals) {
@@ -441,5 +438,5 @@ uint64_t mrn_client_deadline_us(struct mrn_client *client) {
     if (port_fd(&g->port) >= 0)
         return left_us;
     const uint64_t blind_us = g->expects ? TICK_BLIND_US : TICK_BUSY_US;
-    return earlier(left_us, blind_us);
+    return min_of(left_us, blind_us);
 }

@@ -3,6 +3,7 @@
  * Exactly once and in order: from the first deferred transaction on, the nodes defer the whole range, until a body has its own
  * offset as its mark. Deferred parts stay unanswered, so no mark passes them before they have all lost their ids. */
 #include "gateway/core/internal.h"
+#include "proto/minmax.h"
 
 #define RESUME_FIRST_US 1000
 #define RESUME_MAX_US 100000
@@ -17,7 +18,7 @@ void gateway_deferral_note(struct gateway_core *c, uint64_t now_us, struct segme
     const uint32_t offset = wire_tx_offset(p->id), end = offset + p->parts_following + 1;
     if (!segment_is_deferring(s)) {
         c->resume_at_us = now_us + c->resume_wait_us;
-        c->resume_wait_us = earlier(2 * c->resume_wait_us + RESUME_FIRST_US, RESUME_MAX_US);
+        c->resume_wait_us = min_of(2 * c->resume_wait_us + RESUME_FIRST_US, RESUME_MAX_US);
     }
     s->deferred_from = offset < s->deferred_from ? offset : s->deferred_from;
     s->committed = end > s->committed ? end : s->committed;

@@ -1,5 +1,6 @@
 /* The nodes that the core sends to, and those that it counts. */
 #include "gateway/core/internal.h"
+#include "proto/minmax.h"
 
 #include <assert.h>
 
@@ -36,7 +37,7 @@ void gateway_core_node_began(struct gateway_core *c, uint8_t node) {
     c->began |= wire_node_bit(node);
     c->renew_at_us = 0;
     if (c->close_at_us != UINT64_MAX)
-        gateway_ranges_close(c, earlier(c->close_wait_us, CLOSE_AGAIN_US));
+        gateway_ranges_close(c, min_of(c->close_wait_us, CLOSE_AGAIN_US));
     if (!request_was_lost)
         return;
     c->ask_node = node;

@@ -1,5 +1,6 @@
 /* Ranges: asked for, renewed, filled, sealed, given back. */
 #include "gateway/core/internal.h"
+#include "proto/minmax.h"
 
 #include <assert.h>
 #include <string.h>
@@ -176,7 +177,7 @@ static void ask_range(struct gateway_core *c, uint64_t now_us) {
         c->ask_node_began = false;
     }
     c->ask_at_us = now_us + c->ask_wait_us;
-    c->ask_wait_us = earlier(2 * c->ask_wait_us, RANGE_ASK_US);
+    c->ask_wait_us = min_of(2 * c->ask_wait_us, RANGE_ASK_US);
     c->is_asking = true;
     struct wire_range_request request = {c->range_nonce, c->config.owner,
                                          c->had_range ? WIRE_RANGE_NONE : c->config.pinned_range};
@@ -251,7 +252,7 @@ static void close_given_up(struct gateway_core *c, uint64_t now_us) {
         send_all(c, WIRE_RANGE_CLOSE, &close, sizeof close);
         c->close_at_us = now_us + c->close_wait_us;
     }
-    c->close_wait_us = earlier(2 * c->close_wait_us, RENEW_US);
+    c->close_wait_us = min_of(2 * c->close_wait_us, RENEW_US);
 }
 
 void gateway_ranges_close(struct gateway_core *c, uint64_t first_wait_us) {
@@ -273,9 +274,9 @@ uint64_t gateway_ranges_deadline_us(const struct gateway_core *c) {
         return 0;
     uint64_t at_us = c->close_at_us;
     if (needs_range(c))
-        at_us = earlier(at_us, c->ask_at_us);
+        at_us = min_of(at_us, c->ask_at_us);
     if (renews(c))
-        at_us = earlier(at_us, c->renew_at_us);
+        at_us = min_of(at_us, c->renew_at_us);
     return at_us;
 }
 
@@ -288,7 +289,7 @@ void gateway_ranges_tick(struct gateway_core *c, uint64_t now_us) {
     if (!renews(c) || now_us < c->renew_at_us)
         return;
     c->renew_at_us = now_us + c->renew_wait_us;
-    c->renew_wait_us = earlier(2 * c->renew_wait_us, RENEW_US);
+    c->renew_wait_us = min_of(2 * c->renew_wait_us, RENEW_US);
     for (uint32_t i = 0; i < c->segment_count; i++) {
         const struct segment *held = segment_at(c, i);
         struct wire_range_renew renew = {c->config.owner, held->range};

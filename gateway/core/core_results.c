@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "proto/minmax.h"
 #include "proto/refusals.h"
 
 #define KEPT_RESULT_HEAD_BYTES 40 /* what nodes keep beside a result's bytes, at most */
@@ -104,7 +105,7 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
     /* An answer after a resend tells how late nodes are at most: it may raise the timer, not lower
      * it. The bound keeps a long pause from distorting the average for long. */
     if (p->try_count == 1 || done.latency_us > c->latency_us)
-        c->latency_us = (7 * c->latency_us + earlier(done.latency_us, RESEND_MAX_US) + 7) / 8;
+        c->latency_us = (7 * c->latency_us + min_of(done.latency_us, RESEND_MAX_US) + 7) / 8;
     if (p->try_count > 1)
         return_credit(c, r->total_bytes);
     /* the transaction's parts are answered together */
@@ -391,8 +392,8 @@ uint64_t gateway_results_deadline_us(const struct gateway_core *c) {
     if (c->own.id != NO_ID)
         at_us = c->own.at_us;
     if (c->asked.id != NO_ID)
-        at_us = earlier(at_us, c->asked.at_us);
+        at_us = min_of(at_us, c->asked.at_us);
     if (c->query.id != NO_ID)
-        at_us = earlier(at_us, earlier(c->query.until_us, query_settles_at_us(c)));
+        at_us = min_of(at_us, min_of(c->query.until_us, query_settles_at_us(c)));
     return at_us;
 }

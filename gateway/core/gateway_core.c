@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/cache.h"
+#include "proto/minmax.h"
 #include <maroon/error.h>
 
 #define PARTS_AHEAD 2 /* room for a body is fetched so many before it is filled; most are alike */
@@ -459,7 +460,7 @@ static void skip_pause(struct gateway_core *c, uint64_t pause_us) {
     /* The nodes may have forgotten the session, and then drop the first frames. */
     c->renew_wait_us = RENEW_FIRST_US;
     if (c->close_at_us != UINT64_MAX)
-        gateway_ranges_close(c, earlier(c->close_wait_us, CLOSE_AGAIN_US));
+        gateway_ranges_close(c, min_of(c->close_wait_us, CLOSE_AGAIN_US));
 
     c->query.until_us += pause_us; /* its answers have waited in the socket */
     if (c->next_denial.since_us)
@@ -572,16 +573,16 @@ uint64_t gateway_core_deadline_us(const struct gateway_core *c) {
         return UINT64_MAX;
     if (segment_to_send(c))
         return 0;
-    uint64_t at_us = earlier(gateway_ranges_deadline_us(c), gateway_results_deadline_us(c));
-    at_us = earlier(at_us, gateway_release_deadline_us(c));
-    at_us = earlier(at_us, gateway_deferral_deadline_us(c));
+    uint64_t at_us = min_of(gateway_ranges_deadline_us(c), gateway_results_deadline_us(c));
+    at_us = min_of(at_us, gateway_release_deadline_us(c));
+    at_us = min_of(at_us, gateway_deferral_deadline_us(c));
     if (c->low < c->sent && !MUTANT(client_resend_overslept))
-        at_us = earlier(at_us, c->resend_at_us);
+        at_us = min_of(at_us, c->resend_at_us);
     for (uint32_t i = 0; i < c->segment_count; i++) {
         const struct segment *s = segment_at(c, i);
         const struct part *p = head_part(c, s);
         if (p)
-            at_us = earlier(at_us, earlier(stuck_at_us(c, s, p), head_resend_at_us(s, p)));
+            at_us = min_of(at_us, min_of(stuck_at_us(c, s, p), head_resend_at_us(s, p)));
     }
     return at_us;
 }

@@ -1,6 +1,7 @@
 #include "gateway/core/gateway_watches.h"
 
 #include "common/mutant.h"
+#include "proto/minmax.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
@@ -26,10 +27,6 @@ struct watch_timer {
     uint64_t at_us;
     struct watched_read *watch;
 };
-
-static uint64_t later(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
 
 static void release(const struct gateway_watches *w, uint8_t **memory) {
     w->shell.allocator.free(*memory);
@@ -177,7 +174,7 @@ static void end_with(struct gateway_watches *w, struct watched_read *watch, int 
 static uint64_t reached_seq(const struct gateway_watches *w) {
     uint64_t seq = w->reads->newest_seq;
     for (uint8_t i = 0; i < w->reads->node_count; i++)
-        seq = later(seq, w->reads->nodes[i].exec_seq);
+        seq = max_of(seq, w->reads->nodes[i].exec_seq);
     return seq;
 }
 
@@ -240,7 +237,7 @@ static void start_following(struct gateway_watches *w, uint64_t now_us, uint64_t
     w->poll.following = true;
     w->poll.request.after_seq = epoch_seq;
     w->poll.next_us = now_us + GATEWAY_WATCHES_POLL_US;
-    w->index.unknown_seq = later(w->index.unknown_seq, epoch_seq);
+    w->index.unknown_seq = max_of(w->index.unknown_seq, epoch_seq);
 }
 
 static void start_poll(struct gateway_watches *w, uint64_t now_us, uint8_t leader) {
@@ -350,7 +347,7 @@ static bool schedule(struct gateway_watches *w, uint64_t now_us, struct watched_
         invalidate(w, watch);
     else if (read_set ? read_set->flags & WIRE_WATCH_VOLATILE : !MUTANT(watch_old_node_not_polled))
         start_timer(w, watch,
-                    watch->own.read_us + later(GATEWAY_WATCHES_REPEAT_US, w->interval_us));
+                    watch->own.read_us + max_of(GATEWAY_WATCHES_REPEAT_US, w->interval_us));
     return outcome != WATCH_INDEX_NO_MEMORY;
 }
 

@@ -169,10 +169,6 @@ struct gateway_core {
     uint32_t certain_bytes; /* bodies up to this length pass; UINT32_MAX: all do */
 };
 
-static inline uint64_t earlier(uint64_t a_us, uint64_t b_us) {
-    return a_us < b_us ? a_us : b_us;
-}
-
 static inline struct part *part_at(const struct gateway_core *c, uint64_t number) {
     return &c->parts[number & (c->config.parts_max - 1)];
 }

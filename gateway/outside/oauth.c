@@ -9,6 +9,7 @@
 
 #include "common/text.h"
 #include "gateway/outside/form.h"
+#include "proto/minmax.h"
 #include <maroon/code.h>
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -99,18 +100,14 @@ static bool is_header_safe(const char *token, size_t length_bytes) {
     return length_bytes > 0 && length_bytes <= OAUTH_TOKEN_MAX_BYTES;
 }
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 /* Some servers send expires_in as a string. Without it, a token is used until it gets a 401. */
 static void set_lifetime(struct oauth *o, const json_t *expires_in) {
     double seconds = json_is_string(expires_in) ? strtod(json_string_value(expires_in), NULL)
                                                 : json_number_value(expires_in);
     uint64_t ms =
         (uint64_t)(1000 * (seconds > 0 && seconds < LIFETIME_MAX_S ? seconds : LIFETIME_MAX_S));
-    o->renew_ns = o->requested_ns + (ms - least(ms / 4, RENEW_AHEAD_MAX_MS)) * NS_PER_MS;
-    o->drop_ns = o->requested_ns + (ms - least(ms / 10, DROP_AHEAD_MAX_MS)) * NS_PER_MS;
+    o->renew_ns = o->requested_ns + (ms - min_of(ms / 4, RENEW_AHEAD_MAX_MS)) * NS_PER_MS;
+    o->drop_ns = o->requested_ns + (ms - min_of(ms / 10, DROP_AHEAD_MAX_MS)) * NS_PER_MS;
     /* The calls that waited get the token even if it took its whole lifetime to arrive. */
     if (o->drop_ns <= loop_now_ns(o->loop))
         o->drop_ns = loop_now_ns(o->loop) + 1;
@@ -194,7 +191,7 @@ static void send_request(void *context) {
         .headers = {"Content-Type: application/x-www-form-urlencoded", "Accept: application/json",
                     "Accept-Encoding: identity", SERVICES_USER_AGENT,
                     *o->authorization ? o->authorization : NULL},
-        .connect_timeout_ms = (uint32_t)least(o->timeout_ms, CONNECT_MS),
+        .connect_timeout_ms = min_of(o->timeout_ms, CONNECT_MS),
         .timeout_ms = o->timeout_ms,
         .answer_max_bytes = RESPONSE_MAX_BYTES,
         .proxy = o->proxy,
@@ -210,7 +207,7 @@ const char *oauth_token(struct oauth *o, struct oauth_waiter *waiter) {
     uint64_t now_ns = loop_now_ns(o->loop), since_ms = (now_ns - o->requested_ns) / NS_PER_MS;
     bool usable = o->token && now_ns < o->drop_ns;
     if ((!usable || now_ns >= o->renew_ns) && !o->request && !o->timer.set)
-        loop_timer_set(o->loop, &o->timer, REQUEST_GAP_MS - least(since_ms, REQUEST_GAP_MS),
+        loop_timer_set(o->loop, &o->timer, REQUEST_GAP_MS - min_of(since_ms, REQUEST_GAP_MS),
                        send_request, o);
     if (usable)
         return o->token;
@@ -298,7 +295,7 @@ struct oauth *oauth_open(struct loop *loop, struct http_client *http,
     snprintf(o->shown_url, sizeof o->shown_url, "%s", settings->shown_url);
     o->body = make_body(settings);
     o->authorization = settings->in_body ? strdup("") : make_authorization(settings);
-    o->timeout_ms = (uint32_t)least(services_policy_of(service, "").timeout_ms, TIMEOUT_MAX_MS);
+    o->timeout_ms = min_of(services_policy_of(service, "").timeout_ms, TIMEOUT_MAX_MS);
     memcpy(o->ca_file, service->ca_file, sizeof o->ca_file);
     memcpy(o->certificate_file, service->certificate_file, sizeof o->certificate_file);
     memcpy(o->key_file, service->key_file, sizeof o->key_file);

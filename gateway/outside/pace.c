@@ -1,6 +1,7 @@
 #include "gateway/outside/pace.h"
 
 #include "common/mutant.h"
+#include "proto/minmax.h"
 
 #define CLAIM_MAX 100
 #define STARVED_MAX 16 /* in one claim, so that a refusal can arrive before the next */
@@ -12,10 +13,6 @@
 #define CAUTIOUS_MS 60000    /* after a cut */
 #define OVERLOADS_SHARE 10   /* a round tolerates this fraction of the limit, */
 #define OVERLOADS_SPARE 3    /* and so many more, or chance would cut a low limit */
-
-static uint32_t lesser(uint32_t a, uint32_t b) {
-    return a < b ? a : b;
-}
 
 static uint32_t room_below(uint32_t limit, uint32_t used) {
     return limit > used ? limit - used : 0;
@@ -88,8 +85,8 @@ static uint32_t method_max(const struct pace_method *method, const struct pace_p
 void pace_plan(const struct pace *pace, uint32_t claimed, uint32_t fetching, uint64_t now_ms,
                struct pace_plan *plan) {
     plan->starved = claimed >= pace->limit && !MUTANT(saga_line_starves);
-    plan->max = plan->starved ? lesser(room_below(pace->ceiling, claimed), STARVED_MAX)
-                              : lesser(room_below(pace->limit, claimed), CLAIM_MAX);
+    plan->max = plan->starved ? min_of(room_below(pace->ceiling, claimed), STARVED_MAX)
+                              : min_of(room_below(pace->limit, claimed), CLAIM_MAX);
     plan->unrepeatable_max = room_below(pace->least, pace->unrepeatable + fetching);
     plan->line = pace->line ? pace->line : 1;
 
@@ -159,13 +156,13 @@ static bool is_cautious(const struct pace *pace, uint64_t now_ms) {
 /* Slow requests give no feedback for a long time, so the limit cannot wait for their successes. */
 void pace_tick(struct pace *pace, uint64_t now_ms) {
     if (pace->sending >= pace->limit && !pace->hangs && !is_cautious(pace, now_ms))
-        pace->limit = lesser(pace->limit + pace->least, pace->ceiling);
+        pace->limit = min_of(pace->limit + pace->least, pace->ceiling);
 }
 
 /* A limit that is far from being used has not been tested, and does not grow. */
 static void count_success(struct pace *pace, bool queuing, uint64_t now_ms) {
     const bool ends_round = pace->round_left <= 1;
-    if (queuing && pace->limit < lesser(pace->ceiling, 2 * pace->peak) &&
+    if (queuing && pace->limit < min_of(pace->ceiling, 2 * pace->peak) &&
         (ends_round || !is_cautious(pace, now_ms)))
         pace->limit++;
     if (ends_round)

@@ -1,4 +1,5 @@
 #include "gateway/schedule/pacer.h"
+#include "proto/minmax.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -11,10 +12,6 @@
 /* A method's samples are halved beyond either of these. */
 #define HISTORY_CALLS 1024
 #define HISTORY_NS 64000000
-
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 struct pacer_method *pacer_method(struct pacer *pacer, uint32_t key) {
     for (uint32_t i = 0; i < PROBES; i++) {
@@ -49,7 +46,7 @@ void pacer_remove(struct pacer *pacer, struct pacer_method *method) {
 }
 
 void pacer_committed(struct pacer *pacer, uint64_t latency_us) {
-    pacer->round_trip_us = (7 * pacer->round_trip_us + smaller(latency_us, ROUND_TRIP_MAX_US)) / 8;
+    pacer->round_trip_us = (7 * pacer->round_trip_us + min_of(latency_us, ROUND_TRIP_MAX_US)) / 8;
 }
 
 void pacer_result(struct pacer *pacer, struct pacer_method *method, uint64_t epoch_seq,
@@ -90,10 +87,10 @@ void pacer_end_burst(struct pacer *pacer, uint64_t now_us) {
     if (!burst.methods)
         return;
     uint64_t first_ns = burst.first->cost_ns, last_ns = burst.last->cost_ns;
-    uint64_t time_ns = 1000 * smaller(now_us - pacer->burst_us, GAP_MAX_US);
+    uint64_t time_ns = 1000 * min_of(now_us - pacer->burst_us, GAP_MAX_US);
     /* The time before an epoch's first burst includes the commit, so it can only lower estimates. */
     if (!burst.continues_epoch)
-        time_ns = smaller(smaller(time_ns, 1000 * burst.latency_us), estimated_ns(&burst));
+        time_ns = min_of(min_of(time_ns, 1000 * burst.latency_us), estimated_ns(&burst));
     bool is_single = burst.first == burst.last && burst.first->burst_count == 1;
     bool is_sample = burst.continues_epoch || !is_single || time_ns < first_ns;
     uint64_t of_first_ns = time_ns * first_ns / (first_ns + last_ns);

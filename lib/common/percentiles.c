@@ -1,4 +1,5 @@
 #include "common/percentiles.h"
+#include "proto/minmax.h"
 
 #include <string.h>
 
@@ -22,12 +23,8 @@ static uint64_t greatest_in(uint32_t bucket) {
     return ((leading_bits + 1) << shift) - 1;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static void widen(struct percentiles *histogram, uint64_t least, uint64_t greatest) {
-    histogram->least = histogram->count ? smaller(histogram->least, least) : least;
+    histogram->least = histogram->count ? min_of(histogram->least, least) : least;
     histogram->greatest = histogram->greatest > greatest ? histogram->greatest : greatest;
 }
 
@@ -54,7 +51,7 @@ uint64_t percentiles_at(const struct percentiles *histogram, double share) {
     for (uint32_t i = 0; i < PERCENTILES_BUCKETS; i++) {
         seen += histogram->buckets[i];
         if (seen > 0 && (double)seen >= rank)
-            return smaller(greatest_in(i), histogram->greatest);
+            return min_of(greatest_in(i), histogram->greatest);
     }
     return histogram->greatest;
 }

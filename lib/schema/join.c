@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/minmax.h"
 #include "schema/slots.h"
 
 /* ---- kinds ---- */
@@ -116,10 +117,6 @@ static bool covers(const struct schema_message *stored, const struct schema_mess
     return true;
 }
 
-static uint32_t larger(uint32_t a, uint32_t b) {
-    return a > b ? a : b;
-}
-
 static void set_options(struct joining *j, Schema__Field *to, uint32_t max_bytes,
                         uint32_t max_count) {
     enum { LABEL_OPTIONAL = 1, LABEL_REPEATED = 3 };
@@ -172,7 +169,7 @@ static uint32_t oneof_of_new(const struct join_pair *pair, const struct schema_f
         first_member = first_member < i ? first_member : i;
     }
     for (uint32_t i = 0; pair->stored != NULL && i < pair->stored->field_count; i++)
-        last = larger(last, pair->stored->fields[i].choice);
+        last = max_of(last, pair->stored->fields[i].choice);
     return last + 1 + first_member;
 }
 
@@ -207,7 +204,7 @@ static void set_slot(struct joining *j, const struct join_pair *pair, const stru
     if (s != NULL && s->kind == SCHEMA_SPAN)
         *bytes = s->value_bytes;
     else if (s != NULL)
-        *bytes = larger(*bytes, (SCHEMA_SLOT_HEAD_BYTES + s->max_bytes + 7) / 8 * 8);
+        *bytes = max_of(*bytes, (SCHEMA_SLOT_HEAD_BYTES + s->max_bytes + 7) / 8 * 8);
     join_value_type(j, pair->table, join_find(pair->history, (uint32_t)to->number), n, to);
     to->options = build_keep(&j->build, 1, sizeof *to->options);
     schema__field_options__init(to->options);
@@ -252,8 +249,8 @@ static Schema__Field *join_fields(struct joining *j, const struct join_pair *pai
     }
     (void)join_kinds(one->kind, other->kind, &kind);
     to->type = join_type_number(kind);
-    set_options(j, to, larger(one->max_bytes, other->max_bytes),
-                larger(one->max_count, other->max_count));
+    set_options(j, to, max_of(one->max_bytes, other->max_bytes),
+                max_of(one->max_count, other->max_count));
     return to;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/minmax.h"
 #include "schema/build/build.h"
 #include "sdk/generator/plugin.h"
 
@@ -22,10 +23,6 @@ bool plugin_has_rules(const struct plugin_report *report) {
     return false;
 }
 
-static size_t smaller(size_t a, size_t b) {
-    return a < b ? a : b;
-}
-
 /* The number of insertions, deletions, substitutions and swaps that turn the text into the keyword, ignoring
  * case. */
 static size_t edit_distance(const char *text, size_t text_bytes, const char *keyword) {
@@ -37,11 +34,11 @@ static size_t edit_distance(const char *text, size_t text_bytes, const char *key
         int letter = tolower((unsigned char)text[t - 1]);
         row[0] = t;
         for (size_t k = 1; k <= keyword_bytes; k++) {
-            row[k] = smaller(smaller(above[k], row[k - 1]) + 1,
-                             above[k - 1] + (letter != keyword[k - 1]));
+            row[k] =
+                min_of(min_of(above[k], row[k - 1]) + 1, above[k - 1] + (letter != keyword[k - 1]));
             if (t > 1 && k > 1 && letter == keyword[k - 2] &&
                 tolower((unsigned char)text[t - 2]) == keyword[k - 1])
-                row[k] = smaller(row[k], second_above[k - 2] + 1);
+                row[k] = min_of(row[k], second_above[k - 2] + 1);
         }
     }
     return rows[text_bytes % 3][keyword_bytes];

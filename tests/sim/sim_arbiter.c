@@ -1,5 +1,6 @@
 /* The arbiter (an etcd that may be away, slow, or silent about what it did) and the nodes' control
  * planes that speak to it. */
+#include "proto/minmax.h"
 #include "tests/sim/sim.h"
 
 #include <stdlib.h>
@@ -81,10 +82,6 @@ static void reply(struct sim *sim, struct sim_request *request, uint32_t life) {
 
 static void operator_looks(struct sim *sim); /* restored from a backup */
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 /* ---- what it holds ---- */
 
 static void key_changed(struct sim *sim) {
@@ -162,16 +159,16 @@ static void operator_looks(struct sim *sim) {
         }
         if (!node->up) /* waits for its first number: knows nothing */
             continue;
-        floor = larger(floor, larger(node->incarnation, node->seen.facts.promised_term));
-        floor = larger(floor, larger(node->control.term_floor, node->control.incarnation_max));
-        floor = larger(floor, node->control.term_base + node->control.revision);
+        floor = max_of(floor, max_of(node->incarnation, node->seen.facts.promised_term));
+        floor = max_of(floor, max_of(node->control.term_floor, node->control.incarnation_max));
+        floor = max_of(floor, node->control.term_base + node->control.revision);
         struct replica_facts facts;
         replica_facts(node->replica, &facts);
         for (uint32_t p = 0; p < sim_nodes(sim); p++)
-            floor = larger(floor, facts.peer_incarnation[p]);
+            floor = max_of(floor, facts.peer_incarnation[p]);
     }
     arbiter->went_back = false;
-    arbiter->store.term_base = larger(arbiter->store.term_base, floor + 1);
+    arbiter->store.term_base = max_of(arbiter->store.term_base, floor + 1);
     arbiter->store.revision++;
     SIM_TRACE(sim, "etc", "term_base raised to %llu", (unsigned long long)arbiter->store.term_base);
 }
@@ -406,7 +403,7 @@ void sim_arbiter_request(struct sim *sim, struct sim_request *request, uint32_t 
                 arbiter->store.term_base + ++arbiter->store.revision;
         arbiter->store.newest_life[request->node] = life;
         request->revision = arbiter->store.newest[request->node];
-        arbiter->given = larger(arbiter->given, request->revision);
+        arbiter->given = max_of(arbiter->given, request->revision);
         break;
     case SIM_REQUEST_KEEPALIVE:
         if (arbiter->store.newest[request->node] <
@@ -652,17 +649,17 @@ static void answered(struct sim *sim, struct sim_node *node, const struct sim_re
 static void store_seen(struct sim *sim, struct sim_node *node, const struct sim_request *request) {
     struct sim_control *control = &node->control;
     if (request->kind == SIM_REQUEST_WATCH) { /* what it told, later reads must know */
-        control->revision = larger(control->revision, request->seen_at);
+        control->revision = max_of(control->revision, request->seen_at);
         return;
     }
-    control->term_floor = larger(control->term_floor, node->seen.facts.promised_term);
+    control->term_floor = max_of(control->term_floor, node->seen.facts.promised_term);
     if (request->seen_at >= request->sent_at) {
-        control->revision = larger(control->revision, request->seen_at);
+        control->revision = max_of(control->revision, request->seen_at);
     } else {
         SIM_TRACE(sim, sim_name(node->index), "the arbiter went back to revision %llu",
                   (unsigned long long)request->seen_at);
-        control->term_floor = larger(control->term_floor, control->term_base + control->revision);
-        control->term_floor = larger(control->term_floor, control->incarnation_max);
+        control->term_floor = max_of(control->term_floor, control->term_base + control->revision);
+        control->term_floor = max_of(control->term_floor, control->incarnation_max);
         control->revision = request->seen_at;
         control->told = false;
         control->known_at = 0;
@@ -670,7 +667,7 @@ static void store_seen(struct sim *sim, struct sim_node *node, const struct sim_
     }
     control->term_base = request->term_base;
     for (uint32_t i = 0; i < sim_nodes(sim); i++)
-        control->incarnation_max = larger(control->incarnation_max, request->newest[i]);
+        control->incarnation_max = max_of(control->incarnation_max, request->newest[i]);
 }
 
 void sim_arbiter_answer(struct sim *sim, struct sim_node *node, struct sim_request *request) {

@@ -1,9 +1,9 @@
 #include "ctl/bench/bench_generator.h"
 
 #include <assert.h>
-#include <sys/param.h>
 
 #include "common/decimal.h"
+#include "proto/minmax.h"
 
 #define ARGUMENTS_MAX 2
 
@@ -145,10 +145,10 @@ uint64_t bench_generator_number(struct bench_generator *generator, struct bench_
     if (generator->kind == BENCH_GENERATOR_RANDOM)
         return range->first + bench_source_draw(source, range->last - range->first);
 
-    const uint64_t position = MAX(generator->position, source->sequence_start);
+    const uint64_t position = max_of(generator->position, source->sequence_start);
     const uint64_t last_position = range->last - range->first;
     generator->position = position + 1;
-    source->sequence_end = MAX(source->sequence_end, generator->position);
+    source->sequence_end = max_of(source->sequence_end, generator->position);
     return range->first + (position <= last_position ? position : position % (last_position + 1));
 }
 

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_progress.h"
+#include "proto/minmax.h"
 
 #define READY_MAX 64                /* requests that are generated ahead */
 #define GENERATE_MAX_BYTES 8192     /* between two polls, unless one request is larger */
@@ -55,14 +56,10 @@ static uint64_t read_clock_ns(void) {
     return clock_read_ns(CLOCK_MONOTONIC);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static void stop(struct load *load, int status) {
     const uint64_t now_ns = read_clock_ns();
     bench_schedule_stop(&load->schedule, now_ns);
-    load->give_up_ns = smaller(load->give_up_ns, now_ns + GRACE_NS);
+    load->give_up_ns = min_of(load->give_up_ns, now_ns + GRACE_NS);
     if (load->status == 0)
         load->status = status;
 }
@@ -136,8 +133,8 @@ static void poll_while_generating(void *context) {
  * so generating does not count as the latency of a call that is on schedule. */
 static void generate(struct load *load, uint64_t now_ns) {
     const uint64_t room = load->run->plan.in_flight_max - load->in_flight;
-    const uint64_t sendable = smaller(bench_schedule_backlog(&load->schedule, now_ns), room);
-    const uint64_t wanted = sendable ? smaller(sendable, READY_MAX) : 1;
+    const uint64_t sendable = min_of(bench_schedule_backlog(&load->schedule, now_ns), room);
+    const uint64_t wanted = sendable ? min_of(sendable, READY_MAX) : 1;
     const bool is_near =
         bench_schedule_next_ns(&load->schedule, now_ns) < now_ns + GENERATE_AHEAD_NS;
     if (load->ready_count >= wanted || !is_near || load->status != 0)
@@ -192,7 +189,7 @@ static uint64_t idle_ns(const struct load *load, uint64_t now_ns) {
     const bool needs_result = load->is_full || !load->free_calls || load->status != 0;
     if (needs_result)
         return WAIT_MAX_NS;
-    return due_ns > now_ns + SPIN_NS ? smaller(due_ns - now_ns - SPIN_NS, WAIT_MAX_NS) : 0;
+    return due_ns > now_ns + SPIN_NS ? min_of(due_ns - now_ns - SPIN_NS, WAIT_MAX_NS) : 0;
 }
 
 /* Returns how long it has asked to sleep. */

@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <endian.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "common/decimal.h"
 #include "ctl/ctl.h"
+#include "proto/minmax.h"
 #include "transcode/from_json.h"
 #include "transcode/unpack.h"
 
@@ -102,11 +102,11 @@ static bool emit_choice(struct bench_template *template, struct node *node) {
     assert(chosen);
 
     const uint64_t outer_start = source->sequence_start, outer_end = source->sequence_end;
-    source->sequence_start = source->sequence_end = MAX(outer_start, node->sequence_end);
+    source->sequence_start = source->sequence_end = max_of(outer_start, node->sequence_end);
     const bool is_valid = emit_children(template, chosen);
     node->sequence_end = source->sequence_end;
     source->sequence_start = outer_start;
-    source->sequence_end = MAX(outer_end, node->sequence_end);
+    source->sequence_end = max_of(outer_end, node->sequence_end);
     return is_valid;
 }
 

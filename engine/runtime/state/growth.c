@@ -1,6 +1,6 @@
 #include <string.h>
-#include <sys/param.h>
 
+#include "proto/minmax.h"
 #include "runtime/internal.h"
 
 #define TABLES_FIXED 3 /* ranges, retired, keys; then the applications' */
@@ -96,7 +96,7 @@ static uint32_t entries_most(const struct runtime *runtime, uint32_t number) {
     if (number == 1) /* and the last of those that are over */
         return (uint32_t)runtime->rules.ranges_retired_max + region_growth(runtime)->expired.length;
     if (number == 2)
-        return (uint32_t)MIN(runtime->rules.idempotency_keys, WIRE_KEYS_UNCAPPED);
+        return (uint32_t)min_of(runtime->rules.idempotency_keys, WIRE_KEYS_UNCAPPED);
     uint32_t nth = number - TABLES_FIXED, a = 0;
     if (nth >= runtime->table_count)
         return runtime->tables[nth].entries_max; /* as its schema says */

@@ -7,12 +7,12 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/io.h"
 #include "common/mutant.h"
+#include "proto/minmax.h"
 
 #define BLOCK_BYTES 4096
 #define BLOCK_ROOM (BLOCK_BYTES - (uint32_t)sizeof(uint64_t))
@@ -114,7 +114,7 @@ size_t key_file_image_bytes(const struct key_file_name *name) {
 }
 
 static uint32_t entries_in(const struct key_file_name *name, uint32_t number) {
-    return MIN(name->entry_count - number * BLOCK_ENTRIES, BLOCK_ENTRIES);
+    return min_of(name->entry_count - number * BLOCK_ENTRIES, BLOCK_ENTRIES);
 }
 
 /* A block of another file, or from another position, has another seed. */
@@ -181,14 +181,14 @@ static int read_payload(int fd, const struct key_file_name *name, uint32_t offse
     for (const uint32_t end = offset_bytes + length_bytes; offset_bytes < end;) {
         const uint32_t first = offset_bytes / BLOCK_ROOM;
         const uint32_t count =
-            MIN((end - 1) / BLOCK_ROOM - first + 1, (uint32_t)(sizeof blocks / sizeof *blocks));
+            min_of((end - 1) / BLOCK_ROOM - first + 1, (uint32_t)(sizeof blocks / sizeof *blocks));
         const int error = read_blocks(fd, name, directory_blocks(name) + first, count, blocks);
         if (error)
             return error;
 
         for (uint32_t i = 0; i < count; i++) {
             const uint32_t from = offset_bytes % BLOCK_ROOM;
-            const uint32_t part = MIN(BLOCK_ROOM - from, end - offset_bytes);
+            const uint32_t part = min_of(BLOCK_ROOM - from, end - offset_bytes);
             memcpy(ret_bytes, blocks[i].bytes + from, part);
             ret_bytes += part;
             offset_bytes += part;
@@ -231,8 +231,9 @@ static int read_record(int fd, const struct key_file_name *name, uint32_t offset
     uint8_t head[KEY_RECORD_HEAD_MAX_BYTES] = {0};
     if (offset_bytes >= name->length_bytes)
         return MRN_ERR_CORRUPT;
-    const int error = read_payload(fd, name, offset_bytes, head,
-                                   MIN((uint32_t)sizeof head, name->length_bytes - offset_bytes));
+    const int error =
+        read_payload(fd, name, offset_bytes, head,
+                     min_of((uint32_t)sizeof head, name->length_bytes - offset_bytes));
     if (error)
         return error;
     return parse_record(name, offset_bytes, head, ret_key) ? 0 : MRN_ERR_CORRUPT;
@@ -316,7 +317,8 @@ int key_file_encode(const struct key_file_name *name, const uint8_t *payload, ui
             memcpy(blocks[i].entries, entries + (size_t)i * BLOCK_ENTRIES,
                    entries_in(name, i) * sizeof *entries);
         } else {
-            memcpy(blocks[i].bytes, payload + offset, MIN(BLOCK_ROOM, name->length_bytes - offset));
+            memcpy(blocks[i].bytes, payload + offset,
+                   min_of(BLOCK_ROOM, name->length_bytes - offset));
             offset += BLOCK_ROOM;
         }
         blocks[i].checksum = checksum_of(name, i, &blocks[i]);
@@ -342,7 +344,7 @@ int key_file_decode(const struct key_file_name *name, const uint8_t *image, uint
         return MRN_ERR_NO_MEMORY;
     image += key_file_directory_bytes(name);
     for (uint32_t offset = 0; offset < name->length_bytes; offset += BLOCK_ROOM) {
-        memcpy(payload + offset, image, MIN(BLOCK_ROOM, name->length_bytes - offset));
+        memcpy(payload + offset, image, min_of(BLOCK_ROOM, name->length_bytes - offset));
         image += BLOCK_BYTES;
     }
     return return_verified(name, payload, ret_payload);
@@ -380,7 +382,7 @@ int key_file_write_image(const char *directory, const struct key_file_name *name
 
     bool is_written = true;
     for (size_t done = 0; is_written && done < count; done += SYNC_STEP_BYTES)
-        is_written = io_write_all(fd, image + done, MIN(SYNC_STEP_BYTES, count - done)) &&
+        is_written = io_write_all(fd, image + done, min_of(SYNC_STEP_BYTES, count - done)) &&
                      (!is_durable || fdatasync(fd) == 0);
     io_close_quietly(fd);
     if (is_written && rename(partial, path) == 0 && (!is_durable || sync_names(directory)))
@@ -436,7 +438,7 @@ int key_file_verify(const char *directory, const struct key_file_name *name) {
     int error = 0;
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     for (uint32_t first = 0; !error && first < all_blocks(name); first += step)
-        error = read_blocks(fd, name, first, MIN(step, all_blocks(name) - first), blocks);
+        error = read_blocks(fd, name, first, min_of(step, all_blocks(name) - first), blocks);
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     close_file(fd);
     return error;
@@ -538,7 +540,7 @@ void key_file_read_ahead(const char *directory, const struct key_file_name *name
     }
     const int fd = open_file(directory, name);
     const uint32_t number = likely_block(name, hash);
-    request_blocks(fd, number - MIN(number, NEAR_BLOCKS), 2 * NEAR_BLOCKS + 1);
+    request_blocks(fd, number - min_of(number, NEAR_BLOCKS), 2 * NEAR_BLOCKS + 1);
     close_file(fd);
 }
 
@@ -547,7 +549,7 @@ bool key_file_read_unchecked(int fd, size_t offset_bytes, void *ret_bytes, size_
     uint8_t *bytes = ret_bytes;
     for (size_t done = 0; done < length_bytes;) {
         const size_t left = length_bytes - done;
-        const size_t in_block = MIN(left, BLOCK_BYTES - (offset_bytes + done) % BLOCK_BYTES);
+        const size_t in_block = min_of(left, BLOCK_BYTES - (offset_bytes + done) % BLOCK_BYTES);
         const ssize_t got =
             pread(fd, bytes + done, is_readable ? left : in_block, (off_t)(offset_bytes + done));
         if (got > 0) {

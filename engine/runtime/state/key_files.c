@@ -7,13 +7,13 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/mutant.h"
+#include "proto/minmax.h"
 
 #define LIVE UINT64_MAX
 #define REPAIR_INTERVAL_MS 10000
@@ -100,7 +100,7 @@ static void count_known(struct key_files *files, uint64_t *ret_surplus_bytes) {
         stats->damaged_count += is_live && file->is_damaged;
     }
 
-    const uint64_t spare_bytes = MAX(live_bytes / 8, files->config.spare_bytes);
+    const uint64_t spare_bytes = max_of(live_bytes / 8, files->config.spare_bytes);
     stats->disk_bytes = live_bytes + held_bytes + collected_bytes;
     stats->wants_collection = held_bytes > spare_bytes;
     *ret_surplus_bytes = collected_bytes > spare_bytes ? collected_bytes - spare_bytes : 0;
@@ -302,13 +302,14 @@ static int repair_for(struct key_files *files, struct reading *reading) {
 static bool pause_reading(struct key_files *files, struct reading *reading, uint64_t began_ms) {
     const uint64_t now_ms = clock_now_ms();
     const uint64_t backoff_ms = files->config.retry_ms
-                                << MIN(reading->pause_count, RETRY_DOUBLINGS);
-    const uint64_t end_ms = now_ms + MAX(backoff_ms, MIN(now_ms - began_ms, REPAIR_INTERVAL_MS));
+                                << min_of(reading->pause_count, RETRY_DOUBLINGS);
+    const uint64_t end_ms =
+        now_ms + max_of(backoff_ms, min_of(now_ms - began_ms, REPAIR_INTERVAL_MS));
     reading->pause_count++;
     do {
         if (is_stopping(files))
             return false;
-        (void)usleep((useconds_t)MIN(backoff_ms, STOP_POLL_MS) * 1000);
+        (void)usleep((useconds_t)min_of(backoff_ms, STOP_POLL_MS) * 1000);
     } while (clock_now_ms() < end_ms);
     return true;
 }
@@ -581,7 +582,7 @@ static void *write_and_delete(void *context) {
         else if (files->pending != NULL)
             wait_ms(files, files->config.retry_ms);
         else if (files->stats.live_count < files->known_count)
-            wait_ms(files, MIN(DELETE_INTERVAL_MS, files->config.grace_ms));
+            wait_ms(files, min_of(DELETE_INTERVAL_MS, files->config.grace_ms));
         else
             pthread_cond_wait(&files->changed, &files->lock);
     }
@@ -633,13 +634,14 @@ static void *scrub(void *context) {
     pthread_mutex_lock(&files->lock);
     while (!files->stops) {
         const uint64_t now_ms = clock_now_ms();
-        const uint64_t scrub_ms = scrubbed_ms + 1 + interval_ms / MAX(files->stats.live_count, 1);
+        const uint64_t scrub_ms =
+            scrubbed_ms + 1 + interval_ms / max_of(files->stats.live_count, 1);
         const uint64_t recheck_ms =
             files->stats.damaged_count
                 ? rechecked_ms + 1 +
-                      MIN(REPAIR_INTERVAL_MS, interval_ms) / files->stats.damaged_count
+                      min_of(REPAIR_INTERVAL_MS, interval_ms) / files->stats.damaged_count
                 : UINT64_MAX;
-        if (now_ms >= MAX(recheck_ms, next_repair_ms)) {
+        if (now_ms >= max_of(recheck_ms, next_repair_ms)) {
             scrub_file(files, next_live(files, &repair_position, true), true);
             rechecked_ms = clock_now_ms();
             next_repair_ms = rest_end_ms(now_ms);
@@ -650,7 +652,7 @@ static void *scrub(void *context) {
             scrub_file(files, next_live(files, &position, false), true);
             scrubbed_ms = now_ms;
         } else {
-            wait_ms(files, MIN(scrub_ms, recheck_ms) - now_ms);
+            wait_ms(files, min_of(scrub_ms, recheck_ms) - now_ms);
         }
     }
     pthread_mutex_unlock(&files->lock);

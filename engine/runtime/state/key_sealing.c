@@ -1,8 +1,8 @@
 #include "runtime/state/key_sealing.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
+#include "proto/minmax.h"
 #include "runtime/internal.h"
 #include "runtime/state/key_indexes.h"
 
@@ -18,8 +18,8 @@
 #define DRAFT_SLACK_BYTES (UINT32_C(64) << 10)
 
 uint64_t runtime_key_file_bytes(uint64_t limit_bytes) {
-    const uint64_t usual_bytes = MIN(limit_bytes / FILES_USUAL, FILE_USUAL_BYTES);
-    return MAX(MAX(usual_bytes, limit_bytes / FILES_MANY), FILE_MIN_BYTES);
+    const uint64_t usual_bytes = min_of(limit_bytes / FILES_USUAL, FILE_USUAL_BYTES);
+    return max_of(max_of(usual_bytes, limit_bytes / FILES_MANY), FILE_MIN_BYTES);
 }
 
 static uint32_t drafted_bytes(const struct key_file_draft *draft) {
@@ -32,7 +32,7 @@ static bool reserve(struct key_file_draft *draft, uint32_t room_bytes) {
     if (payload == NULL)
         return false;
     draft->payload = payload;
-    draft->room_bytes = MAX(draft->room_bytes, room_bytes);
+    draft->room_bytes = max_of(draft->room_bytes, room_bytes);
     return true;
 }
 
@@ -51,7 +51,7 @@ static bool extend_draft(struct runtime *runtime, uint32_t log, uint64_t wanted_
         draft->position = region_growth(runtime)->key_store.logs[log].first;
     }
 
-    while (drafted_bytes(draft) < MIN(wanted_bytes, runtime->key_indexes->log_bytes[log])) {
+    while (drafted_bytes(draft) < min_of(wanted_bytes, runtime->key_indexes->log_bytes[log])) {
         const struct stored_key key = runtime_key_store_record(runtime, draft->position);
         const uint32_t record_bytes = key_record_bytes(&key);
         if (!reserve(draft, draft->length_bytes + record_bytes))
@@ -70,11 +70,11 @@ static int64_t copy_records(struct runtime *runtime, struct sealed_head *head,
                             int64_t quota_bytes) {
     struct key_file_draft *draft = &runtime->key_indexes->draft;
     const uint32_t log = head->sealing_log - 1U, before_bytes = head->sealing_bytes;
-    const uint64_t end_bytes = MIN(runtime_key_file_bytes(runtime->rules.idempotency_bytes),
-                                   runtime->key_indexes->log_bytes[log]);
-    const uint64_t wanted_bytes = MIN(before_bytes + (uint64_t)quota_bytes, end_bytes);
+    const uint64_t end_bytes = min_of(runtime_key_file_bytes(runtime->rules.idempotency_bytes),
+                                      runtime->key_indexes->log_bytes[log]);
+    const uint64_t wanted_bytes = min_of(before_bytes + (uint64_t)quota_bytes, end_bytes);
     if (!extend_draft(runtime, log,
-                      MAX(wanted_bytes, before_bytes))) { /* the limit may be lower now */
+                      max_of(wanted_bytes, before_bytes))) { /* the limit may be lower now */
         runtime->state.failed = true;
         return 0;
     }
@@ -99,7 +99,7 @@ static int64_t drop_records(struct runtime *runtime, struct sealed_head *head,
         const struct stored_key key =
             runtime_key_store_record(runtime, region_growth(runtime)->key_store.logs[log].first);
         runtime_sealed_keys_count(runtime, &key, runtime_key_store_drop(runtime, log, &key));
-        head->sealing_bytes -= MIN(key_record_bytes(&key), head->sealing_bytes);
+        head->sealing_bytes -= min_of(key_record_bytes(&key), head->sealing_bytes);
     }
 
     if (head->sealing_bytes == 0) {
@@ -138,8 +138,8 @@ static int64_t quota_of(const struct runtime *runtime, uint64_t appended_bytes) 
     const uint64_t bytes_per_s =
         BYTES_PER_S + region_growth(runtime)->key_store.used_bytes / BACKLOG_S;
     const uint64_t timed_bytes =
-        MIN(runtime->key_indexes->elapsed_us, 1000000) * bytes_per_s / 1000000;
-    return (int64_t)(MIN(timed_bytes, STEP_MAX_BYTES) + APPEND_FACTOR * appended_bytes);
+        min_of(runtime->key_indexes->elapsed_us, 1000000) * bytes_per_s / 1000000;
+    return (int64_t)(min_of(timed_bytes, STEP_MAX_BYTES) + APPEND_FACTOR * appended_bytes);
 }
 
 void runtime_key_sealing_step(struct runtime *runtime) {

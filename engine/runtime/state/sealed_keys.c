@@ -1,9 +1,9 @@
 #include "runtime/state/sealed_keys.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "common/mutant.h"
+#include "proto/minmax.h"
 #include "runtime/internal.h"
 #include "runtime/state/key_indexes.h"
 
@@ -204,7 +204,7 @@ static void count_caller(struct key_descriptor *file, uint64_t caller, uint32_t 
         least = file->caller_bytes[i] < file->caller_bytes[least] ? i : least;
     }
 
-    const uint32_t taken_bytes = MIN(cost_bytes, file->caller_bytes[least]);
+    const uint32_t taken_bytes = min_of(cost_bytes, file->caller_bytes[least]);
     for (uint32_t i = 0; i < SEALED_CALLERS; i++)
         file->caller_bytes[i] -= taken_bytes;
     if (cost_bytes > taken_bytes) {
@@ -223,8 +223,8 @@ void runtime_sealed_keys_count(struct runtime *runtime, const struct stored_key 
     head->used_bytes += cost_bytes;
     file->count += entries;
     file->used_bytes += (uint32_t)cost_bytes;
-    file->first_us = MIN(file->first_us, key->time_us);
-    file->last_us = MAX(file->last_us, key->time_us);
+    file->first_us = min_of(file->first_us, key->time_us);
+    file->last_us = max_of(file->last_us, key->time_us);
     count_caller(file, key->caller, (uint32_t)cost_bytes);
 
     struct indexing indexing = {runtime, head->sealing_file};
@@ -293,7 +293,7 @@ void runtime_sealed_keys_expire(struct runtime *runtime, uint32_t log, uint64_t 
             (void)charge_callers(runtime, file, -1);
         }
         file->live_from_us =
-            MAX(MUTANT(key_revived) ? 0 : file->live_from_us, time_us - span_us + 1);
+            max_of(MUTANT(key_revived) ? 0 : file->live_from_us, time_us - span_us + 1);
         if (file->last_us >= file->live_from_us)
             return;
         drop_oldest(runtime, log);

@@ -1,4 +1,5 @@
 #include "runtime/tables/prefetch.h"
+#include "proto/minmax.h"
 
 #include <string.h>
 
@@ -23,10 +24,6 @@ static void turn_to(struct prefetch *prefetch, const struct btree *btree, const 
     prefetch->at = prefetch->buckets = prefetch->firsts = prefetch->nexts = 0;
 }
 
-static uint32_t least(uint32_t a, uint32_t b) {
-    return a < b ? a : b;
-}
-
 const struct prefetch_row *runtime_prefetch(struct prefetch *prefetch,
                                             const struct generations *generations,
                                             const struct schema_index *index,
@@ -36,7 +33,7 @@ const struct prefetch_row *runtime_prefetch(struct prefetch *prefetch,
     turn_to(prefetch, btree, found);
     /* Start with a short distance: interleaved scans, and scans that write to their table,
      * restart at every row. */
-    uint32_t at = prefetch->at, end = at + least(2 + 2 * at, BUCKET_DISTANCE) + 1;
+    uint32_t at = prefetch->at, end = at + min_of(2 + 2 * at, BUCKET_DISTANCE) + 1;
     for (; prefetch->buckets < end; prefetch->buckets++) {
         int32_t places = (int32_t)(prefetch->buckets - at);
         const uint64_t *key = runtime_btree_near(btree, down ? -places : places);
@@ -50,10 +47,10 @@ const struct prefetch_row *runtime_prefetch(struct prefetch *prefetch,
         row->from = runtime_btree_identity(btree, key);
         runtime_table_find_bucket(rows, row->key, &row->finding);
     }
-    for (end = least(prefetch->buckets, at + FIRST_DISTANCE + 1); prefetch->firsts < end;
+    for (end = min_of(prefetch->buckets, at + FIRST_DISTANCE + 1); prefetch->firsts < end;
          prefetch->firsts++)
         runtime_table_find_first(rows, &row_at(prefetch, prefetch->firsts)->finding);
-    for (end = least(prefetch->buckets, at + NEXT_DISTANCE + 1); prefetch->nexts < end;
+    for (end = min_of(prefetch->buckets, at + NEXT_DISTANCE + 1); prefetch->nexts < end;
          prefetch->nexts++) {
         struct prefetch_row *row = row_at(prefetch, prefetch->nexts);
         runtime_table_find_next(rows, row->key, &row->finding);

@@ -1,9 +1,9 @@
 /* Decides which durable calls run in an epoch, and in which order. */
 #include <assert.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/mutant.h"
+#include "proto/minmax.h"
 #include "runtime/choice.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
@@ -351,17 +351,17 @@ static uint64_t probe_line_us(const struct runtime *runtime, struct runtime_late
     struct turn turn;
     uint64_t first = first_of(runtime, TURN_WOKEN, &turn) ? turn.at : UINT64_MAX;
     if (first_changed(runtime, &turn))
-        first = MIN(first, turn.at);
+        first = min_of(first, turn.at);
     if (first == UINT64_MAX) {
         *probe = (struct runtime_lateness_probe){0};
         return 0;
     }
 
     const uint64_t now_us = tasks_service_us(runtime);
-    const uint64_t wait_us = probe->position != 0 ? now_us - MIN(now_us, probe->since_us) : 0;
+    const uint64_t wait_us = probe->position != 0 ? now_us - min_of(now_us, probe->since_us) : 0;
     if (first > probe->position)
         *probe = (struct runtime_lateness_probe){tasks_head(runtime)->queued, now_us, wait_us};
-    return MAX(wait_us, probe->last_wait_us);
+    return max_of(wait_us, probe->last_wait_us);
 }
 
 uint64_t runtime_calls_late_us(const struct runtime *runtime,
@@ -372,7 +372,7 @@ uint64_t runtime_calls_late_us(const struct runtime *runtime,
     struct turn timer;
     const uint64_t now_us = region(runtime)->logical_time_us;
     const uint64_t line_us = probe_line_us(runtime, probe);
-    return first_due(runtime, &timer) && timer.at < now_us ? MAX(now_us - timer.at, line_us)
+    return first_due(runtime, &timer) && timer.at < now_us ? max_of(now_us - timer.at, line_us)
                                                            : line_us;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/minmax.h"
 #include "schema/codec/bytes.h"
 #include "schema/join.h"
 #include "schema/slots.h"
@@ -106,10 +107,6 @@ static void add_copy(struct schema_conversion *c, const struct versions *v, uint
     step->bytes = bytes;
 }
 
-static uint32_t smaller(uint32_t a, uint32_t b) {
-    return a < b ? a : b;
-}
-
 /* Whether `to` has something, at any depth, that `from` cannot say. */
 static bool knows_less(const struct schema_message *from, const struct schema_message *to) {
     for (uint32_t i = 0; to != NULL && i < to->field_count; i++) {
@@ -142,7 +139,7 @@ static void add_value(struct schema_conversion *c, const struct schema_field *f,
     step->to_field = t;
     step->from = in_list ? 0 : f->offset;
     step->to = in_list ? 0 : t->offset;
-    step->bytes = smaller(f->value_bytes, t->value_bytes);
+    step->bytes = min_of(f->value_bytes, t->value_bytes);
     step->rest_bytes = t->value_bytes - step->bytes;
     step->most = t->max_bytes;
     step->from_mark = f->kind == SCHEMA_BYTES ? f->length_offset : f->has_offset;
@@ -165,7 +162,7 @@ static void add_list(struct schema_conversion *c, const struct schema_field *f,
     *step = (struct step){.kind = step->kind,
                           .from = f->offset,
                           .to = t->offset,
-                          .bytes = smaller(f->max_count, t->max_count) * t->value_bytes,
+                          .bytes = min_of(f->max_count, t->max_count) * t->value_bytes,
                           .from_mark = f->count_offset,
                           .to_mark = t->count_offset,
                           .most = t->max_count,
@@ -547,7 +544,7 @@ merge_each(const struct step *step, const uint8_t *from, uint8_t *to,
         if (wrong != NULL)
             return wrong;
     }
-    const bool replaces = before.taken_count < smaller(count, before.count);
+    const bool replaces = before.taken_count < min_of(count, before.count);
     return replaces && values != NULL && values->matches_elements &&
                    displaces_newer_values(step, &before, to + step->to)
                ? step->to_field

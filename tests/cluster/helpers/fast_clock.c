@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "dataplane/replica/internal.h"
+#include "proto/minmax.h"
 
 #define STEP_US UINT64_C(25000000)
 
@@ -24,7 +25,7 @@ __attribute__((constructor)) static void map_file(void) {
 
 static uint64_t step_us(const struct replica *r) {
     const uint64_t target = *target_us;
-    return target > r->clock.time_us ? min_u64(target - r->clock.time_us, STEP_US) : 0;
+    return target > r->clock.time_us ? min_of(target - r->clock.time_us, STEP_US) : 0;
 }
 
 uint64_t __real_replica_clock_read(struct replica *r);

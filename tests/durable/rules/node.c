@@ -2,10 +2,10 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <sys/param.h>
 
 #include "clock.h"
 #include "history.h"
+#include "proto/minmax.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
 #include "runtime/leases.h"
@@ -261,7 +261,8 @@ static void on_due(void *context);
 
 static void schedule_epoch(void) {
     const uint64_t due_us = pending_count ? 0 : runtime_due_us(feed->runtime);
-    const uint64_t due_ms = MAX(MAX(now_ms, down_until_ms), MIN(due_us / 1000, UINT32_MAX));
+    const uint64_t due_ms =
+        max_of(max_of(now_ms, down_until_ms), min_of(due_us / 1000, UINT32_MAX));
     loop_timer_set(NULL, &epoch_timer, due_ms - now_ms, on_due, NULL);
 }
 
@@ -361,7 +362,7 @@ static void upload(const struct version *version) {
     for (uint32_t at = 0; !code && at < version->file_bytes; at += UPLOAD_BYTES) {
         const struct wire_order_piece piece = {
             {WIRE_ORDER_PIECE, ++orders_nonce}, version->code, at};
-        const size_t length_bytes = MIN(UPLOAD_BYTES, version->file_bytes - at);
+        const size_t length_bytes = min_of(UPLOAD_BYTES, version->file_bytes - at);
         uint8_t bytes[sizeof piece + UPLOAD_BYTES];
         memcpy(mempcpy(bytes, &piece, sizeof piece), version->file + at, length_bytes);
         code = command(bytes, sizeof piece + length_bytes, NULL).code;

@@ -1,9 +1,8 @@
 #include "oracle.h"
 
-#include <sys/param.h>
-
 #include "clock.h"
 #include "history.h"
+#include "proto/minmax.h"
 #include <maroon/code.h>
 
 #define PROMPT_MS (2 * CLOCK_POLL_MS + 100) /* for what happens "at once" */
@@ -85,7 +84,7 @@ static uint32_t decided_ms(int r) {
 /* Returns a time until which the call was certainly still running. */
 static uint32_t alive_ms(int r) {
     const uint32_t own_ms = decided_ms(r);
-    return own_ms ? own_ms : MAX(calls[r].last.at_ms, calls[r].accepted_ms);
+    return own_ms ? own_ms : max_of(calls[r].last.at_ms, calls[r].accepted_ms);
 }
 
 /* The same for the call and all its ancestors. */
@@ -93,7 +92,7 @@ static uint32_t family_alive_ms(int r) {
     uint32_t first_ms = UINT32_MAX;
     for (; r >= 0; r = parent_of(r))
         if (has_failed(r))
-            first_ms = MIN(first_ms, alive_ms(r));
+            first_ms = min_of(first_ms, alive_ms(r));
     return first_ms;
 }
 
@@ -207,8 +206,8 @@ static void check_writes_settle(int r) {
     EACH_OP(n) {
         if (!is_within(n / STRIDE, r))
             continue;
-        const uint32_t landed_ms = MAX(is_write(n) ? ops[n].request.landed_ms : 0,
-                                       n / STRIDE != r ? ops[n].compensation.landed_ms : 0);
+        const uint32_t landed_ms = max_of(is_write(n) ? ops[n].request.landed_ms : 0,
+                                          n / STRIDE != r ? ops[n].compensation.landed_ms : 0);
         if (landed_ms > calls[r].ended_ms)
             report_since(family_alive_ms(n / STRIDE), WRITE_AFTER_FAILURE, n);
         if (undoing_ms && landed_ms > undoing_ms)
@@ -220,13 +219,13 @@ static void check_slot(int r) {
     uint32_t released_ms = calls[r].ended_ms;
     EACH_OP_OF(n, r) {
         if (is_write(n))
-            released_ms = MAX(released_ms, ops[n].request.landed_ms);
+            released_ms = max_of(released_ms, ops[n].request.landed_ms);
     }
     uint32_t family_ms = 0;
     EACH_OP(n) {
         if (n / STRIDE != r && is_within(n / STRIDE, r))
-            family_ms = MAX(MAX(family_ms, calls[n / STRIDE].ended_ms),
-                            is_write(n) ? ops[n].request.landed_ms : 0);
+            family_ms = max_of(max_of(family_ms, calls[n / STRIDE].ended_ms),
+                               is_write(n) ? ops[n].request.landed_ms : 0);
     }
     EACH_ROUTINE(next) {
         const uint32_t started_ms = calls[next].started_ms;
@@ -272,13 +271,13 @@ static uint32_t settled_ms(int r) {
             continue;
         if (calls[n / STRIDE].paused_ms || op->compensation.in_doubt)
             return UINT32_MAX;
-        last_ms = MAX(last_ms, op->compensation.answered_ms ? op->compensation.landed_ms : 0);
+        last_ms = max_of(last_ms, op->compensation.answered_ms ? op->compensation.landed_ms : 0);
         if (!is_write(n) ||
             !(has_failed(r) ? op->request.tried_ms : op->performed_ms && first_undo_ms(r)))
             continue;
         if (op->request.held_ms || !op->request.tried_ms)
             return UINT32_MAX;
-        last_ms = MAX(last_ms, MAX(op->request.answered_ms, op->request.last_tried_ms));
+        last_ms = max_of(last_ms, max_of(op->request.answered_ms, op->request.last_tried_ms));
     }
     return last_ms;
 }
@@ -289,7 +288,7 @@ static void check_promptness(int r) {
     if (!over_ms || call->paused_ms ||
         history_is_disturbed(ANY_DISTURBANCE, call->accepted_ms, call->ended_ms))
         return;
-    if (call->ends && call->ended_ms - PROMPT_MS > MAX(over_ms, settled_ms(r)))
+    if (call->ends && call->ended_ms - PROMPT_MS > max_of(over_ms, settled_ms(r)))
         report_since(call->accepted_ms, END_DELAYED, r * STRIDE);
 
     EACH_OP(n) {
@@ -304,7 +303,7 @@ static void check_promptness(int r) {
 
         /* A descendant that has succeeded keeps its writes, and its reads until its cleanups have run. */
         const uint32_t dropped_ms =
-            MAX(over_ms, calls[n / STRIDE].returned_ms ? calls[n / STRIDE].ended_ms : 0);
+            max_of(over_ms, calls[n / STRIDE].returned_ms ? calls[n / STRIDE].ended_ms : 0);
         if (request->last_tried_ms > dropped_ms + PROMPT_MS && !was_paused &&
             !(is_write(n) && (request->in_doubt || calls[n / STRIDE].returned_ms)))
             report_since(call->accepted_ms, SENT_AFTER_FAILURE, n);
@@ -359,7 +358,7 @@ static void check_outcomes(int r) {
         const bool is_received =
             op->received_ms || (has_thrown(r) && op->seen_ms == call->last.at_ms);
         if (has_error(n) && !is_received && !op->error_logged && call->ends)
-            report_since(MIN(checkpoint_ms, alive_ms(r)), ERROR_LOST, n);
+            report_since(min_of(checkpoint_ms, alive_ms(r)), ERROR_LOST, n);
         if (op->woken_ms && op->performed_ms && !op->value && !call->forced_ms && !call->moved_ms)
             report_since(call->accepted_ms, EVENT_LOST, n);
     }

@@ -1,4 +1,5 @@
 #include "tests/sim/storage/disk.h"
+#include "proto/minmax.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,15 +11,11 @@ static void *grown(void *memory, size_t bytes) {
     return memory;
 }
 
-static size_t smaller(size_t a, size_t b) {
-    return a < b ? a : b;
-}
-
 /* ---- contents ---- */
 
 static void mark_dirty(struct sim_file *file, size_t from, size_t to) {
     bool was_clean = file->dirty_from == file->dirty_to;
-    file->dirty_from = was_clean ? from : smaller(from, file->dirty_from);
+    file->dirty_from = was_clean ? from : min_of(from, file->dirty_from);
     file->dirty_to = was_clean || to > file->dirty_to ? to : file->dirty_to;
 }
 
@@ -41,7 +38,7 @@ void sim_file_resize(struct sim_file *file, size_t size_bytes) {
 /* A bit for each block that the range touches. */
 static uint64_t blocks_of(size_t at_bytes, size_t count) {
     size_t first = at_bytes / SIM_BLOCK_BYTES, last = (at_bytes + count - 1) / SIM_BLOCK_BYTES;
-    return first > 63 ? 0 : UINT64_MAX << first & UINT64_MAX >> (63 - smaller(last, 63));
+    return first > 63 ? 0 : UINT64_MAX << first & UINT64_MAX >> (63 - min_of(last, 63));
 }
 
 bool sim_file_is_readable(const struct sim_file *file, size_t at_bytes, size_t count) {
@@ -49,7 +46,7 @@ bool sim_file_is_readable(const struct sim_file *file, size_t at_bytes, size_t c
 }
 
 void sim_file_damage(struct sim_file *file, size_t at_bytes, const void *bytes, size_t count) {
-    count = smaller(count, file->size_bytes - at_bytes);
+    count = min_of(count, file->size_bytes - at_bytes);
     memcpy(file->cached + at_bytes, bytes, count);
     memcpy(file->stable + at_bytes, bytes, count);
 }
@@ -71,7 +68,7 @@ void sim_file_sync_range(struct sim_file *file, size_t at_bytes, size_t count) {
     if (file->stable_bytes < at_bytes + count)
         file->stable_bytes = at_bytes + count;
     if (at_bytes <= file->dirty_from && at_bytes + count > file->dirty_from)
-        file->dirty_from = smaller(at_bytes + count, file->dirty_to);
+        file->dirty_from = min_of(at_bytes + count, file->dirty_to);
 }
 
 void sim_file_sync(struct sim_file *file) {

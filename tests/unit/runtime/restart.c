@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "costs.h"
+#include "proto/minmax.h"
 #include "runtime/internal.h"
 
 #define ROUNDS 3
@@ -61,10 +62,6 @@ static struct restart restart(struct runtime *runtime, struct file *file) {
     return (struct restart){restored_s - begin_s, now_s() - closed_s, file->length_bytes};
 }
 
-static double least(double a, double b) {
-    return a < b ? a : b;
-}
-
 void restart_measure(struct runtime *const *runtimes, uint32_t count,
                      struct restart *ret_restarts) {
     struct file files[RESTARTS_MAX];
@@ -74,8 +71,8 @@ void restart_measure(struct runtime *const *runtimes, uint32_t count,
         for (uint32_t i = 0; i < count; i++) {
             struct restart *so_far = &ret_restarts[i], now = restart(runtimes[i], &files[i]);
             if (round > 0) {
-                now.all_s = least(now.all_s, so_far->all_s);
-                now.indexes_s = least(now.indexes_s, so_far->indexes_s);
+                now.all_s = min_of(now.all_s, so_far->all_s);
+                now.indexes_s = min_of(now.indexes_s, so_far->indexes_s);
             }
             *so_far = now;
         }

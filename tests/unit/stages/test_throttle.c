@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "dataplane/stages/throttle.h"
+#include "proto/minmax.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define MS UINT64_C(1000000)
@@ -26,14 +27,6 @@ struct outcome {
     bool was_overrun;
 };
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t most(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static struct outcome run(struct model model) {
     struct throttle throttle = {0};
     struct throttle_inputs inputs = {0};
@@ -47,19 +40,19 @@ static struct outcome run(struct model model) {
         (void)throttle_poll(&throttle, &inputs, START_NS + ms * MS);
         outcome.was_overrun |= throttle_is_overrun(&throttle, START_NS + ms * MS);
 
-        queued_bytes = least(queued_bytes + model.offered_bytes_per_ms, model.waiting_bytes);
+        queued_bytes = min_of(queued_bytes + model.offered_bytes_per_ms, model.waiting_bytes);
         hold_ms = throttle.is_holding ? hold_ms + 1 : 0;
         outcome.held_ms += throttle.is_holding;
-        outcome.longest_hold_ms = most(outcome.longest_hold_ms, hold_ms);
+        outcome.longest_hold_ms = max_of(outcome.longest_hold_ms, hold_ms);
         if (!throttle.is_holding) {
             outcome.used_bytes += queued_bytes;
             if (model.ceiling_bytes)
-                outcome.used_bytes = least(outcome.used_bytes, model.ceiling_bytes);
+                outcome.used_bytes = min_of(outcome.used_bytes, model.ceiling_bytes);
             queued_bytes = 0;
         }
         if (ms % (model.duration_ms / 10) == 0) {
-            outcome.least_bytes = least(outcome.least_bytes, outcome.used_bytes - before_bytes);
-            outcome.most_bytes = most(outcome.most_bytes, outcome.used_bytes - before_bytes);
+            outcome.least_bytes = min_of(outcome.least_bytes, outcome.used_bytes - before_bytes);
+            outcome.most_bytes = max_of(outcome.most_bytes, outcome.used_bytes - before_bytes);
             before_bytes = outcome.used_bytes;
         }
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/mutant.h"
+#include "proto/minmax.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/observe.h"
 #include "runtime/tables/key_text.h"
@@ -36,10 +37,6 @@ bool tasks_queue_first(const struct runtime *runtime, uint32_t index, uint64_t o
            tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, found[3], ret_call);
 }
 
-static uint64_t later_of(uint64_t a_us, uint64_t b_us) {
-    return a_us > b_us ? a_us : b_us;
-}
-
 static uint64_t next_start_us(const struct maroon_queue *queue,
                               const struct maroon_queue_key *key) {
     return key->started_us != 0 ? key->started_us + queue->interval_us : 0;
@@ -60,7 +57,7 @@ uint64_t tasks_queue_key_due_us(const struct runtime *runtime, const struct maro
     if (!is_idle(key) &&
         (!has_slot || !tasks_queue_first(runtime, QUEUE_CALL_BY_KEY, key->id, &first)))
         return QUEUE_NEVER;
-    return later_of(next_start_us(queue, key), tasks_service_us(runtime));
+    return max_of(next_start_us(queue, key), tasks_service_us(runtime));
 }
 
 uint32_t tasks_queue_backlog(const struct maroon_queue *queue) {
@@ -87,7 +84,7 @@ static void key_store(struct runtime *runtime, const struct maroon_queue *queue,
         (void)maroon_queue_key_delete(key->id);
         return;
     }
-    if (due_us != later_of(key->due_us, now_us)) {
+    if (due_us != max_of(key->due_us, now_us)) {
         key->due_us = due_us;
         key->number = tasks_queue(runtime);
     }
@@ -185,10 +182,10 @@ void tasks_queue_look(const struct runtime *runtime, const struct schema_method 
     /* The request may be that of another version, in which the field is absent or not a key. */
     read_key(runtime, join_find(method->request, queue->key_number),
              bytes_of(request, request_bytes), &fresh);
-    fresh.id = later_of(fresh.id ^ queue->method, 1);
+    fresh.id = max_of(fresh.id ^ queue->method, 1);
     while (tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, fresh.id, key) &&
            key->method != queue->method) /* a collision must not mix the counts of two queues */
-        fresh.id = later_of(fresh.id + 1, 1);
+        fresh.id = max_of(fresh.id + 1, 1);
     if (key->method != queue->method)
         *key = fresh;
     /* Calls for which a slot is free do not count, so it does not matter how soon they start. */
@@ -557,7 +554,7 @@ static void serve(void *user) {
     if (starts) {
         const uint64_t carried_us =
             now_us > CARRY_US && !MUTANT(queue_rate_hoarded) ? now_us - CARRY_US : 0;
-        key.started_us = later_of(later_of(next_start_us(&queue, &key), call.since_us), carried_us);
+        key.started_us = max_of(max_of(next_start_us(&queue, &key), call.since_us), carried_us);
         *(uint64_t *)user = task.id;
     }
     count(runtime, &queue, &key, -(int32_t)starts, starts);
@@ -651,9 +648,8 @@ static uint64_t next_unbooked_us(const struct runtime *runtime, const struct mar
     const uint64_t end[4] = {QUEUE_RUNNING, key->id, UINT64_MAX};
     const uint64_t *last = runtime_btree_below(
         tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY), end, true);
-    const uint64_t turn_us =
-        later_of(later_of(next_start_us(queue, key), tasks_service_us(runtime)),
-                 booked_us(last[2]) + queue->interval_us);
+    const uint64_t turn_us = max_of(max_of(next_start_us(queue, key), tasks_service_us(runtime)),
+                                    booked_us(last[2]) + queue->interval_us);
     return turn_us + (is_kept_for_start(queue, key, turn_us) ? queue->interval_us : 0);
 }
 
@@ -680,7 +676,7 @@ static uint64_t take_turn(struct runtime *runtime, struct maroon_queue_call call
     struct maroon_queue queue;
     (void)maroon_queue_get(call.method, &queue);
     const uint64_t now_us = tasks_service_us(runtime),
-                   covered_us = later_of(queue.interval_us, TURN_LEAST_US);
+                   covered_us = max_of(queue.interval_us, TURN_LEAST_US);
     const bool is_covered = call.number >= BOOKED && booked_us(call.number) <= call.since_us &&
                             now_us - call.since_us <= covered_us;
     if (queue.interval_us == 0 || waited_us <= covered_us || is_covered)
@@ -693,8 +689,8 @@ static uint64_t take_turn(struct runtime *runtime, struct maroon_queue_call call
     call.number = BOOKED + turn_us;
     if (turn_us <= now_us) {
         call.since_us = now_us;
-        key.started_us = later_of(later_of(next_start_us(&queue, &key), turn_us),
-                                  later_of(now_us, CARRY_US) - CARRY_US);
+        key.started_us = max_of(max_of(next_start_us(&queue, &key), turn_us),
+                                max_of(now_us, CARRY_US) - CARRY_US);
         key_store(runtime, &queue, &key);
     }
     maroon_queue_call_save(&call);
@@ -703,7 +699,7 @@ static uint64_t take_turn(struct runtime *runtime, struct maroon_queue_call call
 
 uint64_t tasks_queue_take_turn(struct runtime *runtime, const struct maroon_outside *external) {
     const uint64_t waited_us =
-        later_of(region(runtime)->logical_time_us, external->begun_us) - external->begun_us;
+        max_of(region(runtime)->logical_time_us, external->begun_us) - external->begun_us;
     if (waited_us <= TURN_LEAST_US || !runtime_has(runtime, FEATURE_LINES) ||
         MUTANT(saga_rate_bursts))
         return 0;
