@@ -219,8 +219,8 @@ docs: build-test ## regenerates the configuration, metrics, alarms and maroonctl
 	@$(BUILD)/lib/config/config-docs metrics > docs/reference/metrics.md
 	@$(BUILD)/maroonctl help --markdown > docs/reference/maroonctl.md
 
-format: ## runs clang-format on all C files
-	@git ls-files '*.c' '*.h' ':!tests/released' | xargs clang-format -i
+format: ## runs clang-format on the C files that tests/style/exempt.txt does not list
+	@git ls-files '*.c' '*.h' ':!tests/released' | grep -vxFf tests/style/exempt.txt | xargs clang-format-22 -i
 
 tidy: deps-test typescript $(BUILD)/build.ninja ## lints C, Python and shell; ARGS=--analyze-all runs the path analyzer on every file
 	@python3 -B tests/style/lint.py . $(BUILD) $(ARGS)

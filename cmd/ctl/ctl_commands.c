@@ -44,9 +44,7 @@
 #define MEMBER_FLAGS                                                                              \
     {"--wait-s", "Give up after this long. The default is 600. With this flag, the command also " \
                  "waits if no node responds at first."},                                          \
-    {                                                                                             \
-        "--json", "Print the resulting membership as JSON."                                       \
-    }
+        {"--json", "Print the resulting membership as JSON."}
 #define VOTER_FLAGS                                                                                \
     {"--quorum", "The new quorum. The default is the smallest majority of the voters. Required "   \
                  "if the current quorum is larger than a majority."},                              \

@@ -71,8 +71,7 @@ static json_t *entry_json(const struct codes_entry *entry) {
 static const char *code_name(uint32_t code) {
     switch (code) {
 #define MRN_CODE(name, value, text, http) \
-    case value:                           \
-        return text;
+    case value: return text;
 #include <maroon/code.def>
 #undef MRN_CODE
     }

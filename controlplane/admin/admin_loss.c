@@ -14,9 +14,9 @@
 #include "controlplane/rollback.h"
 #include "runtime/snapshot/chain.h"
 
-static const char *const STEPS[] = {
-    [LOSS_NONE] = "",       [LOSS_STOP] = "stop",       [LOSS_RESTORE] = "restore",
-    [LOSS_FETCH] = "fetch", [LOSS_INSTALL] = "install", [LOSS_RESTART] = "restart"};
+static const char *const STEPS[] = {[LOSS_NONE] = "",           [LOSS_STOP] = "stop",
+                                    [LOSS_RESTORE] = "restore", [LOSS_FETCH] = "fetch",
+                                    [LOSS_INSTALL] = "install", [LOSS_RESTART] = "restart"};
 
 /* Returns 0 for an argument that is absent or malformed. */
 static uint64_t number(struct admin_request *request, const char *name) {

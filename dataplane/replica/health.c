@@ -172,7 +172,7 @@ static uint8_t successors(const struct replica *r, enum handover_reason reason) 
     for (uint8_t i = 0; i < peers_count(r); i++)
         if (is_peer(r, i) && r->health.peers[i].better_ns[reason] >= patience_ns)
             better |= wire_node_bit(i);
-    return better & able & (uint8_t) ~(replica_health_unfit(r) | r->differing);
+    return better & able & (uint8_t)~(replica_health_unfit(r) | r->differing);
 }
 
 static bool overlooked(enum handover_reason reason) {

@@ -121,7 +121,7 @@ static bool needs_salvage(const struct replica *r) {
 
 static uint8_t sources_left(const struct replica *r) {
     return live_nodes(r) &
-           (uint8_t) ~(r->repair.tried_fenced | (r->repair.tried & ~fenced_nodes(r)));
+           (uint8_t)~(r->repair.tried_fenced | (r->repair.tried & ~fenced_nodes(r)));
 }
 
 static bool has_searched(const struct replica *r) {

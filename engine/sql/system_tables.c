@@ -71,12 +71,10 @@ static void result_age(sqlite3_context *context, const struct cursor *cursor, ui
                           (double)(int64_t)(cursor->catalog->time_us - time_us) / US_PER_S);
 }
 
-#define COLUMN(column, sql_type) \
-    { .name = (column), .type = SQL_##sql_type }
-#define NULLABLE(column, sql_type) \
-    { .name = (column), .type = SQL_##sql_type, .nullable = true }
+#define COLUMN(column, sql_type) {.name = (column), .type = SQL_##sql_type}
+#define NULLABLE(column, sql_type) {.name = (column), .type = SQL_##sql_type, .nullable = true}
 #define KEY(column, sql_type, position) \
-    { .name = (column), .type = SQL_##sql_type, .key_position = (position) }
+    {.name = (column), .type = SQL_##sql_type, .key_position = (position)}
 
 /* ---- maroon_tables ---- */
 

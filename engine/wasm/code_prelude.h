@@ -148,12 +148,12 @@ ALWAYS_INLINE void mark(M *m, u32 function, u64 line) {
 
 #define divide_u(a, b) ((b) == 0 ? (stop_zero(m), 0) : (a) / (b))
 #define rest_u(a, b) ((b) == 0 ? (stop_zero(m), 0) : (a) % (b))
-#define divide_s(s, u, bits, a, b)                                          \
-    ((b) == 0                                    ? (stop_zero(m), (u)0)     \
-     : (a) == (u)1 << (bits - 1) && (b) == (u)-1 ? (stop_overflow(m), (u)0) \
-                                                 : (u)((s)(a) / (s)(b)))
+#define divide_s(s, u, bits, a, b)                                            \
+    ((b) == 0                                      ? (stop_zero(m), (u)0)     \
+     : (a) == (u)1 << (bits - 1) && (b) == (u) - 1 ? (stop_overflow(m), (u)0) \
+                                                   : (u)((s)(a) / (s)(b)))
 #define rest_s(s, u, a, b) \
-    ((b) == 0 ? (stop_zero(m), (u)0) : (b) == (u)-1 ? (u)0 : (u)((s)(a) % (s)(b)))
+    ((b) == 0 ? (stop_zero(m), (u)0) : (b) == (u) - 1 ? (u)0 : (u)((s)(a) % (s)(b)))
 #define rotate(a, left, bits) ((a) << ((left) & (bits - 1)) | (a) >> (-(left) & (bits - 1)))
 
 static inline u64 ones(u64 a) {

@@ -58,8 +58,7 @@ static const char *const CLANG[] = {"clang", "-O1", SAME, NULL};
 static const char *const TCC[] = {"tcc", "-w", "-shared", "-nostdlib", NULL};
 static const char *const GCC_PLAIN[] = {"gcc", "-O0", SAME, NULL};
 static const char *const CLANG_PLAIN[] = {"clang", "-O0", SAME, NULL};
-#define COMPILER(name, arguments) \
-    { name, arguments, CPU_LIMIT_S }
+#define COMPILER(name, arguments) {name, arguments, CPU_LIMIT_S}
 #define OPTIMIZING COMPILER("gcc", GCC), COMPILER("clang", CLANG)
 const struct compiler COMPILERS[COMPILERS_COUNT + 1] = {OPTIMIZING, COMPILER("tcc", TCC),
                                                         COMPILER("gcc-O0", GCC_PLAIN),

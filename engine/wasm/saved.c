@@ -36,9 +36,9 @@ static inline uint32_t count_of(uint32_t which) {
 /* pack_word moves the bytes that `which` selects to the front of a word, and unpack_word moves them
  * back. unpack_word may read a whole word. */
 #if defined(__SSE4_1__)
-#    define RANK(which, i) (uint64_t) __builtin_popcount((which) & ((1U << (i)) - 1))
-#    define PACK(which, i) ((which) >> (i)&1 ? UINT64_C(i) << 8 * RANK(which, i) : 0)
-#    define UNPACK(which, i) (((which) >> (i)&1 ? RANK(which, i) : 0x80) << 8 * (i))
+#    define RANK(which, i) (uint64_t)__builtin_popcount((which) & ((1U << (i)) - 1))
+#    define PACK(which, i) ((which) >> (i) & 1 ? UINT64_C(i) << 8 * RANK(which, i) : 0)
+#    define UNPACK(which, i) (((which) >> (i) & 1 ? RANK(which, i) : 0x80) << 8 * (i))
 #    define MASK(f, w) \
         (f(w, 0) | f(w, 1) | f(w, 2) | f(w, 3) | f(w, 4) | f(w, 5) | f(w, 6) | f(w, 7))
 #    define MASKS_4(f, w) MASK(f, w), MASK(f, (w) + 1), MASK(f, (w) + 2), MASK(f, (w) + 3)
@@ -46,8 +46,7 @@ static inline uint32_t count_of(uint32_t which) {
         MASKS_4(f, w), MASKS_4(f, (w) + 4), MASKS_4(f, (w) + 8), MASKS_4(f, (w) + 12)
 #    define MASKS_64(f, w) \
         MASKS_16(f, w), MASKS_16(f, (w) + 16), MASKS_16(f, (w) + 32), MASKS_16(f, (w) + 48)
-#    define MASKS(f) \
-        { MASKS_64(f, 0U), MASKS_64(f, 64U), MASKS_64(f, 128U), MASKS_64(f, 192U) }
+#    define MASKS(f) {MASKS_64(f, 0U), MASKS_64(f, 64U), MASKS_64(f, 128U), MASKS_64(f, 192U)}
 
 static inline uint64_t shuffle(uint64_t word, const uint64_t *mask) {
     return (uint64_t)_mm_cvtsi128_si64(

@@ -211,7 +211,7 @@ json_t *rest_openapi_request(json_t *schemas, const struct rest_route *route) {
     if (rest_takes_raw_body(route))
         return json_pack("{s:b, s:{s:{}}}", "required", 1, "content", "*/*");
     json_t *schema = rule->whole_body ? gateway_schema_body(&set, type)
-                     : rule->body     ? field_schema(&set, type, rule->body)
+                     : rule->body ? field_schema(&set, type, rule->body)
                                   : json_pack("{s:s, s:i}", "type", "object", "maxProperties", 0);
     return json_pack("{s:b, s:{s:{s:o}}}", "required", 1, "content", "application/json", "schema",
                      schema);

@@ -5,8 +5,7 @@
 
 _Static_assert(HEAD_COUNT <= 32, "each header has a bit in `differ`");
 
-#define NAME(text) \
-    { (text), sizeof(text) - 1 }
+#define NAME(text) {(text), sizeof(text) - 1}
 static const struct {
     const char *text;
     size_t length;

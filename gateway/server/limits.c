@@ -31,7 +31,9 @@ static const struct {
                                        "on open files (LimitNOFILE), or add gateways"},
 };
 
-static struct { _Atomic uint64_t count, quiet_until_s; } reached[LIMITS_COUNT];
+static struct {
+    _Atomic uint64_t count, quiet_until_s;
+} reached[LIMITS_COUNT];
 
 void limits_reached(enum limits_kind kind, uint64_t most) {
     struct timespec now = clock_read(CLOCK_MONOTONIC);

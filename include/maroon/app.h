@@ -326,9 +326,11 @@ MRN_NEEDS_SEMANTICS_2 static inline void mrn_settle_not_done(struct mrn_task *ta
                                                              uint32_t place) {
     mrn_settle_call(task, place, NULL);
 }
-#define mrn_settle_done(task, call, place, response) \
-    mrn_settle_call((task), (place), _Generic((response), mrn_attachable_##call *: (response), \
-                                              const mrn_attachable_##call *: (response)))
+#define mrn_settle_done(task, call, place, response)         \
+    mrn_settle_call((task), (place),                         \
+                    _Generic((response),                     \
+                        mrn_attachable_##call *: (response), \
+                        const mrn_attachable_##call *: (response)))
 
 /* For generated code: stops the call if a table's check has not returned MRN_CODE_OK. */
 static inline void mrn_enforce_check(uint32_t table, enum mrn_code code) {

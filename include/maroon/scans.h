@@ -99,7 +99,7 @@ __attribute__((weak)) struct mrn_native_scans {
     struct mrn_native_scans *next;
     uint64_t call;
     struct mrn_scans scans;
-} * mrn_native_scans;
+} *mrn_native_scans;
 
 static inline struct mrn_scans *mrn_scans(void) {
     static struct mrn_scans none;

@@ -61,6 +61,6 @@ static inline void unpoison_mapping(void *at, size_t length_bytes) {
 
 /* Poisons a struct from this member to its end. */
 #define POISON_FROM(element, member) \
-    poison(&(element)->member, sizeof *(element)-offsetof(__typeof__(*(element)), member))
+    poison(&(element)->member, sizeof *(element) - offsetof(__typeof__(*(element)), member))
 
 #endif

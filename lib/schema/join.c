@@ -64,10 +64,10 @@ bool join_compatible(const struct schema_field *a, const struct schema_field *b)
 }
 
 int32_t join_type_number(enum schema_kind kind) {
-    static const int32_t TYPES[] = {
-        [SCHEMA_BOOL] = 8,     [SCHEMA_INT32] = 5,  [SCHEMA_UINT32] = 13, [SCHEMA_ENUM] = 5,
-        [SCHEMA_INT64] = 3,    [SCHEMA_UINT64] = 4, [SCHEMA_TEXT] = 9,    [SCHEMA_BYTES] = 12,
-        [SCHEMA_MESSAGE] = 11, [SCHEMA_FLOAT] = 2,  [SCHEMA_DOUBLE] = 1};
+    static const int32_t TYPES[] = {[SCHEMA_BOOL] = 8,  [SCHEMA_INT32] = 5,  [SCHEMA_UINT32] = 13,
+                                    [SCHEMA_ENUM] = 5,  [SCHEMA_INT64] = 3,  [SCHEMA_UINT64] = 4,
+                                    [SCHEMA_TEXT] = 9,  [SCHEMA_BYTES] = 12, [SCHEMA_MESSAGE] = 11,
+                                    [SCHEMA_FLOAT] = 2, [SCHEMA_DOUBLE] = 1};
     return TYPES[kind];
 }
 

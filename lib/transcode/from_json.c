@@ -273,9 +273,9 @@ static int take_object(struct take *t, const struct plan_type *type, const char 
 int take_message(struct take *t, const struct plan_type *type, const char *name,
                  struct token *value) {
     /* Which field of a Value holds it. */
-    static const uint8_t VALUE_INDEX[] = {
-        [TOKEN_NULL] = 0, [TOKEN_NUMBER] = 1, [TOKEN_STRING] = 2, [TOKEN_FALSE] = 3,
-        [TOKEN_TRUE] = 3, [TOKEN_OBJECT] = 4, [TOKEN_ARRAY] = 5};
+    static const uint8_t VALUE_INDEX[] = {[TOKEN_NULL] = 0,  [TOKEN_NUMBER] = 1, [TOKEN_STRING] = 2,
+                                          [TOKEN_FALSE] = 3, [TOKEN_TRUE] = 3,   [TOKEN_OBJECT] = 4,
+                                          [TOKEN_ARRAY] = 5};
     if (t->depth >= UNPACK_DEPTH_MAX)
         return take_refuse(t, name, "is nested too deep", NULL);
     int error = 0, level = type->kind != PLAN_VALUE; /* the Struct or ListValue in it is one */

@@ -83,10 +83,9 @@ struct population {
 #define DIGITS "0123456789"
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define ALPHANUMERIC DIGITS CAPITALS "abcdefghijklmnopqrstuvwxyz"
-#define ADDRESS_COLUMNS(prefix)                                                           \
-    (const char *const[]) {                                                               \
-        prefix "street_1", prefix "street_2", prefix "city", prefix "state", prefix "zip" \
-    }
+#define ADDRESS_COLUMNS(prefix)                                                                \
+    (const char *const[]){prefix "street_1", prefix "street_2", prefix "city", prefix "state", \
+                          prefix "zip"}
 
 static void emit(struct population *p, enum tpcc_table table) {
     p->callback(p->context, table, &p->row);

@@ -29,10 +29,10 @@ static void write_enum(struct plugin_text *text, const struct schema_enum *from)
 /* The last part of the name of a list or map: "int64" in struct mrn_list_int64. */
 static const char *element_name(struct plugin_text *text, const struct schema_field *element,
                                 char room[PLUGIN_NAME_BYTES]) {
-    static const char *const NUMBERS[] = {
-        [SCHEMA_BOOL] = "bool",    [SCHEMA_INT32] = "int32",   [SCHEMA_UINT32] = "uint32",
-        [SCHEMA_INT64] = "int64",  [SCHEMA_UINT64] = "uint64", [SCHEMA_FLOAT] = "float",
-        [SCHEMA_DOUBLE] = "double"};
+    static const char *const NUMBERS[] = {[SCHEMA_BOOL] = "bool",     [SCHEMA_INT32] = "int32",
+                                          [SCHEMA_UINT32] = "uint32", [SCHEMA_INT64] = "int64",
+                                          [SCHEMA_UINT64] = "uint64", [SCHEMA_FLOAT] = "float",
+                                          [SCHEMA_DOUBLE] = "double"};
     if (element->kind == SCHEMA_SPAN)
         return element->span == SCHEMA_SPAN_TEXT ? "string" : "bytes";
     if (element->kind != SCHEMA_ENUM && element->kind != SCHEMA_MESSAGE)

@@ -162,7 +162,7 @@ const char *plugin_last(const char *full);
 struct plugin_names {
     struct plugin_taken {
         char *name, *by;
-    } * taken;
+    } *taken;
     size_t count, room;
     enum plugin_scope scope;
     struct plugin_report *report;

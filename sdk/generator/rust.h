@@ -13,7 +13,7 @@
 struct rust_scope {
     struct rust_name {
         const char *name, *subject;
-    } * names;
+    } *names;
     size_t count;
 };
 

@@ -15,7 +15,7 @@
 struct ts_scope {
     struct ts_name {
         const char *name, *subject;
-    } * names;
+    } *names;
     size_t count;
 };
 

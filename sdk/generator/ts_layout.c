@@ -75,10 +75,10 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
 }
 
 static void write_message(struct ts *ts, const struct schema_message *message) {
-    static const char *const FORMS[] = {
-        [TS_PLAIN] = "plain",     [TS_TIMESTAMP] = "timestamp", [TS_DURATION] = "duration",
-        [TS_WRAPPER] = "wrapper", [TS_STRUCT] = "struct",       [TS_VALUE] = "value",
-        [TS_MAP_ENTRY] = "plain"};
+    static const char *const FORMS[] = {[TS_PLAIN] = "plain",       [TS_TIMESTAMP] = "timestamp",
+                                        [TS_DURATION] = "duration", [TS_WRAPPER] = "wrapper",
+                                        [TS_STRUCT] = "struct",     [TS_VALUE] = "value",
+                                        [TS_MAP_ENTRY] = "plain"};
     enum ts_form form = ts_form_of(message);
     const char *name = message->name;
     if (patch_is_copy(name, strlen(name)))

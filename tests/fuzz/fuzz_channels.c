@@ -16,7 +16,9 @@ static_assert(OPERATIONS_MAX <= WORLD_REVOKED_MAX, "each operation may revoke a 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static struct { const uint8_t *at, *end; } input;
+static struct {
+    const uint8_t *at, *end;
+} input;
 
 static struct {
     struct packet recorded[RECORDED_MAX]; /* a ring */

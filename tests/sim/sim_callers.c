@@ -11,8 +11,7 @@
 #define SLEEP_MAX_US 200000
 
 enum who { ANONYMOUS, ANN, ANN_AS_STAFF, BOB, OPERATOR, WEBHOOK, CALLERS };
-#define ENCODED(text) \
-    { sizeof text, text }
+#define ENCODED(text) {sizeof text, text}
 static const struct mrn_gateway_caller callers[CALLERS] = {
     [ANN] = ENCODED("acme:ann\0"),
     [ANN_AS_STAFF] = ENCODED("acme:ann\0staff\0"),

@@ -42,7 +42,7 @@ static uint8_t draw_side(struct sim *sim, struct sim_random *random) {
     uint8_t next = committed->next_voters, any = (uint8_t)sim_random_next(random);
     if (!next && sim->members.requested_count)
         next = sim->members.requested[sim->members.requested_count - 1].voters;
-    uint8_t non_voters = any & (uint8_t) ~(committed->voters | next);
+    uint8_t non_voters = any & (uint8_t)~(committed->voters | next);
     switch (sim_random_below(random, 4)) {
     case 0: return next | non_voters;
     case 1: return (committed->voters & (uint8_t)~next) | non_voters;

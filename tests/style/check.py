@@ -240,7 +240,8 @@ def main():
             code.append(path)
     complaints += list(check_sections(texts)) + list(layout.check_includes(ROOT, texts)) + list(check_runtime_layers(texts))
     complaints += check_scenarios(texts)
-    formatted = check_format(code)
+    exempt = repository.exempt_files(ROOT)
+    formatted = check_format([path for path in code if path.relative_to(ROOT).as_posix() not in exempt])
     complaints += formatted or []
     for complaint in complaints:
         print(complaint)
@@ -248,7 +249,7 @@ def main():
         print(f"{len(complaints)} complaints")
         return 1
     if formatted is None:
-        print(f"skipped: clang-format {llvm.VERSIONS['clang-format']} is not installed; all other checks passed")
+        print(f"skipped: clang-format {llvm.VERSION} is not installed; all other checks passed")
         return 77
     print(f"{len(code)} C files")
     return 0

@@ -51,7 +51,7 @@ def main():
             ("mypy", [name for name in python if not name.startswith("tests/")], lambda files: run(source, "mypy", *MYPY, *files)),
             ("shellcheck", [name for name in names if is_shell_script(source / name)],
              lambda files: run(source, "shellcheck", "--format=gcc", "--external-sources", "--source-path=SCRIPTDIR", *files)),
-            (tidy.PROGRAM or f"clang-tidy-{llvm.VERSIONS['clang-tidy']}", [name for name in names if name.endswith((".c", ".h"))],
+            (tidy.PROGRAM or f"clang-tidy-{llvm.VERSION}", [name for name in names if name.endswith((".c", ".h"))],
              lambda files: tidy.complaints(source, build, files, analyzed))]
     complaints, missing = set(), []
     for tool, files, check in work:

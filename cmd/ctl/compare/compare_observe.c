@@ -212,7 +212,7 @@ static uint64_t on_choice(void *user, const struct runtime_choice *choice) {
     struct observed_side *side = user;
     struct effect number = {.kind = EFFECT_NUMBER,
                             .call = choice->kind == RUNTIME_CHOICE_SCHEDULE ? 0
-                                    : side->in_turn                         ? side->turn_call
+                                    : side->in_turn ? side->turn_call
                                                     : runtime_replay_running(side->runtime),
                             .subject = compare_subject(choice->kind, choice->method),
                             .value = choice->proposed};

@@ -20,7 +20,7 @@ struct history_node {
     struct history_page {
         uint8_t *bytes;
         size_t length_bytes;
-    } * pages;
+    } *pages;
     uint32_t page_count;
 };
 

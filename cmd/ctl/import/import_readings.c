@@ -281,8 +281,8 @@ static void find_unit(const struct search *search, char ret_unit[UNIT_BYTES]) {
     }
     ret_unit[length_bytes] = '\0';
 
-    static const char *const SIGNS[] = {"$", "£", "¥", "€", "₹",  "₩",  "₽", "₺",  "₪", "₫",
-                                        "₱", "₴", "₦", "฿", "￥", "zł", "Kč",  "kr", "Ft"};
+    static const char *const SIGNS[] = {"$", "£", "¥", "€", "₹",  "₩",  "₽",  "₺",  "₪", "₫",
+                                        "₱", "₴", "₦", "฿", "￥", "zł", "Kč", "kr", "Ft"};
     bool is_currency = length_bytes == 3 && strspn(ret_unit, CAPITALS) == 3;
     for (size_t i = 0; i < sizeof SIGNS / sizeof *SIGNS;
          i++) /* perhaps with a country, as in US$ */

@@ -97,8 +97,7 @@ static bool busy(const struct runtime *runtime, enum wire_setting setting) {
 static uint64_t value_of(const struct runtime *runtime, enum wire_setting setting) {
     switch (setting) {
 #define WIRE_SETTING(number, field, name, least, greatest) \
-    case WIRE_SETTING_##field:                             \
-        return runtime->rules.field;
+    case WIRE_SETTING_##field: return runtime->rules.field;
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
     }

@@ -22,8 +22,9 @@
 /* ---- descents ---- */
 
 /* How many of the first `count` keys are below this one, or equal to it where `with` is set. */
-static inline __attribute__((always_inline)) uint32_t
-rank_words(const uint64_t *keys, uint32_t words, uint32_t count, const uint64_t *key, bool with) {
+static inline __attribute__((always_inline)) uint32_t rank_words(const uint64_t *keys,
+                                                                 uint32_t words, uint32_t count,
+                                                                 const uint64_t *key, bool with) {
     const size_t key_bytes = words * sizeof key[0];
     const uint8_t *before =
         (const uint8_t *)keys - key_bytes; /* the keys up to this one are below */
@@ -49,8 +50,9 @@ static inline uint32_t rank_long(const uint64_t *keys, uint32_t words, uint32_t 
     return low;
 }
 
-static inline __attribute__((always_inline)) uint32_t
-rank(const uint64_t *keys, uint32_t words, uint32_t count, const uint64_t *key, bool with) {
+static inline __attribute__((always_inline)) uint32_t rank(const uint64_t *keys, uint32_t words,
+                                                           uint32_t count, const uint64_t *key,
+                                                           bool with) {
     return __builtin_constant_p(words) ? rank_words(keys, words, count, key, with)
                                        : rank_long(keys, words, count, key, with);
 }

@@ -16,7 +16,7 @@
 /* A word is a list of FIELD(name, lowest bit, width). Each name becomes an enum constant that holds both
  * numbers. Masks are disjoint exactly if their sum equals their union. */
 #define RECORD_NAME(name, shift, width) name = (width) << 8 | (shift),
-#define RECORD_MASK(field) (((UINT64_C(1) << ((field) >> 8)) - 1) << ((field)&63))
+#define RECORD_MASK(field) (((UINT64_C(1) << ((field) >> 8)) - 1) << ((field) & 63))
 #define RECORD_SUM(name, shift, width) +RECORD_MASK(name) /* NOLINT(bugprone-macro-parentheses) */
 #define RECORD_UNION(name, shift, width) | RECORD_MASK(name)
 #define RECORD_WORD(tag, FIELDS)      \

@@ -20,11 +20,9 @@
 
 /* ---- the legal transitions ---- */
 
-#define ARROW(machine, from, to)                                   \
-    {                                                              \
-        TRANSITION_OF_##machine, machine##_##from, machine##_##to, \
-            #machine "_" #from " -> " #machine "_" #to             \
-    }
+#define ARROW(machine, from, to)                                \
+    {TRANSITION_OF_##machine, machine##_##from, machine##_##to, \
+     #machine "_" #from " -> " #machine "_" #to}
 #define CALL(from, to) ARROW(CALL, from, to)
 #define EXTERNAL(from, to) ARROW(EXTERNAL, from, to)
 

@@ -18,7 +18,9 @@ static const char USAGE[] = "usage: ledger-client COMMAND NUMBER [SETTING=VALUE.
                             "`maroonctl app dev` listens.\n";
 
 static struct mrn_client *client;
-static struct { uint64_t posted, refused, unknown; } totals;
+static struct {
+    uint64_t posted, refused, unknown;
+} totals;
 
 /* A real program stores a transfer with its id before it sends it, to retry it after a crash. */
 static struct ledger_transfer new_transfer(void) {

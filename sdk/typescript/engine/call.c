@@ -73,7 +73,7 @@ static struct rejection {
     JSValue promise;
     bool from_call;
     bool is_failure; /* so a later step may still handle it */
-} * rejections;
+} *rejections;
 
 /* Whether `test` holds for the error, or for all that a Promise.any has gathered in it. */
 static bool all_errors(JSValueConst reason, bool (*test)(JSValueConst error)) {

@@ -9,7 +9,9 @@
 #define POLL_ctx (sf->cur_pc = pc + 1, 0
 
 /* For the polls outside the interpreter's loop, which has variables of these names. */
-static struct { const uint8_t *cur_pc; } sf[1];
+static struct {
+    const uint8_t *cur_pc;
+} sf[1];
 static const uint8_t pc[1];
 
 static JSValue js_Date_parse(JSContext *ctx, JSValueConst this_value, int argc,
@@ -328,8 +330,8 @@ static JSValue promise_all(JSContext *ctx, JSValueConst self, int argc, JSValueC
 }
 
 int qjs_add_fast_promise_all(JSContext *ctx) {
-    static const char *const NAMES[] = {
-        [PROMISE_MAGIC_all] = "all", [PROMISE_MAGIC_allSettled] = "allSettled"};
+    static const char *const NAMES[] = {[PROMISE_MAGIC_all] = "all",
+                                        [PROMISE_MAGIC_allSettled] = "allSettled"};
     for (int magic = 0; magic < countof(NAMES); magic++) {
         JSValue function =
             JS_NewCFunctionMagic(ctx, promise_all, NAMES[magic], 1, JS_CFUNC_generic_magic, magic);

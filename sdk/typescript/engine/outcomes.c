@@ -18,7 +18,7 @@ static struct outcome {
     uint32_t place;
     JSValue value;
     JSValue promise; /* only for a primitive value, which has no identity */
-} * buckets[BUCKET_COUNT];
+} *buckets[BUCKET_COUNT];
 
 static struct outcome **find(JSValueConst value) {
     struct outcome **link = &buckets[(uintptr_t)JS_VALUE_GET_PTR(value) % BUCKET_COUNT];

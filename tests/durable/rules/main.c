@@ -44,9 +44,11 @@ static struct {
 
 static struct { /* written by the forks */
     uint64_t violations, restored_seeds, moved_count, history_hash, transitions[TRANSITIONS_MAX];
-} * shared;
+} *shared;
 
-static struct { uint64_t seeds, first; } tally[VIOLATION_COUNT];
+static struct {
+    uint64_t seeds, first;
+} tally[VIOLATION_COUNT];
 static enum violation shrinking;
 
 static enum dialect dialect_of(uint64_t seed) {

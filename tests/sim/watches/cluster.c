@@ -155,7 +155,7 @@ struct entry {
     struct body {
         struct wire_body_header header;
         uint8_t payload[sizeof((struct request *)NULL)->bytes];
-    } * contents;
+    } *contents;
 };
 
 static struct {

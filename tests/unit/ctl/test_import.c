@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
-#define CLEAN_ROWS                                                                          \
+#define CLEAN_ROWS                                                                         \
     "{\"id\":1,\"name\":\"tea; \\\"green\\\", é\",\"unitPrice\":4.5}\n{\"id\":2,\"name\":" \
     "\"two\\nlines\",\"unitPrice\":0.125}\n"
 
@@ -70,8 +70,7 @@ static void assert_rows(const struct example *examples, size_t count) {
     }
 }
 
-#define ROWS(text, json, ...) \
-    { .file = (text), .wanted = (json), __VA_ARGS__ }
+#define ROWS(text, json, ...) {.file = (text), .wanted = (json), __VA_ARGS__}
 #define CLEAN(text, ...) ROWS(text, CLEAN_ROWS, __VA_ARGS__)
 #define CELL(column, cell, json, ...) \
     ROWS("id," column "\n1," cell, "{\"id\":1,\"" column "\":" json "}", __VA_ARGS__)

@@ -183,12 +183,12 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
         snprintf(name, sizeof name, "key-%u", (unsigned)key->id);
         ask.id = key->id;
         ask.service = (char *)(uintptr_t)nodes.asks[key->id - 1].service;
-        ask.method = (char *)(uintptr_t) "Get";
+        ask.method = (char *)(uintptr_t)"Get";
         ask.unknown = nodes.asks[key->id - 1].unknown;
         ask.key = name;
         ask.begun_us = clock_read_us(CLOCK_REALTIME);
         if (nodes.names_owner)
-            ask.task_method = (char *)(uintptr_t) "outside.v1.Own/Run";
+            ask.task_method = (char *)(uintptr_t)"outside.v1.Own/Run";
         ask.request = (ProtobufCBinaryData){nodes.older ? sizeof wish : 5, wish};
         (void)reply(callback, user, &ask);
         maroon__v1__ask_key__free_unpacked(key, NULL);

@@ -299,8 +299,10 @@ static void test_unrepeatable_requests_share_a_ceiling(void **state) {
 
 static void test_outcomes_by_level(void **state) {
     (void)state;
-#define OUTCOMES(old, new) \
-    { OUTCOME_WIRE_##old, OUTCOME_WIRE_##new }
+#define OUTCOMES(old, new)                     \
+    {                                          \
+        OUTCOME_WIRE_##old, OUTCOME_WIRE_##new \
+    }
     static const struct {
         struct outcome_call call;
         struct outcome_reply reply;

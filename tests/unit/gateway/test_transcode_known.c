@@ -10,8 +10,7 @@
 
 static const ProtobufCMessageDescriptor *const known = &shapes__v1__known__descriptor;
 
-#define SAME(text) \
-    { text, text }
+#define SAME(text) {text, text}
 
 static void times(void **state) {
     (void)state;

@@ -59,7 +59,7 @@ static struct network {
         uint32_t length_bytes;
         uint8_t bytes[WIRE_PACKET_MAX_BYTES];
     } in_flight[IN_FLIGHT_MAX];
-} * network;
+} *network;
 
 static uint32_t random_below(uint32_t limit) {
     network->random = network->random * UINT64_C(6364136223846793005) + 1;

@@ -13,7 +13,9 @@ static const char *path;
 static uint64_t epochs = 1000, random_state = 1;
 
 static struct feed *nodes[NODES];
-static struct { uint64_t ask, gateway; } held[ASKS_MAX];
+static struct {
+    uint64_t ask, gateway;
+} held[ASKS_MAX];
 static uint32_t held_count;
 static uint64_t calls[CALLS_MAX]; /* the last ones */
 static uint64_t first_block, next_block;

@@ -72,7 +72,7 @@ static struct history {
     bool
         may_be_nameless[DRAFT_IDENTITIES]; /* the operator allowed the removal of this enum value */
     struct draft stored;                   /* what each number last meant in a row */
-} * h;
+} *h;
 
 static struct {
     uint32_t harmless, refused, stored_values, waiting_calls, rollbacks, prunes, sizes;

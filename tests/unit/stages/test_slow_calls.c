@@ -265,7 +265,7 @@ static void test_reads_wait_for_seconds(void **state) {
 static void test_followers_send_results_while_the_leader_reads(void **state) {
     (void)state;
     test.keeps_writing = true;
-    start_read(3000, (uint8_t) ~(1U << perf_cluster_leader(cluster)));
+    start_read(3000, (uint8_t)~(1U << perf_cluster_leader(cluster)));
     finish(1);
     assert_true(test.written_beside_leader > 64);
 }

@@ -63,7 +63,7 @@ enum mrn_code tricks_wild_pointer(request r, answer a) {
         pointer = (uintptr_t)(r->value == 0   ? 0
                               : r->value == 1 ? (uintptr_t)tricks_read
                                               : 1U << 30);
-    function = (uint64_t(*)(uint64_t))pointer;
+    function = (uint64_t (*)(uint64_t))pointer;
     /* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): a null pointer must trap */
     a->value = function(3);
     return MRN_CODE_OK;
