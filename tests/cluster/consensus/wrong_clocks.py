@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import cluster as c
-from lib import feed, http, local, maroonctl, scenario, stored_lockers, typescript, wall_clock
+from lib import feed, http, local, maroonctl, samples, scenario, typescript, wall_clock
 from lib.desk import Desk
 from lib.process import Process, wait_until
 from lib.reader import READER, Reader
@@ -276,16 +276,16 @@ def released_level(cluster):
     def alarms():
         return " ".join(cluster.status(leader)["alarms"])
     wall_clock.shift_clocks(cluster, apart=["n0", "n1", "n2"])
-    stored_lockers.start_from_directories(cluster)
-    leader = cluster.leader()
+    cluster.start_network()
+    samples.start(cluster, samples.SAMPLES / "6cfbd354/lockers-cluster.tar.xz")
+    leader, _ = samples.settle(cluster.nodes, cluster.admin_addresses())
     wall_clock.wait_ahead(cluster, 0, "time has jumped from that of the release, without confirmation")
     wall_clock.set_clocks(cluster, HOUR, [f"n{(leader + 1) % 3}"])
     wait_until(lambda: f"{NODE_WRONG}: that of node {(leader + 1) % 3} " in alarms(), 60, "the leader names the follower")
     wall_clock.set_clocks(cluster, -HOUR, ["n0", "n1", "n2"])
     wait_until(lambda: TIME_WRONG in alarms() and NODE_WRONG not in alarms(), 60, "the leader reports the time")
-    assert "needs cluster level 9" in cluster.try_ctl("clock", "rewind", "--yes").stderr
-    cluster.ctl("upgrade")
-    cluster.wait_level(leader, c.LEVEL)
+    assert "maroonctl upgrade" in cluster.try_ctl("clock", "rewind", "--yes").stderr
+    samples.upgrade(cluster, kills=False)
     cluster.ctl("clock", "rewind", "--yes")
     wall_clock.wait_ahead(cluster, -HOUR, "time has moved back")
     cluster.restart()

@@ -108,6 +108,16 @@ class Cluster:
     def start_rest(self, nodes=3, gateways=1, etcd=3, node_keys=None, gateway_keys=None, key_ranges=None,
                    etcd_arguments=(), before_nodes=None):
         """What start() does once there is a network. before_nodes(): between etcd and the nodes."""
+        self.start_nodes(nodes, etcd, node_keys, etcd_arguments, before_nodes)
+        for index in range(nodes):
+            self.wait_node_ready(index)
+        for index in range(gateways):
+            key_range = key_ranges[index] if key_ranges else None
+            self.add_gateway(key_range=key_range, keys=gateway_keys)
+        return self
+
+    def start_nodes(self, nodes=3, etcd=3, node_keys=None, etcd_arguments=(), before_nodes=None):
+        """Starts etcd and the nodes, and does not wait until the nodes are ready."""
         self.etcd = Etcd(self.network, self.workdir, etcd, arguments=etcd_arguments)
         for member in self.etcd.members:
             member.cpu_group = self._group(member.name)
@@ -126,12 +136,6 @@ class Cluster:
         for index in range(nodes):
             if index not in first:
                 self.nodes[index].start()
-        for index in range(nodes):
-            self.wait_node_ready(index)
-        for index in range(gateways):
-            key_range = key_ranges[index] if key_ranges else None
-            self.add_gateway(key_range=key_range, keys=gateway_keys)
-        return self
 
     def make_identities(self, name="test"):
         """Returns the identities, which the first call makes for a cluster of this name."""

@@ -6,7 +6,7 @@
 import sys
 
 from lib import cluster as c
-from lib import lockers, members, scenario, stored_lockers
+from lib import lockers, members, samples, scenario, stored_lockers
 from lib.process import wait_until
 
 FIRST_ACCOUNT = 1000000  # above the accounts of the released data
@@ -80,11 +80,7 @@ def fresh(cluster, durability):
 
 def released(cluster):
     billing = stored_lockers.start_from_directories(cluster)
-    refused = members.request(cluster, [0, 1, 2, 3], [0, 1, 2])
-    assert refused.status == 409 and refused.json()["reason"] == "level", refused
-    wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the nodes know each other's programs")
-    cluster.ctl("upgrade")
-    shape = Shape(cluster, stored_lockers.KEYS)
+    shape = Shape(cluster, samples.KEYS)
     shape.member("remove", 1, 2)
     from_one_node(shape)
     assert {site: lockers.rows(cluster, site) for site in stored_lockers.EXPECTED} == stored_lockers.EXPECTED

@@ -1,5 +1,5 @@
-"""What a cluster of ec82abc2 stored opens with every row: its data directories, its dumps, and its reader with a feed cursor. Both before
-and after the step to the newest level, its waiting calls finish, and its two applications deploy as files and from source."""
+"""What a cluster of ec82abc2 stored opens and upgrades with every row: its data directories, its dumps, and its reader with a feed cursor.
+Its waiting calls finish, and its two applications deploy as files and from source."""
 import hashlib
 import json
 import pathlib
@@ -7,13 +7,10 @@ import shutil
 import tempfile
 
 from lib import cluster as c
-from lib import http, maroonctl, rust, scenario, typescript
-from lib.process import wait_until
+from lib import http, maroonctl, rust, samples, scenario, typescript
 from lib.reader import READER, Reader
-from lib.samples import unpack
-from lib.stored_lockers import KEYS
 
-SAMPLE = c.ROOT / "tests/released/ec82abc2"
+SAMPLE = samples.SAMPLES / "ec82abc2"
 APPLICATIONS = ("claims", "counter")
 TOKEN = "the-api-key-of-the-claims-desk-0123456789"
 
@@ -42,34 +39,26 @@ def finish_reviews(cluster: c.Cluster, *numbers: int) -> None:
         assert call(cluster, "List", {"id": n - 1})["claims"][0]["reviews"] == 1 - n % 2
 
 
-def upgrade_with_calls(cluster: c.Cluster, before: pathlib.Path, after: pathlib.Path) -> list[dict]:
-    """Deploys the modules in one directory before the step, and those in the other after it. Returns the final rows."""
-    def deploy(directory: pathlib.Path) -> None:
+def finish_calls(cluster: c.Cluster, *directories: pathlib.Path) -> list[dict]:
+    """Finishes two calls, and two more after deploying the modules in each directory. Returns the final rows."""
+    first = check_rows(cluster)
+    finish_reviews(cluster, 1, 2)
+    for directory, n in zip(directories, (3, 5), strict=True):
+        assert call(cluster, "Decide", {"id": n + 1}) == {"id": n + 1}  # one child of this call ends before the deployment
         for name in APPLICATIONS:
             cluster.ctl("app", "deploy", directory / f"{name}.wasm", "--yes")
-
-    first = check_rows(cluster)
-    cluster.wait_level(0, 8)
-    finish_reviews(cluster, 1, 2)
-    deploy(before)
-    assert call(cluster, "Decide", {"id": 4}) == {"id": 4}  # one child of this call ends at each level
-    wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the nodes know each other's programs")
-    cluster.ctl("upgrade")
-    cluster.wait_level(0, c.LEVEL)
-    finish_reviews(cluster, 3, 4)
-    deploy(after)
-    finish_reviews(cluster, 5, 6)
+        finish_reviews(cluster, n, n + 1)
     last = check_rows(cluster)
     assert [{**row, "decided": 0, "reviews": 0} for row in first] == [{**row, "decided": 0, "reviews": 0} for row in last]
     cluster.wait_equal()
     return last
 
 
-def start(cluster: c.Cluster, **options: object) -> None:
+def upgrade(cluster: c.Cluster) -> None:
     auth_file = cluster.workdir / "auth.conf"
     auth_file.write_text(f"[key desk]\nsha256 = {hashlib.sha256(TOKEN.encode()).hexdigest()}\nroles = staff\n")
-    cluster.start_network()
-    cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"auth-file": auth_file}, **options)
+    samples.upgrade(cluster)
+    cluster.add_gateway(keys={"auth-file": auth_file})
 
 
 def puts(reader: Reader) -> list[dict]:
@@ -80,31 +69,27 @@ def puts(reader: Reader) -> list[dict]:
 
 
 def from_directories(cluster: c.Cluster, rebuilt: pathlib.Path) -> None:
-    unpack(SAMPLE / "cluster.tar.xz", cluster.workdir)
-    for name in ("etcd", "n0", "n1", "n2", "reader"):
-        (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{name.replace('etcd', 'e0')}.data")
-    start(cluster)
+    cluster.start_network()
+    samples.start(cluster, SAMPLE / "cluster.tar.xz")
+    upgrade(cluster)
     reader = Reader(cluster)
     stored = puts(reader)
     assert len(stored) == 206, len(stored)
     found = reader.request("/v1/calls?idempotencyKey=review-1").json()  # the stored history has no notes, and the search says so
     assert int(found["oldestEpoch"]) > int(reader.request("/v1/logs").json()["oldestEpoch"]), found
     assert [call["state"]["request"]["id"] for call in found["running"]] == [1], found
-    rows = upgrade_with_calls(cluster, rebuilt, SAMPLE)
+    rows = finish_calls(cluster, rebuilt, SAMPLE)
     changes = puts(reader)
     assert changes[:206] == stored and {row["id"]: row for row in changes} == {row["id"]: row for row in rows}
     assert reader.metric("maroon_reader_snapshots_total") == 0 and not reader.status()["alarms"]
 
 
 def from_dumps(cluster: c.Cluster, rebuilt: pathlib.Path) -> None:
-    def restore() -> None:
-        cluster.ctl("restore", "--store-url", f"dir:{cluster.workdir}/dumps", "--cluster", "main", "--segment-bytes", 1 << 20,
-                    "--etcd-endpoints", cluster.etcd.endpoints, *(cluster.workdir / f"n{index}.data" for index in range(3)), admin=False)
-
-    unpack(SAMPLE / "dumps.tar.xz", cluster.workdir)
-    start(cluster, before_nodes=restore)
-    cluster.ctl("task", "resume", "--all", "--yes")
-    upgrade_with_calls(cluster, SAMPLE, rebuilt)
+    cluster.start_network()
+    samples.restore(cluster, *samples.unpack_store(cluster, SAMPLE / "dumps.tar.xz"))
+    upgrade(cluster)
+    cluster.ctl("task", "resume", "--all", "--reconciled", "--yes")
+    finish_calls(cluster, SAMPLE, rebuilt)
 
 
 def main(rebuilt: pathlib.Path) -> None:

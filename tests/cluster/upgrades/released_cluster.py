@@ -1,22 +1,22 @@
-"""What three nodes of a release stored, and their etcd, opens as it is: same balances, and a repeat of an old request gets its first
-answer. The machines have other addresses than then."""
+"""What three nodes of 0744753 stored, and their etcd, opens and upgrades: same balances, and a retry of an old request gets its first
+response. The machines have other addresses than then. That also holds if a member is lost, or the data is a year old."""
 import json
 
-from lib import scenario
-from lib.samples import SAMPLES, check, unpack
+from lib import cluster as c
+from lib import samples, scenario
+
+SAMPLE = samples.SAMPLES / "0744753"
 
 
-def released_cluster(cluster):
-    for sample in (path.with_name("cluster.tar.xz") for path in SAMPLES.glob("*/cluster-expected.json")):
-        expected = json.loads((sample.parent / "cluster-expected.json").read_text())
-        unpack(sample, cluster.workdir)
-        for name, place in (("etcd", "e0"), ("n0", "n0"), ("n1", "n1"), ("n2", "n2")):
-            (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{place}.data")
-        cluster.start(etcd=1, node_keys={"cluster": "main", "durability": "disk", "segment-bytes": 1 << 20, "snapshot-bytes": 1 << 20})
-        check(cluster.gateway_addresses[0], expected)
-        seq, state = cluster.wait_equal()
-        print(f"{sample.parent.name}: {len(expected['balances'])} balances; three nodes agree at epoch {seq}: {state}")
+def released_cluster(cluster, kills, **circumstances):
+    cluster.start_network()
+    samples.start(cluster, SAMPLE / "cluster.tar.xz", **circumstances)
+    samples.upgrade(cluster, kills)
+    samples.check(cluster.add_gateway(), json.loads((SAMPLE / "cluster-expected.json").read_text()))
+    cluster.wait_equal()
 
 
 if __name__ == "__main__":
-    scenario.main(released_cluster)
+    for case in ({"kills": True}, {"kills": False, "lost": 0}, {"kills": False, "later_s": samples.YEAR_S}):
+        print(case, flush=True)
+        scenario.main(lambda cluster: released_cluster(cluster, **case), programs=(c.NODE, c.GATEWAY, c.CTL))

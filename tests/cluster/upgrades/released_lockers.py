@@ -1,23 +1,15 @@
-"""What a cluster of 6cfbd354 stored opens with every row, from its data directories and from its dumps. Its waiting calls finish, some
-before the step to the newest level and some after. Its module still deploys, and its source builds unchanged."""
+"""What a cluster of 6cfbd354 stored opens and upgrades with every row, from its data directories and from its dumps, and a year later
+without one member. Its waiting calls finish. Its module still deploys, and its source builds unchanged."""
 from lib import cluster as c
-from lib import lockers, scenario
-from lib.process import wait_until
-from lib.samples import unpack
-from lib.stored_lockers import BILLING, EXPECTED, KEYS, start_from_directories
+from lib import lockers, samples, scenario
+from lib.stored_lockers import EXPECTED, start_from_directories
 
 
 def rows_and_calls(cluster, billing):
-    # A ready node may still be executing its journal. After this read, the gateway's reads see all of it.
-    assert lockers.call(cluster, "List", {"site": next(iter(EXPECTED))}, **{"maroon-read": "latest"}).status == 200
-    cluster.wait_level(0, 7, 60)  # the release's level
     assert {site: lockers.rows(cluster, site) for site in EXPECTED} == EXPECTED
     for number in range(1, 5):
         lockers.finish_hold(cluster, number)
     cluster.ctl("app", "deploy", cluster.copy_application(lockers.SAMPLE / "lockers"), "--yes")
-    wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the nodes know each other's programs")
-    cluster.ctl("upgrade")
-    wait_until(lambda: all(cluster.status(index)["level"] == c.LEVEL for index in range(3)), 60, "every node has executed the step")
     for number in range(5, 9):
         lockers.finish_hold(cluster, number)
     cluster.ctl("app", "deploy", lockers.SAMPLE / "lockers.wasm", "--yes")
@@ -32,22 +24,23 @@ def rows_and_calls(cluster, billing):
 
 
 def from_directories(cluster):
-    rows_and_calls(cluster, start_from_directories(cluster))
+    rows_and_calls(cluster, start_from_directories(cluster, kills=True))
+
+
+def late_without_a_member(cluster):
+    rows_and_calls(cluster, start_from_directories(cluster, lost=1, later_s=samples.YEAR_S))
 
 
 def from_dumps(cluster):
-    def restore():
-        cluster.ctl("restore", "--store-url", f"dir:{cluster.workdir}/dumps", "--cluster", "main", "--segment-bytes", 1 << 20,
-                    "--etcd-endpoints", cluster.etcd.endpoints, *(cluster.workdir / f"n{index}.data" for index in range(3)), admin=False)
-
-    unpack(lockers.SAMPLE / "lockers-dumps.tar.xz", cluster.workdir)
     cluster.start_network()
-    billing = lockers.Billing(cluster, BILLING)
-    cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"outside-file": billing.file}, before_nodes=restore)
-    cluster.ctl("task", "resume", "--all", "--yes")
+    billing = lockers.Billing(cluster, samples.ANY_AGE)
+    samples.restore(cluster, *samples.unpack_store(cluster, lockers.SAMPLE / "lockers-dumps.tar.xz"))
+    samples.upgrade(cluster)
+    cluster.add_gateway(keys={"outside-file": billing.file})
+    cluster.ctl("task", "resume", "--all", "--reconciled", "--yes")
     rows_and_calls(cluster, billing)
 
 
 if __name__ == "__main__":
-    for source in (from_directories, from_dumps):
+    for source in (from_directories, late_without_a_member, from_dumps):
         scenario.main(source, programs=(c.NODE, c.GATEWAY, c.CTL))

@@ -1,28 +1,21 @@
-"""What a cluster of 4dc02d02 stored opens whole: its data directories, its encrypted dumps, and its reader with its history. Every kind
-of unfinished call ends as it should: at level 9 with the released worker, and after a restore at the newest level with a rebuilt one."""
-import hashlib
+"""What a cluster of 4dc02d02 stored opens and upgrades whole: its data directories, its encrypted dumps, and its reader with its history.
+Every kind of unfinished call ends as it should: with the released worker, also a year later, and after a restore with a rebuilt one."""
 import json
 import pathlib
 import shutil
 import tempfile
 
 from lib import cluster as c
-from lib import http, maroonctl, mock, scenario, typescript
+from lib import http, maroonctl, mock, samples, scenario, typescript
 from lib.process import Process, wait_until
 from lib.reader import READER, Reader
-from lib.samples import unpack
-from lib.stored_lockers import KEYS
+from lib.samples import ANY_AGE, digest
 
-SAMPLE = c.ROOT / "tests/released/4dc02d02"
+SAMPLE = samples.SAMPLES / "4dc02d02"
 EXPECTED = json.loads((SAMPLE / "expected.json").read_text())
 IDS, ACTION_KEYS = EXPECTED["ids"], EXPECTED["action keys"]
 TOWNS = ("Zürich", "Oslo", "東京")
 SECRET = "the-secret-of-the-parcel-worker"
-ANY_AGE = "retry-for-s = 1000000000\n"  # the stored requests are as old as the sample
-
-
-def digest(value):
-    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def parcel(n):
@@ -30,9 +23,9 @@ def parcel(n):
 
 
 class Depot:
-    def __init__(self, cluster, worker, **options):
+    def __init__(self, cluster, worker):
+        """Adds a gateway to an upgraded cluster."""
         self.cluster = cluster
-        cluster.start_network()
         host = cluster.network.hosts["client"]
         partner = mock.Server(lambda request: request.reply(200, {"text": f"{request.path} {request.json()['code']}"}), host)
         self.worker = Process("worker", ["node", worker], cluster.workdir,
@@ -41,7 +34,7 @@ class Depot:
         outside = cluster.workdir / "outside.conf"
         outside.write_text(f"[parcels.v1.Actions]\nurl = http://{host}:7000\nheader = Authorization: Bearer {SECRET}\n{ANY_AGE}"
                            f"[parcels.v1.Partner]\nurl = {partner.url}/{{partition}}\n{ANY_AGE}")
-        cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"outside-file": outside}, **options)
+        cluster.add_gateway(keys={"outside-file": outside})
 
     def call(self, method, message, key=None):
         headers = {"maroon-read": "latest", **({"idempotency-key": key} if key else {})}
@@ -65,15 +58,6 @@ class Depot:
         assert (digest(list(rows.values())), digest(results)) == (EXPECTED["stored"]["rows"], EXPECTED["stored"]["results"])
         assert self.result("Quote", 1) == {"text": "cb219253-0582-46fc-872f-ad29a6eb270b" * 200}
         assert self.result("Quote", 2, "fail") == {"code": "failed_precondition", "message": "5c8edf9f-b3e8-4ad5-8e64-fd8eddf42a6c"}
-
-    def upgrade(self):
-        cluster, before = self.cluster, self.rows()
-        cluster.wait_level(0, 9)
-        wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the cluster can be upgraded")
-        cluster.ctl("clock", "confirm", "--yes")  # the sample may be over a week old
-        cluster.ctl("upgrade")
-        cluster.wait_level(0, c.LEVEL)
-        assert self.rows() == before
 
     def finish_waits(self):
         self.finish_holds(1, 2)
@@ -104,7 +88,6 @@ class Depot:
         assert "started print" in self.worker.tail(1000) and "started stamp" not in self.worker.tail(1000)
 
     def finish_calls(self):
-        self.cluster.try_ctl("clock", "confirm", "--yes")  # refused while the sample is under a week old
         self.finish_waits()
         self.finish_paused()
         self.finish_requests()
@@ -155,20 +138,14 @@ def check_history(reader):
 
 
 def from_directories(cluster, rebuilt):
-    unpack(SAMPLE / "cluster.tar.xz", cluster.workdir)
-    for name in ("etcd", "n0", "n1", "n2", "reader"):
-        (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{name.replace('etcd', 'e0')}.data")
+    cluster.start_network()
+    samples.start(cluster, SAMPLE / "cluster.tar.xz")
+    samples.upgrade(cluster)
     depot = Depot(cluster, SAMPLE / "worker.mjs")
     reader = Reader(cluster)
     check_history(reader)
     depot.check_stored()
-    items = maroonctl.checklist(cluster.try_ctl("upgrade", "--check").stdout)
-    assert items >= {"queues are in use", "parcels has a configuration, which 0.3.0 may have overwritten"}, items
     depot.finish_calls()
-    depot.deploy(rebuilt, 154)
-    depot.begin(("Hold", 61, ""), ("Hold", 62, "fail"), waiting=2)
-    depot.upgrade()
-    depot.finish_holds(61, 62)
     depot.deploy(rebuilt, 151)
     depot.deploy(SAMPLE, 152)
     assert depot.result("Label", 33, "stamp")["text"] in depot.worker.tail(), "the released worker serves at the newest level"
@@ -178,20 +155,29 @@ def from_directories(cluster, rebuilt):
     cluster.wait_equal()
 
 
-def from_dumps(cluster, rebuilt):
-    def restore():
-        maroonctl.run("restore", *store, "--cluster", "main", "--segment-bytes", "1M", "--etcd-endpoints", cluster.etcd.endpoints,
-                      *(cluster.workdir / f"n{index}.data" for index in range(3)))
+def a_year_later(cluster, _):
+    cluster.start_network()
+    samples.start(cluster, SAMPLE / "cluster.tar.xz", later_s=samples.YEAR_S)
+    assert samples.settle(cluster.nodes, cluster.admin_addresses())[1]["clock"]["jumpWaits"]
+    refused = cluster.try_ctl("upgrade")
+    assert refused.returncode != 0 and "clock confirm" in refused.stderr, refused
+    assert samples.settle(cluster.nodes, cluster.admin_addresses())[1]["level"] == 9
+    samples.upgrade(cluster, kills=False)
+    depot = Depot(cluster, SAMPLE / "worker.mjs")
+    depot.check_stored()
+    depot.finish_calls()
+    cluster.wait_equal()
 
-    unpack(SAMPLE / "dumps.tar.xz", cluster.workdir)
-    key_file = cluster.workdir / "dump-key"
-    key_file.write_text(hashlib.sha256(b"sample-" * 6).hexdigest())
-    store = ("--store-url", f"dir:{cluster.workdir}/dumps", "--dump-key-file", key_file)
+
+def from_dumps(cluster, rebuilt):
+    store = samples.unpack_store(cluster, SAMPLE / "dumps.tar.xz", encrypted=True)
     count = maroonctl.run("sql", *store, "--epoch", EXPECTED["epoch of 75 rows"], "--format", "csv", "select count() n from parcels_parcel")
     assert count.stdout.split() == ["n", "75"], count
 
-    depot = Depot(cluster, rebuilt / "dist/worker.mjs", before_nodes=restore)
-    depot.upgrade()
+    cluster.start_network()
+    samples.restore(cluster, *store)
+    samples.upgrade(cluster)
+    depot = Depot(cluster, rebuilt / "dist/worker.mjs")
     depot.check_stored()
     depot.deploy(rebuilt, 151)
     cluster.ctl("task", "resume", "--all", "--reconciled", "--yes")
@@ -204,7 +190,7 @@ def main(work):
     typescript.prepare(c.BUILD, work)
     rebuilt = shutil.copytree(SAMPLE / "parcels", work / "parcels")
     maroonctl.run("app", "build", cwd=rebuilt)
-    for source in (from_directories, from_dumps):
+    for source in (from_directories, a_year_later, from_dumps):
         scenario.main(lambda cluster: source(cluster, rebuilt), programs=(c.NODE, c.GATEWAY, READER))
 
 

@@ -1,7 +1,6 @@
-"""What a cluster of 408f406c stored opens whole: its data directories with their key files, its base and log in the object store, and
-its reader. Every unfinished call ends as it should: at level 10 with the released modules and worker, and after a restore at the newest
-level with rebuilt ones."""
-import hashlib
+"""What a cluster of 408f406c stored opens and upgrades whole: its data directories with their key files, its base and log in the object
+store, and its reader. Every unfinished call ends as it should: with the released modules and worker, and after a restore with rebuilt
+ones."""
 import json
 import lzma
 import pathlib
@@ -10,19 +9,16 @@ import tempfile
 import threading
 
 from lib import cluster as c
-from lib import http, maroonctl, mock, scenario, typescript
+from lib import http, maroonctl, mock, samples, scenario, typescript
 from lib.process import Process, wait_until
 from lib.reader import READER, Reader
-from lib.samples import SAMPLES, digest, unpack
-from lib.stored_lockers import KEYS
+from lib.samples import ANY_AGE, PATIENCE_S, SAMPLES, digest
 
 SAMPLE = SAMPLES / "408f406c"
 EXPECTED = json.loads((SAMPLE / "expected.json").read_text())
 IDS, ACTION_KEYS, PAYMENTS, STORED = (EXPECTED[name] for name in ("ids", "action keys", "payments", "stored"))
 TOWNS = ("Zürich", "Oslo", "東京")
 SECRET = "the-secret-of-the-rental-worker"
-ANY_AGE = "retry-for-s = 1000000000\n"  # the stored requests are as old as the sample
-PATIENCE_S = 300
 
 
 def bike(n):
@@ -52,9 +48,9 @@ class Payments(mock.Server):
 
 
 class Shop:
-    def __init__(self, cluster, worker, **options):
+    def __init__(self, cluster, worker):
+        """Adds a gateway to an upgraded cluster."""
         self.cluster, self.is_reconciled = cluster, False
-        cluster.start_network()
         host = cluster.network.hosts["client"]
         self.payments = Payments(host)
         self.worker = Process("worker", ["node", worker], cluster.workdir,
@@ -63,9 +59,7 @@ class Shop:
         outside = cluster.workdir / "outside.conf"
         outside.write_text(f"[rentals.v1.Actions]\nurl = http://{host}:7000\nheader = Authorization: Bearer {SECRET}\n{ANY_AGE}"
                            f"[rentals.v1.Payments]\nurl = {self.payments.url}\n{ANY_AGE}")
-        cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"outside-file": outside}, **options)
-        cluster.wait_level(0, 10)
-        cluster.try_ctl("clock", "confirm", "--yes")  # refused while the sample is under a week old
+        cluster.add_gateway(keys={"outside-file": outside})
 
     def call(self, method, message, key=None, service="rentals.v1.Shop"):
         headers = {"maroon-read": "latest", **({"idempotency-key": key} if key else {})}
@@ -99,13 +93,6 @@ class Shop:
         found = {"rows": digest(list(rows.values())), "results": digest(results)}
         assert found == {name: STORED[name] for name in found}, found
         assert digest(quotes) == "79cc7afbbb67f795", quotes  # as the release's own programs return them
-
-    def upgrade(self):
-        cluster, before = self.cluster, self.rows()
-        wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), PATIENCE_S, "the nodes know each other")
-        cluster.ctl("upgrade")
-        cluster.wait_level(0, c.LEVEL)
-        assert self.rows() == before
 
     def reconcile(self):
         self.cluster.ctl("task", "resume", "--all", "--reconciled", "--yes")
@@ -198,20 +185,16 @@ def check_history(reader):
 
 
 def from_directories(cluster, work):
-    unpack(SAMPLE / "cluster.tar.xz", cluster.workdir)
-    for name in ("etcd", "n0", "n1", "n2", "reader"):
-        (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{name.replace('etcd', 'e0')}.data")
+    cluster.start_network()
+    samples.start(cluster, SAMPLE / "cluster.tar.xz")
+    samples.upgrade(cluster)
     shop = Shop(cluster, SAMPLE / "worker.mjs")
     reader = Reader(cluster)
     check_history(reader)
     check_tickets(reader)
     shop.check_stored()
-    report = cluster.try_ctl("upgrade", "--check").stdout
-    assert maroonctl.checklist(report) == {"durable calls are unfinished", "expired rows wait in an archive"}, report
-    assert "From 0.4.0" in report and "From 0.3.0" not in report, report
     shop.finish_calls(work / "rentals.wasm")
 
-    shop.upgrade()
     for module in (work / "meters/meters.wasm", SAMPLE / "meters.wasm", SAMPLE / "rentals.wasm"):
         cluster.deploy(module)
     assert shop.result("Send", 33, "stamp")["text"] in shop.worker.tail(), "the released worker serves at the newest level"
@@ -222,19 +205,14 @@ def from_directories(cluster, work):
 
 
 def from_dumps(cluster, work):
-    def restore():
-        maroonctl.run("restore", *store, "--cluster", "main", "--segment-bytes", "1M", "--etcd-endpoints", cluster.etcd.endpoints,
-                      *(cluster.workdir / f"n{index}.data" for index in range(3)))
-
-    unpack(SAMPLE / "dumps.tar.xz", cluster.workdir)
-    key_file = cluster.workdir / "dump-key"
-    key_file.write_text(hashlib.sha256(b"sample-" * 6).hexdigest())
-    store = ("--store-url", f"dir:{cluster.workdir}/dumps", "--dump-key-file", key_file)
+    store = samples.unpack_store(cluster, SAMPLE / "dumps.tar.xz", encrypted=True)
     count = maroonctl.run("sql", *store, "--epoch", EXPECTED["epoch of 250 rows"], "--format", "csv", "select count() n from rentals_bike")
     assert count.stdout.split() == ["n", "250"], count
 
-    shop = Shop(cluster, work / "rentals/dist/worker.mjs", before_nodes=restore)
-    shop.upgrade()
+    cluster.start_network()
+    samples.restore(cluster, *store)
+    samples.upgrade(cluster)
+    shop = Shop(cluster, work / "rentals/dist/worker.mjs")
     shop.check_stored()
     check_tickets(Reader(cluster))
     shop.reconcile()
