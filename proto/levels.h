@@ -5,6 +5,9 @@
  * levels.def lists every feature with its level. Code asks level_has() and never compares a level
  * with a number.
  *
+ * Nodes replay every level, but serve callers and operators only from LEVEL_SERVED_MIN, the level of
+ * the previous release. Only the executor and the protocol between nodes test for earlier features.
+ *
  * Pure. Threads: any. */
 #ifndef MAROON_LEVELS_H
 #define MAROON_LEVELS_H
@@ -14,6 +17,7 @@
 #include <stdint.h>
 
 #define LEVEL_NEWEST 12 /* programs read wire_level_newest, which a test can replace */
+#define LEVEL_SERVED_MIN 11
 
 /* A feature's value is its level. */
 enum level_feature {
@@ -33,6 +37,10 @@ static inline uint32_t level_of(enum level_feature feature) {
 
 static inline bool level_has(uint64_t level, enum level_feature feature) {
     return level >= level_of(feature);
+}
+
+static inline bool level_is_served(uint64_t level) {
+    return level >= LEVEL_SERVED_MIN;
 }
 
 #endif
