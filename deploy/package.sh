@@ -349,7 +349,7 @@ take_packages() { # directory; empty: builds them
 }
 
 take_released_package() { # directory; the package of the last release is built once, and kept in the cache
-    commit=$(cd tests/cluster && python3 -B -c 'from lib import released; print(list(released.LEVELS)[-1])')
+    commit=$(cd tests/cluster && python3 -B -c 'from lib import released; print(released.RELEASE)')
     kept=${XDG_CACHE_HOME:-$HOME/.cache}/maroon/packages-$commit-$suite
     if [ ! -d "$kept" ]; then
         mkdir "$work/released"

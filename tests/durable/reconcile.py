@@ -1,7 +1,6 @@
 """An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice.
 
-With the argument "released", it only checks a late response and replays, from level 9 on. With a number, it instead releases that many
-held calls with one command, and prints how long that takes."""
+With a number, it instead releases that many held calls with one command, and prints how long that takes."""
 import collections
 import concurrent.futures
 import json
@@ -14,7 +13,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 from lib import cluster as c  # noqa: E402
-from lib import http, mock, released, scenario, secrets  # noqa: E402
+from lib import http, mock, scenario, secrets  # noqa: E402
 from lib.local import free_port  # noqa: E402
 from lib.process import wait_until  # noqa: E402
 from lib.reader import READER, Reader  # noqa: E402
@@ -353,17 +352,6 @@ def replays(shop, number):
         assert shop.held(number + 1)[0]["key"] == held["key"]
 
 
-def restores_at_level_9(cluster):
-    """The ids of requests have no floor there, so the new call's payment gets the id of the lost one."""
-    shop = Shop(cluster, node=released.programs("4dc02d02")[0])
-    shop.begin("Payroll", 100)
-    wait_until(lambda: "Payroll" in shop.task("list").stdout, 120, "the call waits")
-    shop.node.command[0] = str(c.absolute(c.NODE))
-    late_response(shop)
-    assert http.request(shop.admin, "/v1/status").json()["level"] == 9
-    replays(shop, 100)
-
-
 def release_many(cluster):
     shop, count = Shop(cluster, "--state-bytes", "1G"), int(sys.argv[1])
 
@@ -387,5 +375,4 @@ def release_many(cluster):
 
 
 if __name__ == "__main__":
-    main = {"": reconcile, "released": restores_at_level_9}.get("".join(sys.argv[1:]), release_many)
-    scenario.main(main, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)
+    scenario.main(release_many if sys.argv[1:] else reconcile, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)

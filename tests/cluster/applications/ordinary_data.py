@@ -1,17 +1,14 @@
 """A C application with every kind of ordinary data, through a node and a gateway: JSON and protobuf agree with protoc, values of 1 MiB
-survive a restart, and OpenAPI describes it all. With --released: the gateway of the last release keeps serving beside such an
-application, and a cluster below level 8 refuses it with the reason."""
+survive a restart, and OpenAPI describes it all."""
 import base64
 import json
 import math
 import shutil
 import subprocess
-import sys
 
 from lib import cluster as c
-from lib import apps, http, local, released, scenario
+from lib import http, local
 from lib.cases import SharedCluster
-from lib.process import Process
 from lib.solo import Solo
 
 CATALOG, ECHO = "market.CatalogService", "market.EchoService"
@@ -170,33 +167,5 @@ class Data(SharedCluster):
             assert part in shown, shown
 
 
-def run_released(cluster):
-    old_node, old_gateway = released.programs("6cfbd354")
-    solo = Solo(cluster, local.free_port(), node=old_node)
-    apps.drop_semantics(write_market(solo))
-    refusal = solo.ctl("app", "deploy", "market", "--yes", check=False).stderr
-    assert "maroonctl upgrade" in refusal and "market.Product.description: a string needs (maroon.max_bytes)" in refusal, refusal
-    solo.node.command[0] = str(c.absolute(c.NODE))
-    solo.restart()
-    solo.ctl("upgrade")
-    solo.deploy("market")
-    solo.ctl("app", "new", "tally")
-    apps.drop_semantics(solo.workdir / "tally")
-    solo.ctl("app", "deploy", "tally", "--yes")  # the old gateway has to learn this one together with the other
-
-    port = local.free_port()
-    gateway = Process("old-gateway", [old_gateway, "--key-range", "2", "--http-port", port, "--node-urls",
-                                      "/ip4/127.0.0.1/udp/" + solo.address.split(":")[1]], cluster.workdir).start()
-    cluster.others.append(gateway)
-    solo.address = f"127.0.0.1:{port}"
-    solo.wait_ready()
-    assert ok(solo.call("tally.v1.Tally", "Add", {"name": "a", "value": "2"})).json()["value"] == "2"
-    product = {**EMPTY, **CASES[1][0], **CASES[7][0]}
-    assert ok(solo.call(ECHO, "Echo", product)).json() == product
-
-
 if __name__ == "__main__":
-    if "--released" in sys.argv:
-        scenario.application(run_released, root=False, secure=False)
-    else:
-        Data.main(root=False)
+    Data.main(root=False)

@@ -1,5 +1,5 @@
 """Partition 2 refuses foreign keys over every protocol, and keeps its number through restarts and a restore.
-With --etcd: three nodes agree on their number. With --released: a cluster of level 8 becomes partition 0."""
+With --etcd: three nodes agree on their number."""
 import base64
 import hashlib
 import hmac
@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 from lib import cluster as c
-from lib import http, local, maroonctl, released, scenario, sse
+from lib import http, local, maroonctl, scenario, sse
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -179,31 +179,6 @@ def three_nodes(cluster):
     assert {numbers(address) for address in cluster.admin_addresses()} == {(15, 16)}
 
 
-def from_level_8(cluster):
-    module = cluster.build_application(SOURCE)
-    node, cluster.gateway_program = released.programs("ec82abc2")
-    cluster.node_programs = {0: node}
-    cluster.start(nodes=1, etcd=1, node_keys=c.CALM)
-    old, cluster.gateway_program = cluster.gateway_addresses[0], c.GATEWAY
-    new = cluster.add_gateway()
-    cluster.nodes[0].command[0] = str(c.absolute(c.NODE))
-    refuses_to_start(cluster.nodes[0], 1)
-    cluster.nodes[0].start()
-    cluster.wait_node_ready(0)
-    assert "level 9" in cluster.try_ctl("set", "partitions", 2).stderr
-    wait_until(lambda: cluster.try_ctl("upgrade").returncode == 0, 60, "the cluster steps to level 9")
-    assert "partition" not in cluster.ctl("status")
-    maroonctl.deploy(module, admin=cluster.admin_addresses())
-    cluster.ctl("set", "partitions", 2)
-    for account in "a", "", "p0.a", "p01.a", "p100.a":
-        http.call_until(http.has_result, new, LEDGER, "Add", {"account": account}).expect(200)
-    refused(http.call(new, LEDGER, "Add", {"account": "p1.a"}))
-    answer = http.call(old, LEDGER, "Add", {"account": "p1.a"})
-    assert answer.status != 200 and answer.headers["maroon-outcome"] == "none", answer
-    http.call_until(http.has_result, old, c.ECHO, "Echo", {}).expect(200)
-    assert numbers(cluster.admin(0)) == (0, 2)
-
-
 if __name__ == "__main__":
-    run = three_nodes if "--etcd" in sys.argv else from_level_8 if "--released" in sys.argv else one_node
+    run = three_nodes if "--etcd" in sys.argv else one_node
     scenario.application(run, [CLIENT], root=run != one_node, secure=run != one_node)

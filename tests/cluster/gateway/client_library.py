@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 """maroon/client.h against real nodes. Each case runs the C function of the same name in helpers/connection.
 
-    client_library.py [plain | secure | failover | released] [CASE...]
+    client_library.py [plain | secure | failover] [CASE...]
 
-`plain` and `secure` use one node, without and with identities. `failover` uses three, and needs root. `released` uses a node of 0.4.0."""
+`plain` and `secure` use one node, without and with identities. `failover` uses three, and needs root."""
 import shutil
 import subprocess
 import sys
 import time
 
-from lib import apps, http, local, released
+from lib import apps, http, local
 from lib import cluster as c
 from lib.cases import SharedCluster
 from lib.identities import Identities
@@ -204,16 +204,6 @@ class Secure(OneNode):
         self.run_client()
 
 
-class Released(OneNode):
-    @classmethod
-    def start(cls):
-        super().start(node=released.programs("408f406c")[0])
-
-    def test_refusals(self):
-        """Failures have another effect here."""
-        self.run_client(case="unmarked_ends")
-
-
 class Failover(Client):
     @classmethod
     def start(cls):
@@ -245,8 +235,6 @@ class Failover(Client):
 
 if "failover" in sys.argv:
     Failover.main(programs=[CLIENT], secure=False)
-elif "released" in sys.argv:
-    Released.main(programs=[CLIENT], root=False, secure=False)
 elif "secure" in sys.argv:
     Secure.main("--window", 1024, programs=[CLIENT], root=False)
 else:

@@ -1,13 +1,12 @@
 """Responses of up to max-transaction-bytes are served as reads and to watches: also in bursts, under loss and reordering, and while
-a node dies. --released starts at level 8 instead, where they are transactions, and upgrades one program at a time."""
+a node dies."""
 import base64
 import concurrent.futures
 import contextlib
 import socket
-import sys
 
 from lib import cluster as c
-from lib import http, released, scenario, sse
+from lib import http, scenario, sse
 from lib.payloads import varint
 from lib.process import wait_until
 from lib.reads import is_read
@@ -105,39 +104,4 @@ def run(cluster):
     burst(cluster, 24, cluster.nodes[(cluster.leader() + 1) % 3].kill)
 
 
-def replace(process, program):
-    process.stop()
-    process.command[0] = str(c.absolute(program))
-    process.start()
-
-
-def use_gateway(cluster, program):
-    replace(cluster.gateways[0], program)
-    c.wait_listed(cluster.gateway_addresses[0], "large")
-
-
-def check_old_limit(cluster):
-    wait_for_reads(cluster, 65536 - HEAD)
-    assert not is_read(make(cluster, 100000))
-    refused = watch(cluster)
-    assert refused.status == 422 and "64 KiB" in refused.error()[2], refused.status
-
-
-def upgrade(cluster):
-    old_node, old_gateway = released.programs("ec82abc2")
-    module = cluster.build_application(c.ROOT / "tests/cluster/apps/large")
-    cluster.node_programs = dict.fromkeys(range(3), old_node)
-    cluster.start(etcd=1, node_keys={**c.CALM, "lcore-execute": 1})  # responses then cross a ring
-    cluster.deploy(module)
-    check_old_limit(cluster)
-    for index in range(3):
-        replace(cluster.nodes[index], c.NODE)
-        cluster.wait_executed(index)
-        check_old_limit(cluster)
-    wait_until(lambda: cluster.try_ctl("upgrade").returncode == 0, 120, "the level is raised")
-    wait_for_reads(cluster, MIB - HEAD)
-    use_gateway(cluster, old_gateway)
-    check_old_limit(cluster)
-
-
-scenario.application(upgrade if "--released" in sys.argv else run)
+scenario.application(run)

@@ -4,13 +4,12 @@ from . import apps, http, local, maroonctl
 from .process import Process, wait_until
 
 COURIER = "courier.v1.Courier"
-FIRST_LEVEL_WITH_HOLDS = 8
 
 
 class Site:
-    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier", edit_proto=None, legacy=False):
+    def __init__(self, cluster, services, node_flags=(), application="courier", edit_proto=None, legacy=False):
         """services: the text of the outside-file. edit_proto: changes the text of the .proto file before it is deployed.
-        legacy: without (maroon.semantics) = 2, as always with a released node."""
+        legacy: without (maroon.semantics) = 2."""
         port = local.free_port()
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         folder = cluster.workdir / str(port)
@@ -23,21 +22,20 @@ class Site:
             identities = cluster.make_identities("main")
             cluster.use_admin_identity(self.admin)
             node_flags, gateway_flags = ("--identity-file", identities.node, *node_flags), ("--identity-file", identities.gateway)
-        if node == c.NODE:
-            apps.share_code(folder / "data")
-        self.node = Process("node", [c.absolute(node), "--port", port, "--admin", self.admin, "--data-dir", folder / "data",
+        apps.share_code(folder / "data")
+        self.node = Process("node", [c.absolute(c.NODE), "--port", port, "--admin", self.admin, "--data-dir", folder / "data",
                                      "--durability", "disk", *node_flags], folder)
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--http-port", port, "--node-urls",
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services, *gateway_flags], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
         cluster.copy_application(c.ROOT / "tests/cluster/apps" / application).rename(self.source)
-        if legacy or node != c.NODE:
+        if legacy:
             apps.drop_semantics(self.source)
         if edit_proto:
             proto = self.source / f"{application}.proto"
             proto.write_text(edit_proto(proto.read_text()))
         self.wait_ready()
-        self.nodes_hold = self.wait(self.newest_level, "the node is at its newest level") >= FIRST_LEVEL_WITH_HOLDS
+        self.wait(self.newest_level, "the node is at its newest level")
         self.deploy()
 
     def wait(self, condition, what, seconds=120):

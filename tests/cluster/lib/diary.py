@@ -7,15 +7,11 @@ from . import apps, http, maroonctl
 SERVICE = "diary.v1.Diary"
 
 
-def build(workdir, name="diary", quiet=False, legacy=False):
-    """Returns the folder with diary.wasm and diary.so. quiet: a version that does not log. legacy: one for old levels."""
-    folder = workdir / name
+def build(workdir):
+    """Returns the folder with diary.wasm and diary.so."""
+    folder = workdir / "diary"
     shutil.copytree(c.ROOT / "tests/cluster/apps/diary", folder)
     (folder / "Makefile").write_text(apps.makefile("diary"))
-    if legacy:
-        apps.drop_semantics(folder)
-    if quiet:
-        (folder / "diary.c").write_text("#define QUIET\n" + (folder / "diary.c").read_text())
     maroonctl.run("app", "build", folder)
     return folder
 

@@ -42,10 +42,10 @@ class Backups:
             part.check()
 
 
-def run(cluster, seed, rounds, release):
-    release_flag = f" --release {release}" if release else ""
+def run(cluster, seed, rounds, from_release):
+    release_flag = " --released" if from_release else ""
     print(f"to replay: python3 tests/cluster random_commands --seed {seed} --rounds {rounds}{release_flag}", flush=True)
-    site = Site(cluster, random.Random(seed), release)
+    site = Site(cluster, random.Random(seed), from_release)
     everything = Backups(site, Data(site), Calls(site))
     steps = [method for part in (everything, *everything.parts) for method in steps_of(part) for _ in range(method.weight)]
     commands = re.findall(r"^### maroonctl (.*)", maroonctl.run("help", "--markdown").stdout, re.M)
@@ -65,7 +65,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--release", choices=["4dc02d02"], help="start from a cluster that this release created")
+    parser.add_argument("--released", action="store_true", help="start from a cluster that the previous release created")
     arguments = parser.parse_args()
     os.environ["MAROON_COMPILERS"] = "tcc"  # each version runs only a few calls
-    scenario.application(lambda cluster: run(cluster, arguments.seed, arguments.rounds, arguments.release))
+    scenario.application(lambda cluster: run(cluster, arguments.seed, arguments.rounds, arguments.released))

@@ -1,5 +1,5 @@
 """OpenTelemetry: a checkout is one trace from the client to the payment provider, also if the leader and a gateway are killed, and
-otel-tui shows it. With --collector: sampling, and a collector that hangs or refuses. With --released: beside programs of ec82abc2."""
+otel-tui shows it. With --collector: sampling, and a collector that hangs or refuses."""
 import base64
 import collections
 import hashlib
@@ -14,8 +14,8 @@ import threading
 import unittest.mock
 
 from lib import cluster as c
-from lib import apps, clients, http, local, maroonctl, mock, otlp, payout, released, scenario, typescript
-from lib.process import Process, wait_until
+from lib import apps, clients, http, local, maroonctl, mock, otlp, payout, scenario, typescript
+from lib.process import wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
 
@@ -340,46 +340,9 @@ message Order { string name = 1 [(maroon.max_bytes) = 16]; }
 """
 
 
-def beside_release(cluster):
-    collector, provider = otlp.Collector(), Provider()
-    (cluster.workdir / "outside.conf").write_text(f"[relay.v1.Payments]\nurl = {provider.url}\n")
-    solo = Solo(cluster, local.free_port(), node=OLD[0], gateway_flags=("--otlp-endpoint", collector.url, "--outside-file", "outside.conf"))
-    solo.deploy(solo.write("relay", *RELAY))
-
-    def send(name):
-        trace, context = otlp.start_trace()
-        assert solo.call("relay.v1.Relay", "Send", {"name": name}, context).expect(200).json() == {"name": name}
-        return trace, provider.headers["Pay", name]
-    c.wait_listed(solo.address, "relay")
-    for name in ("old node", "level 8"):
-        trace, headers = send(name)
-        collector.expect(trace, "Send")
-        assert headers == [""]
-        solo.node.command[0] = str(c.absolute(c.NODE))
-        solo.restart()
-    Reader(cluster, solo, keys={"otlp-endpoint": collector.url})
-    solo.ctl("upgrade")
-    wait_until(lambda: (sent := send(f"new {len(provider.headers)}"))[0] in sent[1][0], 60, "the gateway traces at level 9")
-
-    solo.gateway.stop()
-    solo.gateway.command[-1] = "off"
-    solo.gateway.start()
-    port = local.free_port()
-    command = [OLD[1], "--key-range", 2, "--http-port", port, *solo.connect_flags, "--outside-file", "outside.conf"]
-    cluster.others.append(Process("old", command, cluster.workdir).start())
-    solo.wait_ready()
-    c.wait_listed(solo.address, "relay")
-    trace, headers = send("old gateway")
-    collector.expect(trace, "Send", "Send > call Send", "Send > call Send > step 2 Send")
-    assert headers == [""]
-
-
 if __name__ == "__main__":
     if "--collector" in sys.argv:
         scenario.application(collector_faults, root=False, secure=False)
-    elif "--released" in sys.argv:
-        OLD = released.programs("ec82abc2")
-        scenario.application(beside_release, (READER,), root=False, secure=False)
     else:
         typescript.download(c.absolute(c.BUILD))
         TUI = clients.find_in_conda_forge("otel-tui")

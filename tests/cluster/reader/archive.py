@@ -5,7 +5,7 @@ import sys
 import time
 
 from lib import cluster as c
-from lib import http, local, maroonctl, released, scenario, wall_clock
+from lib import http, local, maroonctl, scenario, wall_clock
 from lib.postgres import Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -267,12 +267,6 @@ def archive(cluster):
         step(shop)
 
 
-def at_level_9(cluster):
-    """The option must not be ignored silently."""
-    shop = Shop(cluster, node=released.programs("4dc02d02")[0])
-    assert "level 10" in shop.change(ARCHIVES, check=False).stderr
-
-
 def many(cluster):
     shop = Shop(cluster)
     shop.change(ARCHIVES)
@@ -287,5 +281,4 @@ def many(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main({"": archive, "released": at_level_9}.get("".join(sys.argv[1:]), many), programs=(c.NODE, c.GATEWAY, c.CTL, READER),
-                  root=False)
+    scenario.main(many if sys.argv[1:] else archive, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)

@@ -1,5 +1,5 @@
 """Authentication at the gateway, with one node: tokens made by jose, API keys, webhook secrets, key rotation, reloading, rate limits, who
-may see which page and result, and the tokens of `app dev`. --released: a gateway with an auth-file in front of a node below level 8."""
+may see which page and result, and the tokens of `app dev`."""
 import base64
 import concurrent.futures
 import contextlib
@@ -7,12 +7,11 @@ import hashlib
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import time
 
 from lib import cluster as c
-from lib import http, local, maroonctl, released, scenario
+from lib import http, local, maroonctl
 from lib.cases import SharedCluster
 from lib.issuer import Issuer, Signer
 from lib.process import Process, wait_until
@@ -494,29 +493,7 @@ class Auth(SharedCluster):
         assert self.t.gateway.stop() == 0
 
 
-def run_released(cluster):
-    solo = Solo(cluster, local.free_port(), node=released.programs("6cfbd354")[0])
-    key, section = new_key("billing")
-    (cluster.workdir / "auth.conf").write_text(section.format(""))
-    gateway = cluster.others[-1]
-    gateway.stop()
-    gateway.command += ["--auth-file", "auth.conf"]
-    gateway.start()
-    wait_until(lambda: b"needs cluster level 8" in http.request(solo.address, "/readyz").body, 120, "it is not ready", alive=[gateway])
-    for token in (key, None):
-        refused(http.call(solo.address, "echo.v1.Echo", "Echo", {}, headers=bearer(token)), 503, "maroonctl upgrade")
-    solo.node.stop()
-    solo.node.command[0] = str(c.absolute(c.NODE))
-    solo.node.start()
-    wait_until(lambda: solo.ctl("upgrade", check=False).returncode == 0, 300, "the level is raised", alive=[solo.node])
-    solo.wait_ready()
-    assert solo.call("echo.v1.Echo", "Echo", {}, bearer(key)).status == 200
-
-
 def main():
-    if "--released" in sys.argv:
-        scenario.application(run_released, root=False, secure=False)
-        return
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Signer(folder)) as sign:  # the scenario has no network for npm
         Auth.main(sign, root=False)
 

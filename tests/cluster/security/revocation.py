@@ -1,25 +1,22 @@
 """A revoked name is locked out, and stays so after restarts, the loss of a disk, a restore of etcd and a restore of the cluster.
 
-    revocation.py [--released] [MUTANT]
+    revocation.py [MUTANT]
 
---released instead rolls back to the released nodes after a revocation, and forward again. MUTANT runs the programs with planted
-bugs (lib/common/mutants.def): the scenario must pass for `none`, and fail for the others."""
+MUTANT runs the programs with planted bugs (lib/common/mutants.def): the scenario must pass for `none`, and fail for the others."""
 import argparse
 import base64
-import itertools
 import json
 import os
 import shutil
 import subprocess
 
 from lib import cluster as c
-from lib import http, maroonctl, released, scenario
+from lib import http, maroonctl, scenario
 from lib.local import free_port
 from lib.process import Process, wait_until
 
 NAMES_MAX = 10000
 PREFIX = "/maroon/main/revoked/"
-RELEASES = ("0744753", "6cfbd354")
 
 
 def encoded(text):
@@ -260,31 +257,8 @@ class Test:
         assert "WARNING: this is a node's name" in self.revoke("node", "--force")
         node.kill()
 
-    def check_rollback(self, release, arbiter):
-        """The released node founds the cluster, which therefore stays at a level that it supports."""
-        self.names = set()
-        self.etcd.delete("/maroon/")
-        shutil.rmtree(self.store)
-        self.store.mkdir()
-        flags = [f"{release}-{arbiter}", "--durability", "disk", *self.store_flags]
-        flags += ["--etcd-endpoints", self.etcd.url] if arbiter == "etcd" else []
-        for _ in range(2):
-            node = self.node(0, *flags, program=released.programs(release)[0], secure=False)
-            self.wait_ready(node, tls=False)
-            assert node.stop() == 0 and "unreadable" not in node.tail(1000), node.tail()
-            node = self.node(0, *flags)
-            self.wait_ready(node)
-            if not self.names:
-                self.revoke("ci")
-            self.expect_locked_out(node)
-            node.stop()
-
     def run(self):
         self.ids.issue("ci", "data,operate,deploy")
-        if self.options.released:
-            for release, arbiter in itertools.product(RELEASES, ("embedded", "etcd")):
-                self.check_rollback(release, arbiter)
-            return
         self.nodes = [self.member(index) for index in range(3)]
         for index, node in enumerate(self.nodes):
             self.wait_ready(node, index)
@@ -299,7 +273,6 @@ class Test:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
-    parser.add_argument("--released", action="store_true")
     parser.add_argument("mutant", nargs="?")
     arguments = parser.parse_args()
     scenario.main(lambda cluster: Test(cluster, arguments).run(), root=False)

@@ -13,8 +13,6 @@ from lib import cluster as c
 from lib import http, released, rolling, scenario
 from lib.process import wait_until
 
-RELEASE = "6cfbd354"
-
 
 class Operator:
     def __init__(self, cluster, on_disk, window_s):
@@ -122,5 +120,5 @@ if __name__ == "__main__":
     parser.add_argument("--window", type=int, default=2)
     parser.add_argument("--default-timing", action="store_true")
     chosen = parser.parse_args()
-    programs = released.programs(RELEASE)
+    programs = released.programs()
     scenario.main(lambda cluster: migration(cluster, chosen, *programs), programs=(c.NODE, c.GATEWAY, c.CTL))

@@ -2,17 +2,15 @@
 memory grow to 800 KB.
 
     large_calls.py [--all]      --all: also the sizes around every boundary between parts
-    large_calls.py --released   a legacy application, and a released gateway that leaves long messages alone"""
+    large_calls.py --legacy     a module with the semantics of 0.2.0"""
 import base64
 import json
 import sys
 
-from lib import failures, http, local, released, scenario
+from lib import failures, http, scenario
 from lib.courier import Site
 from lib.mock import Server
-from lib.process import Process
 
-RELEASE = "6cfbd354"
 BROOD = "brood.v1.Brood"
 LIMIT = 1 << 20  # of an encoded message
 HEAD = 4  # tag and length of a Parcel's data, at these sizes
@@ -143,33 +141,13 @@ def legacy_failures(site):
         assert message.startswith(f"{prefix}the response is too large") and str(LIMIT) in message, message
 
 
-def old_gateway(cluster, site, mock, services):
-    """It is the only gateway that lists the services."""
-    port, file = local.free_port(), cluster.workdir / "old.conf"
-    file.write_text(services.replace("encoding = proto\n", ""))
-    old = Process("old", [released.programs(RELEASE)[1], "--http-port", port, "--node-urls",
-                          f"/ip4/127.0.0.1/udp/{site.address.split(':')[1]}", "--outside-file", file], cluster.workdir)
-    cluster.others.append(old.start())
-    site.wait(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, "the old gateway is ready")
-    produced = site.begin("Produce", {"count": LONGEST})
-    site.result(produced)
-    site.wait(lambda: http.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
-    relayed = site.begin("Relay", {"count": LONGEST})
-    site.wait(lambda: site.state(relayed)["state"] == "waiting", "the node has executed the call")
-    site.wait(lambda: "no gateway may call" in site.ctl("task", "show", relayed), "the old gateway leaves the call alone")
-    assert not mock.lengths
-    site.configure(services)
-    assert site.result(relayed)["result"]["count"] == LONGEST and len(mock.lengths) == 1
-
-
 def large_calls(cluster):
     mock = Mock()
     url = f"url = http://127.0.0.1:{mock.server_port}\npause-ms = 10\ntimeout-ms = 300000\n"
     services = f"[brood.v1.Mirror]\n{url}[brood.v1.Binary]\n{url}encoding = proto\n[brood.v1.Model]\n{url}"
-    if "--released" in sys.argv:
+    if "--legacy" in sys.argv:
         site = Site(cluster, "", application="brood", legacy=True)
         legacy_failures(site)
-        old_gateway(cluster, site, mock, services)
         return
     site = Site(cluster, services, application="brood")
     boundaries = range(PART, LIMIT, PART) if "--all" in sys.argv else (PART, 2 * PART)
@@ -184,4 +162,4 @@ def large_calls(cluster):
 
 
 if __name__ == "__main__":
-    scenario.application(large_calls, root=False, secure="--released" not in sys.argv)
+    scenario.application(large_calls, root=False)

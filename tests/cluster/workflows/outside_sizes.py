@@ -1,18 +1,16 @@
 """External requests and responses of every size that matters, in JSON and protobuf: from empty to just past the limit, around each
 power of two and each packet boundary. Each is sent once and arrives intact. Part of the sweep is repeated against Node's HTTP server.
 
-    outside_sizes.py [--all] [--released]      --all: every size near a packet boundary; --released: a node of the last release"""
+    outside_sizes.py [--all]      --all: every size near a packet boundary"""
 import concurrent.futures
-import json
 import shutil
 import sys
 
 from lib import cluster as c
-from lib import http, mock, released, scenario
+from lib import http, mock, scenario
 from lib.courier import COURIER, Site
 from lib.process import Process
 
-RELEASE = "6cfbd354"
 LIMIT = 61440  # of the encoded message below level 8. From then on, longer ones travel in parts (large_calls.py)
 PART = 1176  # of a transaction, in one packet
 ENVELOPE = 48  # at most, around a response in Tasks/Answer
@@ -39,14 +37,14 @@ def near_packets(everywhere):
 
 
 class Mirror(mock.Server):
-    """Returns the request, or `self.response` if that is set."""
+    """Returns the request."""
 
     def __init__(self):
         super().__init__()
-        self.keys, self.response = [], None
+        self.keys = []
 
     def respond(self, request):
-        body = self.response or request.body
+        body = request.body
         self.keys.append(request.headers["Idempotency-Key"])
         request.reply(200, body, {"Content-Type": request.headers["Content-Type"]})
 
@@ -70,46 +68,14 @@ def sweep(site, lengths, escapes=False):
         return len(list(pool.map(check, cases)))
 
 
-def parcel(length, binary):
-    text = "".join(chr(ord("a") + index % 23) for index in range(length))
-    varint = bytes([length & 127 | 128, length >> 7 & 127 | 128, length >> 14])
-    return b"\x0a" + varint + text.encode() if binary else json.dumps({"text": text}, indent=4).encode()
-
-
-def past_the_limit(site, mirror):
-    """A request that is too long fails unsent. A response that is too long is held, because the work was done."""
-    if site.nodes_hold:
-        sweep(site, {LONGEST + 1})
-        return
-    for binary in (False, True):
-        count = len(mirror.keys)
-        answer = relay(site, length=LONGEST + 1, binary=binary)
-        assert answer.json()["code"] == "resource_exhausted" and str(LIMIT) in answer.json()["message"], answer
-        assert len(mirror.keys) == count
-        mirror.response = parcel(LONGEST, binary)
-        assert relay(site, length=1, binary=binary).json()["length"] == LONGEST
-        mirror.response = parcel(LONGEST + 1, binary)
-        assert f"{LIMIT + 1} bytes" in site.wait_held(site.begin("Relay", {"length": 1, "binary": binary}))
-        assert len(mirror.keys) == count + 2
-    mirror.response = None
-
-
 def with_small_transactions(site, mirror):
-    """Below level 8, max-transaction-bytes lowers both limits. Nodes must never fail a response that the gateway let through."""
+    """Nodes must never fail a response that the gateway let through."""
     assert "max-transaction-bytes" in site.wait_held(site.begin("Relay", {"length": 1}))
     limit = 54100  # nodes can just decode a Parcel
     site.ctl("set", "max-transaction-bytes", str(limit))
     site.wait(lambda: f"cluster={limit}" in site.gateway.tail(), "the gateway knows the limit")
     sweep(site, {1, limit - 104})
-    if site.nodes_hold:
-        sweep(site, {limit - 103, limit + 4096 - 4, LONGEST})
-        return
-    site.wait_held(site.begin("Relay", {"length": limit - 103}))
-    count = len(mirror.keys)
-    for length in (limit + 4096 - 4, LONGEST):
-        answer = relay(site, length=length)
-        assert answer.json()["code"] == "resource_exhausted" and "max-transaction-bytes" in answer.json()["message"], answer
-    assert len(mirror.keys) == count
+    sweep(site, {limit - 103, limit + 4096 - 4, LONGEST})
 
 
 def against_node(cluster, site):
@@ -124,18 +90,17 @@ def against_node(cluster, site):
 
 def outside_sizes(cluster):
     mirror = Mirror()
-    node = released.programs(RELEASE)[0] if "--released" in sys.argv else c.NODE
-    with_small_transactions(Site(cluster, services(mirror.server_port), node, ("--max-transaction-bytes", 53000)), mirror)
+    with_small_transactions(Site(cluster, services(mirror.server_port), node_flags=("--max-transaction-bytes", 53000)), mirror)
     mirror.keys.clear()
-    site = Site(cluster, services(mirror.server_port), node)
+    site = Site(cluster, services(mirror.server_port))
     count = sweep(site, near_powers() | near_packets("--all" in sys.argv))
     count += sweep(site, {1, PART, LONGEST // 2, LONGEST}, escapes=True)
     assert len(mirror.keys) == len(set(mirror.keys)) == count, "each request was sent once"
     print(f"{count} calls")
-    past_the_limit(site, mirror)
+    sweep(site, {LONGEST + 1})
     against_node(cluster, site)
     assert "outside_answer_refused" not in site.gateway.log_path.read_text()
 
 
 if __name__ == "__main__":
-    scenario.application(outside_sizes, root=False, secure="--released" not in sys.argv)
+    scenario.application(outside_sizes, root=False)

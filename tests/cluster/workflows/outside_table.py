@@ -1,9 +1,8 @@
 """The outcome table of docs/reference/external-calls.md through real processes. A scripted service gives each kind of response to a
 call and to a compensation: as the first response, after a broken connection, and after the gateway was killed during the first attempt.
 
-    outside_table.py [--released]      with --released, the node is that of the last release, at level 7
-    outside_table.py --rest [--all]    the service has protocol = rest; --all adds the rows that Connect has too
-    outside_table.py --rest --released    a gateway and a node of the last release make no REST calls, and ignore routes in ABI 1"""
+    outside_table.py
+    outside_table.py --rest [--all]    the service has protocol = rest; --all adds the rows that Connect has too"""
 import collections
 import contextlib
 import email.utils
@@ -19,12 +18,9 @@ import threading
 import time
 import urllib.parse
 
-from lib import cluster as c
-from lib import apps, http, local, released, scenario
+from lib import apps, http, scenario
 from lib.courier import COURIER, Site
-from lib.process import Process
 
-RELEASE = "6cfbd354"
 REST = "--rest" in sys.argv
 PROTOCOL = "protocol = rest\n" if REST else ""
 ATTEMPTS = 2
@@ -170,11 +166,10 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class Test:
-    def __init__(self, cluster, node, abi=2):
+    def __init__(self, cluster):
         self.scripts, self.requests = {}, collections.defaultdict(list)
         self.service, self.flaky = Service(self.scripts, self.requests), Service(self.scripts, self.requests)
-        self.site = Site(cluster, self.file(), node, edit_proto=(lambda proto: add_routes(proto, abi)) if REST else None,
-                         legacy="--released" in sys.argv)
+        self.site = Site(cluster, self.file(), edit_proto=(lambda proto: add_routes(proto, 2)) if REST else None)
 
     def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
         return (f"[courier.v1.Remote]\nurl = http://127.0.0.1:{self.service.port}\nat-once = 100\nattempts = {ATTEMPTS}\npause-ms = 10\n"
@@ -191,15 +186,8 @@ class Test:
         return result.get("code") or result["result"]["text"]
 
     def release(self, call):
-        """Below level 8, each time that a gateway returned the call has doubled the nodes' pause, so later attempts need a retry too."""
-        def retried():
-            if self.site.state(call)["state"] == "executed":
-                return True
-            with contextlib.suppress(subprocess.CalledProcessError):  # it may have ended meanwhile
-                self.site.ctl("task", "retry", call)
-                return self.site.nodes_hold
-            return False
-        self.site.wait(retried, f"call {call} is released")
+        with contextlib.suppress(subprocess.CalledProcessError):  # it may have ended meanwhile
+            self.site.ctl("task", "retry", call)
 
     def keys(self, name):
         return [request.key for request in self.requests[name]]
@@ -217,7 +205,7 @@ class Cell:
 
     def check(self):
         """For every class but `unusable`."""
-        keeps_key = (self.method, self.kind) == ("Compensate", "not started") and self.test.site.nodes_hold  # not in the old release
+        keeps_key = (self.method, self.kind) == ("Compensate", "not started")
         if self.kind in ("success", "refused"):
             gets, count = self.gets, len(self.before) + 1
         elif self.kind == "unknown" or self.before or keeps_key:
@@ -256,11 +244,6 @@ def unusable_responses(test, cells):
         site.wait_held(cell.call)
     assert "retry-for-s" in site.wait_held(expired)
     sent = len(test.keys("expired"))
-    if not site.nodes_hold:  # the gateway claims them again, and returns them
-        count = site.held_count()
-        for call in [expired] + [cell.call for cell in cells]:
-            site.ctl("task", "retry", call)
-        site.wait(lambda: site.held_count() > count + len(cells), "the gateway returns the calls")
     for cell in cells:
         assert len(test.keys(cell.name)) == len(cell.before) + 1, (cell.name, test.keys(cell.name))
     assert len(test.keys("expired")) == sent
@@ -269,14 +252,12 @@ def unusable_responses(test, cells):
         for cell in some:
             test.release(cell.call)
         for cell in some:
-            # Below level 8, a setting also releases the calls that the nodes hand out by themselves.
-            texts = (text,) if site.nodes_hold else (text, "done", "")
-            assert test.outcome(cell.call) in (texts if cell.method == "Call" else ("aborted",)), cell.name
+            assert test.outcome(cell.call) == (text if cell.method == "Call" else "aborted"), cell.name
             assert len(set(test.keys(cell.name))) == 1, cell.name
     count = site.held_count()
     site.ctl("task", "retry", expired)
-    site.wait(lambda: site.held_count() > count or not site.nodes_hold, "the expired call is held again")
-    assert len(test.keys("expired")) == sent + site.nodes_hold, "from level 8 on, a retry makes exactly one attempt"
+    site.wait(lambda: site.held_count() > count, "the expired call is held again")
+    assert len(test.keys("expired")) == sent + 1, "a retry makes exactly one attempt"
     test.scripts["expired"] = [reply(404)] * 1000  # the service is gone
     site.configure(test.file(age="retry-for-s = 100000\nstatus = 404 unimplemented"))
     test.release(expired)
@@ -322,8 +303,6 @@ def retry_after(test):
         return reply(429, headers={"Retry-After": email.utils.formatdate(due[0], usegmt=True)})
     assert test.outcome(test.begin("dated", [dated])) == "done"
     assert test.requests["dated"][1].time >= due[0] - 0.1
-    if not site.nodes_hold:
-        return
     # The nodes keep a call through a long pause, so an operator can cut it short. The attempts still add up.
     call = test.begin("postponed", [reply(429, headers={"Retry-After": 3000})] * 9)
     site.wait(lambda: test.keys("postponed") and re.search("next attempt at .*the last one: .*429", site.ctl("task", "show", call)),
@@ -337,10 +316,6 @@ def without_keys(test):
     site.configure(test.file() + f"[courier.v1.Keyless]\nurl = http://127.0.0.1:{test.service.port}\n"
                    "idempotency-header = none\npause-ms = 10\n")
     busy = test.begin("keyless busy", [reply(429)], route="KEYLESS")
-    if not site.nodes_hold:
-        site.wait(lambda: site.logged("outside_needs_level"), "the log says why the call waits")
-        assert not test.requests["keyless busy"]
-        return
     assert test.outcome(busy) == "done"
     assert test.outcome(test.begin("keyless declined", [ROWS["declined"][0]], route="KEYLESS")) == "failed_precondition"
     killed = test.begin("keyless killed", [HANG], route="KEYLESS")
@@ -455,37 +430,8 @@ def routes_in_abi_1(test):
     assert test.outcome(test.begin("abi 1", [])) == "done" and test.requests["abi 1"][0].line.startswith("POST /courier.v1.Remote/Do ")
 
 
-def released_programs(cluster):
-    node, gateway = released.programs(RELEASE)[:2]
-    test = Test(cluster, node, abi=1)
-    test.begin("level 7", [])
-    test.site.wait(lambda: test.site.logged("outside_needs_level"), "the log says why the call waits")
-    assert not test.requests["level 7"]
-
-    test = Test(cluster, c.NODE)
-    site = test.site
-    site.configure("")
-    old_file = site.services.with_name("old.conf")
-    old_file.write_text(f"[courier.v1.Remote]\nurl = http://127.0.0.1:{test.service.port}\n")
-    port = site.address.split(":")[1]
-    cluster.others.append(Process("old-gateway", [c.absolute(gateway), "--http-port", local.free_port(), "--node-urls",
-                                                  f"/ip4/127.0.0.1/udp/{port}", "--outside-file", old_file], cluster.workdir).start())
-    call = test.begin("old gateway", [])
-    site.wait(lambda: "no gateway may call" in site.ctl("task", "show", call), "the old gateway leaves the call alone")
-    assert not test.requests["old gateway"]
-    site.configure(test.file())
-    assert test.outcome(call) == "done" and [request.line for request in test.requests["old gateway"]] == ["POST /do HTTP/1.1\r\n"]
-
-    site.configure("")
-    deploy_abi_1(site)
-    assert test.outcome(test.begin("abi 1", [])) == "done", "the old gateway makes the calls of an ABI 1 version"
-
-
 def outside_table(cluster):
-    if REST and "--released" in sys.argv:
-        released_programs(cluster)
-        return
-    test = Test(cluster, released.programs(RELEASE)[0] if "--released" in sys.argv else c.NODE)
+    test = Test(cluster)
     unusable_responses(test, table(test))
     parts = ((put_without_keys, wrong_protocol, routes_in_abi_1) if REST
              else (retry_after, without_keys, misspelled_sections, versions, as_a_server))
@@ -495,4 +441,4 @@ def outside_table(cluster):
 
 
 if __name__ == "__main__":
-    scenario.application(outside_table, root=False, secure="--released" not in sys.argv)
+    scenario.application(outside_table, root=False)

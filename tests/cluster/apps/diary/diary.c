@@ -1,12 +1,7 @@
-/* Methods of diary.proto. With QUIET it formats text but does not log. */
+/* Methods of diary.proto. */
 #include <stdio.h>
 
 #include "diary.h"
-
-#ifdef QUIET
-#    define mrn_log(...) ((void)0)
-#    define mrn_call_log(...) ((void)0)
-#endif
 
 enum mrn_code diary_write(const struct diary_entry *request, struct diary_number *response) {
     for (uint32_t i = 0; i < request->count; i++)

@@ -184,19 +184,6 @@ static void lost_acceptance(void) {
     mrn_client_close(client);
 }
 
-/* The nodes do not mark the end of a durable call, so only a query can tell it from a rollback. */
-static void unmarked_ends(void) {
-    struct mrn_client *client = open_ready(NULL);
-    const struct mrn_client_result ended = lose_acceptance(client);
-    CHECK(ended.code == MRN_CODE_ABORTED && ended.effect != MRN_EFFECT_NONE);
-    EXPECT(await(client, ended.id, PATIENCE_US), ABORTED, APPLIED);
-
-    const struct step step = {.id = new_counter(), .failure = 1};
-    const struct mrn_client_result failed = EXPECT(call(client, "Add", step), ABORTED, UNKNOWN);
-    EXPECT(await(client, failed.id, PATIENCE_US), ABORTED, NONE);
-    mrn_client_close(client);
-}
-
 static void timeouts(void) {
     struct mrn_client *client = open_ready(NULL), *other = open_ready(NULL);
     struct step step = {.id = new_counter(), .options.timeout_us = SHORT_US};
@@ -439,7 +426,6 @@ const struct test_case EFFECT_CASES[] = {{"refusals", refusals},
                                          {"reads", reads},
                                          {"durable_calls", durable_calls},
                                          {"lost_acceptance", lost_acceptance},
-                                         {"unmarked_ends", unmarked_ends},
                                          {"timeouts", timeouts},
                                          {"timeouts_behind_window", timeouts_behind_window},
                                          {"sealed", sealed},

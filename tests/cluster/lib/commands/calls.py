@@ -113,9 +113,8 @@ class Calls:
     def repair(self):
         call, notes = self.find(stage="paused", is_repaired=False) or self.pause(is_repaired=False), self.notes()
         self.change("repair", call, "--at", "Chores/Recover", "--request", json.dumps({"id": call.number, "notes": notes}))
-        if self.site.model.is_upgraded:  # below level 10, a repair also ends the pause
-            self.settle()
-            self.change("resume", call)
+        self.settle()
+        self.change("resume", call)
         call.stage, call.is_repaired = "waiting", True
         call.events.append(("repaired", notes))
 

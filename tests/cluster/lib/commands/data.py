@@ -115,7 +115,7 @@ class Data:
         config = {number: value for number, value in {**self.model.config, **changes}.items() if value is not None}
         if not self.version.fits(config, "Config"):  # after a rollback
             assert done.returncode, done
-        elif self.site.model.is_upgraded or "maroonctl upgrade" not in done.stderr:
+        else:
             assert done.returncode == 0, done
             self.model.config = config
 

@@ -16,23 +16,23 @@ SETTINGS = {"state-bytes": (64 << 20, 256 << 20), "results-kept": (1024, 65536),
 
 
 class Site:
-    def __init__(self, cluster, random, release=None):
-        """If a release is named, its nodes create the cluster, so that a step can raise the level."""
+    def __init__(self, cluster, random, from_release=False):
+        """With `from_release`, the previous release's nodes create the cluster, so that a step can raise the level."""
         self.cluster, self.random, self.store = cluster, random, f"dir:{cluster.workdir / 'store'}"
         self.keys = {**c.CALM, "store-url": self.store, "segment-bytes": "1M", "snapshot-bytes": "1M", "memory-budget": "256M",
                      "dump-interval-s": 0}
-        self.model = types.SimpleNamespace(is_upgraded=not release, settings={"max-transaction-bytes": None})
+        self.model = types.SimpleNamespace(is_upgraded=not from_release, settings={"max-transaction-bytes": None})
         self.roles, self.revoked = dict.fromkeys(range(3), "voter"), set()  # a restore does not take these back
         self.turns = itertools.count()
         (cluster.workdir / "store").mkdir()
 
-        self.first_level = released.LEVELS[release] if release else c.LEVEL
-        if release:
-            cluster.node_programs = dict.fromkeys(self.roles, released.programs(release)[0])
+        self.first_level = released.LEVEL if from_release else c.LEVEL
+        if from_release:
+            cluster.node_programs = dict.fromkeys(self.roles, released.programs()[0])
         cluster.start(nodes=3, gateways=1, etcd=1, node_keys=self.keys, gateway_keys={"http-import": "on"})
         cluster.wait_level(0, self.first_level)
         self.gateway = cluster.gateway_addresses[0]
-        if release:
+        if from_release:
             cluster.node_programs = {}
             for node in cluster.nodes:
                 node.command[0] = str(c.absolute(c.NODE))
