@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/utf8.h"
 #include "proto/wire_hash.h"
 #include <maroon/error.h>
 
@@ -9,35 +10,6 @@
 
 static const char *next_string(const char *string) {
     return string + strlen(string) + 1;
-}
-
-/* Returns the length of the UTF-8 sequence at `at`, or 0 if it is invalid. The string's
- * terminator ends any sequence. */
-static uint32_t character_bytes(const uint8_t *at) {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    uint32_t length_bytes = *at >= 0xf0 ? 4 : *at >= 0xe0 ? 3 : 2;
-    uint32_t value = *at & (0x7fU >> length_bytes);
-    if (*at < 0xc0 || *at > 0xf4)
-        return 0;
-    for (uint32_t i = 1; i < length_bytes; i++) {
-        if ((at[i] & 0xc0) != 0x80)
-            return 0;
-        value = value << 6 | (at[i] & 0x3fU);
-    }
-    bool surrogate = value >= 0xd800 && value <= 0xdfff;
-    return value < least[length_bytes] || value > 0x10ffff || surrogate ? 0 : length_bytes;
-}
-
-/* The last of the bytes must be a zero. */
-static bool is_utf8(const char *bytes, size_t length_bytes) {
-    const uint8_t *at = (const uint8_t *)bytes, *end = at + length_bytes;
-    while (at < end) {
-        uint32_t step = *at < 0x80 ? 1 : character_bytes(at);
-        if (step == 0)
-            return false;
-        at += step;
-    }
-    return true;
 }
 
 /* Returns the empty string that follows the roles, or `end` if there is none. */
@@ -53,7 +25,7 @@ bool caller_is_valid(const char *bytes, size_t length_bytes) {
         return true;
     const char *end = bytes + length_bytes;
     if (length_bytes > MRN_CALLER_MAX_BYTES || end[-1] != '\0' || *bytes == '\0' ||
-        strlen(bytes) > MRN_CALLER_ID_MAX_BYTES || !is_utf8(bytes, length_bytes))
+        strlen(bytes) > MRN_CALLER_ID_MAX_BYTES || !utf8_is_valid(bytes, length_bytes))
         return false;
     const char *at = roles_end(bytes, end);
     if (at == end)
@@ -135,7 +107,7 @@ uint32_t caller_read_prefix(const uint8_t *from, size_t room_bytes, const char *
 /* ---- building ---- */
 
 static bool is_text(const char *string) {
-    return string != NULL && is_utf8(string, strlen(string) + 1);
+    return string != NULL && utf8_is_valid(string, strlen(string));
 }
 
 int mrn_gateway_caller_init(struct mrn_gateway_caller *caller, const char *id) {

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "common/io.h"
-#include "common/text.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_state.h"
+#include "proto/utf8.h"
 #include "sql/sql.h"
 
 #define WAIT_DEFAULT_S 10
@@ -164,7 +164,7 @@ static char *read_statement(const struct ctl_options *options) {
         length = io_read_all(STDIN_FILENO, text, SQL_STATEMENT_MAX_BYTES + 1);
     if (length > SQL_STATEMENT_MAX_BYTES)
         problem = "the statement is longer than 1 MiB";
-    else if (length > 0 && (strlen(text) != (size_t)length || !text_is_utf8(text, (size_t)length)))
+    else if (length > 0 && (strlen(text) != (size_t)length || !utf8_is_valid(text, (size_t)length)))
         problem = "the statement is not UTF-8 text";
     else if (length > 0)
         return text;

@@ -9,6 +9,7 @@
 #include "common/decimal.h"
 #include "common/metrics.h"
 #include "common/text.h"
+#include "proto/utf8.h"
 
 /* ---- GET /v1/logs ---- */
 
@@ -57,7 +58,7 @@ static void put_line(void *user, const struct app_log_line *line) {
     if (line->code != MRN_CODE_OK)
         fprintf(page->out, ",\"code\":\"%s\"", mrn_code_text(line->code));
     put_string(page->out, "text", line->text, line->text_bytes);
-    if (!text_is_utf8(line->text, line->text_bytes))
+    if (!utf8_is_valid(line->text, line->text_bytes))
         put_hex(page->out, line->text, line->text_bytes);
     fputs(line->truncated ? ",\"truncated\":true}" : "}", page->out);
 }

@@ -126,11 +126,12 @@ static void describe_held(struct describing *d, const struct type *outer,
         if (declared && element_of(declared)->message)
             held.declared[held.declared_count++] = element_of(declared)->message;
     }
-    const char *name = held.declared_count > 0 ? held.declared[0]->name : "";
+    const enum well_known known =
+        held.declared_count > 0 ? held.declared[0]->well_known : WELL_KNOWN_NONE;
     bool is_time = held.stored->field_count == 2;
-    if (is_time && strcmp(name, "google.protobuf.Timestamp") == 0) {
+    if (is_time && known == WELL_KNOWN_TIMESTAMP) {
         set(d, to, "type", json_string("timestamp"));
-    } else if (is_time && strcmp(name, "google.protobuf.Duration") == 0) {
+    } else if (is_time && known == WELL_KNOWN_DURATION) {
         set(d, to, "type", json_string("duration"));
     } else {
         set(d, to, "type", json_string(field->span == SCHEMA_SPAN_MAP ? "map" : "message"));

@@ -138,7 +138,7 @@ static bool copy_item(struct copying *c, const struct schema_message *type,
             c, element->message, item,
             is_secret || note_has_secret_key(value) ? INHERITED_MAP_VALUE : INHERITED_NONE, depth);
     /* A well-known type may stand for a number or a time, which is no secret. */
-    if (is_secret && kind == SCHEMA_MESSAGE && strstr(element->message->name, "google.protobuf."))
+    if (is_secret && kind == SCHEMA_MESSAGE && strstr(element->message->name, WELL_KNOWN_PACKAGE))
         return copy_nested(c, element->message, item, INHERITED_ALL, depth);
     if (is_secret) {
         if (kind == SCHEMA_TEXT)

@@ -7,6 +7,7 @@
 
 #include "common/secrets.h"
 #include "common/text.h"
+#include "schema/well_known.h"
 #include "transcode/known.h"
 #include "transcode/pb.h"
 
@@ -96,13 +97,11 @@ static bool load_field(const struct value_types *types, const json_t *from, cons
 }
 
 static enum form form_of(const char *name, size_t field_count) {
-    static const char PREFIX[] = "google.protobuf.";
-    if (strncmp(name, PREFIX, sizeof PREFIX - 1) != 0)
-        return FORM_OBJECT;
-    name += sizeof PREFIX - 1;
-    if (strcmp(name, "Value") == 0)
+    const enum well_known known = well_known_of(name);
+    if (known == WELL_KNOWN_VALUE)
         return FORM_VALUE;
-    bool bare = strcmp(name, "Struct") == 0 || strstr(name, "Value") != NULL;
+    const bool bare =
+        known == WELL_KNOWN_WRAPPER || known == WELL_KNOWN_STRUCT || known == WELL_KNOWN_LIST_VALUE;
     return bare && field_count == 1 ? FORM_BARE : FORM_OBJECT;
 }
 

@@ -71,31 +71,18 @@ static enum sql_type type_of(const struct schema_field *field) {
     return join_is_repeated(field) ? SQL_JSON : TYPES[join_value_kind(field)];
 }
 
-static bool is_wrapper(const char *name) {
-    static const char *const NAMES[] = {"BoolValue",   "Int32Value",  "UInt32Value",
-                                        "Int64Value",  "UInt64Value", "FloatValue",
-                                        "DoubleValue", "StringValue", "BytesValue"};
-    for (size_t i = 0; i < sizeof NAMES / sizeof NAMES[0]; i++)
-        if (strcmp(name, NAMES[i]) == 0)
-            return true;
-    return false;
-}
-
 /* Gives a message the form of its well-known type, if the stored fields still have that type's kinds. */
-static void use_well_known_type(struct sql_column *column, const char *name) {
-    static const char PACKAGE[] = "google.protobuf.";
+static void use_well_known_type(struct sql_column *column, enum well_known known) {
     const struct schema_field *field = column->field;
     const struct schema_field *first = join_find(field->message, 1);
     const struct schema_field *second = join_find(field->message, 2);
-    if (strncmp(name, PACKAGE, strlen(PACKAGE)) != 0 || first == NULL)
+    if (first == NULL)
         return;
-    name += strlen(PACKAGE);
-    const bool is_timestamp = strcmp(name, "Timestamp") == 0;
-    if (is_wrapper(name) && type_of(first) != SQL_JSON) {
+    if (known == WELL_KNOWN_WRAPPER && type_of(first) != SQL_JSON) {
         column->type = type_of(first);
-    } else if ((is_timestamp || strcmp(name, "Duration") == 0) && type_of(first) == SQL_INT64 &&
-               second != NULL && type_of(second) == SQL_INT32) {
-        column->type = is_timestamp ? SQL_TIMESTAMP : SQL_DURATION;
+    } else if (well_known_is_time(known) && type_of(first) == SQL_INT64 && second != NULL &&
+               type_of(second) == SQL_INT32) {
+        column->type = known == WELL_KNOWN_TIMESTAMP ? SQL_TIMESTAMP : SQL_DURATION;
         column->nanos_offset = field->offset + second->offset;
     } else {
         return;
@@ -128,8 +115,7 @@ static struct sql_column make_column(const struct sql_table *table,
         column.type = SQL_ENUM;
         column.names = declared->descriptor;
     } else if (declared->type == PROTOBUF_C_TYPE_MESSAGE && field->kind == SCHEMA_MESSAGE) {
-        use_well_known_type(&column,
-                            ((const ProtobufCMessageDescriptor *)declared->descriptor)->name);
+        use_well_known_type(&column, well_known_of_field(declared));
     }
     return column;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "schema/well_known.h"
 #include "sql/types.h"
 #include "transcode/camel.h"
 
@@ -23,9 +24,9 @@ static const ProtobufCMessageDescriptor *message_of(const ProtobufCFieldDescript
 
 static bool has_64_bits(const ProtobufCFieldDescriptor *field) {
     const ProtobufCMessageDescriptor *message = message_of(field);
-    if (message != NULL)
-        return strcmp(message->name, "google.protobuf.Int64Value") == 0 ||
-               strcmp(message->name, "google.protobuf.UInt64Value") == 0;
+    if (message != NULL && message->n_fields == 1 &&
+        well_known_of(message->name) == WELL_KNOWN_WRAPPER)
+        field = &message->fields[0];
     return field != NULL &&
            (field->type == PROTOBUF_C_TYPE_INT64 || field->type == PROTOBUF_C_TYPE_SINT64 ||
             field->type == PROTOBUF_C_TYPE_SFIXED64 || field->type == PROTOBUF_C_TYPE_UINT64 ||

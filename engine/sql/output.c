@@ -8,6 +8,7 @@
 
 #include "common/csv_guard.h"
 #include "common/text.h"
+#include "proto/utf8.h"
 #include "sql/json_integers.h"
 #include "sql/types.h"
 #include "transcode/json_read.h"
@@ -181,7 +182,7 @@ static size_t chunk_bytes(const char *text, size_t length_bytes) {
 /* The length of the character at `text`, or 0 if that is not UTF-8. */
 static size_t character_bytes(const char *text, size_t length_bytes) {
     for (size_t count = 1; count <= UTF8_MAX_BYTES && count <= length_bytes; count++)
-        if (text_is_utf8(text, count))
+        if (utf8_is_valid(text, count))
             return count;
     return 0;
 }

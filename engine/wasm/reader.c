@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/utf8.h"
+
 void reader_fail(struct reader *reader, const char *wrong) {
     if (reader->wrong == NULL)
         reader->wrong = wrong;
@@ -79,30 +81,10 @@ const uint8_t *reader_bytes(struct reader *reader, uint32_t length_bytes) {
     return reader->at - length_bytes;
 }
 
-/* Without what is too long, surrogates, and what is above U+10FFFF. */
-static bool is_utf8(const uint8_t *at, const uint8_t *end) {
-    while (at < end) {
-        uint32_t more = *at < 0x80 ? 0 : *at >= 0xf0 ? 3 : *at >= 0xe0 ? 2 : 1;
-        uint32_t code = more == 0 ? *at : *at & (0x3fU >> more);
-        if ((*at >= 0x80 && *at < 0xc2) || *at > 0xf4 || more >= end - at)
-            return false;
-        for (uint32_t i = 1; i <= more; i++) {
-            if ((at[i] & 0xc0) != 0x80)
-                return false;
-            code = code << 6 | (at[i] & 0x3f);
-        }
-        if ((more == 2 && (code < 0x800 || (code >= 0xd800 && code < 0xe000))) ||
-            (more == 3 && (code < 0x10000 || code > 0x10ffff)))
-            return false;
-        at += more + 1;
-    }
-    return true;
-}
-
 const uint8_t *reader_name(struct reader *reader, uint32_t *ret_bytes) {
     *ret_bytes = reader_u32(reader);
     const uint8_t *name = reader_bytes(reader, *ret_bytes);
-    if (name != NULL && !is_utf8(name, name + *ret_bytes)) {
+    if (name != NULL && !utf8_is_valid(name, *ret_bytes)) {
         reader_fail(reader, "a name is no UTF-8");
         name = NULL;
     }

@@ -9,8 +9,8 @@
 #include <strings.h>
 
 #include "common/config_lines.h"
-#include "common/text.h"
 #include "gateway/auth/address.h"
+#include "proto/utf8.h"
 #include "schema/access.h"
 
 #define BLANKS " \t"
@@ -374,7 +374,7 @@ static bool take_value(struct reading *r, const struct key *key, const char *val
     if (!expanded)
         return false;
     size_t length = strlen(expanded);
-    bool good = text_is_utf8(expanded, length)
+    bool good = utf8_is_valid(expanded, length)
                     ? key->take(r, expanded)
                     : refuse(r, "the value of %s is not UTF-8", key->name);
     explicit_bzero(expanded, length);

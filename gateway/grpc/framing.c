@@ -1,6 +1,6 @@
 #include "gateway/grpc/framing.h"
 
-#include "common/text.h"
+#include "proto/utf8.h"
 
 #define TIMEOUT_DIGITS_MAX 8
 
@@ -47,8 +47,7 @@ bool grpc_parse_timeout(const char *text, uint64_t *ret_timeout_us) {
 /* Returns the first character, or U+FFFD for an invalid byte, and removes it from `text`. */
 static struct bytes take_character(struct bytes *text) {
     size_t length = *text->at < 0x80 ? 1 : *text->at < 0xe0 ? 2 : *text->at < 0xf0 ? 3 : 4;
-    bool valid =
-        length == 1 || (length <= pb_length(*text) && text_is_utf8((const char *)text->at, length));
+    bool valid = length == 1 || (length <= pb_length(*text) && utf8_is_valid(text->at, length));
     struct bytes character = valid ? bytes_of(text->at, length) : pb_text("\xef\xbf\xbd");
     text->at += valid ? length : 1;
     return character;

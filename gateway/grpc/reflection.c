@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "proto/utf8.h"
 #include <maroon/code.h>
 
 #define NESTING_MAX 64
@@ -170,7 +170,7 @@ static void put_services(struct buffer *out, const struct files *files) {
 }
 
 static bool is_text(struct bytes bytes) {
-    return text_is_utf8((const char *)bytes.at, pb_length(bytes));
+    return utf8_is_valid(bytes.at, pb_length(bytes));
 }
 
 /* Finds the member of the request's oneof. */

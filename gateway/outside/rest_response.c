@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "proto/utf8.h"
 #include "transcode/from_json.h"
 #include "transcode/number.h"
 #include <maroon/error.h>
@@ -122,7 +122,7 @@ static bool add_value(struct buffer *out, const ProtobufCFieldDescriptor *field,
     union pb_scalar value = {0};
     if (field->type == PROTOBUF_C_TYPE_STRING) {
         pb_put_bytes(out, field->id, bytes_of(text, strlen(text)));
-        return text_is_utf8(text, strlen(text));
+        return utf8_is_valid(text, strlen(text));
     }
     const bool valid = field->type == PROTOBUF_C_TYPE_INT32 || field->type == PROTOBUF_C_TYPE_INT64
                            ? number_signed(text, is_long ? INT64_MIN : INT32_MIN,

@@ -5,22 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Length of the UTF-8 character at `c`; 0: none begins here; more than `left`: it is cut. */
-static size_t character(const unsigned char *c, size_t left) {
-    size_t length = *c < 0x80   ? 1
-                    : *c < 0xc2 ? 0
-                    : *c < 0xe0 ? 2
-                    : *c < 0xf0 ? 3
-                    : *c < 0xf5 ? 4
-                                : 0;
-    for (size_t i = 1; i < length && i < left; i++)
-        if ((c[i] & 0xc0) != 0x80)
-            return 0;
-    bool beyond = length > 2 && left > 1 && /* too long a form, half a pair, above U+10FFFF */
-                  ((*c == 0xe0 && c[1] < 0xa0) || (*c == 0xed && c[1] > 0x9f) ||
-                   (*c == 0xf0 && c[1] < 0x90) || (*c == 0xf4 && c[1] > 0x8f));
-    return beyond ? 0 : length;
-}
+#include "proto/utf8.h"
 
 static bool is_control(const unsigned char *c, size_t length) {
     return *c < ' ' || *c == 0x7f || (length == 2 && *c == 0xc2 && c[1] < 0xa0);
@@ -36,7 +21,7 @@ static bool turns(const unsigned char *c, size_t length) {
 size_t text_clean(char *text, size_t length) {
     for (size_t at = 0, step; at < length; at += step) {
         const unsigned char *c = (const unsigned char *)text + at;
-        step = character(c, length - at);
+        step = utf8_character_bytes(c, length - at);
         if (step > length - at)
             return at; /* cut */
         if (!step || is_control(c, step) || turns(c, step))
@@ -54,7 +39,7 @@ size_t text_escape(char *out, const char *bytes, size_t length) {
     size_t at = 0;
     for (size_t i = 0, step; i < length; i += step) {
         const unsigned char *c = (const unsigned char *)bytes + i;
-        step = character(c, length - i);
+        step = utf8_character_bytes(c, length - i);
         if (step > length - i)
             break;
         if (!step) {
@@ -72,15 +57,6 @@ size_t text_escape(char *out, const char *bytes, size_t length) {
     }
     out[at] = 0;
     return at;
-}
-
-bool text_is_utf8(const char *bytes, size_t length) {
-    for (size_t at = 0, step; at < length; at += step) {
-        step = character((const unsigned char *)bytes + at, length - at);
-        if (!step || step > length - at)
-            return false;
-    }
-    return true;
 }
 
 static uint32_t code_point(const unsigned char *c, size_t length) {
@@ -101,7 +77,7 @@ size_t text_visible(char *out, const char *bytes, size_t length) {
     size_t at = 0;
     for (size_t i = 0, step; i < length; i += step) {
         const unsigned char *c = (const unsigned char *)bytes + i;
-        step = character(c, length - i);
+        step = utf8_character_bytes(c, length - i);
         bool invalid = !step || step > length - i;
         step = invalid ? 1 : step;
         if (*c == '\n' || *c == '\t' || *c == '\r') {
@@ -124,7 +100,7 @@ size_t text_escape_controls(char *out, const char *bytes, size_t length, size_t 
     size_t at = 0, used = 0;
     for (size_t step; used < length; used += step) {
         const unsigned char *c = (const unsigned char *)bytes + used;
-        step = character(c, length - used);
+        step = utf8_character_bytes(c, length - used);
         if (step > length - used)
             break;
         if (!step) {

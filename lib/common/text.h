@@ -21,8 +21,6 @@ char *text_clean_string(char *text);
  * control characters are escaped, a character that was cut at the end is left out. */
 size_t text_escape(char *out, const char *bytes, size_t length);
 
-bool text_is_utf8(const char *bytes, size_t length);
-
 #define TEXT_VISIBLE_MAX(length) (4 * (length) + 1)
 
 /* A NUL-terminated copy that is safe on a terminal and loses nothing; returns its length. Control

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/io.h"
+#include "proto/date.h"
 
 #define DIGITS "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -129,14 +130,6 @@ struct part {
     int digits; /* 0: the name of a month */
 };
 
-/* Days from 0001-01-01 to the first of the month; month 13 is the next January. Unlike timegm, this
- * takes no lock, so a forked process may call it. */
-static int days_before(int year, int month) {
-    static const int DAYS[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    const int years = month > 2 ? year : year - 1;
-    return 365 * (year - 1) + years / 4 - years / 100 + years / 400 + DAYS[month - 1];
-}
-
 static bool read_separated_parts(const char **at, struct part parts[3]) {
     static const char *const MONTHS[] = {"January",   "February", "March",    "April",
                                          "May",       "June",     "July",     "August",
@@ -173,9 +166,9 @@ static enum timestamp_result check_order(const struct part pair[2], enum timesta
     return form == TIMESTAMP_DMY || form == TIMESTAMP_MDY ? TIMESTAMP_OK : TIMESTAMP_NO_ORDER;
 }
 
-/* Sets the number of days since 0001-01-01. */
+/* Sets the number of days since 1970. */
 static enum timestamp_result count_days(const struct part parts[3],
-                                        const struct timestamp_rules *rules, int *ret_days) {
+                                        const struct timestamp_rules *rules, int64_t *ret_days) {
     const bool is_short = parts[0].digits != 4 && parts[2].digits != 4;
     const bool has_year_first = is_short ? rules->form == TIMESTAMP_YMD : parts[0].digits == 4;
     const struct part *year_part = &parts[has_year_first ? 0 : 2];
@@ -197,10 +190,8 @@ static enum timestamp_result count_days(const struct part parts[3],
         has_month_first = has_year_first || rules->form == TIMESTAMP_MDY;
     }
     const struct part month = pair[has_month_first ? 0 : 1], day = pair[has_month_first ? 1 : 0];
-    if (year < 1 || month.value < 1 || month.value > 12 || day.digits == 0 || day.value < 1)
-        return TIMESTAMP_INVALID;
-    *ret_days = days_before(year, month.value) + day.value - 1;
-    return *ret_days < days_before(year, month.value + 1) ? TIMESTAMP_OK : TIMESTAMP_INVALID;
+    const bool exists = day.digits > 0 && date_to_days(year, month.value, day.value, ret_days);
+    return exists ? TIMESTAMP_OK : TIMESTAMP_INVALID;
 }
 
 /* ---- the time of day ---- */
@@ -260,7 +251,7 @@ static enum timestamp_result read_calendar(const char *at, const struct timestam
     static const char *const WEEKDAYS[] = {"Monday", "Tuesday",  "Wednesday", "Thursday",
                                            "Friday", "Saturday", "Sunday"};
     struct part parts[3];
-    int days = 0;
+    int64_t days = 0;
     const int weekday = read_name(&at, WEEKDAYS, 7);
     if (weekday > 0)
         at += strspn(at, ", ");
@@ -274,10 +265,10 @@ static enum timestamp_result read_calendar(const char *at, const struct timestam
     const enum timestamp_result date = count_days(parts, rules, &days);
     if (date != TIMESTAMP_OK)
         return date;
-    if (weekday > 0 && weekday != days % 7 + 1) /* 0001-01-01 was a Monday */
+    if (weekday > 0 && weekday != (days - DATE_FIRST_DAY) % 7 + 1)
         return TIMESTAMP_INVALID;
 
-    time->seconds = FIRST_S + (int64_t)days * DAY_S;
+    time->seconds = days * DAY_S;
     if (!read_clock(&at, is_packed, time))
         return TIMESTAMP_INVALID;
     skip_spaces(&at);

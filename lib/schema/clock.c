@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/date.h"
+
 #define MINUTE_US UINT64_C(60000000)
 #define HOUR_MINUTES 60
 #define DAY_MINUTES 1440
@@ -128,21 +130,8 @@ const char *schema_clock_parse(const char *line, struct schema_clock *ret_clock)
 
 /* ---- the time ---- */
 
-/* Days are counted from 1 March 0000 on, as then the leap day is the last of its year, and 400 years have
- * 146,097 days. */
-struct schema_date schema_date(uint64_t day) {
-    uint64_t since = day + 719468, era = since / 146097, of_era = since % 146097;
-    uint64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    uint64_t of_year = of_era - (365 * year + year / 4 - year / 100);
-    uint64_t month = (5 * of_year + 2) / 153; /* 0: March */
-    bool next_year = month >= 10;
-    return (struct schema_date){.year = (uint32_t)(400 * era + year + next_year),
-                                .month = (uint32_t)(next_year ? month - 9 : month + 3),
-                                .day = (uint32_t)(of_year - (153 * month + 2) / 5 + 1)};
-}
-
 static bool fits_day(const struct schema_clock *clock, uint64_t day) {
-    struct schema_date date = schema_date(day);
+    const struct date date = date_from_days((int64_t)day);
     bool in_month = (clock->days >> date.day & 1) != 0;
     bool in_week = (clock->weekdays >> (day + 4) % 7 & 1) != 0; /* 1 January 1970: a Thursday */
     if ((clock->months >> date.month & 1) == 0)

@@ -58,10 +58,4 @@ uint64_t schema_zone_hash(const struct schema_zone *zone);
 uint64_t schema_zone_next(const struct schema_zone *zone, const struct schema_clock *clock,
                           uint64_t after_us);
 
-struct schema_date {
-    uint32_t year, month, day; /* month and day from 1 on */
-};
-/* Converts days since 1970 to a date. */
-struct schema_date schema_date(uint64_t day);
-
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "schema/places.h"
+#include "schema/well_known.h"
 
 #define ERROR_BYTES 1024
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
@@ -196,10 +197,6 @@ static bool parse_segment(struct parser *p) {
     return add_segment(p, HTTP_RULE_LITERAL, text);
 }
 
-static bool is_well_known(const ProtobufCMessageDescriptor *type) {
-    return strncmp(type->name, "google.protobuf.", 16) == 0;
-}
-
 /* Sets variable->name only if the field can be in a path. */
 static bool parse_field_path(struct parser *p, struct http_rule_variable *variable) {
     const ProtobufCMessageDescriptor *type = p->method->descriptor->input;
@@ -211,7 +208,7 @@ static bool parse_field_path(struct parser *p, struct http_rule_variable *variab
             return fail_syntax(p, "a field name");
         if (type == NULL)
             return fail(p, "the field before `%s` is not a message", name);
-        if (is_well_known(type))
+        if (well_known_is_in_package(type->name))
             return fail(p, "a path variable cannot be a field of %s", type->name);
         field = protobuf_c_message_descriptor_get_field_by_name(type, name);
         if (field == NULL)
@@ -312,7 +309,7 @@ static bool find_body(struct parser *p, const char *key, const char *name,
                       const ProtobufCFieldDescriptor **ret_field) {
     if (*name == '\0')
         return true;
-    if (is_well_known(type))
+    if (well_known_is_in_package(type->name))
         return fail(p, "%s cannot be a field of %s", key, type->name);
     *ret_field = protobuf_c_message_descriptor_get_field_by_name(type, name);
     return *ret_field != NULL ||

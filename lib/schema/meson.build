@@ -9,6 +9,7 @@ schema_lib = static_library('schema', 'build/build.c', 'build/methods.c', 'build
   'app_config.c', 'index_extended.c', 'external_routes.c', 'http_options.c', 'http_rule.c', 'access.c', 'build/access.c', 'build/watch.c',
   'join.c', 'build/layout.c', 'build/names.c', 'partition.c', 'changes/plan.c', 'queue.c', 'stored.c', schema_proto[1],
   'build/library.c', 'build/codec_plan.c', 'join_types.c', 'codec/merge.c', 'slots.c', 'build/cycles.c', 'codec/heap.c', 'codec/maps.c', 'descriptors.c', 'places.c',
+  'well_known.c',
   'changes/changes.c', 'changes/access.c', 'changes/actions.c', 'changes/clients.c', 'changes/elements.c',
   'changes/queues.c', 'changes/routes.c', 'changes/size.c', 'changes/stored.c', 'changes/tables.c', 'changes/waiting.c', 'changes/plan_text.c',
   include_directories: root_inc, dependencies: protobuf_c_dep)

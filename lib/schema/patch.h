@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "schema/descriptors.h"
+#include "schema/well_known.h"
 
 #define PATCH_COPY_SUFFIX "__Patch" /* of the copy's name */
 /* The additional field, a string. It has the paths of the given fields by their numbers, which
@@ -40,11 +41,10 @@ static inline const ProtobufCFieldDescriptor *
 patch_mask_field(const ProtobufCMessageDescriptor *request) {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(request, "update_mask");
-    if (!field || field->type != PROTOBUF_C_TYPE_MESSAGE ||
-        field->label == PROTOBUF_C_LABEL_REPEATED || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
+    if (!field || field->label == PROTOBUF_C_LABEL_REPEATED ||
+        (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
         return NULL;
-    const ProtobufCMessageDescriptor *type = field->descriptor;
-    return strcmp(type->name, "google.protobuf.FieldMask") == 0 ? field : NULL;
+    return well_known_of_field(field) == WELL_KNOWN_FIELD_MASK ? field : NULL;
 }
 
 static inline bool patch_is_variable(const struct http_rule *rule, const char *path) {
@@ -84,7 +84,7 @@ patch_mask_root(const struct http_rules *routes, const ProtobufCMessageDescripto
             continue;
         const ProtobufCMessageDescriptor *type = field->descriptor;
         if (root || field->type != PROTOBUF_C_TYPE_MESSAGE ||
-            field->label == PROTOBUF_C_LABEL_REPEATED || strstr(type->name, "google.protobuf."))
+            field->label == PROTOBUF_C_LABEL_REPEATED || strstr(type->name, WELL_KNOWN_PACKAGE))
             return NULL;
         root = field;
     }

@@ -31,6 +31,7 @@
 
 #include "schema/access.h"
 #include "schema/clock.h"
+#include "schema/well_known.h"
 
 #define SCHEMA_ERROR_BYTES 512
 #define SCHEMA_NAME_BYTES 512
@@ -122,6 +123,7 @@ struct schema_message {
     bool chooses;                         /* it has a oneof, or holds a message that does */
     bool spans;                           /* it has a span, or holds a message that does */
     bool plain;                           /* no field is repeated, optional or a message */
+    enum well_known well_known;           /* according to its name */
     const struct schema_codec_plan *plan; /* codec/plan.h */
     const void *declared;                 /* private to lib/schema */
 };

@@ -8,7 +8,7 @@
 #    include <emmintrin.h>
 #endif
 
-#include "common/text.h"
+#include "proto/utf8.h"
 
 #define JSON_SCAN_BLOCK_BYTES 16 /* shorter text is scanned byte by byte */
 
@@ -34,13 +34,8 @@ static inline const char *json_scan_ascii(const char *at, const char *end) {
 
 /* Returns the length of the non-ASCII character at `at`, or 0 if it is not valid UTF-8. */
 static inline size_t json_scan_character(const char *at, const char *end) {
-    const uint8_t lead = (uint8_t)*at;
-    if (lead < 0xe0)
-        return lead >= 0xc2 && end - at >= 2 && (at[1] & 0xc0) == 0x80 ? 2 : 0;
-    if (lead > 0xe0 && lead < 0xed)
-        return end - at >= 3 && (at[1] & 0xc0) == 0x80 && (at[2] & 0xc0) == 0x80 ? 3 : 0;
-    const size_t length = lead < 0xf0 ? 3 : 4;
-    return (size_t)(end - at) >= length && text_is_utf8(at, length) ? length : 0;
+    const size_t length = utf8_character_bytes(at, (size_t)(end - at));
+    return length <= (size_t)(end - at) ? length : 0;
 }
 
 /* Returns the length of the text before the first control character, quote, backslash or invalid UTF-8. */

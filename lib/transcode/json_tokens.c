@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/auxv.h>
 
+#include "common/text.h"
 #include "transcode/json_scan.h"
 #include "transcode/number.h"
 #include <maroon/error.h>

@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/date.h"
+
 #define SECONDS_MIN INT64_C(-62135596800) /* 0001-01-01 */
 #define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31 */
 #define DURATION_MAX_S INT64_C(315576000000)
 #define NANOS 1000000000
 #define DAY_S 86400
-#define DAYS_IN_400_YEARS 146097
 
 static bool is_digit(char c) {
     return c >= '0' && c <= '9';
@@ -67,17 +68,6 @@ static bool read_offset(const char **at, int *ret_s) {
     return true;
 }
 
-/* Days from 0001-01-01 to the first of the month; month 13 is the next January.
- *
- * This file avoids timegm and gmtime_r. They take a lock in the C library, which another thread may
- * have held when the reader forked a query. */
-static int days_before(int year, int month) {
-    static const int DAYS[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    const int leap_years = month > 2 ? year : year - 1;
-    return 365 * (year - 1) + leap_years / 4 - leap_years / 100 + leap_years / 400 +
-           DAYS[month - 1];
-}
-
 bool known_timestamp_read(const char *text, struct known_time *ret) {
     int year, month, day, hour, minute, second, offset_s;
     if (!read_part(&text, 4, '-', &year) || !read_part(&text, 2, '-', &month) ||
@@ -85,13 +75,11 @@ bool known_timestamp_read(const char *text, struct known_time *ret) {
         !read_part(&text, 2, ':', &minute) || !read_part(&text, 2, 0, &second) ||
         !read_nanos(&text, &ret->nanos) || !read_offset(&text, &offset_s) || *text)
         return false;
-    if (year < 1 || month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 59)
-        return false;
-    const int days = days_before(year, month) + day - 1;
-    if (days >= days_before(year, month + 1))
+    int64_t days;
+    if (!date_to_days(year, month, day, &days) || hour > 23 || minute > 59 || second > 59)
         return false;
     const int of_day_s = (hour * 60 + minute) * 60 + second;
-    ret->seconds = SECONDS_MIN + (int64_t)days * DAY_S + of_day_s - offset_s;
+    ret->seconds = days * DAY_S + of_day_s - offset_s;
     return ret->seconds >= SECONDS_MIN && ret->seconds <= SECONDS_MAX;
 }
 
@@ -127,16 +115,10 @@ bool known_timestamp_write(struct known_time time, char text[KNOWN_TIME_BYTES]) 
     if (time.seconds < SECONDS_MIN || time.seconds > SECONDS_MAX || time.nanos < 0 ||
         time.nanos >= NANOS)
         return false;
-    const int days = (int)((time.seconds - SECONDS_MIN) / DAY_S);
+    const struct date date = date_from_days(DATE_FIRST_DAY + (time.seconds - SECONDS_MIN) / DAY_S);
     const int of_day_s = (int)((time.seconds - SECONDS_MIN) % DAY_S);
-    int year = 1 + (int)((int64_t)days * 400 / DAYS_IN_400_YEARS), month = 1; /* never too late */
-    while (days >= days_before(year + 1, 1))
-        year++;
-    while (days >= days_before(year, month + 1))
-        month++;
-    int length = snprintf(text, KNOWN_TIME_BYTES, "%04d-%02d-%02dT%02d:%02d:%02d", year, month,
-                          days - days_before(year, month) + 1, of_day_s / 3600, of_day_s / 60 % 60,
-                          of_day_s % 60);
+    int length = snprintf(text, KNOWN_TIME_BYTES, "%04u-%02u-%02uT%02d:%02d:%02d", date.year,
+                          date.month, date.day, of_day_s / 3600, of_day_s / 60 % 60, of_day_s % 60);
     if (length < 0 || length >= KNOWN_TIME_BYTES)
         return false;
     write_nanos(time.nanos, "Z", text + length, KNOWN_TIME_BYTES - (size_t)length);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "schema/descriptors.h"
+#include "schema/well_known.h"
 #include "transcode/camel.h"
 #include "transcode/names.h"
 #include "transcode/pb.h"
@@ -35,48 +36,25 @@ static uint8_t wire_type_of(ProtobufCType type) {
 
 /* ---- what a type is ---- */
 
-/* Types with a form of their own, and the types of their fields 1, 2 and so on, so that nobody
- * else's message of such a name is taken for one. */
-static const struct {
-    const char *name;
-    enum plan_kind kind;
-    unsigned count;
-    ProtobufCType types[6];
-} KNOWN[] = {
-    {"BoolValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_BOOL}},
-    {"Int32Value", PLAN_BARE, 1, {PROTOBUF_C_TYPE_INT32}},
-    {"Int64Value", PLAN_BARE, 1, {PROTOBUF_C_TYPE_INT64}},
-    {"UInt32Value", PLAN_BARE, 1, {PROTOBUF_C_TYPE_UINT32}},
-    {"UInt64Value", PLAN_BARE, 1, {PROTOBUF_C_TYPE_UINT64}},
-    {"FloatValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_FLOAT}},
-    {"DoubleValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_DOUBLE}},
-    {"StringValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_STRING}},
-    {"BytesValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_BYTES}},
-    {"Timestamp", PLAN_TIMESTAMP, 2, {PROTOBUF_C_TYPE_INT64, PROTOBUF_C_TYPE_INT32}},
-    {"Duration", PLAN_DURATION, 2, {PROTOBUF_C_TYPE_INT64, PROTOBUF_C_TYPE_INT32}},
-    {"FieldMask", PLAN_FIELD_MASK, 1, {PROTOBUF_C_TYPE_STRING}},
-    {"Any", PLAN_ANY, 2, {PROTOBUF_C_TYPE_STRING, PROTOBUF_C_TYPE_BYTES}},
-    {"Struct", PLAN_BARE, 1, {PROTOBUF_C_TYPE_MESSAGE}},
-    {"ListValue", PLAN_BARE, 1, {PROTOBUF_C_TYPE_MESSAGE}},
-    {"Value",
-     PLAN_VALUE,
-     6,
-     {PROTOBUF_C_TYPE_ENUM, PROTOBUF_C_TYPE_DOUBLE, PROTOBUF_C_TYPE_STRING, PROTOBUF_C_TYPE_BOOL,
-      PROTOBUF_C_TYPE_MESSAGE, PROTOBUF_C_TYPE_MESSAGE}},
-};
-
+/* A message with a well-known name has a form of its own only if it also has Google's fields. */
 static enum plan_kind kind_of(const ProtobufCMessageDescriptor *type) {
-    static const char package[] = "google.protobuf.";
-    if (strncmp(type->name, package, sizeof package - 1))
+    const struct well_known_message *known = well_known_find(type->name);
+    if (type->n_fields != known->field_count)
         return PLAN_MESSAGE;
-    for (size_t k = 0; k < sizeof KNOWN / sizeof KNOWN[0]; k++) {
-        if (strcmp(type->name + sizeof package - 1, KNOWN[k].name))
-            continue;
-        unsigned i = 0;
-        while (i < type->n_fields && i < KNOWN[k].count && type->fields[i].id == i + 1 &&
-               type->fields[i].type == KNOWN[k].types[i])
-            i++;
-        return i == type->n_fields && i == KNOWN[k].count ? KNOWN[k].kind : PLAN_MESSAGE;
+    for (unsigned i = 0; i < type->n_fields; i++)
+        if (type->fields[i].id != i + 1 || type->fields[i].type != known->fields[i])
+            return PLAN_MESSAGE;
+    switch (known->type) {
+    case WELL_KNOWN_ANY: return PLAN_ANY;
+    case WELL_KNOWN_TIMESTAMP: return PLAN_TIMESTAMP;
+    case WELL_KNOWN_DURATION: return PLAN_DURATION;
+    case WELL_KNOWN_FIELD_MASK: return PLAN_FIELD_MASK;
+    case WELL_KNOWN_VALUE: return PLAN_VALUE;
+    case WELL_KNOWN_STRUCT:
+    case WELL_KNOWN_LIST_VALUE:
+    case WELL_KNOWN_WRAPPER: return PLAN_BARE;
+    case WELL_KNOWN_NONE:
+    case WELL_KNOWN_EMPTY: break;
     }
     return PLAN_MESSAGE;
 }

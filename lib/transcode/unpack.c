@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/buffer.h"
-#include "common/text.h"
+#include "proto/utf8.h"
 
 /* The field's number in the type; n_fields: none. */
 static unsigned find_index(const struct plan_type *type, uint32_t number) {
@@ -66,8 +66,7 @@ const char *unpack_invalid_text(const struct plan_type *type, const uint8_t *byt
         const struct plan_field *field = index < type->shape.n_fields ? &type->fields[index] : NULL;
         if (field && field->type) /* NOLINTNEXTLINE(misc-no-recursion) */
             invalid = unpack_invalid_text(field->type, in.value.data, in.value.bits);
-        else if (field && field->is_text &&
-                 !text_is_utf8((const char *)in.value.data, in.value.bits))
+        else if (field && field->is_text && !utf8_is_valid(in.value.data, in.value.bits))
             invalid = type->shape.fields[index].name;
     }
     return invalid;

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/utf8.h"
 #include "schema/build/build.h"
-#include "schema/codec/bytes.h"
 #include "sdk/generator/rust.h"
 #include "transcode/pb.h"
 
@@ -112,7 +112,7 @@ void rust_read_comments(struct rust *rust) {
 /* rustc accepts only UTF-8 without carriage returns. */
 static void write_line(struct rust *rust, const char *indent, const uint8_t *line,
                        size_t length_bytes) {
-    bool is_utf8 = bytes_are_utf8(line, length_bytes);
+    bool is_utf8 = utf8_is_valid(line, length_bytes);
     rust_print(rust, "%s///%s", indent, length_bytes > 0 && *line != ' ' ? " " : "");
     for (size_t i = 0; i < length_bytes; i++)
         (void)fputc(line[i] < ' ' ? ' ' : line[i] < 0x80 || is_utf8 ? line[i] : '?', rust->out);

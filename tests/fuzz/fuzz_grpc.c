@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "common/percent.h"
-#include "common/text.h"
 #include "gateway/grpc/details.h"
 #include "gateway/grpc/framing.h"
 #include "gateway/grpc/gzip.h"
 #include "gateway/grpc/reflection.h"
+#include "proto/utf8.h"
 
 #define INFLATED_MAX_BYTES 65536
 
@@ -63,7 +63,7 @@ static void encode_error(struct bytes text) {
     assert(length == 0 || (message.encoded[0] != ' ' && message.encoded[length - 1] != ' '));
     assert(percent_decode(decoded, message.encoded, length) == message.text_bytes);
     assert(!memcmp(decoded, message.text, message.text_bytes));
-    assert(text_is_utf8(message.text, message.text_bytes));
+    assert(utf8_is_valid(message.text, message.text_bytes));
     struct details details = {.domain = DETAILS_DOMAIN};
     if (details_take_reason(&details, text))
         assert(text.at[strlen(details.reason)] == ':');

@@ -1,7 +1,7 @@
 /* Fuzzes the readers of `maroonctl import`. The first byte selects the flags and a header, and the rest
  * is the file, whose last byte also selects the format. Every row must be valid protobuf,
  * and every message safe on a terminal. */
-#include "common/text.h"
+#include "proto/utf8.h"
 #include "tests/unit/ctl/import_fixture.h"
 #include "transcode/transcode.h"
 
@@ -21,13 +21,13 @@ static void on_row(void *user, const struct import_row *row) {
 
 static void on_message(void *user, bool is_error, const char *text) {
     (void)user, (void)is_error;
-    if (!text_is_utf8(text, strlen(text)) || strpbrk(text, "\x1b\r\n"))
+    if (!utf8_is_valid(text, strlen(text)) || strpbrk(text, "\x1b\r\n"))
         abort();
 }
 
 static void on_advice(void *user, const char *text) {
     (void)user;
-    if (!text_is_utf8(text, strlen(text)) || strpbrk(text, "\x1b\r"))
+    if (!utf8_is_valid(text, strlen(text)) || strpbrk(text, "\x1b\r"))
         abort();
 }
 

@@ -23,7 +23,7 @@ fuzzers = {
   'routes': {'seconds': 4, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [rest_embedded, schema_lib, schema_proto_lib],
     'sources': [gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, fuzz_common,
       files('../../gateway/rest/openapi.c', '../../lib/schema/access.c', '../../lib/schema/descriptors.c', '../../lib/schema/http_rule.c',
-            '../../lib/schema/places.c')]},
+            '../../lib/schema/places.c', '../../lib/schema/well_known.c')]},
   'transcode': {'seconds': 4, 'options': ['-max_len=512', '-len_control=0'], 'linked': [shapes_embedded, schema_lib, schema_proto_lib],
     'sources': [transcode_sources, fuzz_common]},
   'import': {'seconds': 3, 'options': ['-max_len=512', '-len_control=0'],

@@ -8,11 +8,10 @@
 
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
+#include "schema/well_known.h"
 #include "transcode/number.h"
 #include "transcode/pb.h"
 #include "transcode/plan.h"
-
-#define WELL_KNOWN "google.protobuf."
 
 bool import_cell_refuse(struct import_cell *cell, const char *format, ...) {
     va_list arguments;
@@ -52,19 +51,10 @@ static bool wrap(struct buffer *out, size_t start, uint32_t field) {
 
 /* ---- types ---- */
 
-/* The name of a well-known message without its package, or "". */
-static const char *well_known(const ProtobufCFieldDescriptor *field) {
-    const ProtobufCMessageDescriptor *type = field->descriptor;
-    return field->type == PROTOBUF_C_TYPE_MESSAGE &&
-                   !strncmp(type->name, WELL_KNOWN, strlen(WELL_KNOWN))
-               ? type->name + strlen(WELL_KNOWN)
-               : "";
-}
-
 /* For a wrapper such as Int64Value, the field that it wraps. Otherwise the field itself. */
 static const ProtobufCFieldDescriptor *unwrapped(const ProtobufCFieldDescriptor *field) {
     const ProtobufCMessageDescriptor *type = field->descriptor;
-    return *well_known(field) && type->n_fields == 1 && !strcmp(type->fields[0].name, "value")
+    return well_known_of_field(field) == WELL_KNOWN_WRAPPER && type->n_fields == 1
                ? &type->fields[0]
                : field;
 }
@@ -83,7 +73,7 @@ enum import_kind import_field_kind(const ProtobufCFieldDescriptor *field) {
     const ProtobufCType type = unwrapped(field)->type;
     if (field->label == PROTOBUF_C_LABEL_REPEATED)
         return IMPORT_KIND_OTHER;
-    if (strcmp(well_known(field), "Timestamp") == 0)
+    if (well_known_of_field(field) == WELL_KNOWN_TIMESTAMP)
         return IMPORT_KIND_TIMESTAMP;
     if (type == PROTOBUF_C_TYPE_FLOAT || type == PROTOBUF_C_TYPE_DOUBLE)
         return IMPORT_KIND_REAL;
@@ -153,8 +143,8 @@ static bool encode_time(struct import_cell *cell, const char *text,
                         const ProtobufCFieldDescriptor *field, struct buffer *out) {
     struct known_time time = {0};
     const size_t start = out->length_bytes;
-    if (!(strcmp(well_known(field), "Timestamp") ? import_duration_read
-                                                 : import_time_read)(cell, text, &time))
+    const bool is_timestamp = well_known_of_field(field) == WELL_KNOWN_TIMESTAMP;
+    if (!(is_timestamp ? import_time_read : import_duration_read)(cell, text, &time))
         return false;
     return add_number(out, 1, (uint64_t)time.seconds) &&
            add_number(out, 2, (uint64_t)(int64_t)time.nanos) && wrap(out, start, field->id);
@@ -262,8 +252,7 @@ static bool encode_value(struct import_cell *cell, const ProtobufCFieldDescripto
                          struct buffer *out) {
     char text[IMPORT_NUMBER_BYTES];
     const ProtobufCFieldDescriptor *inner = unwrapped(field);
-    const bool is_time =
-        !strcmp(well_known(field), "Timestamp") || !strcmp(well_known(field), "Duration");
+    const bool is_time = well_known_is_time(well_known_of_field(field));
     if (inner->type == PROTOBUF_C_TYPE_MESSAGE && (!is_time || *cell->text == '{'))
         return import_json_encode(cell, field, field->label == PROTOBUF_C_LABEL_REPEATED, out);
     if (inner->type == PROTOBUF_C_TYPE_BYTES)

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "common/csv_guard.h"
-#include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
+#include "proto/utf8.h"
 
 #define ERRORS_PER_COLUMN 3 /* that are reported */
 
@@ -233,7 +233,7 @@ static bool encode_cell(struct import_cells *csv, size_t column) {
     cell.length_bytes = csv->cells[column].length_bytes;
     cell.may_be_grouped = cell.has_decimal_point = cell.may_be_hex = cell.is_base64 =
         cell.is_postgres = false;
-    if (!text_is_utf8(cell.text, cell.length_bytes))
+    if (!utf8_is_valid(cell.text, cell.length_bytes))
         return refuse(csv, column, IMPORT_NOT_UTF8);
     const bool is_text = import_field_is_text(about->type);
     const bool is_bytes = is_text && import_field_is_bytes(about->type);

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "common/csv_guard.h"
-#include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
+#include "proto/utf8.h"
 #include "transcode/base64.h"
 #include "transcode/json_read.h"
 #include "transcode/number.h"
@@ -349,7 +349,7 @@ json_t *import_json_parse(const char *text, size_t length_bytes,
     json_t *object = json_read(text, length_bytes, error, sizeof error);
     if (json_is_object(object))
         return object;
-    if (!object && !text_is_utf8(text, length_bytes))
+    if (!object && !utf8_is_valid(text, length_bytes))
         snprintf(ret_problem, IMPORT_PROBLEM_BYTES, "the text " IMPORT_NOT_UTF8);
     else
         snprintf(ret_problem, IMPORT_PROBLEM_BYTES,

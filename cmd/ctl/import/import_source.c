@@ -5,8 +5,8 @@
 #include <strings.h>
 
 #include "common/csv_guard.h"
-#include "common/text.h"
 #include "ctl/ctl.h"
+#include "proto/utf8.h"
 #include "transcode/json_read.h"
 
 #define COLUMNS_MAX 1990 /* SQLite allows 2,000 */
@@ -115,7 +115,7 @@ static void result_csv(const struct import_scan *scan, size_t column, sqlite3_co
                                                     .quoted = cell->quoted,
                                                     .is_null = cell->is_null},
                               true);
-    if (!problem && !text_is_utf8(text, cell->length_bytes))
+    if (!problem && !utf8_is_valid(text, cell->length_bytes))
         problem = IMPORT_NOT_UTF8;
     if (problem) {
         char value[IMPORT_QUOTED_BYTES];

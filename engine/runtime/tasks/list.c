@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/caller.h"
+#include "proto/date.h"
 #include "runtime/exec/failure_body.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
@@ -50,7 +51,7 @@ void runtime_outside_name(const struct runtime *runtime, uint64_t text, uint32_t
 
 static void time_text(uint64_t time_us, char text[64]) {
     uint32_t seconds = (uint32_t)(time_us / 1000000 % 86400);
-    struct schema_date date = schema_date(time_us / 1000000 / 86400 % 3000000);
+    struct date date = date_from_days((int64_t)(time_us / 1000000 / 86400 % 3000000));
     snprintf(text, 64, "%04u-%02u-%02u %02u:%02u:%02u", date.year, date.month, date.day,
              seconds / 3600, seconds / 60 % 60, seconds % 60);
 }

@@ -438,6 +438,7 @@ const struct schema_message *build_message(struct build *build, struct build_mes
                      "%s: its key has more than %d fields", from->name, MRN_TABLE_KEY_MAX_BYTES);
     struct schema_message *message = build_keep(build, 1, sizeof *message);
     message->name = from->name;
+    message->well_known = well_known_of(from->name);
     message->declared = declared;
     message->field_count = (uint32_t)declared->n_field;
     message->fields = build_keep(build, declared->n_field, sizeof message->fields[0]);

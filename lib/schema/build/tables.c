@@ -48,8 +48,7 @@ static bool is_single(const struct schema_field *field, enum schema_kind kind) {
 /* Whether the field is a Timestamp or a Duration. A stored schema does not keep the names of types. */
 static bool is_time(const struct build *build, const struct schema_field *field) {
     return is_single(field, SCHEMA_MESSAGE) &&
-           (build->stored || strcmp(field->message->name, "google.protobuf.Timestamp") == 0 ||
-            strcmp(field->message->name, "google.protobuf.Duration") == 0) &&
+           (build->stored || well_known_is_time(field->message->well_known)) &&
            is_single(join_find(field->message, 1), SCHEMA_INT64) &&
            is_single(join_find(field->message, 2), SCHEMA_INT32);
 }
@@ -410,7 +409,7 @@ static void find_expiry(struct build *build, const struct build_message *from,
             memcmp(table->message->fields[i].name, name, name_bytes) == 0)
             field = &table->message->fields[i];
     if (field == NULL || !is_time(build, field) ||
-        strcmp(field->message->name, "google.protobuf.Timestamp") != 0) {
+        field->message->well_known != WELL_KNOWN_TIMESTAMP) {
         build_report(build, &from->place, 0, -1,
                      "name a field of the type google.protobuf.Timestamp",
                      "%s: `expires` names the field %.*s, which %s", from->name,

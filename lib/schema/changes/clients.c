@@ -7,8 +7,6 @@
 #include "schema/route_actions.h"
 #include "schema/watch.h"
 
-#define WELL_KNOWN "google.protobuf."
-
 /* A message does not name its version, and gateways learn of a deployment late. After a change with these
  * marks, a message of the active version decodes to another value, without an error. */
 #define MISREAD (SCHEMA_BREAKS_CLIENTS | SCHEMA_NEEDS_STORED_VALUES)
@@ -16,16 +14,9 @@
 
 /* Returns the type's name if it has a JSON form of its own, as a Timestamp has; otherwise "". */
 static const char *special_json(const char *type) {
-    static const char *const TYPES[] = {
-        "Any",        "BoolValue",  "BytesValue",  "DoubleValue", "Duration",  "FieldMask",
-        "FloatValue", "Int32Value", "Int64Value",  "ListValue",   "NullValue", "StringValue",
-        "Struct",     "Timestamp",  "UInt32Value", "UInt64Value", "Value"};
-    if (strncmp(type, WELL_KNOWN, strlen(WELL_KNOWN)) != 0)
-        return "";
-    for (size_t i = 0; i < sizeof TYPES / sizeof TYPES[0]; i++)
-        if (strcmp(type + strlen(WELL_KNOWN), TYPES[i]) == 0)
-            return type;
-    return "";
+    const enum well_known known = well_known_of(type);
+    const bool is_object = known == WELL_KNOWN_NONE || known == WELL_KNOWN_EMPTY;
+    return !is_object || strcmp(type, WELL_KNOWN_PACKAGE "NullValue") == 0 ? type : "";
 }
 
 static void compare_type_names(struct changes *c, const char *active, const char *next) {

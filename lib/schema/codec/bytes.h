@@ -42,9 +42,6 @@ static inline bool bytes_are_ascii(const uint8_t *at, size_t length_bytes) {
     return ((seen | word | (word - ones)) & ones << 7) == 0;
 }
 
-/* The same as bytes_are_text, and U+0000 is allowed. */
-bool bytes_are_utf8(const uint8_t *at, size_t length_bytes);
-
 /* The bits of a float or double, with every NaN replaced by the positive quiet one. */
 static inline uint64_t bytes_one_nan(enum schema_kind kind, uint64_t bits) {
     if (kind == SCHEMA_FLOAT)

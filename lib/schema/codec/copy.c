@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/utf8.h"
 #include "schema/codec/bytes.h"
 #include "schema/codec/plan.h"
 
@@ -15,50 +16,8 @@ bool bytes_say(char error[SCHEMA_ERROR_BYTES], const char *format, ...) {
 }
 
 bool bytes_are_text(const uint8_t *at, size_t length_bytes) {
-    const uint8_t *end = at + length_bytes;
-    if (bytes_are_ascii(at, length_bytes))
-        return true;
-    while (at < end) {
-        uint8_t first = *at++;
-        if (first < 0x80) {
-            if (first == 0)
-                return false;
-            continue;
-        }
-        uint32_t more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-        if (first < 0xc2 || first > 0xf4 || (size_t)(end - at) < more)
-            return false;
-        uint32_t code = first & (0x3fu >> more);
-        for (uint32_t i = 0; i < more; i++) {
-            if ((*at & 0xc0) != 0x80)
-                return false;
-            code = code << 6 | (*at++ & 0x3f);
-        }
-        if ((more == 2 && (code < 0x800 || (code >= 0xd800 && code < 0xe000))) ||
-            (more == 3 && (code < 0x10000 || code > 0x10ffff)))
-            return false;
-    }
-    return true;
-}
-
-bool bytes_are_utf8(const uint8_t *at, size_t length_bytes) {
-    const uint8_t *end = at + length_bytes;
-    while (at < end) {
-        uint64_t word;
-        for (; (size_t)(end - at) >= sizeof word; at += sizeof word) {
-            memcpy(&word, at, sizeof word);
-            if (word & UINT64_C(0x8080808080808080))
-                break;
-        }
-        while (at < end && *at < 0x80)
-            at++;
-        const uint8_t *first = at;
-        while (at < end && *at >= 0x80)
-            at++;
-        if (!bytes_are_text(first, (size_t)(at - first)))
-            return false;
-    }
-    return true;
+    return bytes_are_ascii(at, length_bytes) ||
+           (memchr(at, 0, length_bytes) == NULL && utf8_is_valid(at, length_bytes));
 }
 
 /* Less than a word of them. */

@@ -1,6 +1,7 @@
 /* Protobuf's bytes into flat structs. */
 #include <string.h>
 
+#include "proto/utf8.h"
 #include "schema/codec/bytes.h"
 #include "schema/codec/plan.h"
 #include "schema/codec/varint.h"
@@ -301,7 +302,7 @@ static bool take_span(const struct schema_message *message, const struct schema_
         uint8_t *value = allocate(message, field, length_bytes + text, &span.address, d);
         if (value == NULL)
             return false;
-        if (text && !bytes_are_utf8(bytes.at, length_bytes))
+        if (text && !utf8_is_valid(bytes.at, length_bytes))
             return bytes_say(d->error, "%s.%s is not UTF-8", message->name, field->name);
         memcpy(value, bytes.at, length_bytes);
     }

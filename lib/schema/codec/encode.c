@@ -2,6 +2,7 @@
  * written. */
 #include <string.h>
 
+#include "proto/utf8.h"
 #include "schema/codec/bytes.h"
 #include "schema/codec/plan.h"
 #include "schema/codec/varint.h"
@@ -216,7 +217,7 @@ static bool put_span(struct out *out, const struct schema_message *message,
         return bytes_say(out->error, "%s.%s has an invalid pointer or length", message->name,
                          field->name);
     if (element == NULL) {
-        if (field->span == SCHEMA_SPAN_TEXT && !bytes_are_utf8(at, count))
+        if (field->span == SCHEMA_SPAN_TEXT && !utf8_is_valid(at, count))
             return bytes_say(out->error, "%s.%s is not UTF-8", message->name, field->name);
         put_bytes(out, at, count);
         return true;

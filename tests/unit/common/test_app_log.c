@@ -10,6 +10,7 @@
 
 #include "common/call_stats.h"
 #include "common/text.h"
+#include "proto/utf8.h"
 
 #define SMALL_BYTES 4096
 #define RACE_LINES 300000
@@ -163,7 +164,7 @@ static void text_is_escaped_for_terminals(void **state) {
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(text_visible(out, CASES[i][0], strlen(CASES[i][0])), strlen(CASES[i][1]));
         assert_string_equal(out, CASES[i][1]);
-        assert_int_equal(text_is_utf8(CASES[i][0], strlen(CASES[i][0])), i + 1 < count);
+        assert_int_equal(utf8_is_valid(CASES[i][0], strlen(CASES[i][0])), i + 1 < count);
     }
 }
 

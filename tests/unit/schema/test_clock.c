@@ -41,19 +41,6 @@ static void test_next(void **state) {
     check_next("7-59/20,3 8 * jan-mar *", "2026-12-23 00:00:00", "2027-01-01 08:03:00");
 }
 
-static void test_each_day(void **state) {
-    (void)state;
-    for (time_t day = 0; day < 200000; day += 1 + day / 50000) { /* to the year 2517 */
-        struct tm parts;
-        time_t seconds = day * 86400;
-        gmtime_r(&seconds, &parts);
-        struct schema_date date = schema_date((uint64_t)day);
-        assert_int_equal(date.year, parts.tm_year + 1900);
-        assert_int_equal(date.month, parts.tm_mon + 1);
-        assert_int_equal(date.day, parts.tm_mday);
-    }
-}
-
 /* Each minute of two years: due by the calendar's words, or not. */
 static void test_each_minute(void **state) {
     struct schema_clock clock;
@@ -103,7 +90,7 @@ static void test_what_is_none(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next), cmocka_unit_test(test_each_day),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next),
                                        cmocka_unit_test(test_each_minute),
                                        cmocka_unit_test(test_what_is_none)};
     return cmocka_run_group_tests(tests, NULL, NULL);
