@@ -1,8 +1,8 @@
-"""A cluster of one node that runs tests/cluster/apps/desk, and the external service that it calls."""
+"""A cluster that runs tests/cluster/apps/desk, and the external service that it calls."""
 import json
 import threading
 
-from . import apps, http, maroonctl, mock
+from . import apps, http, maroonctl, mock, samples
 from .process import wait_until
 
 DESK = "desk.v1.Desk"
@@ -34,12 +34,19 @@ class Bank(mock.Server):
 
 
 class Desk:
-    def __init__(self, cluster, node_keys, legacy=False):
+    def __init__(self, cluster, node_keys, legacy=False, sample=None):
+        """Starts one node, or opens and upgrades the cluster in `sample`, which has the application already."""
         self.cluster = cluster
         cluster.start_network()
         self.bank = Bank()
         services = cluster.workdir / "services"
-        services.write_text(f"[desk.v1.Bank]\nurl = http://{cluster.network.hosts['client']}:{self.bank.server_port}\n")
+        services.write_text(f"[desk.v1.Bank]\nurl = http://{cluster.network.hosts['client']}:{self.bank.server_port}\n"
+                            + (samples.ANY_AGE if sample else ""))
+        if sample:
+            samples.start(cluster, sample, node_keys)
+            samples.upgrade(cluster)
+            cluster.add_gateway(keys={"outside-file": services})
+            return
         cluster.start_rest(nodes=1, etcd=1, node_keys=node_keys, gateway_keys={"outside-file": services})
         self.folder = cluster.copy_application(apps.SOURCES / "desk")
         if legacy:

@@ -35,6 +35,11 @@ def unpack(sample, to):
         archive.extractall(to)
 
 
+def expected(cluster):
+    """Returns the results that the release gave, for an unpacked archive that has them."""
+    return json.loads((cluster.workdir / "expected.json").read_text())
+
+
 def unpack_cluster(cluster, archive):
     """Puts the directories in the archive's folder `cluster` where etcd, the nodes and a Reader look for them."""
     unpack(archive, cluster.workdir)

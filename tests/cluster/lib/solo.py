@@ -2,7 +2,7 @@
 import shutil
 
 from . import cluster as c
-from . import apps, http, maroonctl
+from . import apps, http, maroonctl, samples
 from .local import free_port
 from .process import Process, wait_until
 
@@ -12,9 +12,10 @@ def with_identity(flags, path):
 
 
 class Solo:
-    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None, folder=""):
+    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None, folder="", sample=None):
         """Uses `port` as local.free_port() describes it. secure: as for Cluster, whose setting is the default.
-        folder: a subdirectory for its files, if there are several Solos."""
+        folder: a subdirectory for its files, if there are several Solos.
+        sample: an archive in tests/released, whose directory `data` the node opens and upgrades."""
         self.cluster, self.workdir = cluster, cluster.workdir / folder
         self.workdir.mkdir(exist_ok=True)
         self.connect_flags = ["--node-urls", f"/ip4/127.0.0.1/udp/{port}"]  # for further gateways
@@ -25,6 +26,8 @@ class Solo:
             node_flags = with_identity(node_flags, identities.node)
             gateway_flags = with_identity(gateway_flags, identities.gateway)
             self.connect_flags += ["--identity-file", identities.gateway]
+        if sample:
+            samples.unpack(sample, self.workdir)
         if cluster.production and node == c.NODE:
             apps.share_code(self.workdir / "data")
         self.node = Process("node", [c.absolute(node), "--applications", "echo", "--port", port, "--durability", "disk", "--admin",
@@ -32,6 +35,8 @@ class Solo:
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", port, "--node-urls",
                                            f"/ip4/127.0.0.1/udp/{port}", *gateway_flags], self.workdir)
         cluster.others += [self.node.start(), self.gateway.start()]
+        if sample:
+            samples.upgrade_nodes([self.node], [self.admin], kills=False)
         self.wait_ready()
 
     def wait_ready(self):

@@ -10,5 +10,5 @@ foreach version : ['1', '2']
 endforeach
 test('durable_values', python, args: [files('../values.py'), durable_model[0], values_modules], suite: 'unit', timeout: 300,
   env: cluster_environment)
-test('durable_values_upgrade', python, args: [files('../values_upgrade.py'), values_modules], suite: ['cluster', 'long'], timeout: 900,
+test('durable_values_upgrade', python, args: files('../values_upgrade.py'), suite: ['cluster', 'long'], timeout: 900,
   env: cluster_environment)
