@@ -20,14 +20,14 @@
 #include "runtime/snapshot/snapshot_format.h"
 
 #define TICK_MS 50
-#define PUBLISH_MS 20       /* the longest that executed epochs stay invisible during a catch-up */
-#define POLL_MS 100         /* between requests that found nothing new */
-#define RETRY_MS 1000       /* after a failure */
-#define RELOAD_MS 10000     /* after the disk or the memory has failed */
-#define STALLED_MS 2000     /* without an epoch from a node, while the cluster has newer ones */
-#define SILENT_MS 30000     /* the same for a node that has them, and may be reading its journal */
-#define GONE_MS 3000        /* for which all nodes must lack our next epoch */
-#define SNAPSHOT_STALL_S 90 /* an older node sends nothing until it has written the snapshot */
+#define PUBLISH_MS 20   /* the longest that executed epochs stay invisible during a catch-up */
+#define POLL_MS 100     /* between requests that found nothing new */
+#define RETRY_MS 1000   /* after a failure */
+#define RELOAD_MS 10000 /* after the disk or the memory has failed */
+#define STALLED_MS 2000 /* without an epoch from a node, while the cluster has newer ones */
+#define SILENT_MS 30000 /* the same for a node that has them, and may be reading its journal */
+#define GONE_MS 3000    /* for which all nodes must lack our next epoch */
+#define STALL_S 90      /* a node sends nothing while it writes a snapshot or reads its journal */
 #define SNAPSHOT_PAUSE_MAX_MS UINT64_C(60000)
 #define REFRESH_US 4000000
 #define RECORD_MAX_BYTES (UINT32_C(64) << 20)
@@ -167,13 +167,7 @@ static void turn(struct follower *f) {
     sample_epoch(f);
 }
 
-/* A node of an older release has log ranges only if it has a journal. */
-static bool can_serve(const struct follower *f, uint32_t index) {
-    const struct node_state *node = &f->view.node[index];
-    return nodes_view_is_usable(&f->view, index) && (node->streams || node->durable);
-}
-
-/* Prefers a node that is not stale, then one that streams, then a configured one, then a follower, then
+/* Prefers a node that is not stale, then a configured one, then a follower, then
  * the current one. -1: none can be used now. */
 static int choose_node(const struct follower *f) {
     uint64_t now_ms = clock_now_ms();
@@ -181,9 +175,10 @@ static int choose_node(const struct follower *f) {
     for (uint32_t n = 0; n < f->view.count; n++) {
         uint32_t i = (f->node + n) % f->view.count;
         const struct node_state *node = &f->view.node[i];
-        int score = 8 * (node->newest_epoch >= f->earlier_epoch) + 4 * node->streams +
-                    2 * (i < f->view.configured) + (strcmp(node->role, "leader") != 0);
-        if (can_serve(f, i) && now_ms >= f->avoid_until_ms[i] && score > best_score) {
+        int score = 4 * (node->newest_epoch >= f->earlier_epoch) + 2 * (i < f->view.configured) +
+                    (strcmp(node->role, "leader") != 0);
+        if (nodes_view_is_usable(&f->view, i) && now_ms >= f->avoid_until_ms[i] &&
+            score > best_score) {
             best = (int)i;
             best_score = score;
         }
@@ -244,9 +239,8 @@ static bool download_snapshot(struct follower *f, uint32_t node) {
         return false;
     }
     do { /* 202: the node is still writing it */
-        begin_request(
-            f, node, path,
-            (struct http_options){.data = on_snapshot_data, .stall_timeout_s = SNAPSHOT_STALL_S});
+        begin_request(f, node, path,
+                      (struct http_options){.data = on_snapshot_data, .stall_timeout_s = STALL_S});
         while (request_goes_on(f))
             turn(f);
         peer_request_cancel(&f->request);
@@ -341,18 +335,9 @@ static void explain_wait(struct follower *f) {
     uint32_t first = 0;
     while (!f->view.slot[first].listed)
         first++;
-    for (uint32_t i = 0; i < f->view.count; i++)
-        if (can_serve(f, i))
-            return; /* it has just failed, and that is the reason */
-    if (f->view.cluster_id)
-        reader_set_phase(f->reader, READER_LOADING,
-                         "nodes of an older release can be followed only with `durability = disk`: "
-                         "upgrade the nodes");
-    else
-        reader_set_phase(f->reader, READER_LOADING, "the reader is waiting for a node; %s: %s",
-                         f->view.slot[first].address,
-                         f->view.node[first].error[0] ? f->view.node[first].error
-                                                      : "it is not ready");
+    reader_set_phase(f->reader, READER_LOADING, "the reader is waiting for a node; %s: %s",
+                     f->view.slot[first].address,
+                     f->view.node[first].error[0] ? f->view.node[first].error : "it is not ready");
 }
 
 static void load(struct follower *f) {
@@ -366,7 +351,8 @@ static void load(struct follower *f) {
         load_snapshot(f, (uint32_t)node);
         return;
     }
-    explain_wait(f);
+    if (!f->view.cluster_id) /* otherwise a node has just failed, and that is the reason */
+        explain_wait(f);
     f->idle_until_ms = clock_now_ms() + RETRY_MS / 2;
 }
 
@@ -452,20 +438,20 @@ static void note_outcome(struct follower *f, uint64_t before) {
         mrn_log_warning("log_interrupted", "address=%s epoch=%" PRIu64 " why=%s", f->address,
                         own_epoch(f), mrn_log_quote(f->failure));
         avoid_node(f);
-    } else if (own_epoch(f) == before || !f->view.node[f->node].streams) {
+    } else if (own_epoch(f) == before) {
         f->idle_until_ms = now_ms + POLL_MS;
     }
     f->error = 0;
 }
 
-/* One request: a stream, or a finite range if we are far behind or the node is of an older release. */
+/* One request: a stream, or a finite range if we are far behind. */
 static void follow(struct follower *f, uint32_t node) {
     char path[80];
     uint64_t before = own_epoch(f);
     snprintf(path, sizeof path, "/v1/log-range?after=%" PRIu64 "&follow=1", before);
     set_node(f, (int)node);
     begin_request(f, node, path,
-                  (struct http_options){.data = on_log_data, .stall_timeout_s = SNAPSHOT_STALL_S});
+                  (struct http_options){.data = on_log_data, .stall_timeout_s = STALL_S});
     bool switches = false;
     while (request_goes_on(f) && !switches) {
         turn(f);
@@ -483,7 +469,8 @@ static bool next_epoch_is_gone(const struct follower *f) {
     bool any = false;
     for (uint32_t i = 0; i < f->view.count; i++) {
         const struct node_state *node = &f->view.node[i];
-        if (!can_serve(f, i) || (node->executed_epoch <= own_epoch(f) && !f->lacks_since_ms[i]))
+        if (!nodes_view_is_usable(&f->view, i) ||
+            (node->executed_epoch <= own_epoch(f) && !f->lacks_since_ms[i]))
             continue;
         if (!f->lacks_since_ms[i] || f->lacked_ms[i] - f->lacks_since_ms[i] < GONE_MS)
             return false;

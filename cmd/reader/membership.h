@@ -27,7 +27,7 @@ bool membership_parse(const json_t *json, uint64_t cluster_id, struct membership
 
 /* The lineage in a response of GET /v1/reader, or in a saved list. */
 struct wire_lineage membership_parse_lineage(const json_t *json);
-/* The same for the genesis hash. Nodes of older releases do not report it. */
+/* The same for the genesis hash. All zeros: it is absent. */
 struct wire_hash membership_parse_genesis(const json_t *json);
 
 bool membership_equal(const struct membership *a, const struct membership *b);

@@ -30,7 +30,7 @@
 #define ID_FILE "reader-id"
 #define NAME_BYTES 64
 
-enum probe_question { ASK_READER, ASK_STATUS, ASK_REVOKED, ASK_MEMBERS };
+enum probe_question { ASK_READER, ASK_REVOKED, ASK_MEMBERS };
 
 struct probe {
     struct nodes *nodes;
@@ -162,7 +162,6 @@ static bool parse_state(const json_t *json, struct node_state *ret_state) {
         return false;
     snprintf(ret_state->role, sizeof ret_state->role, "%s", role);
     (void)text_clean_string(ret_state->role);
-    ret_state->durable = json_is_true(json_object_get(json, "durable"));
     ret_state->level = (uint32_t)number_of(json, "level");
     ret_state->cluster_id = number_of(json, "clusterId");
     ret_state->lineage = membership_parse_lineage(json);
@@ -200,8 +199,7 @@ static void take_revoked(struct probe *probe, const json_t *names) {
         (void)revocation_file_save(reader->config->data_dir, revocations);
 }
 
-static void take_members(struct probe *probe, const struct http_answer *answer,
-                         const json_t *json) {
+static void take_members(struct probe *probe, const json_t *json) {
     struct nodes *nodes = probe->nodes;
     struct nodes_view *view = &nodes->view;
     struct membership membership;
@@ -212,7 +210,6 @@ static void take_members(struct probe *probe, const struct http_answer *answer,
     membership.lineage = view->node[probe->slot].lineage;
     membership.genesis_hash = view->node[probe->slot].genesis_hash;
     pthread_mutex_lock(&nodes->mutex);
-    view->slot[probe->slot].lacks_members = answer->status == 404;
     if (is_valid)
         view->slot[probe->slot].index = (int)index;
     bool changed = is_valid && nodes_view_take_membership(view, probe->slot, &membership);
@@ -271,7 +268,7 @@ static void refuse_unrelated(const struct probe *probe, struct node_state *state
 
 /* Returns whether the node has revoked names that we have not fetched. */
 static bool take_state(struct probe *probe, const struct http_answer *answer, const json_t *json) {
-    struct node_state state = {.streams = probe->question == ASK_READER};
+    struct node_state state = {0};
     state.reachable = parse_state(json, &state);
     if (!state.reachable)
         nodes_describe_failure(answer, state.error, sizeof state.error);
@@ -279,7 +276,7 @@ static bool take_state(struct probe *probe, const struct http_answer *answer, co
         refuse_unrelated(probe, &state);
     publish(probe, &state);
     return state.reachable && probe->nodes->reader->security &&
-           (!state.streams || number_of(json, "revokedNames") != probe->revoked_fetched);
+           number_of(json, "revokedNames") != probe->revoked_fetched;
 }
 
 static void on_done(void *context, const struct http_answer *answer) {
@@ -289,12 +286,10 @@ static void on_done(void *context, const struct http_answer *answer) {
                        : NULL;
     if (probe->question == ASK_MEMBERS) {
         rest(probe);
-        take_members(probe, answer, json);
+        take_members(probe, json);
     } else if (probe->question == ASK_REVOKED) {
         take_revoked(probe, json_object_get(json, "names"));
         ask_for_members_or_rest(probe);
-    } else if (probe->question == ASK_READER && answer->status == 404) {
-        ask(probe, ASK_STATUS);
     } else if (take_state(probe, answer, json)) {
         ask(probe, ASK_REVOKED);
     } else {
@@ -396,10 +391,7 @@ static void ask(struct probe *probe, enum probe_question question) {
     struct http_options options = {
         .timeout_ms = TIMEOUT_MS, .data = on_data, .done = on_done, .context = probe};
     char path[sizeof probe->request.path];
-    snprintf(path, sizeof path, "%s",
-             question == ASK_STATUS    ? "/v1/status"
-             : question == ASK_MEMBERS ? "/v1/members"
-                                       : "/v1/revoked");
+    snprintf(path, sizeof path, "%s", question == ASK_MEMBERS ? "/v1/members" : "/v1/revoked");
     if (!probe->address[0])
         return;
     if (question == ASK_READER) {

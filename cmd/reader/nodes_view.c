@@ -64,16 +64,6 @@ static int configured_slot(const struct nodes_view *view, int index) {
     return found;
 }
 
-/* A node of an older release doesn't report its index, so it could be listed twice. The members cannot
- * change while one of them runs that release. */
-static bool has_unidentified_node(const struct nodes_view *view) {
-    for (uint32_t i = 0; i < view->configured; i++)
-        if (view->node[i].reachable && view->slot[i].lacks_members &&
-            view->node[i].cluster_id == view->membership.cluster_id && member_at(view, i) < 0)
-            return true;
-    return false;
-}
-
 static void set_address(struct nodes_view *view, uint32_t slot, const char *address) {
     if (!strcmp(view->slot[slot].address, address))
         return;
@@ -92,13 +82,13 @@ static bool is_covered(const struct nodes_view *view, int configured, const char
     return false;
 }
 
-static void list_member(struct nodes_view *view, int index, bool discovers) {
+static void list_member(struct nodes_view *view, int index) {
     const struct membership *membership = &view->membership;
     const char *registered = membership->admin[index];
     bool is_member = membership->members >> index & 1;
     uint32_t own = view->configured + (uint32_t)index;
     int configured = is_member ? configured_slot(view, index) : -1;
-    bool contacts = discovers && is_member && !is_covered(view, configured, registered);
+    bool contacts = is_member && !is_covered(view, configured, registered);
     set_address(view, own, contacts ? registered : "");
     bool lists_own = view->slot[own].address[0] && (configured < 0 || view->node[own].reachable);
     view->slot[own].listed = lists_own;
@@ -120,9 +110,8 @@ static void list_slots(struct nodes_view *view) {
         view->slot[i].member = -1;
         view->slot[i].voter = true;
     }
-    bool discovers = !has_unidentified_node(view);
     for (int index = 0; index < WIRE_NODES_MAX; index++)
-        list_member(view, index, discovers);
+        list_member(view, index);
     if (!nodes_view_address(view, 0))
         view->slot[0].listed = true;
 }

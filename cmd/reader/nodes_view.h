@@ -16,8 +16,6 @@
 /* What a node responded. */
 struct node_state {
     bool reachable;
-    bool streams; /* false for an older release, which must be polled */
-    bool durable;
     char role[24];
     char error[256]; /* why it is not reachable */
     uint32_t level;
@@ -33,7 +31,6 @@ struct node_slot {
     char address[CONFIG_ENTRY_BYTES]; /* "": not contacted */
     int index;                        /* of the node that last responded here; -1: unknown */
     int member;                       /* the member that it is listed for; -1: none */
-    bool lacks_members;               /* an older release, without GET /v1/members */
     bool listed;                      /* not a removed node, or a second address of a member */
     bool voter;                       /* also true if its role is unknown */
 };

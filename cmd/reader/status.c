@@ -101,10 +101,10 @@ static json_t *nodes_json(const struct nodes_view *cluster) {
         const struct node_state *node = &cluster->node[i];
         if (!cluster->slot[i].listed)
             continue;
-        json_t *object = json_pack(
-            "{so sb sb so sb so}", "address", admin_text(cluster->slot[i].address), "voter",
-            cluster->slot[i].voter, "reachable", node->reachable, "role", text_or_null(node->role),
-            "streams", node->reachable && node->streams, "error", text_or_null(node->error));
+        json_t *object =
+            json_pack("{so sb sb so so}", "address", admin_text(cluster->slot[i].address), "voter",
+                      cluster->slot[i].voter, "reachable", node->reachable, "role",
+                      text_or_null(node->role), "error", text_or_null(node->error));
         int member = cluster->slot[i].member;
         (void)json_object_set_new(object, "index", member < 0 ? json_null() : json_integer(member));
         admin_number(object, "epoch", node->newest_epoch);

@@ -288,10 +288,10 @@ static char *describe_node(const struct admin_setup *setup, uint64_t executing) 
     sodium_bin2hex(hash, sizeof hash, facts.result_hash.bytes, sizeof facts.result_hash.bytes);
     sodium_bin2hex(genesis, sizeof genesis, setup->identity->genesis_hash.bytes,
                    sizeof setup->identity->genesis_hash);
-    json_t *root = json_pack("{ss sb si ss ss si}", "role", admin_role_name(facts.role), "durable",
-                             setup->config->durable, "level", (int)facts.level, "resultHash", hash,
-                             "genesisHash", genesis, "revokedNames",
-                             (int)revocations_count(security_revocations(setup->config->security)));
+    json_t *root =
+        json_pack("{ss si ss ss si}", "role", admin_role_name(facts.role), "level",
+                  (int)facts.level, "resultHash", hash, "genesisHash", genesis, "revokedNames",
+                  (int)revocations_count(security_revocations(setup->config->security)));
     const char *name = setup->config->cluster;
     struct wire_lineage lineage = wire_lineage_make(&setup->identity->origin_hash, name,
                                                     strlen(name), setup->identity->node_count);

@@ -46,7 +46,7 @@ static bool read_confirmation(struct request *request, struct confirmation *ret_
 }
 
 /* Returns an HTTP status: 202 if the cluster needs this confirmation, and 200 if it has taken effect. */
-static unsigned look_up(struct reader *reader, struct confirmation *confirmation,
+static unsigned look_up(struct reader *reader, const struct confirmation *confirmation,
                         struct stored_archive *ret_archive, char ret_error[READER_ERROR_BYTES]) {
     const struct reader_position cursor = confirmation->cursor;
     struct reader_position position;
@@ -54,8 +54,6 @@ static unsigned look_up(struct reader *reader, struct confirmation *confirmation
     if (!runtime)
         return 503;
     const bool exists = stored_archive_of(runtime, confirmation->table_id, ret_archive);
-    if (!level_has(runtime_level(runtime), FEATURE_ARCHIVE_OWNERS))
-        confirmation->owner = 0;
     reader_unlock(reader);
 
     if (position.cluster_id != cursor.cluster_id) {

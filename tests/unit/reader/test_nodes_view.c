@@ -37,7 +37,6 @@ static void respond(const char *address, int index, const char *role, uint64_t c
         (struct node_state){.reachable = true, .cluster_id = cluster_id, .executed_epoch = 1};
     snprintf(view.node[slot].role, sizeof view.node[slot].role, "%s", role);
     view.slot[slot].index = index;
-    view.slot[slot].lacks_members = index < 0;
     nodes_view_update(&view);
 }
 
@@ -88,15 +87,6 @@ static void test_configured_address_wins_while_it_responds(void **state) {
     assert_listed("n0:1,n1:1,n2:1");
     respond("nat:1", 1, "leader", CLUSTER);
     assert_listed("nat:1,n0:1,n2:1");
-}
-
-static void test_older_release_is_not_listed_twice(void **state) {
-    (void)state;
-    start("nat:1,nat:2");
-    respond("nat:1", 0, "leader", CLUSTER);
-    respond("nat:2", -1, "follower", CLUSTER);
-    assert_true(report("nat:1", 0, 3, 3));
-    assert_listed("nat:1,nat:2");
 }
 
 static void test_removed_node_is_not_believed(void **state) {
@@ -181,7 +171,6 @@ static void test_address_cannot_change_the_url(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_configured_address_wins_while_it_responds),
-        cmocka_unit_test(test_older_release_is_not_listed_twice),
         cmocka_unit_test(test_removed_node_is_not_believed),
         cmocka_unit_test(test_restored_cluster_at_a_removed_address),
         cmocka_unit_test(test_only_a_successor_is_followed),
