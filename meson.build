@@ -35,7 +35,6 @@ if get_option('b_pgo') == 'use'
   add_project_arguments(cc.get_supported_arguments('-fprofile-partial-training', '-mstringop-strategy=libcall', '-Wno-missing-profile', '-Wno-coverage-mismatch'), language: 'c')
 endif
 
-# The root follows the other folders, so that generated headers are not found through deploy/build-links.sh's links.
 include_roots = ['lib', 'engine', 'cmd', '.', 'include']
 root_inc = include_directories(include_roots)
 
@@ -117,7 +116,6 @@ maroon_bench = executable('maroon-bench', bench_sources, kwargs: program, instal
 executable('wasm-precompile', 'engine/wasm/precompile.c', dependencies: [wasm_dep, runtime_dep])
 maroon_reader = executable('maroon-reader', reader_sources, kwargs: program, dependencies: reader_deps,
   link_args: export_api)
-run_command('sh', files('deploy/build-links.sh'), meson.project_build_root(), check: true)
 
 foreach folder : ['deploy', 'perf', 'tests']
   wanted = build_tests or folder == 'deploy' or (folder == 'perf' and get_option('instruments'))

@@ -18,6 +18,7 @@
 #include "controlplane/dump/dump_object.h"
 
 /* In the data directory; it holds the new state until the node switches. */
+#define LOSS_PROCESSES_BYTES (WIRE_NODES_MAX * 24) /* the argument `processes` of a restore */
 #define LOSS_DIRECTORY "restoring"
 #define LOSS_PATH "/v1/loss"
 #define LOSS_STATE_PATH LOSS_PATH "/state"
@@ -55,7 +56,6 @@ struct loss_report {
 struct loss {
     void (*wake)(enum loss_step step); /* must not block; LOSS_RESTART is valid at any time */
     uint64_t attempt;                  /* 0: none */
-    bool is_accepted; /* by POST /v1/accept-loss; only the control thread uses it */
     _Atomic enum loss_step requested, completed;
 
     /* The input of restore. */

@@ -174,7 +174,7 @@ const struct ctl_command ctl_commands[] = {
      .description = "Uploads a module, or builds the one in DIR (default: the current directory) "
                     "first. When the nodes have compiled it, the command shows a plan of what "
                     "changes, asks for confirmation, and activates the new version.",
-     .examples = {"app deploy shop --to 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100",
+     .examples = {"app deploy shop --admin 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100",
                   "app deploy shop/shop.wasm --yes --allow waiting-calls"},
      .flags = {{.name = "--yes"},
                {.name = "--allow"},
@@ -360,7 +360,6 @@ const struct ctl_command ctl_commands[] = {
                {.name = "--quoted-empty"},
                {.name = "--ignore-columns"},
                {.name = "--verbatim"}},
-     .rejects = "--to",
      .takes_paths = true,
      .run = ctl_import},
 #include "ctl/ctl_commands_bench.def"
@@ -449,7 +448,7 @@ const struct ctl_command ctl_commands[] = {
                     "that would take over first.",
      .examples = {"leader", "leader --handover --to 2", "leader --prefer-zone a"},
      .flags = {{"--handover", "Transfer leadership to another node, and wait until it leads."},
-               {"--to=NODE", "With `--handover`, the index of the voter that should lead."},
+               {"--to", "With `--handover`, the index of the voter that should lead."},
                {"--prefer-zone", "Keep the leader in this zone whenever a voter there has kept up "
                                  "for 10 s. Leadership moves for this at most once a minute."},
                {"--any-zone", "Clear the preferred zone."},

@@ -79,6 +79,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--stage", stage, TEXT), .value = "STAGE", .choices = "waiting undoing paused ended",
      .text = "Select calls in this stage: `waiting`, `undoing`, `paused` or `ended`."},
     {OWN("--step", step, TEXT), .value = "STEP", .choices = "trust switch drop"},
+    {OWN("--to", to_node, DECIMAL), .value = "NODE"},
     {OWN("--to-epoch", to_epoch, DECIMAL), .value = "N"},
     {OWN("--to-time", to_time, TEXT), .value = "TIME"},
     {OWN("--wait-s", wait_s, DECIMAL), .value = "SECONDS"},
@@ -150,11 +151,6 @@ const struct ctl_flag ctl_flags[] = {
     {KEY("--admin", NODES), .value = "HOST:PORT,...",
      .text = "Admin addresses of one or more nodes; maroonctl finds the others. The default is "
              "$MAROON_ADMIN, or 127.0.0.1:9100."},
-    {.name = "--to",
-     .kind = CTL_FLAG_NODES,
-     .set = CTL_SET_NODES,
-     .value = "HOST:PORT,...",
-     .text = "Same as `--admin`."},
     {KEY("--identity-file", NODES), .value = "FILE",
      .text = "Identity for secured nodes, from `maroonctl cert`. With it, requests use only TLS, "
              "and no token. The default is $MAROON_IDENTITY_FILE."},

@@ -15,7 +15,6 @@ enum ctl_flag_kind {
     CTL_FLAG_TEXT,    /* const char * */
     CTL_FLAG_LIST,    /* char[CTL_LIST_BYTES]; repeated values are joined with commas */
     CTL_FLAG_ALLOW,   /* SCHEMA_NEEDS_ bits; the flag may be repeated */
-    CTL_FLAG_NODES,   /* replaces the configuration key `admin`; a number sets `to_node` */
     CTL_FLAG_CONFIG   /* config_load reads it */
 };
 

@@ -252,7 +252,7 @@ static void print_markdown(void) {
            PURPOSE, FLAG_RULES, EXIT_STATUS);
     for (const struct ctl_command *first = ctl_commands; first->name; first = section_at(first).end)
         markdown_section(section_at(first));
-    printf("\n## Shared flags\n\nThe connection, object store and etcd flags, except `--to`, are "
+    printf("\n## Shared flags\n\nThe connection, object store and etcd flags are "
            "[configuration keys](configuration.md), so they can also be set in the environment or "
            "in a file. Keys from those sources never cause a warning.\n");
     for (size_t i = 0; i < SET_COUNT; i++)

@@ -153,14 +153,12 @@ static void warn(const struct ctl_command *command, const char *flag) {
 /* Keys from the environment or a file get no warning, because they are shared by all commands. */
 static void warn_about_flags(const struct ctl_command *command, const struct ctl_options *options) {
     char key[CTL_FLAG_BYTES];
-    bool by_alias = options->given[ctl_flag_index(ctl_flag_find("--to"))];
     for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++)
         if (options->given[ctl_flag_index(flag)] && !ctl_command_flag_text(command, flag))
             warn(command, flag->name);
     for (uint32_t i = 0; ctl_flag_of_key(i, key); i++) {
         const struct ctl_flag *flag = ctl_flag_find(key);
-        if (config_source_of(options->config, key + 2) != CONFIG_SOURCE_FLAG ||
-            (by_alias && !strcmp(key, "--admin")))
+        if (config_source_of(options->config, key + 2) != CONFIG_SOURCE_FLAG)
             continue;
         if (!flag || !ctl_command_flag_text(command, flag))
             warn(command, key);

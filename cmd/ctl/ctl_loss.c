@@ -6,12 +6,12 @@
 
 #include "common/clock.h"
 #include "controlplane/arbiter/arbiter.h"
-#include "controlplane/loss_survey.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_loss_steps.h"
 #include "ctl/ctl_member.h"
+#include "ctl/loss_survey.h"
 
 #define COMPARE_WAIT_MS 20000
 

@@ -5,8 +5,8 @@
 #ifndef MAROON_CTL_LOSS_STEPS_H
 #define MAROON_CTL_LOSS_STEPS_H
 
-#include "controlplane/loss_survey.h"
 #include "ctl/ctl.h"
+#include "ctl/loss_survey.h"
 
 #define CTL_LOSS_WAIT_S 120
 

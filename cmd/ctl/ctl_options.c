@@ -7,6 +7,7 @@
 #include "ctl/ctl_security.h"
 #include "schema/changes/plan.h"
 
+#define TO_ADVICE "--to takes a node index for `leader --handover`; give addresses with --admin"
 #define GRACE_S 3600 /* objects of a dump in progress are younger */
 
 static bool number(const char *text, int base, uint64_t *ret_number) {
@@ -23,11 +24,9 @@ static bool append_to_list(char list[CTL_LIST_BYTES], const char *value) {
 }
 
 /* `value` is NULL if the command line ends after the flag. */
-static bool set_flag(struct ctl_options *o, struct config *config, const struct ctl_flag *flag,
-                     const char *value) {
+static bool set_flag(struct ctl_options *o, const struct ctl_flag *flag, const char *value) {
     void *to = (char *)o + flag->field;
     uint32_t marks = 0;
-    uint64_t index;
     switch (flag->kind) {
     case CTL_FLAG_SWITCH: *(bool *)to = true; return true;
     case CTL_FLAG_DECIMAL: return number(value, 10, to);
@@ -39,13 +38,6 @@ static bool set_flag(struct ctl_options *o, struct config *config, const struct 
             return false;
         *(uint32_t *)to |= marks;
         return true;
-    case CTL_FLAG_NODES:
-        if (number(value, 10, &index)) {
-            o->to_node = index;
-            return true;
-        }
-        o->given_nodes = true;
-        return value && config_text_take(config, "admin", value);
     case CTL_FLAG_CONFIG: break;
     }
     return false;
@@ -53,14 +45,13 @@ static bool set_flag(struct ctl_options *o, struct config *config, const struct 
 
 /* Reads "--flag", "--flag=VALUE" or "--flag VALUE". Returns the number of arguments used: 0 if `word`
  * is not a flag, and -1 if its value is missing or invalid. */
-static int read_flag(struct ctl_options *o, struct config *config, const char *word,
-                     const char *next) {
+static int read_flag(struct ctl_options *o, const char *word, const char *next) {
     const struct ctl_flag *flag = ctl_flag_find(word);
     const char *equals = strchr(word, '=');
     if (!flag || flag->kind == CTL_FLAG_CONFIG || (equals && !flag->value))
         return 0;
     o->given[ctl_flag_index(flag)] = true;
-    if (!set_flag(o, config, flag, equals ? equals + 1 : next))
+    if (!set_flag(o, flag, equals ? equals + 1 : next))
         return -1;
     return flag->value && !equals ? 2 : 1;
 }
@@ -127,7 +118,9 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
     for (uint32_t i = 0; i < config->argument_count;) {
         const char *word = config->arguments[i];
         const char *next = i + 1 < config->argument_count ? config->arguments[i + 1] : NULL;
-        int took = read_flag(o, config, word, next);
+        int took = read_flag(o, word, next);
+        if (took < 0 && ctl_flag_find(word) == ctl_flag_find("--to"))
+            return refuse(ret_error, TO_ADVICE, "");
         if (took < 0)
             return refuse_value(ret_error, word, next);
         if (took == 0 && word[0] == '-' && word[1] != '\0') /* "-" is standard input */
@@ -140,9 +133,7 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
         i += took ? (uint32_t)took : 1;
     }
     if (o->to_node != UINT64_MAX && (!o->word_count || strcmp(o->words[0], "leader") != 0))
-        return refuse(ret_error,
-                      "--to takes addresses of the form HOST:PORT; a node index is only for ",
-                      "`leader --handover`");
+        return refuse(ret_error, TO_ADVICE, "");
     if (!read_nodes(o, config->admin))
         return refuse(ret_error,
                       "--admin takes 1 to 16 addresses of the form HOST:PORT: ", config->admin);

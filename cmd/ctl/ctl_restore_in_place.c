@@ -15,7 +15,6 @@
 #include "ctl/ctl_loss_steps.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_restore.h"
-#include "proto/levels.h"
 
 #define POLL_US 200000
 #define LEADER_POLLS 75
@@ -88,13 +87,6 @@ static bool check_nodes(const struct restoring *r) {
         return ctl_fail("nothing was changed: fewer nodes respond than a quorum. Start the others, "
                         "with empty data "
                         "directories if their data is lost, and name them all in --admin");
-    for (const struct loss_node *node = nodes->nodes; node < nodes->nodes + nodes->count; node++)
-        if (!json_object_get(node->status, "empty") &&
-            ctl_number(node->status, "newestLevel") < level_of(FEATURE_HELD_RETRIES))
-            return ctl_fail("nothing was changed: node %" PRIu64
-                            " runs an older release. Upgrade it, or give this command "
-                            "new data directories",
-                            node->index);
     return true;
 }
 
@@ -127,15 +119,14 @@ static enum ctl_admin_state check_dump(void *context, struct ctl_admin_attempt *
     return is_dumping ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
 }
 
-/* Stores the epochs that were executed after the first dump. Below level 10, that would take a snapshot. */
+/* Stores the epochs that were executed after the first dump. */
 static void dump_stopped_cluster(const struct ctl_loss_attempt *attempt) {
     struct last_dump dump = {0};
     for (const struct loss_node *node = attempt->survey.nodes;
          node < attempt->survey.nodes + attempt->survey.count; node++) {
         json_t *status = ctl_loss_status(node->address);
         if (ctl_number(status, "execSeq") > dump.seq &&
-            !loss_status_has(node->status, "role", "quarantined") &&
-            ctl_number(status, "level") >= level_of(FEATURE_ARCHIVED_LOG))
+            !loss_status_has(node->status, "role", "quarantined"))
             dump = (struct last_dump){node->address, ctl_number(status, "execSeq")};
         json_decref(status);
     }

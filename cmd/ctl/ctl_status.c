@@ -341,7 +341,7 @@ static void leader_table(const struct ctl_options *options, json_t *statuses[CTL
                       ctl_text(json_object_get(status, "leaderKey"), "revision"),
                       round_trips(status, rtt),
                       ctl_text(json_object_get(status, "etcd"), "latencyUs"),
-                      ctl_text(status, "sliceUs"), ctl_text(status, "takeoverDelayUs"));
+                      ctl_text(status, "electionTimeoutUs"), ctl_text(status, "takeoverDelayUs"));
     }
     ctl_table_print(&table, stdout);
     const json_t *leader = leader_of(statuses, &place);

@@ -2,7 +2,6 @@
  * level. A node shuts older programs out in the arbiter, then the leader orders the step. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "common/text.h"
 #include "ctl/ctl.h"
@@ -13,10 +12,9 @@
 #include "proto/levels.h"
 
 struct levels {
-    uint64_t level, newest;   /* of the cluster; that some program knows. 0: nobody said */
-    int place;                /* of the node that runs that program */
-    char missing[512];        /* why the next level cannot be; "": it can */
-    char older_gateways[128]; /* the addresses of those that predate level 10 */
+    uint64_t level, newest; /* of the cluster; that some program knows. 0: nobody said */
+    int place;              /* of the node that runs that program */
+    char missing[512];      /* why the next level cannot be; "": it can */
 };
 
 static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
@@ -26,9 +24,6 @@ static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
         uint64_t newest = ctl_number(statuses[i], "newestLevel");
         if (level > found.level)
             found.level = level;
-        if (json_is_string(json_object_get(statuses[i], "olderGateways")))
-            snprintf(found.older_gateways, sizeof found.older_gateways, "%s",
-                     ctl_text(statuses[i], "olderGateways"));
         if (newest <= found.newest)
             continue;
         const char *why = json_string_value(json_object_get(statuses[i], "notUpgradable"));
@@ -48,20 +43,6 @@ static struct levels levels_now(const struct ctl_options *options) {
     return levels;
 }
 
-static void print_older_gateways(const struct levels *levels) {
-    if (levels->older_gateways[0])
-        printf("upgrade the gateways at %s: they keep the bugs of their release, and at level 10 "
-               "they can refuse a valid retry\n",
-               levels->older_gateways);
-}
-
-/* Scripts for earlier releases pass no --yes, and must keep working. */
-static bool accepts_older_gateways(const struct ctl_options *options, const struct levels *levels) {
-    return !levels->older_gateways[0] || levels->level + 1 != level_of(FEATURE_DECISIONS) ||
-           !isatty(STDIN_FILENO) ||
-           ctl_agreed(options, "Raise the level although older gateways are connected?");
-}
-
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     struct levels levels = levels_of(statuses);
     if (!levels.level)
@@ -72,7 +53,6 @@ void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     else if (levels.newest > levels.level)
         printf("; all nodes support level %" PRIu64 ": maroonctl upgrade", levels.level + 1);
     printf("\n");
-    print_older_gateways(&levels);
 }
 
 static enum ctl_admin_state check_step(void *context, struct ctl_admin_attempt *attempt) {
@@ -162,7 +142,6 @@ int ctl_upgrade(const struct ctl_options *options) {
     }
     if (options->check)
         ctl_upgrade_checklist_print(options, levels.level);
-    print_older_gateways(&levels);
     if (levels.newest <= levels.level)
         printf("the cluster is at level %" PRIu64 ", the newest that these nodes support\n",
                levels.level);
@@ -181,7 +160,7 @@ int ctl_upgrade(const struct ctl_options *options) {
         print_displaced_gateways(options, &levels);
         if (options->check)
             return 0;
-        if (!accepts_older_gateways(options, &levels) || !step(options, &levels))
+        if (!step(options, &levels))
             return 1;
     }
     if (!levels.level)

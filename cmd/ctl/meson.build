@@ -19,7 +19,7 @@ ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('ctl_admin.c', 'ctl_partitions.c')
 ctl_sources += files('app/app_config.c', 'app/app_config_values.c', 'app/app_remove.c')
 ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
-ctl_sources += files('ctl_loss_steps.c', 'ctl_restore_in_place.c', 'ctl_restore_report.c', 'ctl_task_omitted.c')
+ctl_sources += files('ctl_loss_steps.c', 'loss_survey.c', 'ctl_restore_in_place.c', 'ctl_restore_report.c', 'ctl_task_omitted.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import/import_cell.c', 'import/import_csv.c', 'import/import_file.c', 'import/import_header.c', 'import/import_number.c', 'import/import_rows.c',
   'import/import_bytes.c', 'import/import_duration.c', 'import/import_enum.c', 'import/import_json.c', 'import/import_rules.c', 'import/import_split.c', 'import/import_time.c',

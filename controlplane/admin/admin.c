@@ -16,7 +16,6 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
 #include "controlplane/admin/admin_listener.h"
-#include "controlplane/admin/admin_loss_legacy.h"
 #include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_routes.h"
@@ -453,7 +452,6 @@ void admin_stop(struct admin *admin) {
     admin->stopping = true;
     admin_waiting_look(admin, true);
     admin_members_stop(admin);
-    admin_loss_legacy_stop(admin);
     admin_readers_stop(admin->setup.readers);
     admin_archive_stop(admin->archive);
     admin->archive = NULL;

@@ -3,7 +3,7 @@
  *   GET   /healthz  /readyz  /metrics  /v1/status
  *         /v1/snapshot?newer_than=S            a snapshot of a later epoch than S
  *         /v1/snapshot?kept=1                  the one on disk from which this node would start
- *         /v1/stretch?after=S                  the log range after S, out of the journal or the
+ *         /v1/log-range?after=S                the log range after S, out of the journal or the
  *                                              trail: records as in proto/wire_record.h. 404: what
  *                                              is kept begins later
  *         /v1/reader                           registers a reader: admin_readers.h
@@ -103,15 +103,10 @@ uint32_t admin_partitions(const struct admin_setup *setup);
  * second. */
 bool admin_setting_refused(const struct admin_setup *setup, const char *name, uint64_t value,
                            char ret_why[CONTROL_WHY_BYTES], bool *ret_soon);
-/* The same of the gateways that are heard here. */
-bool admin_gateways_refuse(const struct admin_setup *setup, enum wire_setting setting,
-                           uint64_t value, char ret_why[CONTROL_WHY_BYTES], bool *ret_soon);
-/* Whether a gateway that does not follow membership changes was heard recently, and their addresses. */
-#define ADMIN_GATEWAYS_TEXT_BYTES 128
-bool admin_gateways_outdated(const struct admin_setup *setup,
-                             char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]);
-/* The addresses of recently heard gateways that predate level 10, or null. */
-json_t *admin_gateways_older_json(const struct admin_setup *setup);
+/* Asks the gateways to leave at most `results_kept` transactions unanswered. Returns whether one that this node hears
+ * still leaves more. */
+bool admin_gateways_exceed(const struct admin_setup *setup, uint64_t results_kept,
+                           char ret_why[CONTROL_WHY_BYTES]);
 /* The address and the owner token of each gateway that this node hears. */
 json_t *admin_gateways_json(const struct admin_setup *setup);
 json_t *admin_bootstrap_json(const struct admin_setup *setup);

@@ -69,7 +69,7 @@ static json_t *external_remedy(const json_t *external) {
         return json_string(
             is_set(external, "resolvable")
                 ? "ask the service whether it did the work, and resolve it with the answer"
-                : "below level 8, release it in the gateways' outside-file before you retry");
+                : "release it in the gateways' outside-file before you retry");
     if (is_set(external, "takenOver"))
         return json_string("");
     if (is_set(external, "untaken"))

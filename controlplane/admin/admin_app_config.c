@@ -10,7 +10,6 @@
 #include "common/decimal.h"
 #include "common/log.h"
 #include "common/secrets.h"
-#include "controlplane/admin/admin_app_config_legacy.h"
 #include "proto/reasons.h"
 #include "runtime/exec/app_config.h"
 #include "schema/app_config.h"
@@ -291,23 +290,15 @@ static bool read_request(struct config *config, const struct admin_setup *setup,
     return true;
 }
 
-void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *reads,
-                          admin_argument argument, void *context, admin_tasks_done done) {
+unsigned admin_app_config_set(const struct admin_setup *setup, admin_argument argument,
+                              void *context, char **ret_body) {
     struct config config = {0};
     struct buffer order = {0};
-    struct mailbox_facts facts;
-    const bool valid = read_request(&config, setup, argument, context, &order);
-    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-
-    if (valid && !level_has(facts.level, FEATURE_PARTIAL_CONFIG)) {
-        admin_app_config_complete(setup, reads, order.bytes, order.length_bytes, done, context);
-    } else {
-        if (valid)
-            config.status =
-                admin_orders_give_once(setup, admin_orders_retry_after(argument, context),
-                                       order.bytes, order.length_bytes, &config.body);
-        done(context, config.status, config.body);
-    }
+    if (read_request(&config, setup, argument, context, &order))
+        config.status = admin_orders_give_once(setup, admin_orders_retry_after(argument, context),
+                                               order.bytes, order.length_bytes, &config.body);
     buffer_free(&order);
     close_config(&config);
+    *ret_body = config.body;
+    return config.status;
 }

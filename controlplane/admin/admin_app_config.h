@@ -12,15 +12,15 @@
 
 #include "controlplane/admin/admin_tasks.h"
 
-/* Returns the HTTP status and a body that the caller frees (NULL without memory). */
+/* Both return the HTTP status and a body that the caller frees (NULL without memory). */
 unsigned admin_app_config_schema(const struct admin_setup *setup, const char *name,
                                  char **ret_body);
+unsigned admin_app_config_set(const struct admin_setup *setup, admin_argument argument,
+                              void *context, char **ret_body);
 
 /* `done` is called once, perhaps at once. */
 void admin_app_config_show(const struct admin_setup *setup, struct admin_reads *reads,
                            admin_argument argument, void *context, admin_tasks_done done);
-void admin_app_config_set(const struct admin_setup *setup, struct admin_reads *reads,
-                          admin_argument argument, void *context, admin_tasks_done done);
 
 /* Copies J for a log, without the values whose names mark a secret. A long copy is cut. */
 void admin_app_config_mask(const char *values, char *ret_text, size_t text_bytes);

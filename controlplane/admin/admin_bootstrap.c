@@ -38,7 +38,6 @@ json_t *admin_bootstrap_json(const struct admin_setup *setup) {
     admin_number(object, "fromStore", b.from_store);
     admin_number(object, "fromPeers", b.from_peers);
     admin_number(object, "logRanges", b.stretches);
-    admin_number(object, "stretches", b.stretches); /* its name before */
     admin_number(object, "failures", b.failures);
     admin_number(object, "lastSeq", b.last_seq);
     (void)json_object_set_new(object, "takingSnapshot", json_boolean(b.taking));

@@ -79,9 +79,7 @@ static const char *remedy(const struct mailbox_facts *facts) {
         return level_has(facts->level, FEATURE_DURABLE_CALLS)
                    ? "it catches up within a minute, so correct the clocks now if they are wrong"
                    : "it catches up once no idempotency key is stored, or after maroonctl upgrade";
-    return level_has(facts->level, FEATURE_GUARDED_TIME)
-               ? "if the clocks are right, run maroonctl clock rewind"
-               : "if the clocks are right, run maroonctl upgrade and maroonctl clock rewind";
+    return "if the clocks are right, run maroonctl clock rewind";
 }
 
 void admin_clock_alarms(const struct mailbox_facts *facts, struct alarms *alarms) {

@@ -170,15 +170,7 @@ const char *admin_orders_refused(const struct admin_setup *setup, unsigned *ret_
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     *ret_status = MHD_HTTP_CONFLICT;
-    if (facts.role != MAILBOX_ROLE_LEADER)
-        return "this node does not lead";
-    if (level_has(facts.level, FEATURE_DEPLOYMENTS))
-        return NULL;
-    if (!level_has(arbiter_genesis(setup->arbiter)->protocol_version, FEATURE_DEPLOYMENTS))
-        return "applications can be deployed from cluster level 5 on: once all nodes run this "
-               "version, `maroonctl upgrade` raises the level";
-    *ret_status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    return "the cluster is on its way to level 5: ask again";
+    return facts.role == MAILBOX_ROLE_LEADER ? NULL : "this node does not lead";
 }
 
 /* Until a new cluster's state has its number, an application would serve the keys of partition 0. */
@@ -199,14 +191,10 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
         why = "the cluster is still raising its level or applying its initial settings: retry";
         status = MHD_HTTP_SERVICE_UNAVAILABLE;
     }
-    if (!why && (why = wasm_size_advice(file_bytes, facts.level)) != NULL)
-        status = MHD_HTTP_CONTENT_TOO_LARGE;
     if (!why && wasm_needs_upgrade(file, file_bytes, facts.level)) {
         why = wasm_upgrade_advice(file, file_bytes);
         status = MHD_HTTP_CONFLICT;
     }
-    if (!why && (why = wasm_archive_advice(file, file_bytes, facts.level)) != NULL)
-        status = MHD_HTTP_CONFLICT;
     if (why) {
         free(file);
         return admin_say(status, why, ret_body);
@@ -245,9 +233,7 @@ unsigned admin_orders_give_once(const struct admin_setup *setup, uint64_t retry_
                                 const void *bytes, size_t length_bytes, char **ret_body) {
     const struct wire_order_retry retry = {WIRE_ORDER_RETRY, retry_after_seq};
     uint8_t order[WIRE_ORDER_MAX_BYTES];
-    struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-    if (retry_after_seq == 0 || !level_has(facts.level, FEATURE_COMMAND_HORIZON))
+    if (retry_after_seq == 0)
         return admin_orders_give(setup, bytes, length_bytes, ret_body);
     if (sizeof retry + length_bytes > sizeof order)
         return admin_say(MHD_HTTP_CONFLICT,
@@ -264,12 +250,6 @@ static unsigned prune_or_remove(const struct admin_setup *setup, uint16_t kind, 
                                 admin_argument argument, void *context, char **ret_body) {
     const char *name = argument(context, "name");
     struct wire_order_prune order = {.head = {kind, nonce}};
-    struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-    if (kind == WIRE_ORDER_REMOVE && !level_has(facts.level, FEATURE_REMOVAL))
-        return admin_say(MHD_HTTP_CONFLICT,
-                         "removing an application needs cluster level 8; run `maroonctl upgrade`",
-                         ret_body);
     if (!name || !name[0] || strlen(name) >= sizeof order.name)
         return admin_say(MHD_HTTP_BAD_REQUEST, "name is missing, or no application's", ret_body);
     memcpy(order.name, name, strlen(name));

@@ -9,7 +9,6 @@
 
 #include "common/decimal.h"
 #include "common/log.h"
-#include "controlplane/loss_survey.h"
 #include "controlplane/membership.h"
 #include "controlplane/rollback.h"
 #include "runtime/snapshot/chain.h"
@@ -17,6 +16,18 @@
 static const char *const STEPS[] = {[LOSS_NONE] = "",           [LOSS_STOP] = "stop",
                                     [LOSS_RESTORE] = "restore", [LOSS_FETCH] = "fetch",
                                     [LOSS_INSTALL] = "install", [LOSS_RESTART] = "restart"};
+
+struct loss_request {
+    enum loss_step step;
+    uint64_t attempt;
+    uint64_t dump_seq;               /* of restore */
+    const char *processes;           /* of restore */
+    uint64_t from, configuration_id; /* of fetch */
+    const char *address;             /* of fetch; may be NULL */
+    uint8_t empty_nodes;             /* this and the rest are of restore */
+    bool has_target, is_forced;
+    struct loss_target target;
+};
 
 /* Returns 0 for an argument that is absent or malformed. */
 static uint64_t number(struct admin_request *request, const char *name) {
@@ -97,7 +108,8 @@ static const char *read_fetch(const struct admin_setup *setup, const struct loss
     return NULL;
 }
 
-const char *admin_loss_begin(const struct admin_setup *setup, const struct loss_request *request) {
+/* Returns NULL, or the reason for a refusal. */
+static const char *begin_step(const struct admin_setup *setup, const struct loss_request *request) {
     const enum loss_step step = request->step;
     const uint64_t attempt = request->attempt;
     struct loss *loss = setup->config->loss;
@@ -149,7 +161,7 @@ enum MHD_Result admin_loss_step(struct admin *admin, struct admin_request *reque
     if (asked.step == LOSS_NONE || !asked.attempt)
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "step or attempt is invalid; use `maroonctl accept-loss`");
-    const char *refusal = admin_loss_begin(&admin->setup, &asked);
+    const char *refusal = begin_step(&admin->setup, &asked);
     return admin_reply_message(request->connection, refusal ? MHD_HTTP_CONFLICT : MHD_HTTP_ACCEPTED,
                                refusal ? refusal : "requested; see loss in /v1/status");
 }

@@ -18,21 +18,6 @@
 #include "controlplane/admin/admin_request.h"
 #include "controlplane/loss.h"
 
-struct loss_request {
-    enum loss_step step;
-    uint64_t attempt;
-    uint64_t dump_seq;               /* of restore */
-    const char *processes;           /* of restore */
-    uint64_t from, configuration_id; /* of fetch */
-    const char *address;             /* of fetch; may be NULL */
-    uint8_t empty_nodes;             /* this and the rest are of restore */
-    bool has_target, is_forced;
-    struct loss_target target;
-};
-
-/* Starts a step on this node. Returns NULL, or the reason for a refusal. */
-const char *admin_loss_begin(const struct admin_setup *setup, const struct loss_request *request);
-
 enum MHD_Result admin_loss_step(struct admin *admin, struct admin_request *request);
 enum MHD_Result admin_loss_state(struct admin *admin, struct admin_request *request);
 enum MHD_Result admin_loss_omitted(struct admin *admin, struct admin_request *request);

@@ -95,7 +95,7 @@ void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_
                           struct alarms *alarms) {
     const struct membership *membership = setup->membership;
     struct wire_members members = membership_newest(setup->arbiter, facts);
-    char nodes[MEMBERSHIP_TEXT_BYTES], gateways[ADMIN_GATEWAYS_TEXT_BYTES];
+    char nodes[MEMBERSHIP_TEXT_BYTES];
     uint8_t unstarted = 0;
     for (uint32_t i = 0; membership && i < WIRE_NODES_MAX; i++)
         if (has_lasted(membership->unstarted_since_ms[i], UNSTARTED_ALARM_MS))
@@ -111,6 +111,4 @@ void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_
         ALARM_RAISE(alarms, zone_placement, membership_text(crowded, nodes));
     if (membership_is_fragile(setup->config, members.voters, members.quorum))
         ALARM_RAISE(alarms, no_restart_tolerated, membership_text(members.voters, nodes));
-    if (members.generation && admin_gateways_outdated(setup, gateways))
-        ALARM_RAISE(alarms, gateway_outdated, gateways);
 }

@@ -164,8 +164,7 @@ static bool changes_voters(const struct wire_members *now,
 }
 
 /* Repeats the replica's first checks, so that the guards see only valid changes of `members`. */
-static enum wire_members_verdict precheck(const struct admin_setup *setup,
-                                          const struct mailbox_facts *facts,
+static enum wire_members_verdict precheck(const struct mailbox_facts *facts,
                                           const struct wire_members_change *change) {
     const struct wire_members *now = &facts->members;
     struct wire_members result = {.generation = now->generation + 1,
@@ -178,10 +177,6 @@ static enum wire_members_verdict precheck(const struct admin_setup *setup,
         return WIRE_MEMBERS_CONFLICT;
     if (wire_members_joint(now))
         return WIRE_MEMBERS_BUSY;
-    if (!level_has(facts->level, FEATURE_MEMBERSHIP)) /* a new cluster is still raising its level */
-        return level_has(arbiter_genesis(setup->arbiter)->protocol_version, FEATURE_MEMBERSHIP)
-                   ? WIRE_MEMBERS_BUSY
-                   : WIRE_MEMBERS_LEVEL;
     return wire_members_valid(&result) &&
                    changes_voters(now, change) != (change->members != now->members)
                ? WIRE_MEMBERS_ACCEPTED
@@ -205,7 +200,7 @@ static void guard_voters(const struct admin_setup *setup, const struct wire_memb
     const struct arbiter_member *registrations = arbiter_members(setup->arbiter);
     uint8_t crowded = membership_crowded(registrations, change->voters, change->quorum);
     uint8_t count = wire_nodes_count(change->voters);
-    char nodes[MEMBERSHIP_TEXT_BYTES], gateways[ADMIN_GATEWAYS_TEXT_BYTES];
+    char nodes[MEMBERSHIP_TEXT_BYTES];
     const char *zone = crowded ? registrations[__builtin_ctz(crowded)].zone : "";
     if (crowded)
         REFUSE(refusal, "zones", crowded,
@@ -221,11 +216,6 @@ static void guard_voters(const struct admin_setup *setup, const struct wire_memb
                "permanently: use at least three voters and a quorum below their number, or use "
                "--force",
                count);
-    else if (admin_gateways_outdated(setup, gateways))
-        REFUSE(refusal, "old_gateway", 0,
-               "gateways of an older release would fail calls when the leader is not in their "
-               "node-urls (%s): upgrade them first, or use --force",
-               gateways);
 }
 
 static void guard_memory(const struct admin_setup *setup, uint8_t promoted,
@@ -289,7 +279,7 @@ enum MHD_Result admin_members_change(struct admin *admin, struct admin_request *
     if (!arbiter_etcd_client(admin->setup.arbiter))
         refuse_embedded(&refusal);
     else
-        explain(precheck(&admin->setup, &facts, &message.change), 0, &refusal);
+        explain(precheck(&facts, &message.change), 0, &refusal);
     if (!refusal.reason)
         guard_admission(&admin->setup, &facts.members, &message.change, &refusal);
     if (!refusal.reason && joint && !force)

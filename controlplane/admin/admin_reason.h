@@ -25,8 +25,8 @@ enum admin_reason {
     ADMIN_REFUSED /* any other reason */
 };
 
-/* Classifies a response. `status` is 0 if there was none. `name` is its `reason`; if that is NULL, as
- * from older nodes, the status and the message decide. */
+/* Classifies a response. `status` is 0 if there was none. `name` is its `reason`; if that is NULL,
+ * the status and the message decide. */
 enum admin_reason admin_reason_of(long status, const char *name, const char *message);
 
 const char *admin_reason_name(enum admin_reason reason);

@@ -27,9 +27,8 @@ struct admin {
     struct admin_request *waiting; /* for an epoch, or for the audit log */
     struct admin_request *uploads; /* who sends a file; one at a time */
     struct admin_reads *reads;
-    struct admin_archive *archive;       /* NULL before its first request */
-    struct admin_change *changes;        /* admin_members_change.h */
-    struct admin_acceptance *acceptance; /* admin_loss_legacy.h; NULL before its first request */
+    struct admin_archive *archive; /* NULL before its first request */
+    struct admin_change *changes;  /* admin_members_change.h */
     bool stopping, closing;
 };
 

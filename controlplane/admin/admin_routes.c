@@ -22,7 +22,6 @@
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_loss.h"
-#include "controlplane/admin/admin_loss_legacy.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
@@ -71,6 +70,12 @@ static enum MHD_Result dump(struct admin *admin, struct admin_request *request) 
                                    "no store is configured (store-url)");
     dump_turns_ask(admin->setup.dumps);
     return admin_reply_message(connection, MHD_HTTP_ACCEPTED, "asked; see dumps in /v1/status");
+}
+
+static enum MHD_Result accept_loss(struct admin *admin, struct admin_request *request) {
+    (void)admin;
+    return admin_reply_message(request->connection, MHD_HTTP_GONE,
+                               "this route was removed; run `maroonctl accept-loss --yes`");
 }
 
 /* ---- log ranges ---- */
@@ -467,7 +472,9 @@ static enum MHD_Result show_config(struct admin *admin, struct admin_request *re
 }
 
 static enum MHD_Result set_config(struct admin *admin, struct admin_request *request) {
-    return ask_state(admin, request, admin_app_config_set);
+    char *body;
+    unsigned code = admin_app_config_set(&admin->setup, admin_request_argument, request, &body);
+    return admin_reply(request->connection, code, "application/json", body);
 }
 
 /* ---- the table ---- */
@@ -486,10 +493,9 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, admin_snapshots_get},
     {ADMIN_GET, "/v1/key-file", IDENTITY_ROLE_DATA, admin_snapshots_key_file},
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
-    {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
-     get_stretch}, /* its name before; what peers ask for */
+    {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA, get_stretch}, /* 0.5.0 uses this name */
     {ADMIN_GET, "/v1/salvage", IDENTITY_ROLE_DATA, get_salvage},
-    {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, admin_loss_legacy_accept},
+    {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, accept_loss},
     {ADMIN_POST, "/v1/loss", IDENTITY_ROLE_OPERATE, admin_loss_step},
     {ADMIN_GET, "/v1/loss/state", IDENTITY_ROLE_DATA, admin_loss_state},
     {ADMIN_GET, "/v1/loss/omitted", IDENTITY_ROLE_DATA, admin_loss_omitted},

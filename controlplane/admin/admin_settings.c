@@ -139,11 +139,15 @@ bool admin_setting_refused(const struct admin_setup *setup, const char *name, ui
     struct wire_setting_fact fact = fact_of(status, place);
     const struct wire_setting_spec *spec = wire_setting_at(place);
     fact.most = wire_setting_most(spec->setting, status->level);
-    return wire_setting_refused(spec, &fact, value, ret_why) ||
-           (value > fact.value && spec->setting == WIRE_SETTING_idempotency_bytes &&
-            level_has(status->level, FEATURE_KEY_FILES) &&
-            admin_usage_disk_refuses(setup, value, ret_why)) ||
-           (value > fact.value && config->setting_fits &&
-            !config->setting_fits(config->setting_context, spec->setting, value, ret_why)) ||
-           admin_gateways_refuse(setup, spec->setting, value, ret_why, ret_soon);
+    if (wire_setting_refused(spec, &fact, value, ret_why) ||
+        (value > fact.value && spec->setting == WIRE_SETTING_idempotency_bytes &&
+         admin_usage_disk_refuses(setup, value, ret_why)) ||
+        (value > fact.value && config->setting_fits &&
+         !config->setting_fits(config->setting_context, spec->setting, value, ret_why)))
+        return true;
+    if (!ret_soon || spec->setting != WIRE_SETTING_results_kept)
+        return false;
+
+    *ret_soon = admin_gateways_exceed(setup, value, ret_why);
+    return *ret_soon;
 }

@@ -209,7 +209,6 @@ static void levels(json_t *root, const struct admin_setup *setup, uint32_t level
     set(root, "level", json_integer(level));
     set(root, "newestLevel", json_integer(wire_level_newest));
     set(root, "notUpgradable", waits ? admin_text(why) : json_null());
-    set(root, "olderGateways", admin_gateways_older_json(setup));
 }
 
 static json_t *calls_json(const struct mailbox_status *page) {
@@ -287,8 +286,6 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "damage", admin_damage_json(&facts));
     set(root, "newestDump", admin_damage_dump_json(setup));
     set(root, "loss", admin_loss_json(setup));
-    set(root, "lossAccepted",
-        json_boolean(setup->config->loss && setup->config->loss->is_accepted));
     set(root, "durableCalls", calls_json(page));
     set(root, "usage", admin_usage_json(setup));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);

@@ -566,9 +566,6 @@ struct change {
     char logged[2 * METHOD_BYTES]; /* "": a later portion, which is not logged again */
     char method[METHOD_BYTES + 1];
     bool resumes_all;
-    bool may_misread;             /* it is a repair, at a level that misreads some histories */
-    Maroon__V1__ListRequest list; /* the calls that are still to be checked for that */
-    struct admin_reads *reads;
     size_t request_bytes;
     uint64_t retry_after_seq;
     struct {
@@ -675,13 +672,6 @@ static const char *read_head(admin_argument argument, void *context,
     return NULL;
 }
 
-static bool misreads_histories(const struct admin_setup *setup) {
-    struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-    return level_has(facts.level, FEATURE_HISTORIES) &&
-           !level_has(facts.level, FEATURE_EXACT_HISTORIES);
-}
-
 static const char *read_change(admin_argument argument, void *context, struct change *change) {
     Maroon__V1__ChangeRequest request = MAROON__V1__CHANGE_REQUEST__INIT;
     Maroon__V1__Resolution resolution = MAROON__V1__RESOLUTION__INIT;
@@ -719,13 +709,6 @@ static const char *read_change(admin_argument argument, void *context, struct ch
                            request.change == MAROON__V1__CHANGE__CHANGE_RECONCILE) &&
                           !request.id && maroon__v1__list_request__get_packed_size(&list) == 0;
     snprintf(change->method, sizeof change->method, "%s", list.method);
-    /* The first batch of a repair checks the calls of all batches. */
-    change->may_misread = request.change == MAROON__V1__CHANGE__CHANGE_REPAIR && !request.step &&
-                          (request.id || !list.after) && misreads_histories(change->setup);
-    change->list = list;
-    change->list.method = change->method;
-    change->list.single = request.id != 0;
-    change->list.after = request.id ? request.id - 1 : 0;
     if (!argument(context, "after"))
         snprintf(change->logged, sizeof change->logged, "change=%s id=%.24s",
                  changes[request.change], request.id ? argument(context, "id") : "-");
@@ -749,26 +732,10 @@ static void give_order(struct change *change) {
     change->done(change->context, status, body);
 }
 
-/* Returns the id of a call whose values a repair would change, or NULL. */
-static const char *find_misread(const json_t *page) {
-    const json_t *line;
-    size_t index;
-    json_array_foreach(json_object_get(page, "tasks"), index, line) {
-        const char *verdict = json_string_value(json_object_get(line, "repair"));
-        if (verdict &&
-            strcmp(verdict, repair_text_of(MAROON__V1__REPAIR__REPAIR_MISREAD).name) == 0)
-            return json_string_value(json_object_get(line, "id"));
-    }
-    return NULL;
-}
-
-static void check_selection(struct change *change);
-
-/* Receives a page of the list of the selected calls. */
-static void selection_checked(void *context, unsigned status, char *body) {
+/* Receives the page that check_method has requested. */
+static void method_checked(void *context, unsigned status, char *body) {
     struct change *change = context;
     json_t *page = status == MHD_HTTP_OK && body ? json_loads(body, 0, NULL) : NULL;
-    const char *after = json_string_value(json_object_get(page, "after"));
     char why[ADMIN_ALARM_BYTES];
     if (!page) {
         change->done(change->context, status == MHD_HTTP_OK ? MHD_HTTP_SERVICE_UNAVAILABLE : status,
@@ -779,18 +746,13 @@ static void selection_checked(void *context, unsigned status, char *body) {
                  change->method);
         refuse(change->done, change->context, MHD_HTTP_NOT_FOUND, why);
     } else if (json_is_true(json_object_get(page, "ambiguous"))) {
-        snprintf(why, sizeof why,
-                 "below level 8, \"%s\" would also select other methods whose names start with it: "
-                 "change the calls by id, as `maroonctl task` does",
-                 change->method);
+        snprintf(
+            why, sizeof why,
+            "until the cluster has all its system tables, \"%s\" also selects the methods whose "
+            "names start with it: "
+            "change the calls by id, as `maroonctl task` does",
+            change->method);
         refuse(change->done, change->context, MHD_HTTP_CONFLICT, why);
-    } else if (find_misread(page)) {
-        snprintf(why, sizeof why, "cannot repair call %.24s: %s, or repair the other calls by id",
-                 find_misread(page), repair_text_of(MAROON__V1__REPAIR__REPAIR_MISREAD).note);
-        refuse(change->done, change->context, MHD_HTTP_CONFLICT, why);
-    } else if (after && decimal_read(after, &change->list.after) && change->list.after != 0) {
-        check_selection(change);
-        change = NULL; /* it belongs to the next page */
     } else {
         give_order(change);
     }
@@ -799,30 +761,14 @@ static void selection_checked(void *context, unsigned status, char *body) {
     free(change);
 }
 
-static void check_selection(struct change *change) {
+/* An empty page of the list shows whether the method exists. */
+static void check_method(struct change *change, struct admin_reads *reads) {
+    Maroon__V1__ListRequest list = MAROON__V1__LIST_REQUEST__INIT;
     uint8_t bytes[QUESTION_REQUEST_BYTES];
-    if (!change->may_misread)
-        change->list.after = UINT64_MAX - 1; /* an empty page is enough to check the method */
-    ask(change->reads, "List", bytes, maroon__v1__list_request__pack(&change->list, bytes),
-        &(struct asked){selection_checked, change, change->setup, list_json, NULL});
-}
-
-static const char *level_refused(const struct admin_setup *setup, const char *what, bool has_key) {
-    struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
-    if (strcmp(what, "reconcile") == 0 && !level_has(facts.level, FEATURE_INHERITED_DOUBT))
-        return "reconciling needs cluster level 9, and below it a restore holds no calls; see "
-               "`maroonctl upgrade --check`";
-    if (strcmp(what, "retry") == 0 && has_key && !level_has(facts.level, FEATURE_MARKED_CALLS))
-        return "retry with a key needs cluster level 10; see `maroonctl upgrade --check`";
-    if (strcmp(what, "release") == 0 && !level_has(facts.level, FEATURE_HELD_RETRIES))
-        return "releasing needs cluster level 11, and below it a restore holds no retries";
-    if (strcmp(what, "repair") == 0 && !level_has(facts.level, FEATURE_REPAIR))
-        return "repair needs cluster level 9; see `maroonctl upgrade --check`";
-    if (strcmp(what, "resolve") != 0 || level_has(facts.level, FEATURE_SYSTEM_TABLES))
-        return NULL;
-    return "resolve needs cluster level 8: once all nodes run this version, `maroonctl upgrade` "
-           "raises the level";
+    list.method = change->method;
+    list.after = UINT64_MAX - 1;
+    ask(reads, "List", bytes, maroon__v1__list_request__pack(&list, bytes),
+        &(struct asked){method_checked, change, change->setup, list_json, NULL});
 }
 
 void admin_tasks_change(const struct admin_setup *setup, struct admin_reads *reads,
@@ -833,14 +779,12 @@ void admin_tasks_change(const struct admin_setup *setup, struct admin_reads *rea
         done(context, MHD_HTTP_INTERNAL_SERVER_ERROR, NULL);
         return;
     }
-    *change = (struct change){.setup = setup, .done = done, .context = context, .reads = reads};
+    *change = (struct change){.setup = setup, .done = done, .context = context};
     const char *why = read_change(argument, context, change);
     if (!why)
         why = admin_orders_refused(setup, &status);
-    if (!why)
-        why = level_refused(setup, argument(context, "change"), argument(context, "key") != NULL);
-    if (!why && (change->method[0] || change->may_misread)) {
-        check_selection(change);
+    if (!why && change->method[0]) {
+        check_method(change, reads);
         return;
     }
     if (why)

@@ -23,8 +23,8 @@
  * A page whose `after` is not 0 is followed by another. S is waiting, undoing, paused or ended; without
  * it the filter selects calls that have not ended, and with &ended=1 all. M is a method
  * ("shop.v1.Shop/Checkout"), a service or a package. A change without any filter applies to all calls.
- * A change by method gets 404 if no application has M, and 409 if the cluster's level cannot tell M
- * from a longer name.
+ * A change by method gets 404 if no application has M, and 409 if the state still has the system tables
+ * of level 7, and cannot tell M from a longer name.
  *
  * The leader takes POSTs, as orders. The outcome appears under the nonce in /v1/applications
  * (admin_deploy.h), with the message {"count", "after"}.

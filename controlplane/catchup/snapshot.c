@@ -21,7 +21,6 @@
 #include "maroon/error.h"
 
 #define RECENT_MS 10000
-#define LATE_RECENT_MS 600000
 #define TAKE_STALL_MS 60000
 #define TAKE_LOOKS 60      /* at its progress, in the time for which it may stall */
 #define STALL_TIMEOUT_S 10 /* of a download */
@@ -57,8 +56,8 @@ struct snapshot {
     /* for peers */
     struct waiter *waiters;
     bool taking;
-    uint64_t ordered_ns, progress, progress_ns; /* of the one that is being taken */
-    struct snapshot_chain *recent;              /* NULL: none */
+    uint64_t progress, progress_ns; /* of the one that is being taken */
+    struct snapshot_chain *recent;  /* NULL: none */
     uint64_t seq;
     struct loop_timer take_timer, recent_timer;
 
@@ -194,7 +193,7 @@ void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, uint32_t wait
         return;
     }
     snapshot->taking = true;
-    snapshot->ordered_ns = snapshot->progress_ns = now_ns;
+    snapshot->progress_ns = now_ns;
     loop_timer_set(snapshot->setup.loop, &snapshot->take_timer,
                    snapshot->setup.stall_ms / TAKE_LOOKS, look_at_take, snapshot);
     snapshot->setup.send_down(snapshot->setup.context, &message);
@@ -271,7 +270,6 @@ static void forget_recent(void *context) {
 
 void snapshot_taken(struct snapshot *snapshot, const struct mailbox_up *message) {
     struct snapshot_chain *chain = NULL;
-    uint64_t took_ms = (loop_now_ns(snapshot->setup.loop) - snapshot->ordered_ns) / 1000000;
     snapshot->taking = false;
     loop_timer_clear(snapshot->setup.loop, &snapshot->take_timer);
     int error = message->error < 0 ? message->error : open_taken(snapshot, message, &chain);
@@ -283,9 +281,8 @@ void snapshot_taken(struct snapshot *snapshot, const struct mailbox_up *message)
     forget_recent(snapshot);
     snapshot->recent = chain;
     snapshot->seq = chain->is_indexed ? snapshot_chain_tip(chain)->head.seq : message->seq;
-    loop_timer_set(snapshot->setup.loop, &snapshot->recent_timer,
-                   took_ms > snapshot->setup.stall_ms / 2 ? LATE_RECENT_MS : RECENT_MS,
-                   forget_recent, snapshot);
+    loop_timer_set(snapshot->setup.loop, &snapshot->recent_timer, RECENT_MS, forget_recent,
+                   snapshot);
     mrn_log_info("snapshot_taken", "seq=%" PRIu64, snapshot->seq);
     answer_waiters(snapshot, 0);
 }
@@ -645,7 +642,7 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     char path[64];
     bool stretch = source == FETCH_STRETCH;
     snprintf(path, sizeof path, "/v1/%s=%" PRIu64,
-             stretch ? "stretch?after" : "snapshot?poll=1&newer_than",
+             stretch ? "log-range?after" : "snapshot?poll=1&newer_than",
              snapshot->bootstrap.needed_seq);
     snprintf(snapshot->fetch_path, sizeof snapshot->fetch_path, "%s/restore-%" PRIu64,
              snapshot->dir, snapshot->number++);

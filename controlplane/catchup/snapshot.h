@@ -6,7 +6,7 @@
  *   for us:      UP_NEED_SNAPSHOT --> one source after the other, until something newer is here
  *
  * Sources (files go into data_dir/tmp)
- *   stretch  GET /v1/stretch: the epochs since, out of a peer's journal, or, without journals, what
+ *   stretch  GET /v1/log-range: the epochs since, out of a peer's journal, or, without journals, what
  *            it has kept since it gave us its snapshot --> DOWN_LEARN
  *   store    the newest base --> DOWN_SNAPSHOT_RESTORE; the log after it --> DOWN_LEARN
  *   peer     GET /v1/snapshot --> DOWN_SNAPSHOT_RESTORE
@@ -64,8 +64,7 @@ void snapshot_destroy(struct snapshot *snapshot);
  * it returns. It reports NOT_FOUND if the state is not newer, TIMEOUT if the snapshot has stalled,
  * and AGAIN if it is still being written after `wait_ms` (0: no limit).
  *
- * A snapshot is recent for 10 s. If it took long, it is for ten minutes, because an older client has
- * given up by then, and comes back after trying the other nodes. */
+ * A snapshot is recent for 10 s. */
 void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, uint32_t wait_ms,
                    snapshot_ready ready, void *context);
 

@@ -2,14 +2,11 @@
 #   docker build -f worker.Dockerfile -t NAME .
 ARG BASE_IMAGE=node:26-slim
 
-# The base should have Node.js 26 or later and npm. A Debian image without them gets Debian's older packages.
+# The base must have Node.js 26 or later and npm.
 FROM ${BASE_IMAGE} AS node
-RUN command -v node || { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends \
-    nodejs ca-certificates && rm -rf /var/lib/apt/lists/*; }
 WORKDIR /app
 
 FROM node AS packages
-RUN command -v npm || { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends npm; }
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --no-audit --no-fund && mkdir -p node_modules
 

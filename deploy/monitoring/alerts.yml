@@ -421,13 +421,6 @@ groups:
         annotations:
           summary: Restarting any voter would stop the cluster permanently
           runbook: docs/reference/alarms.md#membership
-      - alert: MaroonGatewayOutdated
-        expr: maroon_alarm{alarm="gateway_outdated"} == 1
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: A gateway does not follow membership changes
-          runbook: docs/reference/alarms.md#membership
       - alert: MaroonRevocationsNotSaved
         expr: maroon_alarm{alarm="revocations_not_saved"} == 1
         for: 1m

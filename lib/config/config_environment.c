@@ -57,9 +57,6 @@ static bool is_known(const char *entry, size_t length) {
         config_key_environment(&config_keys[i], name);
         if (strlen(name) == length && strncmp(name, entry, length) == 0)
             return true;
-        if (config_key_environment_before(&config_keys[i], name) != NULL &&
-            strlen(name) == length && strncmp(name, entry, length) == 0)
-            return true;
     }
     /* The last two are of our scripts, and whoever uses these may have exported them.
      * MAROON_COMPILERS is read by wasm/, and MAROON_AES_LIBRARY by proto/. */
@@ -107,9 +104,6 @@ const char *config_environment_variable(const struct config_key *key, char *cons
     const char *used = config_key_environment(key, name);
     if (config_environment_value(environment, used) == NULL && key->environment != NULL)
         used = key->environment;
-    if (config_environment_value(environment, used) == NULL &&
-        config_key_environment_before(key, name) != NULL)
-        used = name;
     return used;
 }
 

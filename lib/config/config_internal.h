@@ -96,9 +96,6 @@ int config_key_find(const char *name, size_t length);
  * "MAROON_HEARTBEAT_INTERVAL_US". `text` has 64 bytes. */
 const char *config_key_flag(const struct config_key *key, char *text);
 const char *config_key_environment(const struct config_key *key, char *text);
-/* Its name before it was renamed, and the same in the environment; NULL: it had no other. */
-const char *config_key_before(const struct config_key *key);
-const char *config_key_environment_before(const struct config_key *key, char *text);
 
 /* Sets the field of `key` from text. Returns 0, or MRN_ERR_INVALID with the field untouched. */
 int config_value_set(struct config *config, const struct config_key *key, const char *text);

@@ -68,19 +68,6 @@ const uint32_t config_key_count = sizeof config_keys / sizeof config_keys[0];
 _Static_assert(sizeof config_keys / sizeof config_keys[0] <= CONFIG_KEYS_MAX,
                "struct config has a source for each row");
 
-/* Keys that had another name once, which goes on working. */
-static const struct {
-    const char *before, *field;
-} renamed[] = {{"slice_floor_us", "election_timeout_floor_us"},
-               {"slice_max_us", "election_timeout_max_us"}};
-
-const char *config_key_before(const struct config_key *key) {
-    for (size_t i = 0; i < sizeof renamed / sizeof renamed[0]; i++)
-        if (strcmp(renamed[i].field, key->field) == 0)
-            return renamed[i].before;
-    return NULL;
-}
-
 static char plain(char c) {
     return c == '-' ? '_' : c;
 }
@@ -95,9 +82,7 @@ static bool is_name(const char *name, size_t length, const char *field) {
 int config_key_find(const char *name, size_t length) {
     for (uint32_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
-        const char *before = key->field != NULL ? config_key_before(key) : NULL;
-        if (key->field != NULL && (is_name(name, length, key->field) ||
-                                   (before != NULL && is_name(name, length, before))))
+        if (key->field != NULL && is_name(name, length, key->field))
             return (int)i;
     }
     return -1;
@@ -130,6 +115,9 @@ const char *config_key_nearest(const char *name, const char *prefix, char *text)
         name += 7;
     for (size_t i = 0; i < sizeof wanted - 1 && name[i] != '\0'; i++)
         wanted[i] = (char)tolower((unsigned char)plain(name[i]));
+    if (strncmp(wanted, "slice_", 6) == 0) /* 0.5.0 accepted this prefix */
+        snprintf(wanted, sizeof wanted, "election_timeout_%s",
+                 strcmp(wanted, "slice_max_us") == 0 ? "max_us" : "floor_us");
     text[0] = '\0';
     for (uint32_t i = 0; i < config_key_count; i++) {
         const char *field = config_keys[i].field;
@@ -154,20 +142,11 @@ const char *config_key_flag(const struct config_key *key, char *text) {
     return text;
 }
 
-static const char *environment_of(const char *field, char *text) {
-    snprintf(text, 64, "MAROON_%s", field);
+const char *config_key_environment(const struct config_key *key, char *text) {
+    snprintf(text, 64, "MAROON_%s", key->field);
     for (char *c = text; *c != '\0'; c++)
         *c = (char)toupper((unsigned char)*c);
     return text;
-}
-
-const char *config_key_environment(const struct config_key *key, char *text) {
-    return environment_of(key->field, text);
-}
-
-const char *config_key_environment_before(const struct config_key *key, char *text) {
-    const char *before = config_key_before(key);
-    return before != NULL ? environment_of(before, text) : NULL;
 }
 
 enum config_source config_source_of(const struct config *config, const char *key) {

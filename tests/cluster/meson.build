@@ -106,7 +106,6 @@ foreach name, scenario : {
   'failover': ['consensus/failover.py', 180, ['--rounds', '3']],
   'journal_damage': ['storage/journal_damage.py', 400, []],
   'accept_loss': ['storage/accept_loss.py', 300, []],
-  'accept_loss_requests': ['storage/accept_loss_requests.py', 600, []],
   'accept_loss_single': ['storage/accept_loss_single.py', 300, []],
   'accept_loss_diverged': ['storage/accept_loss_single.py', 300, ['--diverged']],
   'accept_loss_kills': ['storage/accept_loss_kills.py', 1200, ['3']],

@@ -171,8 +171,7 @@ int ctl_bench(const struct ctl_options *options) {
     if (!has_nodes) {
         /* A configuration file may have both keys. The flag --admin then decides. */
         const enum config_source source = config_source_of(options->config, "node-urls");
-        const bool prefers_admin =
-            config_source_of(options->config, "admin") > source || is_given(options, "--to");
+        const bool prefers_admin = config_source_of(options->config, "admin") > source;
         buffer_add_text(&urls, "node-urls=");
         has_nodes = source != CONFIG_SOURCE_DEFAULT && !prefers_admin;
         if (has_nodes)

@@ -47,7 +47,7 @@ export async function bundleWorker(manifest) {
       packages: "external",
       platform: "node",
       format: "esm",
-      target: "node18", // A rebuilt worker must still start on a server that an earlier release set up.
+      target: "node26",
       ...commonJsNames("import.meta.url"),
       sourcemap: "inline",
       sourcesContent: false,

@@ -42,7 +42,7 @@ class Author:
 
     def command(self, *words):
         nodes = ", ".join(f"http://{self.cluster.admin(index)}/" for index in range(3))  # as people copy them
-        return [c.absolute(c.CTL), "app", *words, "--to", nodes]
+        return [c.absolute(c.CTL), "app", *words, "--admin", nodes]
 
     def run(self, *words, status=0):
         said = subprocess.run(self.command(*words), capture_output=True, text=True, timeout=120, check=False)

@@ -78,7 +78,7 @@ class Helped:
 
     def now(self):
         boot = self.cluster.status(self.index)["bootstrap"]
-        return int(boot["stretches"]), int(boot["fromPeers"])
+        return int(boot["logRanges"]), int(boot["fromPeers"])
 
     def check(self, disk):
         wait_until(lambda: self.now() != self.before, 60, "the transfer is counted")  # its epochs may execute first

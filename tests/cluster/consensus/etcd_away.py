@@ -1,9 +1,9 @@
 """etcd loses a member, goes away under load, and comes back; goes away and the leader is killed; maroonctl moves
 leadership.
 
-    etcd_away.py [--seconds 60] [--slice-floor-us 0] [--return-seconds 2] [--gap-ms 500] [--least-share 0.5]
+    etcd_away.py [--seconds 60] [--floor-us 0] [--return-seconds 2] [--gap-ms 500] [--least-share 0.5]
 
---seconds: how long etcd is away. --slice-floor-us: of the nodes; 0 is the product's default (cluster.CALM says why not here). The others
+--seconds: how long etcd is away. --floor-us: of the election timeout; 0 is the default (cluster.CALM says why not here). The others
 are limits for a machine of its own. --return-seconds: most until a transaction is answered after etcd's return, when the leader was
 killed meanwhile. --gap-ms: the longest time without an answer when etcd loses a member, or all, or the leader its key. --least-share:
 of the usual rate, without etcd. A lease is longer than any wait here, so nothing has waited for its end."""
@@ -19,7 +19,7 @@ from lib.process import wait_passes, wait_until
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--seconds", type=int, default=3)
-parser.add_argument("--slice-floor-us", type=int, default=c.CALM["slice-floor-us"])
+parser.add_argument("--floor-us", type=int, default=c.CALM["election-timeout-floor-us"])
 parser.add_argument("--return-seconds", type=float)
 parser.add_argument("--gap-ms", type=float)
 parser.add_argument("--least-share", type=float)
@@ -158,7 +158,7 @@ def check_leader_shown(cluster):
     for row in rows:
         distance, slice_us, delays[row[0]] = (ring[row[0]] - ring[leads]) % 3 or 3, int(row[-2]), int(row[-1])
         assert delays[row[0]] >= distance * slice_us - distance, shown
-        assert distance > 1 or delays[row[0]] <= c.CALM["slice-max-us"], shown  # the grace after pauses extends the timeout
+        assert distance > 1 or delays[row[0]] <= c.CALM["election-timeout-max-us"], shown  # the grace after pauses extends the timeout
     soonest = min((node for node in ring if node != leads), key=delays.get)
     assert f"next to try: node {soonest}, after {delays[soonest]} us" in shown, shown
 
@@ -177,7 +177,7 @@ def key_lost(cluster):
 
 
 def away(cluster):
-    cluster.start(nodes=3, gateways=1, node_keys={**c.CALM, "lease-ttl-s": LEASE_S, "slice-floor-us": arguments.slice_floor_us})
+    cluster.start(nodes=3, gateways=1, node_keys={**c.CALM, "lease-ttl-s": LEASE_S, "election-timeout-floor-us": arguments.floor_us})
     cluster.metric_total = lambda name: sum(cluster.metric(i, name) for i in range(3))
     check_epochs(cluster)
     one_member(cluster)

@@ -34,7 +34,7 @@ parser.add_argument("--tries", type=int, default=3)
 arguments = parser.parse_args()
 PORT = 2379
 ANSWERS = 1
-SLICE = {"slice-floor-us": 100000, "slice-max-us": 1000000}  # greater than most pauses
+SLICE = {"election-timeout-floor-us": 100000, "election-timeout-max-us": 1000000}  # greater than most pauses
 SPREAD_MS = 10  # of `rest` on shared cores, unless the take-overs without a delay show more
 
 

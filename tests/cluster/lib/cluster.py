@@ -45,7 +45,7 @@ HTTP_PORT = 5000
 # it grows where this happens often; the first pauses, and rare ones, cost a term on purpose: a floor that outlasts every pause
 # would make each take-over as long (target F1). Scenarios that ask whether something *else* costs a term take this cause away.
 # Nothing else depends on the floor. What pauses do is crash.py's and failover.py's, with the default.
-CALM = {"slice-floor-us": 500000, "slice-max-us": 1000000}
+CALM = {"election-timeout-floor-us": 500000, "election-timeout-max-us": 1000000}
 BANK = "bank.v1.Bank"
 ECHO = "echo.v1.Echo"
 

@@ -9,7 +9,7 @@ SHORT = ("n2", "g1")
 SHORT_PATHS = sorted({path for host in SHORT for other in LONG + SHORT if other != host for path in ((host, other), (other, host))})
 REQUESTS = 20
 # The leader sends the responses, and by default a pause of 10 ms deposes it. Release 0.1.0 knows only these names of the keys.
-STABLE_LEADER = {"slice-floor-us": 3000000, "slice-max-us": 6000000}
+STABLE_LEADER = {"election-timeout-floor-us": 3000000, "election-timeout-max-us": 6000000}
 
 
 def start(cluster, short_mtu, node=c.NODE, gateway=c.GATEWAY):

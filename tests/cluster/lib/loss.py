@@ -109,20 +109,6 @@ class Site:
         self.roll_back()
         return total
 
-    def request_acceptance(self, *indexes):
-        for index in indexes or self.all:
-            http.request(self.admins[index], "/v1/accept-loss", "POST").expect(202)
-
-    def accept_by_requests(self, *indexes):
-        """Does what the maroonctl of 0.3.0 does, which must have the same effect as `accept`."""
-        indexes = indexes or self.all
-        old_id = int(self.status(indexes[0])["clusterId"])
-        self.request_acceptance(*indexes)
-        for index in indexes:
-            wait_until(lambda: int(self.status(index)["clusterId"]) != old_id and self.status(index)["ready"], 120,
-                       f"node {index} serves the restored cluster", alive=[self.nodes[index]])
-            assert (self.dirs[index] / f"abandoned-{old_id:x}/journal").is_dir() and not self.status(index)["lossAccepted"]
-
     def accept(self, *flags, index=0):
         """Runs accept-loss, which must give the cluster a new id and keep the old data."""
         old_id = int(self.status(index)["clusterId"])

@@ -6,7 +6,7 @@ import re
 import shutil
 import sys
 
-from lib import apps, damage, loss, maroonctl, mock, scenario
+from lib import apps, damage, http, loss, maroonctl, mock, scenario
 from lib import cluster as c
 from lib.process import wait_until
 
@@ -45,7 +45,9 @@ def flipped_bit(site, shelf):
     site.start()
     site.wait_alarm("under repair")
 
-    site.accept_by_requests()
+    removed = http.request(site.admins[0], "/v1/accept-loss", "POST")
+    assert removed.status == 410 and "maroonctl accept-loss --yes" in removed.json()["message"], removed
+    site.accept()
     assert site.status()["durableCalls"]["paused"]
     sent, shelf.is_busy = len(shelf.keys["open"]), False
     site.gateway.start()

@@ -135,7 +135,7 @@ def wiped_under_load(cluster, store, arguments):
         seconds, size = plain_download(store)
         print(f"plain download of all chunks, {size / 1e6:.0f} MB: {seconds:.2f} s, {size / 1e6 / seconds:.0f} MB/s", flush=True)
     metrics = cluster.metrics(victim)
-    assert metrics["maroon_bootstraps_from_store_total"] + metrics["maroon_bootstrap_stretches_total"] >= 1
+    assert metrics["maroon_bootstraps_from_store_total"] + metrics["maroon_bootstrap_log_ranges_total"] >= 1
 
 
 def away_for_a_while(cluster, arguments):
@@ -153,7 +153,7 @@ def away_for_a_while(cluster, arguments):
         assert int(journal["cutSeq"]) <= int(journal["floorSeq"]) <= before, (journal, before)
     node.start()
     takes_part(cluster, victim)
-    wait_until(lambda: int(cluster.status(victim)["bootstrap"]["stretches"]), 60, "a stretch is learned", alive=[node])
+    wait_until(lambda: int(cluster.status(victim)["bootstrap"]["logRanges"]), 60, "a stretch is learned", alive=[node])
     load.popen.send_signal(2)
     load.wait()
     cluster.wait_equal(60)

@@ -41,7 +41,7 @@ class Store(Solo):
         super().__init__(cluster, port, gateway_flags=("--outside-file", outside, "--auth-file", auth,
                                                        "--http-certificate-file", certificate, "--http-key-file", key))
         self.gateway = cluster.others[-1]
-        self.ctl("app", "deploy", "orders", "--to", self.admin, "--yes")
+        self.ctl("app", "deploy", "orders", "--admin", self.admin, "--yes")
         self.wait_routes()
 
     def wait_ready(self):

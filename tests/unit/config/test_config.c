@@ -201,17 +201,15 @@ static int load_text(const char *text) {
     return load(CONFIG_NODE, line);
 }
 
-static void test_renamed_keys_keep_their_old_names(void **state) {
+static void test_a_removed_key_names_its_replacement(void **state) {
     (void)state;
     char *environment[] = {"MAROON_SLICE_FLOOR_US=30000", NULL};
-    assert_int_equal(load_with(CONFIG_NODE, "--slice-max-us 200000", environment), 0);
-    assert_int_equal(config.election_timeout_floor_us, 30000);
-    assert_int_equal(config.election_timeout_max_us, 200000);
-    assert_int_equal(load_text("slice-max-us = 300000\n"), 0);
-    assert_int_equal(config.election_timeout_max_us, 300000);
-    char *both[] = {"MAROON_SLICE_FLOOR_US=30000", "MAROON_ELECTION_TIMEOUT_FLOOR_US=40000", NULL};
-    assert_int_equal(load_with(CONFIG_NODE, "", both), 0);
-    assert_int_equal(config.election_timeout_floor_us, 40000);
+    assert_int_equal(load_with(CONFIG_NODE, "", environment), MRN_ERR_NOT_FOUND);
+    assert_non_null(strstr(error_text, "MAROON_ELECTION_TIMEOUT_FLOOR_US"));
+    assert_int_equal(load(CONFIG_NODE, "--slice-max-us 200000"), MRN_ERR_NOT_FOUND);
+    assert_non_null(strstr(error_text, "--election-timeout-max-us"));
+    assert_int_equal(load_text("slice-floor-us = 30000\n"), MRN_ERR_NOT_FOUND);
+    assert_non_null(strstr(error_text, "election-timeout-floor-us"));
 }
 
 static void assert_notes(const char *part) {
@@ -716,7 +714,7 @@ int main(void) {
         cmocka_unit_test(test_a_node_that_peers_cannot_fetch_from_warns),
         cmocka_unit_test(test_defaults_are_a_single_node),
         cmocka_unit_test(test_a_cluster_keeps_what_it_acknowledges_on_disk),
-        cmocka_unit_test(test_renamed_keys_keep_their_old_names),
+        cmocka_unit_test(test_a_removed_key_names_its_replacement),
         cmocka_unit_test(test_flag_over_environment_over_file),
         cmocka_unit_test(test_full_name_goes_over_the_short_one),
         cmocka_unit_test(test_short_names_of_the_gateway),

@@ -134,35 +134,17 @@ static void test_the_embedded_arbiter_refuses(void **state) {
            "\"reason\":\"embedded\"");
 }
 
-static void test_new_cluster_is_busy_until_level_8(void **state) {
-    (void)state;
-    start_node(CONTROL_ARBITER_ETCD);
-    facts.level = 7;
-    mailbox_facts_write(mailbox_status(mailbox), &facts);
-    expect(send_request("POST /v1/members", PROMOTION ",\"force\":true}"), " 409 ",
-           "\"reason\":\"busy\"");
-}
-
-static void test_an_old_gateway_needs_force(void **state) {
+static void test_a_request_gets_its_own_verdict(void **state) {
     (void)state;
     start_node(CONTROL_ARBITER_ETCD);
     list_members();
-    struct mailbox_gateway *gateway = &mailbox_status(mailbox)->gateways[5];
-    atomic_store(&gateway->address, UINT64_C(0x0a000007) << 16 | 30000);
-    atomic_store(&gateway->heard_ns, (clock_now_ms() + PATIENCE_MS) * 1000000);
-    expect(send_request("POST /v1/members", PROMOTION "}"), " 409 ", "\"reason\":\"old_gateway\"");
-    assert_non_null(strstr(response, "10.0.0.7:30000"));
-    expect(send_request("GET /v1/status", ""), " 200 ", "a gateway does not follow");
-
-    int fd = send_request("POST /v1/members", PROMOTION ",\"force\":true}");
+    int fd = send_request("POST /v1/members", PROMOTION "}");
     struct mailbox_down message = next_change();
     assert_int_equal(message.change.voters, 0x7);
     give_verdict(message.nonce + 1, WIRE_MEMBERS_BUSY, 0);
     give_verdict(message.nonce, WIRE_MEMBERS_ACCEPTED, 0);
     expect(fd, " 202 ", "{\"generation\":\"3\"}");
 
-    atomic_store(&gateway->follows_members, true);
-    assert_null(strstr(receive(send_request("GET /v1/status", "")), "a gateway does not follow"));
     fd = send_request("POST /v1/members", PROMOTION "}");
     give_verdict(next_change().nonce, WIRE_MEMBERS_LAGS, 0x4);
     expect(fd, "\"reason\":\"lags\"", "\"nodes\":[2]");
@@ -216,8 +198,7 @@ static void test_alarms_wait_for_their_timers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_the_embedded_arbiter_refuses, stop_node),
-        cmocka_unit_test_teardown(test_new_cluster_is_busy_until_level_8, stop_node),
-        cmocka_unit_test_teardown(test_an_old_gateway_needs_force, stop_node),
+        cmocka_unit_test_teardown(test_a_request_gets_its_own_verdict, stop_node),
         cmocka_unit_test_teardown(test_a_stopping_node_releases_a_request, stop_node),
         cmocka_unit_test_teardown(test_a_joint_membership, stop_node),
         cmocka_unit_test(test_alarms_wait_for_their_timers),

@@ -68,6 +68,7 @@ def test_mistakes_get_short_hints():
                         ("x" * 300, "unknown command"), ("status --jsno", "did you mean --json?"),
                         ("set x", "missing argument\nUsage: maroonctl set KEY VALUE"), ("status now", "too many arguments"),
                         ("task cancel", "name the calls"), ("completion csh", "unsupported shell"),
+                        ("app deploy --to 127.0.0.1:1", "with --admin"), ("status --to 1", "with --admin"),
                         ("dump prune --keep 1 --check", "dump prune does not take --check"),
                         ("task cancel --all --count 3", "task cancel does not take --count")):
         done = ctl(*words.split(), status=2)
@@ -75,7 +76,7 @@ def test_mistakes_get_short_hints():
 
 
 def test_flags_that_do_not_apply():
-    for flag in ("--keep 3", "--json", "--store-url dir:/tmp", "--log-level=debug", "--admin 127.0.0.1:1", "--to 127.0.0.1:1"):
+    for flag in ("--keep 3", "--json", "--store-url dir:/tmp", "--log-level=debug", "--admin 127.0.0.1:1"):
         done = ctl("app", "example", *flag.split())
         name = re.split("[ =]", flag)[0]
         assert done.stderr == f'maroonctl: warning: {name} does not apply to "app example" and is ignored\n', done

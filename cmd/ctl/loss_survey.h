@@ -1,5 +1,5 @@
 /* loss_survey: decides from the nodes' statuses whether a loss can be accepted, and which history the cluster
- * continues with (protocol.md §16). `maroonctl accept-loss` and the nodes use the same rules.
+ * continues with (protocol.md §16).
  *
  * Pure. Ownership: a survey borrows its addresses and statuses. */
 #ifndef MAROON_LOSS_SURVEY_H
@@ -8,10 +8,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "proto/wire.h"
-#include "proto/wire_members.h"
-
-#define LOSS_PROCESSES_BYTES (WIRE_NODES_MAX * 24)
+#include "controlplane/loss.h"
 
 struct loss_node {
     const char *address;
@@ -51,8 +48,7 @@ struct loss_node *loss_survey_best_log(struct loss_survey *survey);
 /* Writes the argument `processes` of the step `restore`. */
 void loss_survey_processes(const struct loss_survey *survey, char ret_list[LOSS_PROCESSES_BYTES]);
 
-/* Members of a status, which may be NULL. A missing number is 0. */
-uint64_t loss_status_number(const json_t *object, const char *name);
+/* Whether this member of `object`, which may be NULL, is `text`. */
 bool loss_status_has(const json_t *object, const char *name, const char *text);
 
 #endif

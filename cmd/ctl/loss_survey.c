@@ -1,18 +1,10 @@
-#include "controlplane/loss_survey.h"
+#include "ctl/loss_survey.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/decimal.h"
-
-uint64_t loss_status_number(const json_t *object, const char *name) {
-    const json_t *value = json_object_get(object, name);
-    uint64_t number;
-    if (json_is_integer(value))
-        return (uint64_t)json_integer_value(value);
-    return json_is_string(value) && decimal_read(json_string_value(value), &number) ? number : 0;
-}
+#include "ctl/ctl.h"
 
 bool loss_status_has(const json_t *object, const char *name, const char *text) {
     const char *value = json_string_value(json_object_get(object, name));
@@ -28,8 +20,8 @@ static const json_t *dump_of(const struct loss_node *node) {
 void loss_survey_add(struct loss_survey *survey, const char *address, const json_t *status) {
     const struct loss_node node = {.address = address,
                                    .status = status,
-                                   .index = loss_status_number(status, "node"),
-                                   .last_seq = loss_status_number(status, "acknowledgedSeq")};
+                                   .index = ctl_number(status, "node"),
+                                   .last_seq = ctl_number(status, "acknowledgedSeq")};
     for (uint32_t i = 0; i < survey->count; i++)
         if (survey->nodes[i].index == node.index)
             return;
@@ -37,8 +29,8 @@ void loss_survey_add(struct loss_survey *survey, const char *address, const json
         survey->nodes[survey->count++] = node;
     if (json_object_get(status, "empty") && node.index < WIRE_NODES_MAX)
         survey->empty_nodes |= wire_node_bit((uint32_t)node.index);
-    if (loss_status_number(dump_of(&node), "seq") > survey->dump_seq)
-        survey->dump_seq = loss_status_number(dump_of(&node), "seq");
+    if (ctl_number(dump_of(&node), "seq") > survey->dump_seq)
+        survey->dump_seq = ctl_number(dump_of(&node), "seq");
 }
 
 static bool any_dump_is(const struct loss_survey *survey, const char *state) {
@@ -50,10 +42,10 @@ static bool any_dump_is(const struct loss_survey *survey, const char *state) {
 
 void loss_node_note_step(struct loss_node *node, const json_t *status) {
     const json_t *loss = json_object_get(status, "loss");
-    node->last_term = loss_status_number(loss, "lastTerm");
-    node->last_seq = loss_status_number(loss, "lastSeq");
-    node->configuration = loss_status_number(loss, "configurationId");
-    node->process = loss_status_number(status, "processToken");
+    node->last_term = ctl_number(loss, "lastTerm");
+    node->last_seq = ctl_number(loss, "lastSeq");
+    node->configuration = ctl_number(loss, "configurationId");
+    node->process = ctl_number(status, "processToken");
 }
 
 bool loss_survey_is_stopped(const struct loss_survey *survey) {
@@ -68,23 +60,19 @@ bool loss_survey_is_early(const struct loss_survey *survey) {
 }
 
 const char *loss_survey_refusal(const struct loss_survey *survey) {
-    bool is_damaged = false, is_serving = false, has_old_node = false;
+    bool is_damaged = false, is_serving = false;
     for (uint32_t i = 0; i < survey->count; i++) {
         const json_t *status = survey->nodes[i].status;
         const bool has_damage = json_is_string(json_object_get(status, "damage"));
         is_damaged |= has_damage;
         is_serving |= !has_damage && loss_status_has(status, "role", "leader");
-        has_old_node |= !json_object_get(status, "loss");
     }
 
     if (!any_dump_is(survey, "diverged") && (!is_damaged || is_serving))
         return is_damaged ? "the cluster has a leader, from which damaged nodes repair themselves"
                           : "no node that responds waits for lost data. If a quorum of disks is "
                             "lost, run `maroonctl restore`";
-    if (has_old_node)
-        return "a node runs an older release, which would reuse the keys and ids of lost calls. "
-               "Restart it with this release";
-    if (survey->count < loss_status_number(survey->nodes[0].status, "quorum"))
+    if (survey->count < ctl_number(survey->nodes[0].status, "quorum"))
         return "fewer nodes respond than a quorum. Start the others; if their data is lost, then "
                "run `maroonctl restore`";
     return NULL;
@@ -108,8 +96,7 @@ struct loss_node *loss_survey_best_log(struct loss_survey *survey) {
 static struct loss_node *find_dump(struct loss_survey *survey, bool continues) {
     for (struct loss_node *node = survey->nodes; node < survey->nodes + survey->count; node++)
         if (survey->dump_seq &&
-            loss_status_number(json_object_get(node->status, "dumps"), "latestSeq") ==
-                survey->dump_seq &&
+            ctl_number(json_object_get(node->status, "dumps"), "latestSeq") == survey->dump_seq &&
             (!continues || (loss_status_has(dump_of(node), "state", "ahead") &&
                             node->last_seq == survey->best->last_seq)))
             return node;
