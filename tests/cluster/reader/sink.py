@@ -1,14 +1,14 @@
 """maroon-sink between real readers and a real PostgreSQL. Balances always sum to the total while sinks, readers, the leader and PostgreSQL
 are killed; deployments leave the tables as a fresh snapshot would; expired rows are kept; a lost cursor needs --resync.
 sink.py [--nodes 3] [--rounds N] [--upgrade]; three nodes need root.
---upgrade starts with the reader and sink of ec82abc2 instead."""
+--upgrade instead continues from what the node, readers and sink of ec82abc2 stored."""
 import argparse
 import itertools
 import shutil
 import threading
 
 from lib import cluster as c
-from lib import apps, http, local, released, scenario
+from lib import apps, http, local, samples, scenario
 from lib.postgres import PASSWORD, Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader, free_address
@@ -65,19 +65,20 @@ TEXT = "'); drop table till_item; --\t\\N\n\\.\n\"é😀\0"
 
 
 class Test:
-    def __init__(self, cluster, nodes, node=c.NODE):
+    def __init__(self, cluster, nodes, sample=None):
         self.cluster, self.postgres = cluster, Postgres(cluster)
         (cluster.workdir / "token").write_text("the-token-of-this-test-cluster\n")
+        self.token = () if sample else ("--admin-token-file", cluster.workdir / "token")
         if nodes == 1:
-            self.solo = Solo(cluster, local.free_port(), "--admin-token-file", cluster.workdir / "token", node=node)
+            self.solo = Solo(cluster, local.free_port(), *self.token, sample=sample)
             self.gateway = self.solo.address
         else:
             cluster.start(nodes, etcd=1, node_keys={**c.CALM, "durability": "disk", "admin-token-file": cluster.workdir / "token"})
             self.solo, self.gateway = None, cluster.gateway_addresses[0]
-        self.token = ("--admin-token-file", cluster.workdir / "token")
         self.flags = ("--identity-file", cluster.identities.issue("sink", "data")) if cluster.secure else self.token
         self.moves, self.checks = 0, itertools.count()
-        self.deploy(0)
+        if not sample:
+            self.deploy(0)
         self.readers = [Reader(cluster, self.solo, f"reader{index}") for index in range(2)]
         self.addresses = [reader.address for reader in self.readers]
         self.metrics = [free_address(), free_address()]
@@ -246,32 +247,20 @@ def wrong_names(test):
 
 def upgrade(cluster):
     """The new programs take over the old ones' files and tables, and repair the zeros without --resync."""
-    old = released.built("ec82abc2", "ec82abc2-sink", ["-Dtests=false"], ("maroon-node", "maroon-reader", "sink/maroon-sink"))
-    test = Test(cluster, 1, old / "maroon-node")
-    postgres, processes = test.postgres, [*(reader.process for reader in test.readers), test.sinks[0]]
-    current = [process.command[0] for process in processes]
-
-    def replace(programs):
-        for process in processes:
-            process.stop()
-        for process, program in zip(processes, programs):
-            process.command[0] = str(program)
-            process.start()
-    postgres.run("create publication downstream for all tables")
-    replace([old / "maroon-reader"] * 2 + [old / "maroon-sink"])
-    test.deploy(1)
-    test.call("Save", {"id": "1"}, "a")
-    test.catch_up()
-    assert postgres.rows("select always from till_thing") == [{"always": None}]
-    test.sinks[0].stop()
-    test.call("Save", {"id": "2"}, "b")
-    for reader in test.readers:
-        reader.wait_current()
-    replace(current)
+    test = Test(cluster, 1, samples.SAMPLES / "ec82abc2/sink.tar.xz")
+    postgres = test.postgres
+    postgres.run((cluster.workdir / "analytics.sql").read_text())
+    assert postgres.rows("select id, always from till_thing") == [{"id": 1, "always": None}]  # only the readers have row 2
+    test.sinks[0].start()
+    test.moves = 2
+    test.move()
     test.call("Save", {"id": "3"}, "c")
     test.compare_with_snapshot()
     assert postgres.rows("select always from till_thing") == [{"always": 0}] * 3
-    postgres.run("delete from till_event_expired")
+    wait_until(lambda: postgres.run("select 1 from till_event_expired where id = 2"), 300, "the new event has expired", 0.2)
+    assert postgres.run("select id from till_event_expired order by id; select sum(balance) from till_account") == f"0\n1\n2\n{TOTAL}"
+    assert not any(reader.metric("maroon_reader_snapshots_total") for reader in test.readers)
+    postgres.run("delete from till_event_expired")  # the sample publishes all tables, so this needs a replica identity
 
 
 def main():
