@@ -1,7 +1,11 @@
-# The last two releases.
-foreach commit : ['4dc02d02', '408f406c']
-  foreach language : ['c', 'ts', 'rust']
-    test('sources_' + commit + '_' + language, find_program('python3'), suite: ['sdk', 'long'], timeout: 1800, depends: protoc_gen_maroon,
-      args: [files('test_sources.py'), maroonctl_exe, commit, language], env: {'PYTHONDONTWRITEBYTECODE': '1'})
-  endforeach
+# The examples and SDK tests of the previous release.
+foreach language : ['c', 'ts', 'rust']
+  test('sources_' + language, find_program('python3'), suite: ['sdk', 'long'], timeout: 1800, depends: protoc_gen_maroon,
+    args: [files('test_sources.py'), maroonctl_exe, language], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+endforeach
+
+# Its tutorials, and its guides that have whole programs.
+foreach name : ['first_hour', 'first_workflow', 'typescript_tutorial', 'rust_tutorial', 'client_guide', 'live_changes', 'generated_clients']
+  test(name + '_released', python, args: files('../cluster/tutorials' / name + '.py'), suite: ['cluster', 'long'], timeout: 900,
+    env: cluster_environment + {'RELEASED_DOCS': '1'}, depends: product_programs)
 endforeach

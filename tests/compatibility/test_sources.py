@@ -1,6 +1,6 @@
-"""Builds the examples and SDK tests of a release with today's tools, and runs their tests unedited.
+"""Builds the examples and SDK tests of the previous release with today's tools, and runs their tests unedited.
 
-    test_sources.py MAROONCTL COMMIT LANGUAGE [PROJECT...]
+    test_sources.py MAROONCTL LANGUAGE [PROJECT...]
 
 The sources come from git history, and no old program is built. Every failure is a break, unless exceptions.txt lists it."""
 import os
@@ -25,7 +25,8 @@ RESULTS = {"c": (r"^ok +(\w+)", r"^FAILED +(\w+)"), "rust": (r"^test (\S+) \.\.\
 
 
 class Release:
-    def __init__(self, commit, language, work):
+    def __init__(self, language, work):
+        commit = released.RELEASE
         self.language, self.source, self.projects = language, work / "source", work / "projects"
         self.source.mkdir()
         if released.git("archive", "--output", work / "source.tar", commit, "examples", "tests/unit", "tests/cluster/lib").returncode != 0:
@@ -85,10 +86,10 @@ def judge(done, results, language):
     return passed, failed, done.stdout
 
 
-def read_exceptions(commit, language):
+def read_exceptions(language):
     """Returns pairs of a project and a test."""
-    entries = re.findall(r"^(\w+) +(\w+) +(\S+): (.+)\n +\S", (HERE / "exceptions.txt").read_text(), re.M)
-    return {(project, test) for *release, project, test in entries if release == [commit, language]}
+    entries = re.findall(r"^(\w+) +(\S+): (.+)\n +\S", (HERE / "exceptions.txt").read_text(), re.M)
+    return {(project, test) for listed, project, test in entries if listed == language}
 
 
 def cpu_s():
@@ -96,14 +97,14 @@ def cpu_s():
     return usage.ru_utime + usage.ru_stime
 
 
-def main(work, commit, language, *chosen):
-    release, problems = Release(commit, language, work), []
+def main(work, language, *chosen):
+    release, problems = Release(language, work), []
     if language == "ts":
         (work / "node_modules").symlink_to(typescript.download(CTL.parent, release.source / "tests/unit/typescript/npm"))
     if language == "rust" and subprocess.run(["sh", typescript.ROOT / "deploy/rust.sh", "--find"], check=False).returncode != 0:
         scenario.skip("there is no Rust toolchain; `make rust` installs one")
 
-    folders, exceptions = release.folders(), read_exceptions(commit, language)
+    folders, exceptions = release.folders(), read_exceptions(language)
     problems += [f"{name}: exceptions.txt lists this unknown project" for name, _ in exceptions if name not in folders]
     for name in chosen or folders:
         started_s = cpu_s()

@@ -15,7 +15,7 @@ import tarfile
 import time
 
 from . import cluster as c
-from . import http, maroonctl, wall_clock
+from . import apps, http, maroonctl, wall_clock
 from .process import wait_until
 
 SAMPLES = c.ROOT / "tests/released"
@@ -47,6 +47,11 @@ def unpack_cluster(cluster, archive):
         directory.rename(cluster.workdir / f"{directory.name.replace('etcd', 'e0')}.data")
 
 
+def share_code(cluster):
+    for index in range(3):
+        apps.share_code(cluster.workdir / f"n{index}.data")
+
+
 def start(cluster, archive, node_keys=None, lost=None, later_s=0):
     """Starts etcd and three nodes on a sample's directories. Below level 11, they become ready only after upgrade().
     The node `lost` starts with an empty directory. The wall clocks of nodes and gateways are `later_s` ahead of this machine's."""
@@ -56,6 +61,7 @@ def start(cluster, archive, node_keys=None, lost=None, later_s=0):
     if later_s:
         wall_clock.shift_clocks(cluster)
         wall_clock.set_clocks(cluster, later_s)
+    share_code(cluster)
     cluster.start_nodes(etcd=1, node_keys={**KEYS, **(node_keys or {})})
 
 
@@ -72,6 +78,7 @@ def restore(cluster, *flags):
     def run():
         maroonctl.run("restore", *flags, "--cluster", "main", "--segment-bytes", "1M", "--etcd-endpoints", cluster.etcd.endpoints,
                       *(cluster.workdir / f"n{index}.data" for index in range(3)))
+        share_code(cluster)
     cluster.start_nodes(etcd=1, node_keys=KEYS, before_nodes=run)
 
 
@@ -85,47 +92,47 @@ def settle(nodes, admins):
         target = targets.setdefault(leader["term"], max(int(leader["lastSeq"]), int(leader["executingSeq"])))
         if not (leader["level"] and leader["clock"] and all(
                 (status["term"], status["level"]) == (leader["term"], leader["level"]) and int(status["execSeq"]) >= target
-                and (leader["clock"]["jumpWaits"] or not status["notUpgradable"]) for status in statuses)):
+                and not status["notUpgradable"] for status in statuses)):
             raise ValueError([[status[name] for name in ("role", "term", "level", "execSeq", "notUpgradable")] for status in statuses])
         return index, leader
     return wait_until(settled, PATIENCE_S, "the nodes have executed the leader's log", alive=nodes)
 
 
 def upgrade_nodes(nodes, admins, kills=True):
-    """Raises the level to the newest, and waits until the nodes are ready. `nodes` are processes, and `admins` their addresses.
+    """Raises the level to the newest, confirms a jump of time that waits, and waits until the nodes are ready. `nodes` are processes, and
+    `admins` their addresses. Returns the output of `maroonctl upgrade`.
 
     With `kills`, each step is requested alone, and the leader or a follower, in turn, is killed while it runs. A step that is lost
     with its node is requested again. `maroonctl upgrade` would take the next step before the test could see the last one."""
     seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
     choices = random.Random(seed)
     kills_leader = choices.random() < 0.5
-    while True:
+    while kills:
         leader, status = settle(nodes, admins)
-        if status["clock"]["jumpWaits"]:
-            maroonctl.run("clock", "confirm", "--yes", admin=admins)
-            wait_until(lambda: not settle(nodes, admins)[1]["clock"]["jumpWaits"], PATIENCE_S, "logical time has jumped")
-        elif status["level"] == c.LEVEL:
+        if status["level"] == c.LEVEL:
             break
-        elif not kills:
-            done = maroonctl.run("upgrade", admin=admins, status=None)
-            assert done.returncode == 0 or "clock confirm" in done.stderr, done
-        else:
-            http.request(admins[leader], "/v1/upgrade", "POST").expect(200, 202)
-            victim = leader if kills_leader else choices.choice([index for index in range(len(nodes)) if index != leader] or [leader])
-            delay = 0.0005 * 200 ** choices.random()  # before the fence in etcd, during the step's epoch, or during what follows it
-            time.sleep(delay)
-            nodes[victim].kill()
-            print(f"SEED={seed}: killed {nodes[victim].name} ({'leader' if victim == leader else 'follower'}) "
-                  f"{delay * 1000:.1f} ms into the step from level {status['level']}", flush=True)
-            nodes[victim].start()
-            kills_leader = not kills_leader
-    assert f"at level {c.LEVEL}" in maroonctl.run("upgrade", admin=admins).stdout
+        http.request(admins[leader], "/v1/upgrade", "POST").expect(200, 202)
+        victim = leader if kills_leader else choices.choice([index for index in range(len(nodes)) if index != leader] or [leader])
+        delay = 0.0005 * 200 ** choices.random()  # before the fence in etcd, during the step's epoch, or during what follows it
+        time.sleep(delay)
+        nodes[victim].kill()
+        print(f"SEED={seed}: killed {nodes[victim].name} ({'leader' if victim == leader else 'follower'}) "
+              f"{delay * 1000:.1f} ms into the step from level {status['level']}", flush=True)
+        nodes[victim].start()
+        kills_leader = not kills_leader
+
+    settle(nodes, admins)
+    output = maroonctl.output("upgrade", admin=admins)
+    assert f"at level {c.LEVEL}" in output, output
+    if settle(nodes, admins)[1]["clock"]["jumpWaits"]:
+        maroonctl.run("clock", "confirm", "--yes", admin=admins)
     for node, admin in zip(nodes, admins):
         c.wait_executed(node, admin, admins, PATIENCE_S)
+    return output
 
 
 def upgrade(cluster, kills=True):
-    upgrade_nodes(cluster.nodes, cluster.admin_addresses(), kills)
+    return upgrade_nodes(cluster.nodes, cluster.admin_addresses(), kills)
 
 
 def check(address, expected):

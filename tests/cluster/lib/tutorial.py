@@ -7,7 +7,9 @@ A fenced block is interpreted by its language and by the line that introduces it
     Append ... `DIR/FILE`:                the block is appended to the file
     Change ... `DIR/FILE`:                the block is a diff of one hunk, without line numbers
     Add or replace ... `DIR/FILE`:        the block's messages and services are merged into the .proto file
-Other blocks are ignored. In expected output, a line `...` matches any number of lines."""
+Other blocks are ignored. In expected output, a line `...` matches any number of lines.
+
+With RELEASED_DOCS=1 in the environment, the pages are those of the previous release, from git history."""
 import collections
 import os
 import pathlib
@@ -16,7 +18,7 @@ import subprocess
 import tempfile
 import time
 
-from . import cluster, network, scenario
+from . import cluster, network, released, scenario
 
 PAGES = pathlib.Path(__file__).resolve().parents[3] / "docs/tutorial"
 # Durations, line numbers of generated files, hashes, compiler-dependent sizes, timestamps, epochs,
@@ -33,9 +35,18 @@ OWN_SHELL = ("sh", "-c", "cd; exec sh")
 END = "-- end of a command --"
 
 
+def page_text(page):
+    if os.environ.get("RELEASED_DOCS") != "1":
+        return (PAGES / page).read_text()
+    if released.git("cat-file", "-e", released.RELEASE).returncode != 0:
+        scenario.skip(f"git does not know commit {released.RELEASE} here (a clone without its history?)")
+    return released.git("show", f"{released.RELEASE}:{os.path.normpath(f'docs/tutorial/{page}')}", stdout=subprocess.PIPE, text=True,
+                        check=True).stdout
+
+
 def blocks(page):
     """Yields (introducing line, language, text) for each fenced block."""
-    parts = re.split(r"^```", (PAGES / page).read_text(), flags=re.M)
+    parts = re.split(r"^```", page_text(page), flags=re.M)
     for before, block in zip(parts[::2], parts[1::2]):
         language, text = block.split("\n", 1)
         yield before.strip().split("\n")[-1], language, text

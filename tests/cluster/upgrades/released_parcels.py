@@ -158,11 +158,8 @@ def from_directories(cluster, rebuilt):
 def a_year_later(cluster, _):
     cluster.start_network()
     samples.start(cluster, SAMPLE / "cluster.tar.xz", later_s=samples.YEAR_S)
-    assert samples.settle(cluster.nodes, cluster.admin_addresses())[1]["clock"]["jumpWaits"]
-    refused = cluster.try_ctl("upgrade")
-    assert refused.returncode != 0 and "clock confirm" in refused.stderr, refused
-    assert samples.settle(cluster.nodes, cluster.admin_addresses())[1]["level"] == 9
-    samples.upgrade(cluster, kills=False)
+    output = samples.upgrade(cluster, kills=False)
+    assert "clock confirm" in output, output
     depot = Depot(cluster, SAMPLE / "worker.mjs")
     depot.check_stored()
     depot.finish_calls()

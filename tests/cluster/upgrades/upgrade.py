@@ -1,12 +1,11 @@
-"""A cluster of a released build becomes one of this build while it works: node after node, gateway after gateway. No request fails,
-nothing is lost, all states are equal. One node goes back to the released build with the same directory, and forward again. Then the
-cluster's level is raised, still under load, and a node joins with an empty disk. A release that has durable calls also runs a deployed
-application, whose calls wait throughout. One that has identities and child calls is secured, and also runs a load of such calls.
+"""A secured cluster of the previous release becomes one of this build while it works: node after node, gateway after gateway. No request
+fails, nothing is lost, all states are equal. One node goes back to the released build with the same directory, and forward again. Then
+the cluster's level is raised, still under load, and a node joins with an empty disk. Throughout, durable calls wait, and a load of others
+starts child calls and makes payments.
 
-    upgrade.py [--release COMMIT] [--durability disk|memory]"""
+    upgrade.py [--durability disk|memory]"""
 import argparse
 import shutil
-import subprocess
 
 from lib import cluster as c
 from lib import http, lockers, released, scenario
@@ -14,10 +13,8 @@ from lib.payroll import Payroll
 from lib.process import wait_passes, wait_until
 
 parser = argparse.ArgumentParser()
-parser.add_argument("--release", default="0744753")
 parser.add_argument("--durability", default="disk")
 arguments = parser.parse_args()
-OLD_LEVEL = released.LEVELS[arguments.release]
 
 
 def check(cluster):
@@ -52,9 +49,8 @@ def replace_gateway(cluster, index):
 
 def raise_level(cluster):
     wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the nodes know each other's programs")
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    said = subprocess.run([c.absolute(c.CTL), "upgrade", "--admin", nodes], capture_output=True, text=True, timeout=300, check=False)
-    assert said.returncode == 0 and f"the cluster is now at level {c.LEVEL}" in said.stdout, said
+    said = cluster.ctl("upgrade")
+    assert f"the cluster is now at level {c.LEVEL}" in said, said
     wait_until(lambda: all(cluster.status(index)["level"] == c.LEVEL for index in range(3)), 60, "every node has executed the step")
 
 
@@ -85,47 +81,40 @@ class Calls:
 
     def __init__(self, cluster, billing, payroll):
         self.cluster, self.billing, self.payroll = cluster, billing, payroll
-        self.waiting = list(range(1, self.COUNT + 1)) if arguments.release != "0744753" else []
-        if not self.waiting:
-            return
-        wait_until(lambda: cluster.status(cluster.leader())["level"] == OLD_LEVEL, 60, "the release's level")
+        self.waiting = list(range(1, self.COUNT + 1))
+        wait_until(lambda: cluster.status(cluster.leader())["level"] == released.LEVEL, 60, "the release's level")
         cluster.ctl("app", "deploy", lockers.SAMPLE / "lockers.wasm", "--yes")
         for number in self.waiting:
             assert lockers.call(cluster, "Add", {"id": number, "code": str(number), "balance": 11 * number}).status == 200
             assert lockers.hold(cluster, number, prefer="respond-async").status == 202
         assert lockers.bill(cluster, 1, prefer="respond-async").status == 202
         wait_until(lambda: billing.keys, 60, "the released gateway has sent the external call")
-        if payroll:
-            payroll.start()
+        payroll.start()
 
     def finish_two(self):
         for number in self.waiting[:2]:
             lockers.finish_hold(self.cluster, number)
         del self.waiting[:2]
-        if self.payroll:
-            self.payroll.next_stage()
+        self.payroll.next_stage()
 
     def finish_all(self):
         while self.waiting:
             self.finish_two()
-        if self.payroll:
-            self.payroll.finish()
-        if self.billing.keys:
-            self.billing.open.set()
-            assert lockers.bill(self.cluster, 1).json() == {"id": "1", "proof": lockers.PROOF}
-            assert len(self.billing.keys) == 1, self.billing.keys
+        self.payroll.finish()
+        self.billing.open.set()
+        assert lockers.bill(self.cluster, 1).json() == {"id": "1", "proof": lockers.PROOF}
+        assert len(self.billing.keys) == 1, self.billing.keys
 
 
 def upgrade(cluster, old_node, old_gateway):
     cluster.node_programs = {index: old_node for index in range(3)}
     cluster.gateway_program = old_gateway
-    cluster.secure = OLD_LEVEL >= 8
     cluster.start_network()
-    payroll = Payroll(cluster) if OLD_LEVEL >= 8 else None
+    payroll = Payroll(cluster)
     billing = lockers.Billing(cluster)
-    drain = {"drain-s": 1} if OLD_LEVEL >= 9 else {}  # billing responds only at the end, and a stopping gateway would wait for it
+    # Billing responds only at the end, and a stopping gateway would wait for it.
     cluster.start_rest(nodes=3, gateways=2, etcd=1, node_keys={"durability": arguments.durability},
-                       gateway_keys={"outside-file": billing.file, **drain} if arguments.release != "0744753" else {})
+                       gateway_keys={"outside-file": billing.file, "drain-s": 1})
     calls = Calls(cluster, billing, payroll)
     loads = Loads(cluster)
     loads.begin(0)
@@ -156,5 +145,5 @@ def upgrade(cluster, old_node, old_gateway):
 
 
 if __name__ == "__main__":
-    programs = released.programs(arguments.release)
-    scenario.main(lambda cluster: upgrade(cluster, *programs), programs=(c.NODE, c.GATEWAY, c.CTL, c.LOAD))
+    programs = released.programs()
+    scenario.main(lambda cluster: upgrade(cluster, *programs), programs=(c.NODE, c.GATEWAY, c.CTL, c.LOAD), secure=True)
