@@ -1,9 +1,10 @@
-# Durable calls: tables and methods of the application `maroon` are one schema, in two files.
+# Durable calls: tables and methods of the application `maroon` are one schema, in two files. Its layout is
+# stored in every data directory, so it stays in ABI 1 and semantics 1.
 task_proto = custom_target('task_proto', input: ['../../proto/tasks.proto', 'tasks/tables.proto'], output: 'maroon.proto', capture: true,
   command: [files('tasks/schema.sh'), '@INPUT@'])
 task_schema = custom_target('task_schema', input: task_proto, output: ['maroon.h', 'maroon_main.c'],
   depend_files: '../../include/maroon/options.proto',
-  command: [find_program('protoc'), '--plugin=' + protoc_gen_maroon.full_path(), '--maroon_out=@OUTDIR@', '-I@OUTDIR@',
+  command: [find_program('protoc'), '--plugin=' + protoc_gen_maroon.full_path(), '--maroon_out=lang=c-legacy-1:@OUTDIR@', '-I@OUTDIR@',
     '-I' + meson.project_source_root() / 'include', '@INPUT@'], depends: protoc_gen_maroon)
 task_schema_lib = static_library('task_schema', task_schema, c_args: ['-w', '-Dmrn_module=runtime_task_module'], include_directories: root_inc)
 # The same schema as levels 5 to 7 have it, as a descriptor set.

@@ -60,7 +60,8 @@ static uint8_t *pack_set(const struct plugin_report *report, uint32_t abi, size_
 static const struct language {
     const char *parameter; /* --maroon_opt= */
     bool has_abi_1;
-    bool is_client; /* It writes a client, for an application in any language */
+    uint32_t legacy_abi; /* If not 0, it writes this ABI, with semantics 1 */
+    bool is_client;      /* It writes a client, for an application in any language */
     void (*write)(struct plugin_output *output);
 } LANGUAGES[] = {
     {"lang=c", .has_abi_1 = true, .write = plugin_write_c},
@@ -68,6 +69,9 @@ static const struct language {
     {"lang=rust", .write = plugin_write_rust},
     {"lang=rust-client", .is_client = true, .write = plugin_write_rust_client},
     {"lang=ts", .write = plugin_write_typescript},
+    /* Private: for the nodes' own application, whose layout is stored, and for tests of stored modules. */
+    {"lang=c-legacy-1", .legacy_abi = 1, .write = plugin_write_c},
+    {"lang=c-legacy-2", .legacy_abi = 2, .write = plugin_write_c},
 };
 
 /* Cuts ",prefix=NAME" off the parameter, and returns NAME or NULL. maroonctl has checked it. */
@@ -330,7 +334,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     plugin_translate_schedules(&report, report.files[report.file_count - 1]);
     plugin_mark_actions(&report, language->is_client || language->write == plugin_write_typescript);
     size_t set_bytes;
-    uint32_t abi = choose_abi(&report, language);
+    uint32_t abi = language->legacy_abi != 0 ? language->legacy_abi : choose_abi(&report, language);
     plugin_expand_config(&report);
     plugin_expand_tables(&report, abi);
     uint8_t *set;

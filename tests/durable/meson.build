@@ -1,5 +1,5 @@
 plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
+  depend_files: '../../include/maroon/options.proto', command: legacy_2_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
 durable_model = [executable('driver', 'driver.c', dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
 # With the planted bugs of offers, queues, cleanups, repair, traces and partitions. `make sim-mutants` builds it.
 executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, destinations_sources, cleanup_sources, repair_sources,

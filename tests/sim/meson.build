@@ -5,18 +5,18 @@ stretch_sources = files('../../controlplane/dump/dump_bytes.c', '../../controlpl
   '../../dataplane/stages/trail_record.c')
 # Durable methods, whose waits are structs: sim_calls_app.c.
 calls = custom_target('calls_maroon', input: 'calls.proto', output: ['calls.h', 'calls_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 # Their next version: the same, with indexes.
 calls_next_proto = custom_target('calls_next_proto', input: 'calls.proto', output: 'calls_next.proto', capture: true,
   command: ['sed', 's/key: "id"/& index {name: "by_value" fields: ["value"]}/; s/key: "what"/& index {name: "by_time" fields: ["time_us"]}/', '@INPUT@'])
 calls_next = custom_target('calls_next_maroon', input: calls_next_proto, output: ['calls_next.h', 'calls_next_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+  depend_files: '../../include/maroon/options.proto', command: legacy_1_out + ['-I@OUTDIR@', '@INPUT@'])
 calls_next_lib = static_library('sim_calls_next', calls_next, c_args: '-Dmrn_module=sim_calls_next_module', include_directories: root_inc)
 calls_lib = static_library('sim_calls', 'sim_calls_app.c', calls, c_args: '-Dmrn_module=sim_calls_module', include_directories: root_inc,
   link_with: calls_next_lib)
 # Rows that expire: sim_expiry.h.
 leases = custom_target('leases_maroon', input: 'leases.proto', output: ['leases.h', 'leases_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../include/maroon/options.proto', command: legacy_2_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases, c_args: '-Dmrn_module=sim_leases_module', include_directories: root_inc)]
 sim_sources += files('sim_expiry.c')
 # Membership changes: sim_members.h.

@@ -4,7 +4,7 @@ foreach version : [['1', ''], ['2', 's/max_bytes) = 11/max_bytes) = 29/']]
   name = 'board_' + version[0]
   board_proto = custom_target(name + '_proto', input: 'board.proto', output: name + '.proto', capture: true, command: ['sed', version[1] + ';', '@INPUT@'])
   board = custom_target(name + '_maroon', input: board_proto, output: [name + '.h', name + '_main.c'], depends: protoc_gen_maroon,
-    depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+    depend_files: '../../../include/maroon/options.proto', command: legacy_2_out + ['-I@OUTDIR@', '@INPUT@'])
   board_libs += static_library(name, 'app.c', board, include_directories: root_inc,
     c_args: ['-DBOARD_VERSION=' + version[0], '-Dmrn_module=board_module_' + version[0], '-Dboard_wake=board_wake_' + version[0],
       '-Dboard_write=board_write_' + version[0], '-Dboard_read=board_read_' + version[0]])

@@ -1,7 +1,10 @@
 protoc = find_program('protoc')
 maroon_out = [protoc, '--plugin=' + protoc_gen_maroon.full_path(), '--maroon_out=@OUTDIR@', '-I' + meson.project_source_root() / 'include']
+# The same for tests of stored modules: semantics 1, with ABI 1 or 2.
+legacy_1_out = maroon_out + '--maroon_opt=lang=c-legacy-1'
+legacy_2_out = maroon_out + '--maroon_opt=lang=c-legacy-2'
 kinds = custom_target('kinds_maroon', input: 'kinds.proto', output: ['kinds.h', 'kinds_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test('schema', executable('test_schema', 'test_schema.c', 'kinds_methods.c', kinds, dependencies: [schema_dep, cmocka_dep]), suite: 'unit')
 test('schema_clock', executable('test_clock', 'test_clock.c', dependencies: [schema_dep, cmocka_dep]), suite: 'unit')
 test('schema_protos', find_program('python3'), args: [files('test_protos.py'), protoc_gen_maroon, meson.project_source_root() / 'include'],

@@ -1,12 +1,12 @@
 test('wasm_reader', executable('test_wasm_reader', 'test_reader.c', dependencies: [wasm_dep, cmocka_dep]), suite: 'unit')
 
 tricks = custom_target('tricks_maroon', input: 'tricks.proto', output: ['tricks.h', 'tricks_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 tricks_wasm = custom_target('tricks_wasm', input: ['tricks.c', tricks[1]], output: 'tricks.wasm',
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()},
   command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 waits = custom_target('waits_maroon', input: 'waits.proto', output: ['waits.h', 'waits_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 waits_wasm = custom_target('waits_wasm', input: ['waits.c', waits[1]], output: 'waits.wasm',
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()},
   command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
