@@ -37,7 +37,7 @@ def copy(source: str, directory: pathlib.Path) -> pathlib.Path:
 def build(source: str, directory: pathlib.Path, ending: str = ".so") -> pathlib.Path:
     """`source`: a folder below the project's. Returns the file in `directory` that nodes load."""
     place = copy(source, directory)
-    if ending == ".so" and "maroon.semantics" in (place / f"{place.name}.proto").read_text():
+    if ending == ".so":
         drop_semantics(place)  # only the key `applications` loads shared objects
     places = {"APP_CFLAGS": f"-isystem '{bench.ROOT}/include'",
               "APP_PROTOC": f"-I'{bench.ROOT}/include' --plugin='{bench.BUILD}/protoc-gen-maroon'",

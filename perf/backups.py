@@ -21,7 +21,7 @@ from lib.solo import Solo  # noqa: E402
 CALLS_PER_DAY = 100 * 86400
 INTERVAL_S = 5
 ROWS_PER_CALL, ROW_BYTES = 500, 416
-PROTO = """option (maroon.semantics) = 2;
+PROTO = """
 message Work { uint64 id = 1; uint64 amount = 2; string note = 3; }
 message Row { option (maroon.table) = {key: "id"}; uint64 id = 1; uint64 balance = 2; string note = 3 [(maroon.max_bytes) = 399]; }
 service Shop { rpc Add(Work) returns (Work); rpc Pay(Work) returns (Work); }

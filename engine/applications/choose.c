@@ -178,8 +178,10 @@ bool applications_choose_served(const char *words, char ret_error[APPLICATIONS_E
     for (uint32_t i = 0; i < chosen_count; i++)
         if (chosen[i]->schema && chosen[i]->schema->abi > 1) {
             snprintf(ret_error, APPLICATIONS_ERROR_BYTES,
-                     "applications: %.64s uses ABI 2, which this key does not support; remove it "
-                     "from the key and deploy its module with `maroonctl app deploy`",
+                     "applications: %.64s was built for deployment, and this key loads only legacy "
+                     "builds; if the cluster was created with it, put the earlier file back or "
+                     "build it with release 0.5.0, and otherwise remove it from the key and run "
+                     "`maroonctl app deploy`",
                      chosen[i]->name);
             return false;
         }

@@ -82,7 +82,7 @@ __attribute__((format(printf, 2, 3))) static inline void mrn_log(enum mrn_log_le
     mrn_call_log(level, text, length_bytes < sizeof text ? length_bytes : MRN_LOG_MAX_BYTES + 1);
 }
 
-/* ---- the caller: these functions need ABI 2, and their strings are valid until the call ends ---- */
+/* ---- the caller: the strings of these functions are valid until the call ends ---- */
 
 /* Internal: returns the encoded caller, followed by zeros that end its lists. */
 static inline const char *mrn_caller_encoded(void) {
@@ -143,7 +143,7 @@ static inline uint64_t mrn_task_id(struct mrn_task *task) {
     return mrn_call_id();
 }
 
-/* For generated code, with (maroon.semantics) = 2. A task is one byte of these flags, but sources may pass NULL. */
+/* For generated code. A task is one byte of these flags, but sources may pass NULL. */
 enum { MRN_TASK_IS_WATCHING = 1, MRN_TASK_HAS_LOST_WATCH = 2 };
 
 static inline void mrn_note_watch(struct mrn_task *task) {
@@ -211,28 +211,15 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
     return mrn_task_wait(MRN_SPAN_US(limit_us), 0);
 }
 
-/* ---- with (maroon.semantics) = 2 ---- */
-
-#if defined(MRN_SEMANTICS_1) && defined(__has_attribute) /* from the generated header */
-#    if __has_attribute(unavailable)
-#        define MRN_NEEDS_SEMANTICS_2                                                        \
-            __attribute__((unavailable("add `option (maroon.semantics) = 2;` to the .proto " \
-                                       "file")))
-#    endif
-#endif
-#ifndef MRN_NEEDS_SEMANTICS_2
-#    define MRN_NEEDS_SEMANTICS_2
-#endif
-
 /* Fills the bytes with values that clients cannot predict, for ids and tokens. Stops a read-only method. */
-MRN_NEEDS_SEMANTICS_2 static inline void mrn_secure_random(void *ret_bytes, uint32_t length_bytes) {
+static inline void mrn_secure_random(void *ret_bytes, uint32_t length_bytes) {
     mrn_call_secure_random(ret_bytes, length_bytes);
 }
 
 /* Like mrn_fail, with the status (400 to 599, or 0) and the JSON body (or NULL) for REST routes. The body
  * may have 56 KiB. The node logs a longer one as an error, and leaves it out. */
-MRN_NEEDS_SEMANTICS_2 static inline enum mrn_code
-mrn_fail_http(enum mrn_code code, const char *message, uint32_t status, const char *body) {
+static inline enum mrn_code mrn_fail_http(enum mrn_code code, const char *message, uint32_t status,
+                                          const char *body) {
     body = body != NULL ? body : "";
     const size_t body_bytes = strlen(body), message_bytes = strlen(message);
     const bool is_long = body_bytes > 0 && body_bytes + message_bytes > MRN_MARK_HTTP_ROOM_BYTES;
@@ -256,7 +243,7 @@ mrn_fail_http(enum mrn_code code, const char *message, uint32_t status, const ch
 
 /* Cancels another call of this application when the transaction commits. Returns false for the current
  * call, and for one that is ending, unknown or another application's. Needs no durable method. */
-MRN_NEEDS_SEMANTICS_2 static inline bool mrn_cancel(uint64_t id) {
+static inline bool mrn_cancel(uint64_t id) {
     return mrn_task_cancel(id) != 0;
 }
 
@@ -276,14 +263,13 @@ static inline uint32_t mrn_limit_call(struct mrn_task *task, uint32_t place, uin
 /* Waits up to `limit_us` for the call that an _ask function started, and then stops it if that is safe.
  * Returns `place`, for the _answer function. That returns MRN_CODE_DEADLINE_EXCEEDED only if none of the
  * call's writes is in flight, and so may wait longer. */
-MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_timeout(struct mrn_task *task, uint32_t place,
-                                                         uint64_t limit_us) {
+static inline uint32_t mrn_timeout(struct mrn_task *task, uint32_t place, uint64_t limit_us) {
     return mrn_limit_call(task, place, limit_us);
 }
 
 /* Declares that the method will not collect the call at `place`, so that it can make room at the limit of
  * open calls. Its error is logged. Needs cluster level 10. */
-MRN_NEEDS_SEMANTICS_2 static inline void mrn_ignore(struct mrn_task *task, uint32_t place) {
+static inline void mrn_ignore(struct mrn_task *task, uint32_t place) {
     (void)task;
     (void)mrn_task_peek(place, NULL);
 }
@@ -291,8 +277,7 @@ MRN_NEEDS_SEMANTICS_2 static inline void mrn_ignore(struct mrn_task *task, uint3
 /* Names the external call that an _ask function has started in this step, by a reference from the client. An identical
  * request with the same name then has the same idempotency key, even in another call or after a restore. An empty name
  * means none. Returns `place`. Needs cluster level 11. */
-MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_name(struct mrn_task *task, uint32_t place,
-                                                      const char *name) {
+static inline uint32_t mrn_name(struct mrn_task *task, uint32_t place, const char *name) {
     (void)task;
     mrn_task_name(place, name, (uint32_t)strlen(name));
     return place;
@@ -301,7 +286,7 @@ MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_name(struct mrn_task *task, uin
 /* Waits for the external call that an _ask function has started. Returns false if it has an outcome, which the _answer
  * function returns. Returns true if it is a write whose outcome is still unknown after `attempts` attempts or after
  * `limit_us`. No further attempt is made then, and the method must settle it. Needs cluster level 11. */
-MRN_NEEDS_SEMANTICS_2 __attribute__((warn_unused_result)) static inline bool
+__attribute__((warn_unused_result)) static inline bool
 mrn_take_over(struct mrn_task *task, uint32_t place, uint32_t attempts, uint64_t limit_us) {
     uint32_t state = mrn_task_take_over(place, attempts > 0 ? attempts : UINT32_MAX);
     if (state == MRN_OUTCOME_PENDING)
@@ -322,8 +307,7 @@ static inline void mrn_settle_call(struct mrn_task *task, uint32_t place, const 
  * only the _answer function tells the outcome. A write that is not done gets MRN_CODE_UNAVAILABLE. They commit the
  * step, so that a later error cannot undo the settlement.
  *     mrn_settle_done(task, payments_pay, place, &receipt); */
-MRN_NEEDS_SEMANTICS_2 static inline void mrn_settle_not_done(struct mrn_task *task,
-                                                             uint32_t place) {
+static inline void mrn_settle_not_done(struct mrn_task *task, uint32_t place) {
     mrn_settle_call(task, place, NULL);
 }
 #define mrn_settle_done(task, call, place, response)         \

@@ -1,4 +1,4 @@
-/* Checks of access rules that nodes do not make: the ABI, misspelled keywords, and rules without effect. */
+/* Checks of access rules that nodes do not make: misspelled keywords, and rules without effect. */
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
@@ -8,20 +8,6 @@
 #include "sdk/generator/plugin.h"
 
 #define KEYWORD_MAX_BYTES 16
-
-bool plugin_has_rules(const struct plugin_report *report) {
-    for (uint32_t f = 0; f < report->file_count; f++)
-        for (size_t s = 0; s < report->files[f]->n_service; s++) {
-            const Schema__Service *service = report->files[f]->service[s];
-            bool is_used = f + 1 == report->file_count ||
-                           (service->options != NULL && service->options->external);
-            for (size_t m = 0; is_used && m < service->n_method; m++)
-                if (build_option(service->method[m]->options, SCHEMA_ACCESS_OPTION,
-                                 PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) != NULL)
-                    return true;
-        }
-    return false;
-}
 
 /* The number of insertions, deletions, substitutions and swaps that turn the text into the keyword, ignoring
  * case. */

@@ -59,8 +59,6 @@ static void mark_service(struct plugin_report *report, const Schema__File *file,
     const char *wrong = NULL;
     if (!has_worker)
         wrong = "actions need an application in TypeScript; use (maroon.external) instead";
-    else if (build_semantics(report->files[report->file_count - 1]) < 2)
-        wrong = "(maroon.actions) needs `option (maroon.semantics) = 2;` in the application's file";
     else if (service->options->external)
         wrong = "a service cannot have both (maroon.actions) and (maroon.external); remove one";
     if (wrong != NULL)

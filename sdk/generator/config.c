@@ -57,9 +57,7 @@ static void expand(struct plugin_report *report, const char *name, Schema__Messa
     const Schema__File *own = report->files[report->file_count - 1];
     const Schema__Table *table = build_table_of(message);
     const char *wrong = NULL;
-    if (build_semantics(own) < 2)
-        wrong = "(maroon.config) needs `option (maroon.semantics) = 2;` in this file";
-    else if (plugin_file_of(report, name) != own)
+    if (plugin_file_of(report, name) != own)
         wrong = "(maroon.config) belongs in the application's own file, not in an import";
     else if (*ret_found)
         wrong = "an application has only one message with (maroon.config); merge them";

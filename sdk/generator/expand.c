@@ -1,4 +1,4 @@
-/* Rewrites the tables of an ABI 2 schema before it is packed, so that nodes and generators see
+/* Rewrites the tables of a schema before it is packed, so that nodes and generators see
  * only ordinary indexes and bounded fields. schema/build/tables.c reports what is still wrong. */
 #include <stdlib.h>
 #include <string.h>
@@ -82,31 +82,7 @@ static void expand_table(struct plugin_report *report, const char *name,
     free(field);
 }
 
-/* The name of an option of ABI 2 that the table has, or NULL. */
-static const char *new_option(const Schema__Table *table) {
-    size_t expires_bytes;
-    if (build_expires(table, &expires_bytes) != NULL)
-        return "expires";
-    return build_is_ordered(table) ? "ordered" : NULL;
-}
-
-static bool has_options(Schema__Message *const *messages, size_t count) {
-    for (size_t i = 0; i < count; i++)
-        if (new_option(build_table_of(messages[i])) != NULL ||
-            /* NOLINTNEXTLINE(misc-no-recursion): protoc limits the depth */
-            has_options(messages[i]->nested_type, messages[i]->n_nested_type))
-            return true;
-    return false;
-}
-
-bool plugin_has_table_options(const struct plugin_report *report) {
-    for (uint32_t i = 0; i < report->file_count; i++)
-        if (has_options(report->files[i]->message_type, report->files[i]->n_message_type))
-            return true;
-    return false;
-}
-
-static void expand_messages(struct plugin_report *report, uint32_t abi, const char *scope,
+static void expand_messages(struct plugin_report *report, const char *scope,
                             Schema__Message *const *messages, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const Schema__Table *table = build_table_of(messages[i]);
@@ -116,21 +92,17 @@ static void expand_messages(struct plugin_report *report, uint32_t abi, const ch
         if (build_archives(table) && build_expires(table, &expires_bytes) == NULL)
             plugin_diagnose(report, PLUGIN_ERROR, name,
                             "%s: `archive` keeps expired rows, so it needs `expires`", name);
-        else if (table != NULL && abi == 2)
+        else if (table != NULL)
             expand_table(report, name, messages[i]);
-        else if (new_option(table) != NULL)
-            plugin_diagnose(report, PLUGIN_ERROR, name,
-                            "%s: `%s` needs ABI 2; remove the option (maroon.abi) = 1", name,
-                            new_option(table));
         /* NOLINTNEXTLINE(misc-no-recursion): protoc limits the depth */
-        expand_messages(report, abi, name, messages[i]->nested_type, messages[i]->n_nested_type);
+        expand_messages(report, name, messages[i]->nested_type, messages[i]->n_nested_type);
     }
 }
 
-void plugin_expand_tables(struct plugin_report *report, uint32_t abi) {
+void plugin_expand_tables(struct plugin_report *report) {
     for (uint32_t i = 0; i < report->file_count; i++) {
         const Schema__File *file = report->files[i];
-        expand_messages(report, abi, file->package != NULL ? file->package : "", file->message_type,
+        expand_messages(report, file->package != NULL ? file->package : "", file->message_type,
                         file->n_message_type);
     }
 }

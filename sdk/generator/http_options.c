@@ -8,7 +8,6 @@
 #include "sdk/generator/plugin.h"
 #include "transcode/json_tokens.h"
 
-#define NEEDS_SEMANTICS "needs `option (maroon.semantics) = 2;` in the application's file"
 #define TOKEN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
 #define ERROR_BODY_DEPTH_MAX 32
 
@@ -158,39 +157,7 @@ static void check_method(struct plugin_report *report, const struct descriptors_
                          response_error(service, index, &method->output->fields[i]));
 }
 
-/* ---- without semantics 2 ---- */
-
-static bool has_option(const void *options, uint32_t number) {
-    return build_option(options, number, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) != NULL;
-}
-
-/* NOLINTNEXTLINE(misc-no-recursion): protoc limits the nesting */
-static bool has_headers(Schema__Message *const *messages, size_t count) {
-    for (size_t m = 0; m < count; m++) {
-        for (size_t f = 0; f < messages[m]->n_field; f++)
-            if (has_option(messages[m]->field[f]->options, HTTP_OPTION_HEADER))
-                return true;
-        if (has_headers(messages[m]->nested_type, messages[m]->n_nested_type))
-            return true;
-    }
-    return false;
-}
-
-static void refuse_options(struct plugin_report *report) {
-    bool headers = false;
-    for (uint32_t i = 0; i < report->file_count; i++)
-        headers |= has_headers(report->files[i]->message_type, report->files[i]->n_message_type);
-    if (headers)
-        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.header) " NEEDS_SEMANTICS);
-    if (has_option(report->files[report->file_count - 1]->options, HTTP_OPTION_REST))
-        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.rest) " NEEDS_SEMANTICS);
-}
-
 void plugin_check_http_options(struct plugin_report *report, const struct descriptors *all) {
-    if (all->semantics < 2) {
-        refuse_options(report);
-        return;
-    }
     check_style(report, &all->style);
     for (uint32_t i = 0; i < all->message_count; i++)
         check_message(report, &all->messages[i]);

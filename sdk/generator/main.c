@@ -3,14 +3,12 @@
 #include <string.h>
 
 #include "schema/build/build.h"
-#include "schema/watch.h"
 #include "sdk/generator/plugin.h"
 
 #define READ_BYTES 65536
-#define SMALL_SCHEMA_MAX_BYTES 131072  /* WASM_SCHEMA_MAX_BYTES */
-#define LARGE_SCHEMA_MAX_BYTES 1048576 /* WASM_LARGE_SCHEMA_MAX_BYTES */
-#define ABI_OPTION 50702               /* (maroon.abi) */
-#define OPTIONAL_FIELDS 1              /* FEATURE_PROTO3_OPTIONAL */
+#define SCHEMA_MAX_BYTES 1048576 /* WASM_LARGE_SCHEMA_MAX_BYTES */
+#define ABI_OPTION 50702         /* (maroon.abi) */
+#define OPTIONAL_FIELDS 1        /* FEATURE_PROTO3_OPTIONAL */
 
 static uint8_t *read_all(size_t *ret_bytes) {
     uint8_t *bytes = NULL;
@@ -59,12 +57,11 @@ static uint8_t *pack_set(const struct plugin_report *report, uint32_t abi, size_
 
 static const struct language {
     const char *parameter; /* --maroon_opt= */
-    bool has_abi_1;
-    uint32_t legacy_abi; /* If not 0, it writes this ABI, with semantics 1 */
-    bool is_client;      /* It writes a client, for an application in any language */
+    uint32_t legacy_abi;   /* If not 0, it writes this ABI, with semantics 1 */
+    bool is_client;        /* It writes a client, for an application in any language */
     void (*write)(struct plugin_output *output);
 } LANGUAGES[] = {
-    {"lang=c", .has_abi_1 = true, .write = plugin_write_c},
+    {"lang=c", .write = plugin_write_c},
     {"lang=c-client", .is_client = true, .write = plugin_write_c_client},
     {"lang=rust", .write = plugin_write_rust},
     {"lang=rust-client", .is_client = true, .write = plugin_write_rust_client},
@@ -116,110 +113,42 @@ static void remove_files(Schema__PluginAnswer *answer) {
 
 /* ---- the schema ---- */
 
-static bool has_watch_option(const Schema__File *file) {
-    for (size_t s = 0; s < file->n_service; s++)
-        for (size_t m = 0; m < file->service[s]->n_method; m++)
-            if (schema_has_watch_option(file->service[s]->method[m]))
-                return true;
-    return false;
-}
-
-static bool has_work_option(const Schema__File *file) {
-    for (size_t s = 0; s < file->n_service; s++)
-        for (size_t m = 0; m < file->service[s]->n_method; m++)
-            if (build_option_number(file->service[s]->method[m]->options, OPTION_WORK) != 0)
-                return true;
-    return false;
-}
-
-/* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
-static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
-    const Schema__File *file = report->files[report->file_count - 1];
-    uint32_t declared = build_option_number(file->options, ABI_OPTION);
-    if (declared > 2)
-        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
-    if (declared == 1 && build_semantics(file) == 2)
+/* Schemas for earlier releases may still set this option, which once selected between two behaviors. */
+static void check_retired_option(struct plugin_report *report, uint32_t number, const char *name) {
+    const Schema__FileOptions *options = report->files[report->file_count - 1]->options;
+    const uint32_t value = build_option_number(options, number);
+    if (build_option(options, number, PROTOBUF_C_WIRE_TYPE_VARINT) != NULL && value != 2)
         plugin_diagnose(report, PLUGIN_ERROR, "",
-                        "(maroon.semantics) = 2 needs ABI 3; remove `option (maroon.abi) = 1`");
-    if (!language->has_abi_1 || declared >= 2 || build_semantics(file) == 2)
-        return 2;
-    if (has_watch_option(file)) {
-        if (declared == 1)
-            plugin_diagnose(
-                report, PLUGIN_ERROR, "",
-                "(maroon.watch) needs ABI 2 and level 8; remove `option (maroon.abi) = "
-                "1`, or remove the stream and watch the method with server-sent events");
-        return 2;
-    }
-    if (plugin_has_rules(report)) {
-        if (declared == 1)
-            plugin_diagnose(report, PLUGIN_ERROR, "",
-                            "(maroon.allow) needs ABI 2, because nodes below level 8 would ignore "
-                            "the rules; remove `option (maroon.abi) = 1`");
-        return 2;
-    }
-    if (has_work_option(file)) {
-        if (declared == 1)
-            plugin_diagnose(report, PLUGIN_ERROR, "",
-                            "(maroon.work) needs ABI 2; remove `option (maroon.abi) = 1`");
-        return 2;
-    }
-    if (declared == 1)
-        return 1;
-    if (plugin_has_table_options(report))
-        return 2;
-    struct schema_error error;
-    size_t set_bytes;
-    uint8_t *set = pack_set(report, 1, &set_bytes);
-    struct schema *schema = schema_open(set, set_bytes, &error);
-    uint32_t abi = schema != NULL ? 1 : 2;
-    schema_close(schema);
-    free(set);
-    if (abi == 1)
-        plugin_warn_ignored_routes(report);
-    return abi;
+                        "(maroon.%s) = %u is not supported; remove the option, and read in "
+                        "maroon's CHANGELOG.md what changes for the application",
+                        name, value);
 }
 
-/* The errors that a file with (maroon.abi) = 1 would also have in ABI 2. */
-struct lasting_errors {
-    struct plugin_report *report;
-    struct schema_error *list;
-    size_t count;
-};
-
-static void add_lasting(void *user, const struct schema_error *error, const char *advice) {
-    struct lasting_errors *errors = user;
-    (void)advice;
-    errors->list = plugin_must(realloc(errors->list, (errors->count + 1) * sizeof *error));
-    errors->list[errors->count++] = *error;
-}
-
-static void report_abi_1_error(void *user, const struct schema_error *error, const char *advice) {
-    const struct lasting_errors *errors = user;
-    char both[2 * SCHEMA_ERROR_BYTES];
-    bool lasts = false;
-    for (const struct schema_error *e = errors->list; e < errors->list + errors->count; e++)
-        lasts |= e->file == error->file && e->path_count == error->path_count &&
-                 memcmp(e->path, error->path, e->path_count * sizeof e->path[0]) == 0;
-    snprintf(both, sizeof both, "%s%sor remove `option (maroon.abi) = 1`",
-             advice != NULL ? advice : "", advice != NULL ? ", " : "");
-    plugin_schema_error(errors->report, error, lasts ? advice : both);
+/* Adds (maroon.semantics) = 2, because nodes run a module without it by the rules of semantics 1. */
+static void mark_semantics(Schema__File *file) {
+    if (build_option(file->options, OPTION_SEMANTICS, PROTOBUF_C_WIRE_TYPE_VARINT) != NULL)
+        return;
+    if (file->options == NULL) {
+        file->options = plugin_must(malloc(sizeof *file->options));
+        schema__file_options__init(file->options);
+    }
+    ProtobufCMessage *options = &file->options->base;
+    const size_t bytes = options->n_unknown_fields++ * sizeof *options->unknown_fields;
+    ProtobufCMessageUnknownField *fields =
+        plugin_must(realloc(options->unknown_fields, bytes + sizeof *fields));
+    uint8_t *value = plugin_must(malloc(1));
+    *value = 2;
+    /* It comes first, where templates had it, so that removing it from a file keeps the module's id. */
+    memmove(fields + 1, fields, bytes);
+    *fields =
+        (ProtobufCMessageUnknownField){OPTION_SEMANTICS, PROTOBUF_C_WIRE_TYPE_VARINT, 1, value};
+    options->unknown_fields = fields;
 }
 
 /* Reports every error, and returns as much of the schema as there is, or NULL. */
-static struct schema *check_schema(struct plugin_report *report, uint32_t abi, const uint8_t *set,
+static struct schema *check_schema(struct plugin_report *report, const uint8_t *set,
                                    size_t set_bytes) {
-    if (abi == 2)
-        return schema_check(set, set_bytes, &(struct schema_reporter){plugin_schema_error, report});
-    struct lasting_errors errors = {.report = report};
-    size_t other_bytes;
-    uint8_t *other = pack_set(report, 2, &other_bytes);
-    schema_close(schema_check(other, other_bytes, &(struct schema_reporter){add_lasting, &errors}));
-    free(other);
-    struct schema *schema =
-        schema_check(set, set_bytes, &(struct schema_reporter){report_abi_1_error, &errors});
-    free(errors.list);
-    return schema;
+    return schema_check(set, set_bytes, &(struct schema_reporter){plugin_schema_error, report});
 }
 
 /* Returns the schema as nodes will see it; after errors, as much of it as there is, or NULL. The caller
@@ -235,12 +164,12 @@ static struct schema *open_schema(struct plugin_report *report, uint32_t abi, ui
         *ret_set = pack_set(report, abi, ret_set_bytes);
         schema = schema_open(*ret_set, *ret_set_bytes, &error);
     }
-    if (schema != NULL && schema->semantics >= 2) /* schema_open skips the rules of route actions */
-        schema_close(check_schema(report, abi, *ret_set, *ret_set_bytes));
-    if (schema != NULL)
+    if (schema != NULL) { /* schema_open skips the rules of route actions */
+        schema_close(check_schema(report, *ret_set, *ret_set_bytes));
         return schema;
+    }
     size_t reported = report->count;
-    schema = check_schema(report, abi, *ret_set, *ret_set_bytes);
+    schema = check_schema(report, *ret_set, *ret_set_bytes);
     if (report->count == reported) /* such as an error in a table that one of Google's files has */
         plugin_schema_error(report, &error, NULL);
     return schema;
@@ -249,11 +178,6 @@ static struct schema *open_schema(struct plugin_report *report, uint32_t abi, ui
 /* Nodes accept any value of these options, because older ones ignore them. */
 static void check_option_ranges(struct plugin_report *report) {
     const Schema__File *file = report->files[report->file_count - 1];
-    if (build_option_number(file->options, OPTION_SEMANTICS) > 2)
-        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.semantics) must be 1 or 2");
-    if (build_option_number(file->options, OPTION_STRICT) != 0 && build_semantics(file) < 2)
-        plugin_diagnose(report, PLUGIN_WARNING, "",
-                        "(maroon.strict) has no effect without `option (maroon.semantics) = 2;`");
     for (size_t s = 0; s < file->n_service; s++)
         for (size_t m = 0; m < file->service[s]->n_method; m++) {
             const Schema__Method *method = file->service[s]->method[m];
@@ -282,15 +206,6 @@ void plugin_suggest_strict(struct plugin_report *report, const char *subject, co
                         subject, risk);
 }
 
-static void check_table_checks(struct plugin_report *report, const struct schema *schema) {
-    for (uint32_t i = 0; schema->semantics < 2 && i < schema->table_count; i++)
-        if (schema->tables[i].has_check)
-            plugin_diagnose(
-                report, PLUGIN_ERROR, schema->tables[i].message->name,
-                "%s: `check` needs `option (maroon.semantics) = 2;` in the application's file",
-                schema->tables[i].message->name);
-}
-
 /* In C and Rust, a wait reads its row again. */
 static void check_expiring_rows(struct plugin_report *report, const struct schema *schema) {
     for (uint32_t i = 0; plugin_waits(schema) && i < schema->table_count; i++)
@@ -299,17 +214,12 @@ static void check_expiring_rows(struct plugin_report *report, const struct schem
                                   "a wait for a row that expires continues with an empty row");
 }
 
-static void check_size(struct plugin_report *report, uint32_t abi, size_t set_bytes) {
-    if (set_bytes > LARGE_SCHEMA_MAX_BYTES)
+static void check_size(struct plugin_report *report, size_t set_bytes) {
+    if (set_bytes > SCHEMA_MAX_BYTES)
         plugin_diagnose(report, PLUGIN_ERROR, "",
                         "the schema takes %zu bytes with its imports, more than %d; import fewer "
                         "files, or split the application",
-                        set_bytes, LARGE_SCHEMA_MAX_BYTES);
-    else if (set_bytes > SMALL_SCHEMA_MAX_BYTES && abi == 1)
-        plugin_diagnose(report, PLUGIN_WARNING, "",
-                        "the schema takes %zu bytes with its imports; a cluster below level 8 "
-                        "accepts only %d (see `maroonctl upgrade`)",
-                        set_bytes, SMALL_SCHEMA_MAX_BYTES);
+                        set_bytes, SCHEMA_MAX_BYTES);
 }
 
 static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *request) {
@@ -331,15 +241,19 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         free(report.files);
         return;
     }
+    check_retired_option(&report, ABI_OPTION, "abi");
+    check_retired_option(&report, OPTION_SEMANTICS, "semantics");
+    if (language->legacy_abi == 0)
+        mark_semantics(report.files[report.file_count - 1]);
     plugin_translate_schedules(&report, report.files[report.file_count - 1]);
     plugin_mark_actions(&report, language->is_client || language->write == plugin_write_typescript);
     size_t set_bytes;
-    uint32_t abi = language->legacy_abi != 0 ? language->legacy_abi : choose_abi(&report, language);
+    const uint32_t abi = language->legacy_abi != 0 ? language->legacy_abi : 2;
     plugin_expand_config(&report);
-    plugin_expand_tables(&report, abi);
+    plugin_expand_tables(&report);
     uint8_t *set;
     struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
-    check_size(&report, abi, set_bytes);
+    check_size(&report, set_bytes);
     check_option_ranges(&report);
     plugin_check_routes(&report, set, set_bytes);
     if (schema != NULL) {
@@ -347,7 +261,6 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         plugin_check_access(&report, schema);
         plugin_check_queues(&report, schema);
         plugin_check_partitions(&report, schema);
-        check_table_checks(&report, schema);
         plugin_check_config(&report, schema);
         if (language->write != plugin_write_typescript)
             check_expiring_rows(&report, schema);

@@ -3,8 +3,7 @@
 #include "schema/partition.h"
 #include "sdk/generator/plugin.h"
 
-static void check_message(struct plugin_report *report, const struct schema *schema,
-                          const struct schema_message *message) {
+static void check_message(struct plugin_report *report, const struct schema_message *message) {
     const Schema__Message *declared = message->declared;
     const struct schema_field *key = schema_partition_key(message);
     char subject[2 * PLUGIN_NAME_BYTES];
@@ -13,12 +12,7 @@ static void check_message(struct plugin_report *report, const struct schema *sch
         if (build_option_number(field->options, SCHEMA_PARTITION_OPTION) == 0)
             continue;
         snprintf(subject, sizeof subject, "%s.%s", message->name, field->name);
-        if (schema->semantics < 2)
-            plugin_diagnose(report, PLUGIN_ERROR, subject,
-                            "%s: (maroon.partition_key) needs `option (maroon.semantics) = 2;` in "
-                            "the application's file",
-                            subject);
-        else if (key == NULL)
+        if (key == NULL)
             plugin_diagnose(report, PLUGIN_ERROR, subject,
                             "%s: a partition key must be a single string or uint32, outside any "
                             "oneof",
@@ -52,7 +46,7 @@ static void warn_of_nested_key(struct plugin_report *report, const struct schema
 
 void plugin_check_partitions(struct plugin_report *report, const struct schema *schema) {
     for (uint32_t i = 0; i < schema->message_count; i++)
-        check_message(report, schema, schema->messages[i]);
-    for (uint32_t i = 0; schema->semantics >= 2 && i < schema->method_count; i++)
+        check_message(report, schema->messages[i]);
+    for (uint32_t i = 0; i < schema->method_count; i++)
         warn_of_nested_key(report, &schema->methods[i]);
 }

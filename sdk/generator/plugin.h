@@ -98,13 +98,9 @@ void plugin_mark_actions(struct plugin_report *report, bool has_worker);
 
 /* Checks the REST routes and webhooks of the descriptor set. */
 void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes);
-/* For ABI 1: warns once if a served or external service has routes. */
-void plugin_warn_ignored_routes(struct plugin_report *report);
 
 /* ---- access.c: access rules ---- */
 
-/* Whether a served or external method has (maroon.allow), which needs ABI 2. */
-bool plugin_has_rules(const struct plugin_report *report);
 void plugin_check_access(struct plugin_report *report, const struct schema *schema);
 
 /* ---- config.c ---- */
@@ -123,11 +119,8 @@ void plugin_check_queues(struct plugin_report *report, const struct schema *sche
 
 /* ---- expand.c: table options that stand for something else ---- */
 
-/* Whether a table has `ordered` or `expires`, which need ABI 2. */
-bool plugin_has_table_options(const struct plugin_report *report);
-/* For ABI 2, adds the indexes of these options, and default bounds for keys and indexed fields. For
- * ABI 1, reports the options. */
-void plugin_expand_tables(struct plugin_report *report, uint32_t abi);
+/* Adds the indexes of `ordered` and `expires`, and default bounds for keys and indexed fields. */
+void plugin_expand_tables(struct plugin_report *report);
 
 /* ---- unreadable.c ---- */
 

@@ -21,11 +21,7 @@ static void check_queue(struct plugin_report *report, const struct schema *schem
     const struct schema_method *method = find_method(schema, subject);
     struct schema_queue queue;
     char error[SCHEMA_ERROR_BYTES];
-    if (schema->semantics < 2)
-        plugin_diagnose(report, PLUGIN_ERROR, subject,
-                        "%s: (maroon.queue) needs `option (maroon.semantics) = 2;` in this file",
-                        subject);
-    else if (method == NULL)
+    if (method == NULL)
         plugin_diagnose(report, PLUGIN_ERROR, subject,
                         "%s: (maroon.queue) is for the application's durable methods; move it to "
                         "a durable method that makes this call",

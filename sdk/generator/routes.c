@@ -91,13 +91,6 @@ static void check_webhook(const struct method *method) {
     }
 }
 
-static bool has_joined_parts(const struct http_rule *rule) {
-    for (uint32_t i = 0; i < rule->segment_count; i++)
-        if (rule->segments[i].joined)
-            return true;
-    return false;
-}
-
 static void check_method(const struct method *method) {
     const struct http_rules *routes = &method->service->routes[method->index];
     bool served = is_served(method->service);
@@ -105,10 +98,6 @@ static void check_method(const struct method *method) {
         const struct http_rule *rule = &routes->list[i];
         if (rule->error != NULL) {
             report_error(method, rule, "%s", rule->error);
-        } else if (method->all->semantics < 2 && has_joined_parts(rule)) {
-            report_error(method, rule,
-                         "a variable that is only part of a segment needs `option "
-                         "(maroon.semantics) = 2;` in the application's file");
         } else if (served) {
             check_clashes(method, rule);
             check_service_path(method, rule);
@@ -116,31 +105,6 @@ static void check_method(const struct method *method) {
     }
     if (served && http_rule_webhook(&method->service->allow[method->index]) != NULL)
         check_webhook(method);
-}
-
-static bool declares_routes(const Schema__Service *service) {
-    bool is_get;
-    for (size_t m = 0; m < service->n_method; m++)
-        if (http_rule_is_declared((const void *)service->method[m]->options, &is_get))
-            return true;
-    return false;
-}
-
-void plugin_warn_ignored_routes(struct plugin_report *report) {
-    for (uint32_t f = 0; f < report->file_count; f++)
-        for (size_t s = 0; s < report->files[f]->n_service; s++) {
-            const Schema__Service *service = report->files[f]->service[s];
-            bool is_used = f + 1 == report->file_count ||
-                           (service->options != NULL && service->options->external);
-            if (!is_used || !declares_routes(service))
-                continue;
-            plugin_diagnose(report, PLUGIN_WARNING, "",
-                            "the (google.api.http) options of %.200s have no effect in ABI 1; add "
-                            "`option (maroon.abi) = 2;` to use the routes, or "
-                            "`option (maroon.abi) = 1;` to ignore them",
-                            service->name);
-            return;
-        }
 }
 
 void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes) {

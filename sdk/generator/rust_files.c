@@ -46,16 +46,11 @@ static void write_root(struct rust *rust, const struct plugin_output *output) {
                "#![allow(dead_code, unused_imports, unused_macros, unknown_lints)]\n\n"
                "pub mod maroon;\n\npub use schema::*;\n\n%smod schema;\n\n",
                SCHEMA_ATTRIBUTES);
-    rust_print(rust,
-               "impl maroon::App {\n    const MAROON_SEMANTICS: u32 = %u;\n"
-               "    const MAROON_STRICT: bool = %s;\n}\n\n",
-               rust->schema->semantics, rust->schema->is_strict ? "true" : "false");
-    if (rust->schema->semantics >= 2)
-        rust_print(rust,
-                   "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"rules_10\"]\n"
-                   "extern \"C\" fn module_abi() -> u64 {\n    unsafe { "
-                   "maroon::internal::mrn_abi() }\n}\n\n"
-                   "impl maroon::internal::HasOptionMaroonSemantics2 for &maroon::App {}\n\n");
+    rust_print(rust, "impl maroon::App {\n    const MAROON_STRICT: bool = %s;\n}\n\n",
+               rust->schema->is_strict ? "true" : "false");
+    rust_print(rust, "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"rules_10\"]\n"
+                     "extern \"C\" fn module_abi() -> u64 {\n"
+                     "    unsafe { maroon::internal::mrn_abi() }\n}\n\n");
     write_schema_section(rust, output);
 }
 

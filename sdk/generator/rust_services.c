@@ -84,16 +84,12 @@ static void write_background_calls(struct rust *rust, const char *constant, cons
         type, function, constant);
 }
 
-/* Without the option, a use of these functions fails with the name of the trait. */
-#define NEEDS_OPTION "where for<'a> &'a maroon::App: internal::HasOptionMaroonSemantics2"
-
 static void write_checkpoints(struct rust *rust, bool continues, const char *constant,
                               const char *request, const char *response) {
     rust_print(
         rust,
         "\n        /// Returns the calls of this method that were open at the last checkpoint.\n"
-        "        pub fn inherited(task: &mut maroon::Task) -> Vec<maroon::Pending<%s>>\n"
-        "        " NEEDS_OPTION " {\n"
+        "        pub fn inherited(task: &mut maroon::Task) -> Vec<maroon::Pending<%s>> {\n"
         "            internal::inherited(task, %s)\n        }\n",
         response, constant);
     if (continues)
@@ -102,8 +98,7 @@ static void write_checkpoints(struct rust *rust, bool continues, const char *con
                    "active\n"
                    "        /// version. It does not return.\n"
                    "        pub fn continue_with(task: &mut maroon::Task, request: &%s) -> "
-                   "maroon::Result<%s>\n"
-                   "        " NEEDS_OPTION " {\n"
+                   "maroon::Result<%s> {\n"
                    "            internal::continue_with(task, %s, request)\n        }\n",
                    request, response, constant);
 }
@@ -152,20 +147,19 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
     if (!service->external && !method->reads)
         write_background_calls(rust, constant, request, method->queue != NULL);
     const bool compensates = service->external || (!method->durable && !method->reads);
-    if (compensates)
+    if (compensates) {
         rust_print(rust,
                    "\n        /// Registers a compensation, which runs if the durable call fails.\n"
                    "        pub fn on_failure(task: &mut maroon::Task, request: &%s) {\n"
                    "            internal::on_failure(task, %s, request);\n        }\n",
                    request, constant);
-    if (rust->schema->semantics >= 2 && compensates)
         write_on_failure_of(rust, request);
-    if (rust->schema->semantics >= 2 && compensates)
         rust_print(rust,
                    "\n        /// Like `on_failure`, but it also runs on success.\n"
                    "        pub fn on_end(task: &mut maroon::Task, request: &%s) {\n"
                    "            internal::on_end(task, %s, request);\n        }\n",
                    request, constant);
+    }
     rust_print(rust, "    }\n");
 }
 

@@ -341,7 +341,7 @@ void rust_write_types(struct rust *rust) {
             continue;
         if (form != RUST_MAP_ENTRY)
             write_conversions(rust, schema->messages[i]);
-        if (schema->semantics >= 2 && plugin_waits(schema))
+        if (plugin_waits(schema))
             write_attachable(rust, schema->messages[i]);
     }
 }

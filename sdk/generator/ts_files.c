@@ -38,8 +38,7 @@ static void write_index(struct ts *ts) {
     if (ts_has_checks(ts))
         ts_print(ts, "import { withCheck as $withCheck } from \"./maroon/checks\";\n");
     ts_write_type_imports(ts);
-    if (ts->schema->semantics >= 2)
-        ts_print(ts, "export * from \"./maroon/cleanup\";\n");
+    ts_print(ts, "export * from \"./maroon/cleanup\";\n");
     ts_print(ts, "export * from \"./maroon\";\n\n$native.define($layout);\n");
     ts_write_tables(ts);
     ts_write_clients(ts);

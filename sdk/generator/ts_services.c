@@ -44,14 +44,12 @@ static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
              !methods.external && method->durable ? "Durable" : "", both_types(ts, method));
     if (!methods.external && !method->reads)
         ts_print(ts, " & $.Startable<%s>", request);
-    bool compensates = methods.external || (!method->reads && !method->durable);
-    if (compensates)
-        ts_print(ts, " & $.Compensation<%s>", request);
-    if (compensates && ts->schema->semantics >= 2)
-        ts_print(ts, " & $.Cleanup<%s> & $.Attachable<%s>", request, request);
-    if (ts->schema->semantics >= 2 && !methods.external && method->durable)
+    if (methods.external || (!method->reads && !method->durable))
+        ts_print(ts, " & $.Compensation<%s> & $.Cleanup<%s> & $.Attachable<%s>", request, request,
+                 request);
+    if (!methods.external && method->durable)
         ts_print(ts, " & $.Checkpoint<%s>", both_types(ts, method));
-    else if (ts->schema->semantics >= 2)
+    else
         ts_print(ts, " & $.Inherited<%s>", ts_message_type(ts, method->response));
     ts_print(ts, ",\n");
 }

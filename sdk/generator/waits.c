@@ -202,18 +202,12 @@ static void write_child(struct plugin_text *text, uint32_t place) {
     fputc('\n', out);
 }
 
-/* Sources of ABI 1 may already use these names for functions of their own, so they have to opt in. */
 static void write_children(struct plugin_text *text) {
-    bool optional = text->schema->abi == 1;
     fputs("/* ---- child calls: _call starts one and waits for its result. _ask and _answer do the "
           "same in two steps,\n * so that several run at once ---- */\n\n",
           text->out);
-    if (optional)
-        fputs("#ifdef MRN_CHILD_CALLS /* define it before including this file */\n\n", text->out);
     for (uint32_t i = 0; i < text->schema->method_count; i++)
         write_child(text, i);
-    if (optional)
-        fputs("#endif\n\n", text->out);
 }
 
 /* ---- checkpoints ---- */

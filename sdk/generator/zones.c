@@ -85,11 +85,7 @@ void plugin_embed_zone(struct plugin_report *report, const char *method,
     if (text == NULL)
         return;
     char *name = plugin_must(strndup(text, name_bytes));
-    if (build_semantics(report->files[report->file_count - 1]) < 2)
-        plugin_diagnose(report, PLUGIN_ERROR, method,
-                        "%s: (maroon.zone) needs `option (maroon.semantics) = 2;` in the file",
-                        method);
-    else if (options->every == NULL || *options->every == '\0')
+    if (options->every == NULL || *options->every == '\0')
         plugin_diagnose(report, PLUGIN_ERROR, method,
                         "%s: (maroon.zone) is the time zone of (maroon.every); add a schedule, or "
                         "remove the zone",

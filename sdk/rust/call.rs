@@ -4,7 +4,6 @@ use std::fmt::{self, Write};
 use std::marker::PhantomData;
 
 use super::flat::Message;
-use super::internal::HasOptionMaroonSemantics2;
 use super::{heap, sys, App, Code, Result, Status, Task, Timestamp};
 
 /// Names a method with the request `Q` and the response `R`, such as `shop::BUY`.
@@ -54,10 +53,7 @@ pub fn random() -> u64 {
 }
 
 /// Bytes that clients cannot predict, for ids and tokens. A read-only method that calls it fails.
-pub fn secure_random<const LENGTH: usize>() -> [u8; LENGTH]
-where
-    for<'a> &'a App: HasOptionMaroonSemantics2,
-{
+pub fn secure_random<const LENGTH: usize>() -> [u8; LENGTH] {
     let mut bytes = [0; LENGTH];
     unsafe { sys::mrn_call_secure_random(bytes.as_mut_ptr(), LENGTH as u32) };
     bytes

@@ -54,9 +54,6 @@ pub mod internal {
         watch,
     };
 
-    /// The generated code implements it if the schema has `option (maroon.semantics) = 2;`.
-    pub trait HasOptionMaroonSemantics2 {}
-
     /// The response of an external method, or of one that is not durable.
     pub trait NotFromDurableChild {}
 }

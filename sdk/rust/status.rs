@@ -3,8 +3,6 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use super::internal::HasOptionMaroonSemantics2;
-use super::App;
 
 /// The result of a method.
 pub type Result<T, E = Status> = std::result::Result<T, E>;
@@ -91,10 +89,7 @@ impl Status {
 
     /// Sets the status (400 to 599, or 0) and the JSON body (or "") for REST routes. The body may have 56 KiB.
     /// The node logs a longer one as an error, and leaves it out.
-    pub fn with_http(self, status: u16, body: &str) -> Status
-    where
-        for<'a> &'a App: HasOptionMaroonSemantics2,
-    {
+    pub fn with_http(self, status: u16, body: &str) -> Status {
         self.with_http_mark(status, body)
     }
 
@@ -118,11 +113,7 @@ impl Status {
 
     /// An error whose message is not the author's.
     fn converted(code: Code, message: String) -> Status {
-        let status = Status::new(code, message);
-        if App::MAROON_SEMANTICS < 2 {
-            return status;
-        }
-        Status { is_converted: true, ..status.with_mark(MARK_DETAIL) }
+        Status { is_converted: true, ..Status::new(code, message).with_mark(MARK_DETAIL) }
     }
 
     pub fn code(&self) -> Code {

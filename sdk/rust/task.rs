@@ -6,7 +6,6 @@ use std::mem::{take, ManuallyDrop, MaybeUninit};
 use std::time::Duration;
 
 use super::flat::{self, Message};
-use super::internal::HasOptionMaroonSemantics2;
 use super::table::Row;
 use super::{sys, App, Code, FieldCopy, Method, Result, Status, Timestamp};
 
@@ -98,7 +97,7 @@ impl Task {
     /// the method's own wait must still commit.
     fn commit_if_finished(&mut self, places: &[u32], timeout: Duration) {
         let is_finished = |&place: &u32| matches!(self.find(place), Some(at) if self.open[at].1 == State::Finished);
-        if App::MAROON_SEMANTICS >= 2 && !timeout.is_zero() && places.iter().any(is_finished) {
+        if !timeout.is_zero() && places.iter().any(is_finished) {
             self.sleep(Duration::ZERO);
         }
     }
@@ -113,7 +112,7 @@ impl Task {
             return;
         }
         super::log!(Warning, "{LOST}");
-        if !is_watching && App::MAROON_SEMANTICS >= 2 {
+        if !is_watching {
             super::call::stop(Code::Internal, format_args!("{LOST}"));
         }
     }
@@ -240,10 +239,7 @@ impl<R: Message> Pending<R> {
     /// Names an external call that this step has started, by a reference from the client. An
     /// identical request with the same name then has the same idempotency key, even in another
     /// call or after a restore. An empty name means none.
-    pub fn with_name(self, name: &str) -> Self
-    where
-        for<'a> &'a App: HasOptionMaroonSemantics2,
-    {
+    pub fn with_name(self, name: &str) -> Self {
         unsafe { sys::mrn_task_name(self.place, name.as_ptr(), name.len() as u32) };
         self
     }
@@ -269,10 +265,7 @@ impl<R: Message> Pending<R> {
     /// Like `answer`, but stops the call after the timeout and returns `deadline_exceeded`. That
     /// never happens while a write is in flight: a request that may have been sent is awaited, and
     /// a child is canceled and awaited.
-    pub fn with_timeout(self, task: &mut Task, timeout: Duration) -> Result<R>
-    where
-        for<'a> &'a App: HasOptionMaroonSemantics2,
-    {
+    pub fn with_timeout(self, task: &mut Task, timeout: Duration) -> Result<R> {
         self.limit(task, timeout);
         self.answer(task)
     }
@@ -298,10 +291,7 @@ impl<R: Message> Pending<R> {
         attempts: u32,
         timeout: Duration,
         mut look_up: impl FnMut(&mut Task) -> Result<WriteOutcome<R>>,
-    ) -> Result<R>
-    where
-        for<'a> &'a App: HasOptionMaroonSemantics2,
-    {
+    ) -> Result<R> {
         assert!(attempts > 0, "take_over needs at least one attempt");
         if unsafe { sys::mrn_task_take_over(self.place, attempts) } == sys::OUTCOME_PENDING {
             self.limit(task, timeout);
@@ -484,10 +474,7 @@ pub fn on_end<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) {
 
 /// Cancels another call of this application when the transaction commits. Returns false for the
 /// current call, and for one that is ending, unknown or another application's.
-pub fn cancel(id: u64) -> bool
-where
-    for<'a> &'a App: HasOptionMaroonSemantics2,
-{
+pub fn cancel(id: u64) -> bool {
     unsafe { sys::mrn_task_cancel(id) != 0 }
 }
 

@@ -47,11 +47,7 @@ static bool check(const char *path, const char *name) {
     bool right = bytes && wasm_check(bytes, length_bytes, error) == WASM_RIGHT;
     free(bytes);
     if (!right)
-        fprintf(stderr, "maroonctl: %s: %s%s\n", name, error,
-                strstr(error, "uses floating point") || strstr(error, "mrn_call_release") ||
-                        strstr(error, "mrn_call_error") || strstr(error, "mrn_call_caller")
-                    ? "; this needs ABI 2: add `option (maroon.abi) = 2;` to the .proto file"
-                    : "");
+        fprintf(stderr, "maroonctl: %s: %s\n", name, error);
     return right;
 }
 

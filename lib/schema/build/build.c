@@ -56,10 +56,7 @@ void build_report(struct build *build, const struct build_place *place, int32_t 
     va_end(arguments);
     if (build->reporter == NULL)
         longjmp(build->out, 1);
-    if (build_is_library(build, build->error->file))
-        build->library_errors++;
-    else
-        build->reporter->report(build->reporter->user, build->error, advice);
+    build->reporter->report(build->reporter->user, build->error, advice);
 }
 
 void build_no_memory(struct build *build) {

@@ -28,7 +28,6 @@ struct build_message {
     bool under_way;              /* being laid out; detects recursion */
     /* ABI 2: messages that would contain one another have the same `cycle`; 0: not yet known. */
     uint32_t cycle, visit;
-    bool unusable; /* one of Google's types in which schema_check found an error */
 };
 
 struct build_enum {
@@ -53,7 +52,6 @@ struct build {
     size_t field_count; /* in use, and values of enums: counted against SCHEMA_FIELDS_MAX */
     bool stored;        /* a stored schema, which has only tables: stored.h */
     const struct schema_reporter *reporter; /* NULL: stop at the first error */
-    uint32_t library_errors;                /* not reported, because they are in Google's files */
     struct build_element *elements;         /* whose messages are not laid out yet */
     struct build_message **visited;         /* cycles.c: a stack */
     uint32_t visited_count, visit_count;
@@ -138,7 +136,6 @@ struct build_use { /* a field or a method */
 /* build_message for the type of a field, a request or a response. */
 const struct schema_message *build_used_message(struct build *build, const struct build_use *use,
                                                 const char *type_name, uint32_t depth);
-bool build_is_library(const struct build *build, uint32_t file);
 
 /* build/tables.c */
 const Schema__Table *build_table_of(const Schema__Message *declared);

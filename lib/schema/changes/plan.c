@@ -30,6 +30,20 @@ static void check_package(struct changes *c) {
                     "%.120s -> %.120s", active, next);
 }
 
+/* Every build has semantics 2, but a stored version, or a module from an earlier release, may not. */
+static void check_semantics(struct changes *c) {
+    if (c->active->semantics < c->next->semantics)
+        changes_add(c, SCHEMA_WARNS, "semantics",
+                    "bugs pause durable calls, and clients no longer get the details of internal "
+                    "errors; maroon's CHANGELOG.md lists all differences",
+                    "legacy -> current");
+    else if (c->active->semantics > c->next->semantics)
+        changes_add(c, SCHEMA_WARNS, "semantics",
+                    "bugs fail durable calls, and clients get the details of internal errors; "
+                    "build the module again to avoid that",
+                    "current -> legacy");
+}
+
 /* ---- tables ---- */
 
 /* `place`: in c->after. Returns whether existing rows become larger. */
@@ -114,6 +128,7 @@ static void check_all(struct changes *c) {
     check_tables(c);
     changes_routes(c);
     if (c->active != NULL) {
+        check_semantics(c);
         changes_stored_requests(c);
         changes_compensations(c);
         changes_clients(c);

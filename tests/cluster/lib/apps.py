@@ -59,13 +59,14 @@ def share_code(data_dir):
         (data_dir / "code").symlink_to(shared.resolve())
 
 
-def drop_semantics(folder):
-    """Removes (maroon.semantics) = 2 from a copy of an application, for the key `applications`, clusters below level 9 and tests of
-    legacy behavior. An application in C then uses ABI 1 if its schema allows that. Returns the folder."""
-    option = "option (maroon.semantics) = 2;\n"
-    schema, = (path for path in folder.glob("*.proto") if option in path.read_text())
-    schema.write_text(schema.read_text().replace(option, "").replace("option (maroon.strict) = true;\n", "").replace(" check: true", ""))
-    for source in folder.glob("*.c"):  # attaching a compensation and naming a write need the option
+def drop_semantics(folder, abi=1):
+    """Makes a copy of an application in C build as earlier releases did, with semantics 1. That is for the key `applications`, and for
+    tests of stored modules. Returns the folder."""
+    rules = folder / "Makefile"
+    rules.write_text(re.sub(r"--maroon_out=\S*", f"--maroon_out=lang=c-legacy-{abi}:.", rules.read_text()))
+    for schema in folder.glob("*.proto"):
+        schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", "").replace(" check: true", ""))
+    for source in folder.glob("*.c"):  # attaching a compensation and naming a write need semantics 2
         text = re.sub(r"mrn_name\(task, (.*), \w+\);", r"\1;", source.read_text())
         source.write_text(re.sub(r"mrn_on_failure_of\(task, \w+, \w+, (\w+), ([&\w]+).*", r"\1_on_failure(task, \2);", text))
     return folder

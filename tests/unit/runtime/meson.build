@@ -15,7 +15,7 @@ test('runtime_plan_histories', executable('test_runtime_plan_histories', 'test_p
   link_with: deployed_test_lib), suite: slow_unit, timeout: 600)
 # Durable calls.
 script = custom_target('script_maroon', input: 'script.proto', output: ['script.h', 'script_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 script_set = custom_target('script_set', input: 'script.proto', output: 'script.set', depend_files: '../../../include/maroon/options.proto',
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 steps_test_lib = static_library('steps_test', 'steps.c', 'steps_cluster.c', 'steps_machine.c', script[0], dependencies: runtime_test_dep)
@@ -68,7 +68,7 @@ foreach name, script : {
   keys_proto = custom_target('keys_' + name + '_proto', input: 'keys.proto', output: 'keys_' + name + '.proto', capture: true,
     command: ['sed', '-e', script, '@INPUT@'])
   keys_code = custom_target('keys_' + name + '_maroon', input: keys_proto, output: ['keys_' + name + '.h', 'keys_' + name + '_main.c'],
-    depends: protoc_gen_maroon, depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+    depends: protoc_gen_maroon, depend_files: '../../../include/maroon/options.proto', command: legacy_2_out + ['-I@OUTDIR@', '@INPUT@'])
   keys_versions += static_library('keys_' + name, keys_code, name == 'full' ? 'keys_methods.c' : [],
     c_args: '-Dmrn_module=keys_' + name + '_module', include_directories: root_inc)
 endforeach
@@ -79,13 +79,13 @@ foreach name : ['expiry', 'index_order', 'scan_visits']
 endforeach
 # Outside calls and undo steps, by an application in WebAssembly.
 trips = custom_target('trips_maroon', input: 'trips.proto', output: ['trips.h', 'trips_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 trips_wasm = custom_target('trips_wasm', input: ['trips.c', trips[1]], output: 'trips.wasm',
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 trips_next_proto = custom_target('trips_next_proto', input: 'trips.proto', output: 'trips_next.proto', capture: true,
   command: ['sed', '/rpc Settle/s/maroon.internal/maroon.durable/', '@INPUT@'])
 trips_next = custom_target('trips_next_maroon', input: trips_next_proto, output: ['trips_next.h', 'trips_next_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@OUTDIR@', '@INPUT@'])
 trips_backwards = custom_target('trips_backwards', input: ['trips.c', trips_next[1]], output: 'trips_backwards.wasm',
   env: {'CFLAGS': '-O2 -DBACKWARDS=1 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 agency_test_lib = static_library('agency_test', 'agency.c', trips[0], dependencies: runtime_test_dep)
@@ -106,7 +106,7 @@ test('runtime_outside_random', executable('test_runtime_outside_random', 'test_o
   link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: slow_unit, timeout: 120)
 # Child calls, and long external calls.
 family = custom_target('family_maroon', input: 'family.proto', output: ['family.h', 'family_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 family_modules = []
 foreach version : ['1', '2']
   family_modules += custom_target('family_' + version, input: ['family.c', family[1]], output: 'family_' + version + '.wasm',
@@ -122,7 +122,7 @@ trips_layout = custom_target('trips_layout', input: ['trips.c', trips[1]], outpu
   command: ['sh', files('layout.sh'), meson.project_source_root() / 'include', meson.current_build_dir(), '@OUTPUT@', '@INPUT@'])
 test('runtime_outside_layout', test_runtime_outside, args: [trips_layout, trips_backwards], suite: 'unit', timeout: 120)
 rows_bench = custom_target('rows_bench_maroon', input: 'rows_bench.proto', output: ['rows_bench.h', 'rows_bench_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 restart_test_lib = static_library('restart_test', 'restart.c', dependencies: runtime_dep)
 # By hand: build/tests/unit/runtime/bench_tasks build/tests/unit/runtime/script.set
 bench_tasks = executable('bench_tasks', 'bench_tasks.c', 'rows_bench.c', rows_bench, dependencies: runtime_test_dep,
@@ -136,7 +136,7 @@ test('runtime_bench_tasks', bench_tasks, args: [script_set, '2000'], suite: 'uni
 test('runtime_scarce', executable('test_runtime_scarce', 'test_scarce.c', dependencies: [runtime_test_dep, scarce_dep], link_with: deployed_test_lib),
   suite: 'unit')
 things = custom_target('things_maroon', input: 'things.proto', output: ['things.h', 'things_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test_runtime_rows = executable('test_runtime_rows', 'test_rows.c', 'things.c', things, dependencies: runtime_test_dep)
 test('runtime_rows', test_runtime_rows, suite: 'unit')
 test('runtime_rows_wide', test_runtime_rows, args: 'wide', suite: 'unit')
@@ -189,10 +189,8 @@ bench_deployed = executable('bench_deployed', 'bench_deployed.c', dependencies: 
 test('runtime_bench_deployed', bench_deployed, args: ['20000'], suite: 'unit')
 
 # examples/bank both ways: a ratio.
-bank_proto = custom_target('bank_abi_1', input: '../../../examples/bank/bank.proto', output: 'bank.proto', capture: true,
-  command: ['sed', '/maroon.semantics/d; /maroon.strict/d', '@INPUT@'])
-bank_maroon = custom_target('bank_maroon', input: bank_proto, output: ['bank.h', 'bank_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+bank_maroon = custom_target('bank_maroon', input: '../../../examples/bank/bank.proto', output: ['bank.h', 'bank_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@/../../../examples/bank', '@INPUT@'])
 bank_object = shared_module('bank', '../../../examples/bank/bank.c', bank_maroon, name_prefix: '', override_options: ['b_lundef=false'],
   c_args: '-w', include_directories: root_inc)
 bank_wasm = custom_target('bank_wasm', input: ['../../../examples/bank/bank.c', bank_maroon[1]], output: 'bank.wasm',
@@ -201,7 +199,7 @@ bench_module = executable('bench_module', 'bench_module.c', dependencies: runtim
 test('runtime_bench_module', bench_module, args: [bank_object, bank_wasm, '6400'], suite: 'unit')
 # Prefetching.
 basket = custom_target('basket_maroon', input: 'basket.proto', output: ['basket.h', 'basket_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_1_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 basket_wasm = custom_target('basket_wasm', input: ['basket.c', basket[1]], output: 'basket.wasm',
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 test('runtime_prefetch', executable('test_runtime_prefetch', 'test_prefetch.c', dependencies: runtime_test_dep),
@@ -220,7 +218,7 @@ test('runtime_report', executable('test_runtime_report', 'test_report.c', trips[
   link_with: [agency_test_lib, deployed_test_lib]), args: [trips_wasm, trips_logging], suite: 'unit', timeout: 120)
 # Callers. The simulator runs the same application.
 vault = custom_target('vault_maroon', input: 'vault.proto', output: ['vault.h', 'vault_main.c'], depends: protoc_gen_maroon,
-  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  depend_files: '../../../include/maroon/options.proto', command: legacy_2_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 vault_lib = static_library('vault', 'vault_methods.c', 'vault_machine.c', vault, c_args: '-Dmrn_module=vault_module', include_directories: root_inc,
   dependencies: protobuf_c_dep)
 test('runtime_callers', executable('test_runtime_callers', 'test_callers.c', dependencies: [runtime_test_dep, tasks_proto_dep],

@@ -10,7 +10,6 @@ import tempfile
 
 PLUGIN, INCLUDE = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 HEAD = 'syntax = "proto3"; package shop.v1; import "maroon/options.proto";'
-ABI_1 = "option (maroon.abi) = 1;"
 SERVICE = "service S { rpc Do(M) returns (M); }"
 COMPILERS = [name for name in ("cc", "clang", "tcc") if shutil.which(name)]
 
@@ -46,7 +45,7 @@ def compiles():
         subprocess.run([compiler, "-Wall", "-Werror", f"-I{INCLUDE}", "-c", "-o", "in.o", "in_main.c"], check=True)
 
 
-def abi_2_errors():
+def errors_behind_spans():
     """Errors in messages that only spans lead to are reported too, and nothing else is."""
     check_annotated("""import "google/protobuf/descriptor.proto";
 message M {
@@ -72,31 +71,32 @@ service S {
         expect(lines, (f"{name}:2", "use a message instead of a group"))
 
 
-def choice_of_abi():
-    for options, field, entry in (("", "uint64 a = 1;", '"call"'), ("option (maroon.abi) = 2;", "uint64 a = 1;", '"call_v2"'),
-                                  ("", "string a = 1;", '"call_v2"'), ("", "float a = 1;", '"call_v2"'),
-                                  ("", "string a = 1 [(maroon.max_bytes) = 8];", '"call"')):
-        assert generate(f"{options} message M {{ {field} }} message Unused {{ double b = 1; }}" + SERVICE) == (True, [])
-        assert entry in pathlib.Path("in_main.c").read_text(), (options, field)
-    _, lines = generate(ABI_1 + "message M { double a = 1; bool b = 2 [(maroon.max_bytes) = 1]; }" + SERVICE)
-    assert ["or remove `option (maroon.abi) = 1`" in line for line in lines] == [True, False], lines
+def retired_options():
+    """A schema gets the same code with and without the options of earlier releases, and their other values are errors."""
+    def code(options):
+        assert generate(f"{options} option (maroon.strict) = true; message M {{ uint64 a = 1; }}" + SERVICE) == (True, [])
+        return pathlib.Path("in.h").read_text(), pathlib.Path("in_main.c").read_text()
+    header, source = code("")
+    assert '"call_v2"' in source and '"rules_10"' in source
+    assert code("option (maroon.semantics) = 2;") == (header, source)
+    assert code("option (maroon.abi) = 2;")[0] == header
+    for option in ("abi", "semantics"):
+        for value in (0, 1, 3):
+            accepted, lines = generate(f"option (maroon.{option}) = {value}; message M {{}}" + SERVICE)
+            assert not accepted
+            expect(lines, ("in.proto", f"(maroon.{option}) = {value} is not supported; remove the option"))
 
 
 def all_errors_in_one_run():
-    check_annotated(ABI_1 + """
+    check_annotated("""
 message M {
-  string a = 1;  // add [(maroon.max_bytes) = 64], or remove `option (maroon.abi) = 1`
-  repeated string b = 2;  // needs (maroon.max_bytes) | add [(maroon.max_count) = 16]
-  repeated double c = 3;  // Use a whole number | needs (maroon.max_count)
-  map<string, string> d = 4;  // or use a table
-  M e = 5;  // refer to them by key
   Inner f = 6;
   Inner g = 7;
   uint64 switch = 8;  // json_name
   Huge h = 9;
   bool i = 10 [(maroon.max_bytes) = 1, (maroon.max_count) = 1];  // is for repeated fields; remove | is for string and bytes; remove
 }
-message Inner { bytes once = 1; }  // Inner.once: a field of bytes needs
+message Inner { bool once = 1 [(maroon.max_bytes) = 1]; }  // Inner.once: (maroon.max_bytes) is for
 message Huge { repeated uint64 many = 1 [(maroon.max_count) = 200000]; }  // more than 262144; remove
 message A { option (maroon.table) = {key: "nope" index {name: "x" fields: ["gone"]}}; bool id = 1; }  // field nope | field gone
 message B { option (maroon.table) = {index {name: "a b" fields: ["id"]} index {name: "c"}}; bool id = 1; }  // a key | name and | "a b"
@@ -108,37 +108,25 @@ service S {
   rpc Tick(Inner) returns (None) { option (maroon.every) = "61 * * * *"; }  // the minute must be 0 to 59 | use an empty message
   rpc FEED(None) returns (None);  // would both be `s_feed` in C
 }""")
-    accepted, lines = generate(ABI_1 + 'import "other.proto";\nmessage M { lib.N n = 1; string s = 2; }' + SERVICE,
-                               'syntax = "proto3"; package lib;\n\nmessage N { string t = 1; }')
+    accepted, lines = generate('import "other.proto";\nmessage M { lib.N n = 1; bool s = 2 [(maroon.max_count) = 1]; }' + SERVICE,
+                               'syntax = "proto3"; package lib; import "maroon/options.proto";\n\n'
+                               'message N { bool t = 1 [(maroon.max_count) = 1]; }')
     expect(lines, ("other.proto:3", "lib.N.t"), ("in.proto:2", "shop.v1.M.s"))
 
 
 def well_known_types():
     imports = "".join(f'import "google/protobuf/{name}.proto";' for name in
                       ("wrappers", "struct", "any", "field_mask", "timestamp", "duration", "empty", "descriptor"))
-    check_annotated(ABI_1 + imports + """
-message M {
-  google.protobuf.StringValue a = 1;  // M.a: the type google.protobuf.StringValue is not supported; use `optional string`
-  google.protobuf.StringValue b = 2;  // M.b: the type
-  google.protobuf.BytesValue c = 3;  // use `optional bytes`
-  google.protobuf.DoubleValue d = 4;  // small units
-  google.protobuf.Struct e = 5;  // JSON text
-  google.protobuf.Value f = 6;  // JSON text
-  google.protobuf.ListValue g = 7;  // JSON text
-  google.protobuf.Any h = 8;  // use a oneof
-  google.protobuf.FieldMask i = 9;  // use optional fields
-  google.protobuf.FileDescriptorSet j = 10;  // declare your own message
-  google.protobuf.Timestamp k = 11;
-}
+    check_annotated(imports + """
+message M { google.protobuf.FileDescriptorSet a = 1; }  // M.a: the type google.protobuf.FileDescriptorSet is not supported
 service S {
   rpc Do(M) returns (M);
-  rpc Name(google.protobuf.Empty) returns (google.protobuf.StringValue);  // S.Name: the type google.protobuf.StringValue
+  rpc Name(google.protobuf.Empty) returns (google.protobuf.FileOptions);  // S.Name: the type google.protobuf.FileOptions
 }""")
-    bounded = "Timestamp Duration Empty Int64Value UInt32Value BoolValue NullValue"
-    for options, usable in ((ABI_1, bounded), ("", bounded + " StringValue BytesValue DoubleValue Struct Value ListValue Any FieldMask")):
-        fields = "".join(f"google.protobuf.{name} f{i} = {i};" for i, name in enumerate(usable.split(), 1))
-        assert generate(options + imports + f"message M {{ {fields} }}" + SERVICE) == (True, [])
-        compiles()
+    usable = "Timestamp Duration Empty Int64Value UInt32Value BoolValue NullValue StringValue BytesValue DoubleValue Struct Value ListValue"
+    fields = "".join(f"google.protobuf.{name} f{i} = {i};" for i, name in enumerate([*usable.split(), "Any", "FieldMask"], 1))
+    assert generate(imports + f"message M {{ {fields} }}" + SERVICE) == (True, [])
+    compiles()
 
 
 def proto2_imports():
@@ -173,7 +161,7 @@ def scheduled(schedules):
 def zones():
     def zoned(name, every='option (maroon.every) = "@daily";'):
         return f'{{ {every} option (maroon.zone) = "{name}"; }}'
-    check_annotated(f"""option (maroon.semantics) = 2; message M {{}} service S {{
+    check_annotated(f"""message M {{}} service S {{
   rpc A(M) returns (M) {zoned("Europe/Berlin")}
   rpc B(M) returns (M) {zoned("Europe/Berlim")}  // "Europe/Berlim" is not a time zone in
   rpc C(M) returns (M) {zoned("Europe")}  // is not a time zone
@@ -181,7 +169,6 @@ def zones():
   rpc E(M) returns (M) {zoned("Etc/../UTC")}  // is not a time zone
   rpc F(M) returns (M) {zoned("UTC", "")}  // add a schedule
 }}""")
-    check_annotated(f"message M {{}} service S {{ rpc A(M) returns (M) {zoned('UTC')} }}  // needs `option (maroon.semantics) = 2;`")
 
 
 def schedules():
@@ -304,15 +291,12 @@ service Other {{
   {rpc("A", "anyone", "staff")}
   {rpc("B", "authenticated", "staff")}
   {rpc("C", "everyone")} }}""")
-    assert accepted and '"call_v2"' in pathlib.Path("in_main.c").read_text()
+    assert accepted
     expect(lines, ("in.proto:2", 'warning: shop.v1.S.A: (maroon.allow) = "staff" restricts nothing'),
            ("in.proto:3", 'remove it or "authenticated"'), ("in.proto:4", "admits only callers with a role of that name"))
-    accepted, lines = generate(f"{ABI_1} message M {{}} service S {{ {rpc('A', 'staff')}\n{rpc('B')} }}")
-    assert not accepted
-    expect(lines, ("in.proto", "(maroon.allow) needs ABI 2"), ("in.proto:2", "every public method needs a rule"))
     # The rules of an imported service that is not served do not count.
     other = f'syntax = "proto3"; import "maroon/options.proto"; message M {{}} service T {{ {rpc("A", "staff")} }}'
-    assert generate('import "other.proto";' + SERVICE, other) == (True, []) and '"call"' in pathlib.Path("in_main.c").read_text()
+    assert generate('import "other.proto";' + SERVICE, other) == (True, [])
     assert generate('message Caller { option (maroon.table) = {key: "caller"}; uint32 caller = 1; }'
                     "service S { rpc Caller(.shop.v1.Caller) returns (.shop.v1.Caller); }") == (True, [])
     compiles()
@@ -338,9 +322,8 @@ service S {{
 }}
 service T {{ option (maroon.external) = true; {read} rpc J(M) returns (stream M) {{ {watch} }} }}  // cannot have streams""")
     good = f"message M {{ bool a = 1; }} service S {{ rpc Follow(M) returns (stream M) {{ {watch} }} {read} }}"
-    assert generate(good) == (True, []) and '"call_v2"' in pathlib.Path("in_main.c").read_text()
+    assert generate(good) == (True, [])
     assert "s_follow" not in pathlib.Path("in.h").read_text()
-    expect(generate(ABI_1 + good)[1], ("in.proto", "needs ABI 2"))
     for language in ("ts", "rust"):
         pathlib.Path(language).mkdir()
         pathlib.Path("in.proto").write_text(HEAD + good)
@@ -355,7 +338,7 @@ def queues():
         return f"rpc {name}({request}) returns (M) {{ option (maroon.durable) = true; option (maroon.queue) = {{{fields}}}; }}"
 
     message = "message M { string a = 1; repeated int32 b = 2; double c = 3; oneof o { bool d = 4; } }"
-    check_annotated(f"""option (maroon.semantics) = 2; option (maroon.strict) = true; {message} service S {{
+    check_annotated(f"""option (maroon.strict) = true; {message} service S {{
   {queue("Good", 'key: "a" concurrency: 1 rate: "1000000/h" backlog: 10000')}
   {queue("A", 'key: "z" concurrency: 1')}  // is not a field of shop.v1.M
   {queue("B", 'key: "b" concurrency: 1')}  // must be a single string
@@ -369,14 +352,13 @@ def queues():
   rpc J(M) returns (M) {{ option (maroon.queue).concurrency = 1; }}  // only durable methods
 }}
 service T {{ option (maroon.external) = true; rpc K(M) returns (M) {{ option (maroon.queue).rate = "1/s"; }} }}  // move it""")
-    expect(generate(f"{message} service S {{ {queue('Do', 'concurrency: 1')} }}")[1], ("in.proto", "(maroon.semantics) = 2"))
 
 
 def http_options():
     def field(number, header, kind="string"):
         return f'{kind} f{number} = {number} [(maroon.header) = "{header}"];'
 
-    check_annotated(f"""import "google/api/annotations.proto"; option (maroon.semantics) = 2; message M {{
+    check_annotated(f"""import "google/api/annotations.proto"; message M {{
   {field(1, "X-Good", "repeated string")}
   {field(2, "x-good")}  // another field has this header
   {field(3, "Content-Length")}  // handles this header itself
@@ -395,16 +377,13 @@ message R {{
 }}
 service S {{ rpc Do(M) returns (R) {{ option (google.api.http).post = "/do/{{f11}}"; }} }}""")
     for option, part in (("invalid_status: 200", "400 to 499"), ("""error_body: '{"a":"$message"}'""", "is not JSON")):
-        expect(generate(f"option (maroon.semantics) = 2; option (maroon.rest) = {{{option}}}; message M {{}} {SERVICE}")[1],
-               ("in.proto", part))
-    expect(generate(f"option (maroon.rest).nulls = true; message M {{ {field(1, 'X-A')} }} {SERVICE}")[1],
-           ("in.proto", "(maroon.header) needs `option (maroon.semantics) = 2;`"), ("in.proto", "(maroon.rest) needs"))
+        expect(generate(f"option (maroon.rest) = {{{option}}}; message M {{}} {SERVICE}")[1], ("in.proto", part))
 
 
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, zones, names,
-                     access_rules, unreadable_options, streams, queues, http_options):
+        for test in (errors_behind_spans, retired_options, all_errors_in_one_run, well_known_types, proto2_imports, schedules, zones,
+                     names, access_rules, unreadable_options, streams, queues, http_options):
             test()
 
 

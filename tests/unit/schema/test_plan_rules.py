@@ -84,6 +84,13 @@ class Rules(unittest.TestCase):
                 self.assertEqual(int(got), marks, plan)
                 self.assertRegex(re.sub(" +", " ", plan), line)
 
+    def test_change_of_semantics(self):
+        legacy = wide()
+        current = legacy[0].replace("enum Stage", "option (maroon.semantics) = 2; enum Stage"), 0
+        self.check(WARNS, "semantics legacy -> current .*CHANGELOG", legacy, current, levels=[9])
+        self.check(WARNS, "semantics current -> legacy .*build the module again", current, legacy, levels=[9])
+        self.check(0, "keep working", current, current, levels=[9])
+
     def test_actions_need_a_higher_version(self):
         line = r"! Payments.Pay changed messages .*above 1 \[--allow workers\]"
         for change in ({"part": "uint32 a = 1; bool b = 2;"}, {"part": ""}, {"part": "uint64 a = 1;"}, {"part": "optional uint32 a = 1;"},

@@ -29,7 +29,8 @@ def field(line):
 
 
 def in_abi_1(text):
-    return text + "option (maroon.abi) = 1;"
+    """For the rules by which nodes check a stored module of ABI 1."""
+    return text + "// ABI 1"
 
 
 def waits(options):
@@ -43,7 +44,7 @@ RIGHT = {
     "comments": HEAD + "// */ \" \\\nmessage M { uint64 a = 1; /* here */ }\nservice S { rpc Do(M) returns (M); }",
     "tables": table('key: "id" index {name: "by_name" fields: ["name"] unique: true} index {name: "all" fields: ["id"]}'),
     "two keys": table('key: ["name", "id"] index {name: "by_id" fields: ["id"]} max_rows: 7'),
-    "keys of ABI 2": timed('key: ["from", "to", "id"] ordered: true expires: "t" index {name: "by_all" fields: ["d", "o", "b", "e"]}',
+    "long keys": timed('key: ["from", "to", "id"] ordered: true expires: "t" index {name: "by_all" fields: ["d", "o", "b", "e"]}',
                            "string from = 1; bytes to = 2; uint64 id = 3; double d = 4; optional string o = 5; optional bytes b = 6;"
                            "enum E { A = 0; } optional E e = 7;"),
     "an index that serves expiry": timed('key: "id" expires: "t" index {name: "by_expiry" fields: ["t"] unique: true}'),
@@ -108,9 +109,6 @@ WRONG = {
     "by_l has the field l, which is a list": table('key: "k" index {name: "by_l" fields: ["l"]}', "bool k = 1; repeated string l = 2;"),
     "in.proto:4:1: shop.v1.Row: `expires` names the field no, which it does not have": timed('key: "id" expires: "no"'),
     "`expires` names the field s, which is not a Timestamp": timed('key: "id" expires: "s"'),
-    "in.proto:4:1: shop.v1.Row: `ordered` needs ABI 2": in_abi_1(table('key: "id" ordered: true')),
-    "`expires` needs ABI 2": in_abi_1(timed('key: "id" expires: "t"')),
-    "shop.v1.Row.k: a string needs (maroon.max_bytes)": in_abi_1(table('key: "k"', "string k = 1;")),
     '`ordered` adds an index named "by_key", and the table already has one':
         table('key: "id" ordered: true index {name: "by_key" fields: ["name"]}'),
     "a row takes 3096 bytes without its key, more than 3072":
@@ -144,8 +142,9 @@ WRONG = {
 
 def generate(directory, text):
     (directory / "in.proto").write_text(text)
-    return subprocess.run(["protoc", f"--plugin={PLUGIN}", f"-I{INCLUDE}", "-I.", "--maroon_out=.", "in.proto"], cwd=directory,
-                          stderr=subprocess.PIPE, text=True)
+    language = "c-legacy-1" if text.endswith("// ABI 1") else "c"
+    return subprocess.run(["protoc", f"--plugin={PLUGIN}", f"-I{INCLUDE}", "-I.", f"--maroon_out=lang={language}:.", "in.proto"],
+                          cwd=directory, stderr=subprocess.PIPE, text=True)
 
 
 def main():

@@ -105,18 +105,10 @@ def check_google_files_are_left_out():
         assert generate(text, language, (WORK / "own", INCLUDE)) == (True, [], written), language
 
 
-def check_abi_1():
-    """Sources for earlier releases may carry the option for another tool, with their own copy of Google's files."""
+def check_unused_google_types():
+    """An imported file may use the types of those files for another tool."""
     (WORK / "config.proto").write_text('syntax = "proto3"; import "google/api/http.proto"; message Config { google.api.Http http = 1; }')
-    head = """syntax = "proto3"; package shop.v1; import "maroon/options.proto"; import "google/api/annotations.proto";
-import "config.proto"; message M { uint64 id = 1; }
-"""
-    served = service("T", [(None, "", None)])
-    for services in (service("S", SERVED), service("S", EXTERNAL, "option (maroon.external) = true;") + served):
-        succeeded, warnings, _ = generate(head + services, includes=(WORK / "own", INCLUDE))
-        assert succeeded and len(warnings) == 1 and "of S have no effect in ABI 1" in warnings[0], warnings
-        assert generate(head + "option (maroon.abi) = 1;" + services)[:2] == (True, [])
-        assert not generate(head + "option (maroon.abi) = 2;" + services)[0]
+    assert generate(HEAD + 'import "config.proto";' + service("S", SERVED[:2]), includes=(WORK / "own", INCLUDE))[:2] == (True, [])
 
 
 with tempfile.TemporaryDirectory() as directory:
@@ -125,4 +117,4 @@ with tempfile.TemporaryDirectory() as directory:
     check_errors(WEBHOOKS)
     check_errors(EXTERNAL, "option (maroon.external) = true;")
     check_google_files_are_left_out()
-    check_abi_1()
+    check_unused_google_types()
