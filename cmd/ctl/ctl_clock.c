@@ -102,8 +102,8 @@ int ctl_clock_confirm(const struct ctl_options *options) {
 int ctl_clock_rewind(const struct ctl_options *options) {
     return correct(
         options, true,
-        "Methods will see the time go back. Schedules will skip the times for which they have run, "
-        "or repeat them below level 10. Times stored in rows do not change.");
+        "Methods will see the time go back. Schedules will skip the times for which they have run. "
+        "Times stored in rows do not change.");
 }
 
 void ctl_clock_confirm_waiting(const struct ctl_options *options) {

@@ -511,7 +511,7 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("KEY VALUE", 2, 2),
      .summary = "Change a cluster setting",
      .description =
-         "Changes a setting on all nodes, if the cluster's level and every node allow "
+         "Changes a setting on all nodes, if every node allows "
          "the value. VALUE is written as in a configuration file. memory-budget sets state-bytes "
          "and idempotency-bytes to half of VALUE each, and lifts the cap idempotency-keys. With "
          "auto, it sizes all three for the nodes' memory and disks.",
@@ -523,9 +523,7 @@ const struct ctl_command ctl_commands[] = {
      .description = "Enables the features of a new release, once all nodes run it. This cannot be "
                     "undone: releases that do not support the new level no longer start.",
      .examples = {"upgrade --check", "upgrade"},
-     .flags = {{"--check", "Report whether the upgrade is possible and which items of its "
-                           "checklist apply, and change nothing."},
-               {.name = "--yes"}},
+     .flags = {{"--check", "Report whether the upgrade is possible, and change nothing."}},
      ON_MEMBERS(READY),
      .run = ctl_upgrade},
     {.name = "term-base",
@@ -604,8 +602,8 @@ const struct ctl_command ctl_commands[] = {
      .is_advanced = true,
      ARGUMENTS("DIR", 1, 1),
      .summary = "Check a node's journal",
-     .description = "Reads the journal in DIR without changing it, and reports any damage. From "
-                    "level 9, the node repairs such damage when it starts.",
+     .description = "Reads the journal in DIR without changing it, and reports any damage. The "
+                    "node repairs such damage when it starts.",
      .examples = {"verify /var/lib/maroon/journal"},
      .flags = {{.name = "--json"}},
      .takes_paths = true,

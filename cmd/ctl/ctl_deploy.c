@@ -1,7 +1,6 @@
 /* deploy, versions, activate, prune. */
 #include "ctl/ctl_deploy.h"
 #include "common/io.h"
-#include "ctl/ctl_task.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -30,8 +29,7 @@
 
 #define READY_PAUSE_US 20000
 #define PREPARE_EVERY 50
-#define SILENT_READY_S 300 /* for nodes of older releases, which report no progress */
-#define SERVED_TRIES 500   /* ten seconds: an epoch */
+#define SERVED_TRIES 500 /* ten seconds: an epoch */
 #define PLAN_TRIES 1500
 #define SHORT_DIGITS 12 /* of a hash, for people */
 
@@ -158,8 +156,8 @@ static bool wait_ready(const struct ctl_options *options, const char *code) {
     uint64_t nonce = ctl_nonce();
     int ready = 0, wanted = 1, place;
     struct ctl_stall stall = {0};
-    uint64_t stalled_s = 0, limit_s = CTL_STALL_S;
-    for (int i = 0; stalled_s < limit_s && ready < wanted; i++) {
+    uint64_t stalled_s = 0;
+    for (int i = 0; stalled_s < CTL_STALL_S && ready < wanted; i++) {
         struct ctl_listed listed;
         ctl_list(options, &listed);
         stalled_s = ctl_stalled_s(&stall, &listed);
@@ -169,8 +167,6 @@ static bool wait_ready(const struct ctl_options *options, const char *code) {
         for (int n = 0; n < listed.count; n++) {
             const json_t *version = ctl_list_code(listed.nodes[n], code);
             ready += json_is_true(json_object_get(version, "ready"));
-            if (version && !json_object_get(version, "progress"))
-                limit_s = SILENT_READY_S;
         }
         ctl_progress("Compiling and preparing", (uint64_t)ready, (uint64_t)wanted, "nodes");
         const char *error = ready < wanted ? error_of(&listed, code, &place) : "";
@@ -189,16 +185,11 @@ static bool wait_ready(const struct ctl_options *options, const char *code) {
         fprintf(stderr,
                 "maroonctl: only %d of %d nodes are ready, and none has made progress for %d s; "
                 "nothing was changed\n",
-                ready, wanted, (int)limit_s);
+                ready, wanted, CTL_STALL_S);
     return ready >= wanted;
 }
 
 /* ---- plan and activation ---- */
-
-/* Nodes of older releases make a plan that lacks the checks behind --allow. */
-static bool is_checked(const json_t *plan) {
-    return json_object_get(plan, "needs") != NULL;
-}
 
 /* A node refreshes its row and call counts periodically, so this waits for a plan that includes epoch
  * `seq`. Returns NULL on failure, and prints the reason if `reports`. */
@@ -210,7 +201,7 @@ static json_t *ask_plan(const char *node, const char *path, uint64_t seq, bool r
         if (!plan && reports)
             fprintf(stderr, "maroonctl: %s: %s\n", node, ctl_message(body));
         free(body);
-        if (!is_checked(plan) || ctl_number(plan, "execSeq") >= seq)
+        if (!plan || ctl_number(plan, "execSeq") >= seq)
             return plan;
         json_decref(plan);
         (void)usleep(READY_PAUSE_US);
@@ -221,8 +212,7 @@ static json_t *ask_plan(const char *node, const char *path, uint64_t seq, bool r
     return NULL;
 }
 
-/* The leader's plan, or during a rolling upgrade that of a node that makes all checks. Returns NULL
- * on failure, and prints the reason if `reports`. */
+/* The leader's plan. Returns NULL on failure, and prints the reason if `reports`. */
 static json_t *fetch_plan(const struct ctl_options *options, const char *code, bool reports) {
     char path[192], flags[SCHEMA_ALLOW_TEXT_BYTES];
     struct ctl_listed listed;
@@ -232,16 +222,6 @@ static json_t *fetch_plan(const struct ctl_options *options, const char *code, b
     snprintf(path, sizeof path, "/v1/applications/plan?code=%s&allow=%s", code,
              schema_allow_text(options->allow, flags));
     json_t *plan = ask_plan(listed.addresses[leader], path, seq, reports);
-    for (int i = 0; i < listed.count && plan && !is_checked(plan); i++) {
-        json_t *other =
-            i != leader && listed.nodes[i] ? ask_plan(listed.addresses[i], path, seq, false) : NULL;
-        if (is_checked(other)) {
-            json_decref(plan);
-            plan = other;
-        } else {
-            json_decref(other);
-        }
-    }
     ctl_list_free(&listed);
     return plan;
 }
@@ -267,16 +247,14 @@ static void print_plan(const json_t *plan, const char *code) {
     }
 }
 
-static void print_waiting(const struct ctl_options *options, const json_t *plan) {
-    bool more = false;
-    uint64_t count = is_checked(plan) ? ctl_number(plan, "waitingCalls")
-                                      : ctl_task_count(options, ctl_said(plan, "name"), &more);
-    if (count == 1 && !more)
+static void print_waiting(const json_t *plan) {
+    const uint64_t count = ctl_number(plan, "waitingCalls");
+    if (count == 1)
         printf("  1 call waits, and stays in its version until a checkpoint or a repair\n");
     else if (count > 0)
         printf("  %" PRIu64
-               "%s calls wait, and stay in their versions until a checkpoint or a repair\n",
-               count, more ? " or more" : "");
+               " calls wait, and stay in their versions until a checkpoint or a repair\n",
+               count);
 }
 
 /* Returns whether the deployment may proceed. Prints why not, or a warning. */
@@ -296,20 +274,16 @@ static bool accept_plan(const json_t *plan) {
         fprintf(stderr, "maroonctl: the plan cannot be carried out; nothing was changed\n");
     else if (needs[0])
         fprintf(stderr, "maroonctl: warning: accepting changes that need --allow %s\n", needs);
-    else if (!is_checked(plan) && ctl_said(plan, "replaces")[0])
-        fprintf(stderr, "maroonctl: warning: the nodes run an older release, so this plan was not "
-                        "checked for damage to stored values or waiting calls, another package or "
-                        "a full state; upgrade the nodes to get these checks\n");
     if (!refused && json_is_true(json_object_get(plan, "widensAccess")))
         fprintf(stderr, "maroonctl: warning: this version admits callers that the active one "
                         "refuses; see WIDER ACCESS in the plan\n");
     return !refused;
 }
 
-static void show_plan(const struct ctl_options *options, const json_t *plan, const char *code) {
+static void show_plan(const json_t *plan, const char *code) {
     print_plan(plan, code);
     if (ctl_said(plan, "replaces")[0])
-        print_waiting(options, plan);
+        print_waiting(plan);
 }
 
 /* Returns whether a new plan stops the deployment, and prints it after `heading` if so. A failure to get
@@ -320,7 +294,7 @@ static bool plan_stops(const struct ctl_options *options, const char *code, bool
     bool stops = plan ? json_is_true(json_object_get(plan, "refused")) : required;
     if (plan && stops) {
         printf("%s", heading);
-        show_plan(options, plan, code);
+        show_plan(plan, code);
         (void)accept_plan(plan);
     }
     json_decref(plan);
@@ -414,7 +388,7 @@ static int review(const struct ctl_options *options, struct rollout *rollout, ui
              ctl_said(plan, "replaces"));
     bool same = !strcmp(rollout->replaces[partition], code);
     if (!same)
-        show_plan(options, plan, code);
+        show_plan(plan, code);
     bool accepted = same || accept_plan(plan);
     json_decref(plan);
     if (same)
@@ -487,20 +461,6 @@ static int finish(const struct ctl_options *options, const struct rollout *rollo
     return status;
 }
 
-/* A node below level 8 would accept such a module, and serve its methods to every caller. */
-static bool has_unsafe_rules(const char *path, const struct file *file) {
-    struct schema_error error;
-    struct schema *schema = wasm_schema_open(file->bytes, file->count, &error);
-    bool unsafe = schema && schema->has_rules && wasm_abi(file->bytes, file->count) == 1;
-    if (unsafe)
-        fprintf(stderr,
-                "maroonctl: %s has access rules but uses ABI 1, for which older nodes ignore them; "
-                "build it again with the current protoc-gen-maroon\n",
-                path);
-    schema_close(schema);
-    return unsafe;
-}
-
 /* Nodes accept any (maroon.work), so that a lowered max-work prevents no deployment or rollback. */
 static void warn_about_work(const struct ctl_options *options, const struct file *file) {
     struct schema_error error;
@@ -511,8 +471,7 @@ static void warn_about_work(const struct ctl_options *options, const struct file
         if (method->work == SCHEMA_WORK_DEFAULT)
             continue;
         most = most ? most : ctl_setting(options, "max-work");
-        most = most ? most : WIRE_MAX_WORK_LEAST; /* nodes of an earlier release */
-        if (method->work > most)
+        if (most && method->work > most)
             fprintf(stderr,
                     "maroonctl: warning: %s/%s has (maroon.work) = %" PRIu32
                     ", but max-work limits it to %" PRIu64 "; run `maroonctl set max-work %" PRIu32
@@ -593,7 +552,7 @@ static int deploy_file(const struct ctl_options *options, const char *path) {
         return 1;
     fit_to_level(options, &file);
     memcpy(rollout.code, file.code, sizeof rollout.code);
-    int status = has_unsafe_rules(path, &file);
+    int status = 0;
     for (uint32_t i = 0; !status && i < ctl_partitions_count(options); i++)
         status = upload_and_review(ctl_partitions_announce(options, i), path, &file, &rollout, i);
     free(file.bytes);

@@ -207,7 +207,8 @@ static long identify(struct server *server, uint32_t timeout_ms, char **ret_body
                       !strcmp(ctl_text(answer, "code"), "unauthenticated");
     bool is_refusal =
         (status == 403 || status == 426 || status == 503 || (status == 401 && ctl_tls_is_used())) &&
-        json_object_size(answer) == 1 && json_object_get(answer, "message");
+        json_object_get(answer, "message") &&
+        json_object_size(answer) == (json_object_get(answer, "reason") ? 2 : 1);
     const bool is_waiting = status == 503 && !strcmp(ctl_text(answer, "status"), "waiting");
     server->is_node =
         (is_waiting && json_object_get(answer, "empty")) ||

@@ -34,11 +34,6 @@ static enum ctl_admin_state check_handover(void *context, struct ctl_admin_attem
                handover->from, handover->term, node, term);
         return CTL_ADMIN_DONE;
     }
-    if (to != UINT64_MAX && !json_object_get(attempt->status, "membership")) {
-        fprintf(stderr, "maroonctl: the leader's release cannot hand over to a chosen node; leave "
-                        "out --to\n");
-        return CTL_ADMIN_FAILED;
-    }
     return CTL_ADMIN_SEND;
 }
 
@@ -76,11 +71,6 @@ static enum ctl_admin_state check_zone(void *context, struct ctl_admin_attempt *
     const json_t *membership = json_object_get(attempt->status, "membership");
     const char *zone = zone_of(attempt->options);
     (void)context;
-    if (!membership) {
-        fprintf(stderr, "maroonctl: %s: this release has no zones; upgrade the nodes\n",
-                attempt->address);
-        return CTL_ADMIN_FAILED;
-    }
     if (!attempt->may_have_arrived || strcmp(ctl_text(membership, "preferredZone"), zone) != 0)
         return attempt->is_accepted ? CTL_ADMIN_WAIT : CTL_ADMIN_SEND;
 

@@ -35,10 +35,9 @@ bool ctl_membership_read(const json_t *json, struct ctl_membership *ret_membersh
 
 uint8_t ctl_membership_of_status(const json_t *status) {
     struct ctl_membership membership;
-    if (ctl_membership_read(json_object_get(status, "membership"), &membership))
-        return membership.members;
-    const uint64_t count = ctl_number(status, "nodeCount");
-    return count < WIRE_NODES_MAX ? (uint8_t)((1U << count) - 1) : WIRE_NODES_ALL;
+    return ctl_membership_read(json_object_get(status, "membership"), &membership)
+               ? membership.members
+               : 0;
 }
 
 const char *ctl_nodes_text(uint8_t nodes, char ret_text[CTL_NODES_TEXT_BYTES]) {

@@ -48,7 +48,7 @@ struct ctl_member_step {
 /* Reads a response of GET /v1/members. Returns false if `json` is NULL or lists no member. */
 bool ctl_membership_read(const json_t *json, struct ctl_membership *ret_membership);
 
-/* The members that a node's /v1/status or /v1/security implies, also for older releases. */
+/* The members that a node's /v1/status or /v1/security lists. */
 uint8_t ctl_membership_of_status(const json_t *status);
 
 struct ctl_member_step ctl_member_plan(const struct ctl_member_goal *goal,

@@ -11,7 +11,6 @@
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
-#include "proto/levels.h"
 
 static void list_node(struct ctl_listed *listed, const char *address) {
     const int index = listed->count++;
@@ -149,10 +148,9 @@ static bool may_be_forgotten(const struct order *order, const json_t *node) {
     return newer >= CODES_OUTCOMES_MAX;
 }
 
-/* That list may be stale by the time a retry executes, so from level 11 the state repeats the check. */
+/* That list may be stale by the time a retry executes, so the state repeats the check. */
 static bool mark_as_retry(struct order *order, struct ctl_admin_attempt *attempt) {
-    if (order->retry_path.length_bytes > 0 ||
-        !level_has(ctl_number(attempt->status, "level"), FEATURE_COMMAND_HORIZON))
+    if (order->retry_path.length_bytes > 0)
         return true;
     buffer_printf(&order->retry_path, "%s&retry_after=%" PRIu64, attempt->path, order->sent_seq);
     attempt->path = buffer_text(&order->retry_path);

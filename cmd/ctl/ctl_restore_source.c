@@ -49,8 +49,7 @@ static int read_revoked_of_node(const char *node, struct revocations *revoked) {
     const long code = ctl_http(node, "GET", "/v1/revoked", &body);
     json_t *response = code == 200 && body ? json_loads(body, 0, NULL) : NULL;
     const json_t *names = json_object_get(response, "names");
-    /* 404: the release has no revocation. */
-    int error = json_is_array(names) || code == 404 ? 0 : MRN_ERR_UNAVAILABLE;
+    int error = json_is_array(names) ? 0 : MRN_ERR_UNAVAILABLE;
     for (size_t i = 0; !error && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         error = name && identity_name_is_valid(name) ? revocations_add(revoked, name)

@@ -46,9 +46,7 @@ static json_t *ask(const struct revoking *revoking, struct node *probe) {
     json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
     const char *problem = "";
     probe->denied = status == 401 || status == 403;
-    if (status == 404)
-        problem = "its release does not support revocation";
-    else if (!answer)
+    if (!answer)
         problem = status ? ctl_message(body) : ctl_line(body);
     else if (revoking->cluster_id[0] &&
              strcmp(revoking->cluster_id, ctl_text(answer, "clusterId")) != 0)
@@ -253,10 +251,9 @@ static bool collect_names(const char *address, json_t *names) {
     }
     if (!ok)
         fprintf(stderr, "maroonctl: %s: %s\n", address,
-                status == 200   ? "its response is invalid"
-                : status == 404 ? "its release does not support revocation"
-                : status        ? ctl_message(body)
-                                : ctl_line(body));
+                status == 200 ? "its response is invalid"
+                : status      ? ctl_message(body)
+                              : ctl_line(body));
     json_decref(answer);
     free(body);
     return ok;

@@ -36,10 +36,7 @@ static json_t *ask(const char *address) {
     if (!json_is_string(json_object_get(page, "mode"))) {
         json_decref(page);
         page = NULL;
-        if (status == 404)
-            fprintf(stderr, "maroonctl: %s runs a release without security; upgrade it first\n",
-                    address);
-        else if (status != 0)
+        if (status != 0)
             fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", address, status,
                     ctl_message(body));
         else
@@ -364,7 +361,7 @@ void ctl_security_mode_print(json_t *statuses[CTL_NODES_MAX]) {
         if (statuses[i] == NULL)
             continue;
         while (mode < 2 && strcmp(ctl_text(statuses[i], "security"), modes[mode]) != 0)
-            mode++; /* an older release does not say, and has security off */
+            mode++;
         nodes[mode] |= UINT32_C(1) << ctl_number(statuses[i], "node") % CTL_NODES_MAX;
         all |= nodes[mode];
     }

@@ -19,10 +19,7 @@ static json_t *settings_of(const char *node) {
     if (status == 200)
         answer = json_loads(body ? body : "", JSON_REJECT_DUPLICATES, NULL);
     if (!answer)
-        (void)fprintf(stderr, "maroonctl: %s: %s\n", node,
-                      status == 404
-                          ? "this node runs an older release, which does not report its settings"
-                          : ctl_message(body));
+        (void)fprintf(stderr, "maroonctl: %s: %s\n", node, ctl_message(body));
     free(body);
     return answer;
 }
@@ -202,12 +199,7 @@ static bool resolve_budget(const struct ctl_options *options, uint64_t *budget_b
     const uint64_t half_bytes = *budget_bytes / 2;
     const uint64_t needed_bytes = budget_memory_needed(
         level, (struct budget_limits){half_bytes, half_bytes, WIRE_KEYS_UNCAPPED});
-    if (!level_has(level, FEATURE_MEMORY_BUDGET))
-        (void)fprintf(stderr,
-                      "maroonctl: memory-budget needs cluster level %" PRIu32
-                      ": upgrade all nodes, then run `maroonctl upgrade`\n",
-                      level_of(FEATURE_MEMORY_BUDGET));
-    else if (!*budget_bytes && !node_bytes)
+    if (!*budget_bytes && !node_bytes)
         (void)fprintf(
             stderr, "maroonctl: the nodes do not know their memory: give a size instead of auto\n");
     else if (*budget_bytes && node_bytes && needed_bytes > node_bytes)

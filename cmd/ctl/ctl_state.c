@@ -47,7 +47,6 @@ long ctl_state_download(const char *node, const char *file) {
     long status = ctl_http(node, "GET", "/v1/status", &body);
     json_t *said = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
     uint64_t seq = ctl_number(said, "executingSeq");
-    seq = seq ? seq : ctl_number(said, "execSeq"); /* from a node of an earlier release */
     snprintf(path, sizeof path, "/v1/snapshot?poll=1&newer_than=%" PRIu64, seq ? seq - 1 : 0);
     json_decref(said);
     free(body);

@@ -12,13 +12,14 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_history.h"
 #include "ctl/ctl_http.h"
+#include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
 #include "transcode/json_read.h"
 
 #define SHOWN 100
 #define METHOD_BYTES 200
 #define WAITS_BYTES 200
-#define SEARCH_MS 3000 /* for one pass over the calls, in `status` and `app deploy` */
+#define SEARCH_MS 3000 /* for one pass over the calls, in `status` */
 #define LONG_LEAST_S 60
 #define LONG_FACTOR 4
 #define LONG_SHOWN 5
@@ -101,31 +102,22 @@ json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool l
     return NULL;
 }
 
-/* The same rule as in runtime/tasks/select.c: the selector ends where a part of the name does. */
-static bool selects(const char *selector, const char *name) {
-    size_t length = strlen(selector);
-    return !strncmp(name, selector, length) &&
-           (strchr("./", name[length]) || strchr("./", name[length - 1]));
+bool ctl_task_knows_method(const json_t *page, const char *method) {
+    if (!json_is_true(json_object_get(page, "unknownMethod")))
+        return true;
+    return ctl_fail("no application has a method, service or package \"%s\"; `maroonctl task "
+                    "list` shows the full names",
+                    method);
 }
 
 static enum ctl_walked walk_page(struct ctl_task_walk *walk, const json_t *page) {
     const json_t *task;
     size_t place;
-    if (!page)
+    if (!page || !ctl_task_knows_method(page, walk->method))
         return CTL_WALKED_FAILED;
-    if (json_is_true(json_object_get(page, "unknownMethod"))) {
-        fprintf(
-            stderr,
-            "maroonctl: no application has a method, service or package \"%s\"; `maroonctl task "
-            "list` shows the full names\n",
-            walk->method);
-        return CTL_WALKED_FAILED;
-    }
     walk->living = ctl_number(page, "count");
-    bool filtered = !walk->method || json_object_get(page, "unknownMethod"); /* by a newer node */
     json_array_foreach(json_object_get(page, "tasks"), place, task) {
-        if ((filtered || selects(walk->method, ctl_said(task, "method"))) &&
-            !walk->visit(walk->user, page, task))
+        if (!walk->visit(walk->user, page, task))
             return CTL_WALKED_SOME;
     }
     return CTL_WALKED_ALL;
@@ -145,42 +137,6 @@ enum ctl_walked ctl_task_walk(const struct ctl_options *options, struct ctl_task
         if (walk->limit_ms && clock_now_ms() - started_ms > walk->limit_ms)
             return CTL_WALKED_SOME;
     }
-}
-
-/* "acme.shop.v1.Shop/Checkout" is of the application "shop": the package without its version. */
-static bool is_of(const char *method, const char *application) {
-    char package[256];
-    snprintf(package, sizeof package, "%.*s", (int)strcspn(method, "/"), method);
-    char *dot = strrchr(package, '.');
-    if (!dot)
-        return false;
-    *dot = '\0';
-    dot = strrchr(package, '.');
-    if (dot && dot[1] == 'v' && dot[2] >= '0' && dot[2] <= '9')
-        *dot = '\0';
-    dot = strrchr(package, '.');
-    return !strcmp(dot ? dot + 1 : package, application);
-}
-
-struct counting {
-    const char *application;
-    uint32_t count;
-};
-
-static bool count_call(void *user, const json_t *page, const json_t *task) {
-    struct counting *counting = user;
-    (void)page;
-    counting->count += is_of(ctl_said(task, "method"), counting->application);
-    return true;
-}
-
-uint32_t ctl_task_count(const struct ctl_options *options, const char *application,
-                        bool *ret_more) {
-    struct counting counting = {application, 0};
-    struct ctl_task_walk walk = {
-        .query = "", .limit_ms = SEARCH_MS, .visit = count_call, .user = &counting};
-    *ret_more = ctl_task_walk(options, &walk) != CTL_WALKED_ALL;
-    return counting.count;
 }
 
 const char *ctl_task_span(uint64_t us, char ret_text[CTL_SPAN_BYTES]) {

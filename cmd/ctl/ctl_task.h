@@ -8,10 +8,6 @@
 int ctl_task_list(const struct ctl_options *options);
 int ctl_task_show(const struct ctl_options *options);
 
-/* Counts the application's durable calls that have not ended. *ret_more: counting took too long or
- * failed, so there may be more. */
-uint32_t ctl_task_count(const struct ctl_options *options, const char *application, bool *ret_more);
-
 /* Sends GET `path` to each node until one responds. Returns the body, which the caller frees, or
  * NULL if none responds or the request is refused. With `loud`, reports failures on stderr. */
 json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool loud);
@@ -38,10 +34,13 @@ bool ctl_task_id(const char *word, uint64_t *ret_id);
 bool ctl_task_filter(const struct ctl_options *options, const char *method,
                      char ret_query[CTL_TASK_PATH_BYTES]);
 
+/* Whether an application has the method that `page` of the list was filtered by. False: reported. */
+bool ctl_task_knows_method(const json_t *page, const char *method);
+
 /* Visits the calls that a filter selects, across pages. */
 struct ctl_task_walk {
     const char *query;  /* from ctl_task_filter */
-    const char *method; /* applied here too, because older nodes match any prefix; may be NULL */
+    const char *method; /* of that filter, for messages; may be NULL */
     uint32_t limit_ms;  /* no page is requested after this time; 0: no limit */
     bool loud;          /* report failures on stderr */
     /* `page` has the time of the read. Returns false to stop. */
@@ -82,7 +81,7 @@ json_t *ctl_task_all_held(const struct ctl_options *options, uint64_t max);
 int ctl_task_release(const struct ctl_options *options);
 int ctl_task_resolve_file(const struct ctl_options *options);
 /* Returns an array with the open external calls of `call`, a page of /v1/tasks/show or /v1/tasks/held.
- * Each has "held", even from older nodes. NULL: no node answered. The caller frees it. */
+ * NULL: no node answered. The caller frees it. */
 json_t *ctl_task_externals(const struct ctl_options *options, const json_t *call);
 /* Prints one of them for `task show`, after admin_advice_add. */
 void ctl_task_external_print(const json_t *external, const char *label);

@@ -200,11 +200,8 @@ static bool has_method(const struct schema *schema, const char *full_name) {
 
 static bool can_move(const struct ctl_options *options, const json_t *call) {
     struct schema *own = fetch_schema(options, call, ctl_number(call, "version"));
-    if (!own) { /* nodes of older releases do not serve schemas */
-        fprintf(stderr, "maroonctl: warning: cannot check that the active version has %s\n",
-                ctl_said(call, "method"));
-        return true;
-    }
+    if (!own)
+        return ctl_fail("no node returned the schema of %s; try again", ctl_said(call, "method"));
     uint64_t version = active_version(options, own->name);
     struct schema *active = version ? fetch_schema(options, call, version) : NULL;
     bool found = has_method(active, ctl_said(call, "method"));
@@ -261,13 +258,6 @@ static bool can_move_ids(const struct ctl_options *options, const uint64_t *ids,
     return finish_move_check(&check);
 }
 
-static bool skips_current_calls(const struct ctl_options *options) {
-    json_t *status = ctl_task_ask(options, "/v1/status", true);
-    const bool skips = level_has((uint32_t)ctl_number(status, "level"), FEATURE_NARROW_MOVES);
-    json_decref(status);
-    return skips;
-}
-
 /* *ret_count: the calls that should move. */
 static bool can_move_many(const struct ctl_options *options, const char *method, const char *query,
                           uint64_t *ret_count) {
@@ -277,18 +267,9 @@ static bool can_move_many(const struct ctl_options *options, const char *method,
     if (ctl_task_walk(options, &walk) != CTL_WALKED_ALL)
         check.refused = true;
 
-    *ret_count = check.count;
-    if (check.current_count > 0 && skips_current_calls(options)) {
+    *ret_count = check.count - check.current_count;
+    if (check.current_count > 0)
         printf("left alone in the active version: %" PRIu64 "\n", check.current_count);
-        *ret_count -= check.current_count;
-    } else if (check.current_count > 0) {
-        fprintf(stderr,
-                "maroonctl: warning: below cluster level 11, this also restarts calls that run in "
-                "the active "
-                "version (%" PRIu64 "), and repeats their work; name the other calls by id, or run "
-                "maroonctl upgrade first\n",
-                check.current_count);
-    }
     return finish_move_check(&check);
 }
 
@@ -302,7 +283,7 @@ static bool retry_reaches(const json_t *call, uint64_t id) {
     json_array_foreach(json_object_get(call, "outside"), place, external) {
         bool held = json_is_true(json_object_get(external, "held"));
         if (held && !json_is_true(json_object_get(external, "resolvable")))
-            printf("%" PRIu64 ": below level 8, gateways send %s/%s again only if their "
+            printf("%" PRIu64 ": gateways send %s/%s again only if their "
                    "outside-file releases it\n",
                    id, ctl_said(external, "service"), ctl_said(external, "method"));
         if (held || !ctl_number(external, "gateway"))
@@ -442,32 +423,17 @@ static bool change_listed(void *user, const json_t *page, const json_t *task) {
     return true;
 }
 
-static bool stop_at_first(void *user, const json_t *page, const json_t *task) {
-    (void)user, (void)page, (void)task;
-    return false;
-}
-
-/* Returns false, and reports it, if the name selects nothing. Below level 8, nodes match any prefix of
- * a name: *ret_by_id is set unless a node confirms that this selects the same calls. */
+/* Returns false, and reports it, if the name selects nothing. With the system tables of level 7, a change
+ * matches any prefix of a name: *ret_by_id is set if it would select other calls. */
 static bool check_method(const struct ctl_options *options, const char *method, const char *query,
                          bool *ret_by_id) {
     char path[CTL_TASK_PATH_BYTES + 64];
     snprintf(path, sizeof path, "/v1/tasks?after=0%s", query);
     json_t *page = ctl_task_ask(options, path, true);
-    const json_t *unknown = json_object_get(page, "unknownMethod");
-    bool known = json_is_false(unknown), answered = page != NULL;
-    *ret_by_id = !json_is_false(json_object_get(page, "ambiguous"));
+    const bool is_known = page && ctl_task_knows_method(page, method);
+    *ret_by_id = json_is_true(json_object_get(page, "ambiguous"));
     json_decref(page);
-    if (known || !answered)
-        return known;
-    /* The walk reports an unknown name. Older nodes cannot tell, so some call must match. */
-    struct ctl_task_walk walk = {
-        .query = query, .method = method, .loud = true, .visit = stop_at_first};
-    enum ctl_walked walked = ctl_task_walk(options, &walk);
-    if (walked == CTL_WALKED_ALL)
-        fprintf(stderr, "maroonctl: no call matches \"%s\"; is the name spelled correctly?\n",
-                method);
-    return walked == CTL_WALKED_SOME;
+    return is_known;
 }
 
 /* Returns false if the node does not respond. */
@@ -783,7 +749,8 @@ static bool resolve_external(const struct ctl_options *options, uint64_t id, con
     char question[QUESTION_BYTES];
     struct encoded response = {0};
     if (!json_is_true(json_object_get(external, "resolvable")))
-        return ctl_fail("task resolve needs cluster level 8; see `maroonctl upgrade --check`");
+        return ctl_fail("the cluster lacks the system tables for task resolve; run `maroonctl "
+                        "upgrade`, and check the alarms in `maroonctl status`");
 
     snprintf(question, sizeof question, "Record that %.200s/%.100s %s?",
              ctl_said(external, "service"), ctl_said(external, "method"),

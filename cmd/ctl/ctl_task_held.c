@@ -48,11 +48,8 @@ json_t *ctl_task_externals(const struct ctl_options *options, const json_t *call
             json_decref(externals);
             return NULL;
         }
-        if (!external)
-            continue;
-        if (!json_object_get(external, "held"))
-            (void)json_object_set_new(external, "held", json_boolean(is_marked(external)));
-        (void)json_array_append_new(externals, external);
+        if (external)
+            (void)json_array_append_new(externals, external);
     }
     return externals;
 }

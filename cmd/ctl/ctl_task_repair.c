@@ -25,7 +25,6 @@ struct repair {
     json_t *first;                     /* of the calls to repair */
     json_t *groups;                    /* ctl_dry_run.h */
     json_t *ids;                       /* of those calls, as strings */
-    bool has_misread;                  /* nodes refuse a filter that selects such a call */
     uint64_t count, restarts, skipped; /* the first includes the second */
     bool has_operator_pause;
     bool needs_target;                        /* a paused call differs */
@@ -38,7 +37,7 @@ struct repair {
 static const char *obstacle(const struct ctl_options *options, const json_t *call) {
     const char *stage = ctl_said(call, "stage"), *repair = ctl_said(call, "repair");
     if (!*repair)
-        return strcmp(stage, "ended") && strcmp(stage, "unknown") ? "repair needs cluster level 9"
+        return strcmp(stage, "ended") && strcmp(stage, "unknown") ? "run `maroonctl upgrade` first"
                                                                   : "it has ended";
     if (options->at && strcmp(repair, "ending") != 0)
         return strcmp(stage, "paused") ? "--at applies only to paused calls" : NULL;
@@ -62,7 +61,6 @@ static bool visit(void *user, const json_t *page, const json_t *call) {
     repair->has_operator_pause |= !why && !strcmp(ctl_said(call, "stage"), "paused") &&
                                   !*ctl_said(call, "message") &&
                                   !json_is_true(json_object_get(call, "blocked"));
-    repair->has_misread |= why && !strcmp(verdict, "misread");
     if (!why)
         (void)json_array_append_new(repair->ids, ctl_must(json_string(ctl_text(call, "id"))));
     if (!why && repair->count++ == 0)
@@ -77,7 +75,6 @@ static bool visit(void *user, const json_t *page, const json_t *call) {
     return true;
 }
 
-/* Older nodes ignore `single` and `dry_run`, and their verdict is final. */
 static bool visit_id(struct repair *repair, const char *word) {
     char path[96];
     snprintf(path, sizeof path, "/v1/tasks/show?id=%.24s", word);
@@ -192,10 +189,9 @@ static bool confirm(const struct repair *repair) {
 
 static bool send(const struct repair *repair, const char *filter, uint64_t *ret_count) {
     char query[CTL_TASK_PATH_BYTES + sizeof repair->target];
-    const bool by_id = repair->by_id || repair->has_misread;
     bool done = true;
-    for (uint64_t i = 0; done && i < (by_id ? repair->count : 1); i++) {
-        if (by_id)
+    for (uint64_t i = 0; done && i < (repair->by_id ? repair->count : 1); i++) {
+        if (repair->by_id)
             snprintf(query, sizeof query, "&id=%.24s%s",
                      json_string_value(json_array_get(repair->ids, i)), repair->target);
         else

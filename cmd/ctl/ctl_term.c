@@ -29,7 +29,7 @@ static uint64_t greatest_seen(json_t *statuses[CTL_NODES_MAX]) {
     return most;
 }
 
-/* Whose genesis the node finds in etcd. Earlier releases do not report it. */
+/* Whose genesis the node finds in etcd. */
 static bool genesis_is(const json_t *status, const char *whose) {
     return strcmp(ctl_text(json_object_get(status, "etcd"), "genesis"), whose) == 0;
 }
@@ -67,9 +67,8 @@ static int raise(const struct ctl_options *options, json_t *statuses[CTL_NODES_M
         fprintf(stderr, "maroonctl: nothing was changed: %s; see " RUNBOOK "\n", conflict);
         return 1;
     }
-    /* A node of an earlier release would not write the genesis. */
     for (int i = 0; i < CTL_NODES_MAX; i++)
-        if (!statuses[place] || genesis_is(statuses[i], "none"))
+        if (!statuses[place])
             place = i;
     snprintf(path, sizeof path, "/v1/term-base?to=%" PRIu64, to);
     if (!ctl_admin_run(options,

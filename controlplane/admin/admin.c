@@ -186,7 +186,7 @@ static enum MHD_Result begin_upload(struct admin *admin, struct admin_request *r
                                     const char *method, const char *url) {
     enum MHD_Result result = MHD_YES;
     const struct admin_route *route = route_of(method, url);
-    /* Released versions of maroonctl recognize a node by a refusal that has only a message. */
+    /* The maroonctl of 0.5.0 recognizes a node by a refusal that has only a message. */
     struct admin_connection *ours = admin_callers_connection(request->connection);
     if (ours)
         ours->omits_reason = strcmp(url, "/v1/status") == 0;

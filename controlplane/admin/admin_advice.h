@@ -1,5 +1,5 @@
 /* admin_advice: explains a durable call to an operator. `maroonctl task show` and the console both
- * show this text. They derive it from the nodes' responses, so it works with nodes of any release.
+ * show this text. They derive it from the nodes' responses.
  *
  * The input is a response of /v1/tasks/show whose `outside` has responses of /v1/tasks/outside.
  * These members are added; one that does not apply is "":

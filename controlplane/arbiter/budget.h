@@ -13,7 +13,7 @@
 #define BUDGET_PART_MIN_BYTES (UINT64_C(64) << 20) /* the default of both settings */
 
 /* Returns the memory of one node: its share of its host's RAM or of its cgroup's limit, whichever is
- * less. 0: unknown, as for an older release. If registered nodes share their memory, another
+ * less. 0: unknown. If registered nodes share their memory, another
  * `unregistered_count` nodes are assumed to share it too. */
 uint64_t budget_node_bytes(const struct arbiter_member *members, uint32_t index,
                            uint32_t unregistered_count);

@@ -2,9 +2,8 @@
  *
  * Nodes identify each other by their position in `nodes`. A node with a different order, port or
  * address cannot reach some or all of its peers. Each node registers its list, so that both
- * sides can report the difference. Older releases register none, so only their address is
- * compared. A difference is not fatal, because it is normal while a cluster moves to new
- * addresses.
+ * sides can report the difference. A difference is not fatal, because it is normal while a cluster
+ * moves to new addresses.
  *
  * Threads: the control plane's. */
 #ifndef MAROON_NODES_DIFFER_H

@@ -457,9 +457,9 @@ await step(
 );
 
 // A joint membership lasts milliseconds, and nodes refuse markup in a zone, so this step edits their responses.
-await step("a change in progress, and nodes of an older release", async () => {
+await step("a change in progress", async () => {
   const pattern = "**/console/api/nodes/*/v1/status";
-  let edit = ({ membership }) => {
+  const edit = ({ membership }) => {
     Object.assign(membership, { joint: true, nextQuorum: 2, preferredZone: markup });
     Object.assign(membership.members[2], { role: "demoting", zone: markup });
   };
@@ -472,10 +472,6 @@ await step("a change in progress, and nodes of an older release", async () => {
   await see(`demoting${markup} preferred`, rows("Members"));
   assert.equal(await page.locator("main img, main b").count(), 0);
   await shot("cluster-joint", true);
-  edit = (status) => delete status.membership;
-  await see("Healthy3 of 3 nodes ready", labeled("Status"));
-  await see("quorum 2 of 3", page.locator(".page-head"));
-  await seeCount(rows("Members"), 0);
   await page.unrouteAll({ behavior: "wait" });
 });
 

@@ -89,8 +89,8 @@ static enum ctl_admin_state fetch_schema(void *context, struct ctl_admin_attempt
     return state;
 }
 
-/* Without a schema, the leader gets the texts: it either refuses the application's name, or is a node of
- * 0.3.0, which parses them itself. `rules` is NULL for unset. */
+/* Without a schema, the leader gets the texts, and explains why it refuses the application's name.
+ * `rules` is NULL for unset. */
 static bool write_values(const struct ctl_options *options, const char *path,
                          const struct import_rules *rules, json_t *values, struct buffer *out) {
     struct schema_request request = {0};

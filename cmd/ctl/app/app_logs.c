@@ -113,9 +113,7 @@ static json_t *request(struct reader *reader, struct source *source, bool only_r
         reader->refused |= status == 401 || status == 403;
         if (source->down_rounds == 0)
             fprintf(stderr, "maroonctl: %s: %s\n", source->address,
-                    status == 404   ? "this node has no application log; upgrade maroon-node"
-                    : status == 200 ? "the response is not a list of log lines"
-                                    : ctl_message(body));
+                    status == 200 ? "the response is not a list of log lines" : ctl_message(body));
     }
     source->down_rounds = page == NULL;
     free(body);

@@ -8,7 +8,6 @@
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_http.h"
-#include "proto/levels.h"
 
 #define PAUSE_US 20000
 #define TRIES 500
@@ -39,9 +38,6 @@ static json_t *contents_of(const struct ctl_options *options, const char *escape
     if (!listed.answered)
         fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
                 ctl_http_no_node("no node answers"));
-    else if (!level_has((uint32_t)ctl_number(listed.nodes[listed.best], "level"), FEATURE_REMOVAL))
-        fputs("maroonctl: removing an application needs cluster level 8; run `maroonctl upgrade`\n",
-              stderr);
     else
         contents = fetch_contents(listed.addresses[listed.best], escaped_name,
                                   ctl_number(listed.nodes[listed.best], "execSeq"));

@@ -314,7 +314,6 @@ static json_t *report_of(struct replay *replay) {
     json_t *report = json_incref(replay->report);
     json_object_set_new(report, "from", point_json(replay->first_epoch, replay->first_us));
     json_object_set_new(report, "to", point_json(replay->last_epoch, replay->last_us));
-    json_object_set_new(report, "afterDeployment", json_false()); /* for older scripts */
     json_object_set_new(report, "deployments", json_integer((json_int_t)replay->deployment_count));
     json_object_set_new(report, "stoppedEarly", json_boolean(replay->is_cut));
     json_object_set_new(report, "skipped", json_integer((json_int_t)replay->skipped_count));

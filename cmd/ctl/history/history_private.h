@@ -11,8 +11,8 @@
 struct history_node {
     const char *address; /* NULL: none is used */
     uint64_t cluster_id, last_epoch;
-    struct wire_hash result_hash;  /* after last_epoch */
-    struct wire_hash genesis_hash; /* all zero: an older release does not report it */
+    struct wire_hash result_hash; /* after last_epoch */
+    struct wire_hash genesis_hash;
     bool is_durable;
     char store_url[256]; /* of its dumps, or "" */
     bool relays_dumps;   /* it has some, and can send them */

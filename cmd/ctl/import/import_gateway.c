@@ -161,11 +161,8 @@ static bool read_refusal(const struct slot *slot, const char *target, long statu
     const char *message = json_string_value(json_object_get(body, "message"));
     const uint32_t code = code_named(ctl_text(body, "code"));
     const bool of_row = message && read_row_error(code, message, answer);
-    answer->unimplemented = code == MRN_CODE_UNIMPLEMENTED || status == 404;
-    if (status == 501)
-        message = "importing needs cluster level 8; run `maroonctl upgrade`";
-    else if (!message || code == MRN_CODE_COUNT || code == MRN_CODE_UNIMPLEMENTED)
-        message = "this is not a gateway that can import; check --gateway, or upgrade it";
+    if (!message || code == MRN_CODE_COUNT || code == MRN_CODE_UNIMPLEMENTED)
+        message = "this is not a gateway that can import; check --gateway";
     if (!of_row)
         snprintf(answer->message, sizeof answer->message, "%.200s: %.1200s%s", target, message,
                  status == 401 ? " (--token-file gives the credential)" : "");

@@ -18,8 +18,7 @@ struct import_answer {
     const uint8_t *bytes; /* if ok; valid until the slot is used again */
     size_t length_bytes;
     /* Otherwise. */
-    bool unimplemented; /* by the gateway, or at the cluster's level */
-    int64_t row;        /* the position of the row that failed, or -1 */
+    int64_t row; /* the position of the row that failed, or -1 */
     char message[REASON_TEXT_BYTES];
 };
 

@@ -42,8 +42,6 @@ bool import_ids_reserve(struct import_gateway *gateway, const struct wire_import
     for (int i = 0; i < POLLS_MAX; i++) {
         import_gateway_send(gateway, 0, WIRE_IMPORT_RESERVE, ids, sizeof *ids);
         (void)import_gateway_receive(gateway, &answer);
-        if (!answer.ok && answer.unimplemented)
-            break;
         if (!answer.ok || answer.length_bytes != sizeof open) {
             fprintf(stderr, "maroonctl: cannot reserve the rows' ids: %s\n",
                     answer.ok ? "the gateway's response is malformed" : answer.message);
@@ -55,15 +53,9 @@ bool import_ids_reserve(struct import_gateway *gateway, const struct wire_import
         ctl_progress("Waiting for new ids at", open, 0, "gateways");
         (void)usleep(POLL_US);
     }
-    fputs("maroonctl: note: if the application takes its keys from mrn_id, a later call can get an "
-          "id that this import uses; ",
-          stderr);
-    if (open > 0)
-        fprintf(stderr, "restart the gateways whose key range is below %u\n", ids->ranges);
-    else
-        fprintf(stderr,
-                "level 9 prevents that. Below it, restart each gateway with its own --key-range of "
-                "%u or more\n",
-                ids->ranges);
+    fprintf(stderr,
+            "maroonctl: note: if the application takes its keys from mrn_id, a later call can get "
+            "an id that this import uses; restart the gateways whose key range is below %u\n",
+            ids->ranges);
     return true;
 }

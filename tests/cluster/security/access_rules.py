@@ -32,7 +32,8 @@ class AccessRules(SharedCluster):
             vault.refused_by_key(c.NODE, application, "vault has access rules")
 
     def test_rules_in_abi_1_are_refused(self):
-        assert "has access rules but uses ABI 1" in self.solo.ctl("app", "deploy", self.legacy, "--yes", check=False).stderr
+        refused = self.solo.ctl("app", "deploy", self.legacy, "--yes", check=False)
+        assert refused.returncode == 1 and "rules in ABI 1" in refused.stdout, refused
 
     def test_removing_a_rule_warns(self):
         self.deploy(self.protected, 401)

@@ -41,6 +41,11 @@ def main():
     assert re.findall(r"^WARNING: reader (\w+ has [^;]+)", done.stdout, re.M) == [
         "slow has stalled, and has not been current for 95 s", "halted has stopped serving data", "gone has stopped responding"], done
 
+    for reason in ({}, {"reason": "denied"}):
+        refusing = serve(403, {"message": "this needs the role read", **reason})
+        done = subprocess.run([sys.argv[1], "--admin", refusing, "status"], capture_output=True, text=True, timeout=60, check=False)
+        assert "this needs the role read" in done.stdout + done.stderr, done
+
 
 if __name__ == "__main__":
     main()

@@ -30,11 +30,12 @@ ANSWERS = {"/v1/status": {"node": "0", "role": "leader", "durableCalls": {"livin
 
 
 def page(query):
-    """Examines two calls, and matches the method by prefix, as nodes of level 7 and earlier releases do."""
+    """Examines two calls. As with the system tables of level 7, a change would match the method by prefix."""
     examined = [one for one in CALLS if int(one["id"]) > int(query.get("after", 0))][:2]
-    tasks = [one for one in examined if one["method"].startswith(query.get("method", "")) and query.get("stage") in (None, one["stage"])]
+    tasks = [one for one in examined if query.get("method") in (None, one["method"]) and query.get("stage") in (None, one["stage"])]
     return {"tasks": tasks, "count": str(len(CALLS)), "after": "0" if examined[-1] is CALLS[-1] else examined[-1]["id"],
-            "logicalTimeUs": str(NOW_US)}
+            "logicalTimeUs": str(NOW_US), "unknownMethod": query.get("method") not in (None, *(one["method"] for one in CALLS)),
+            "ambiguous": "method" in query}
 
 
 class Node(http.server.BaseHTTPRequestHandler):
@@ -104,7 +105,7 @@ def main():
     ANSWERS["/v1/tasks/clock"]["methods"][0].update(method=CALLS[0]["method"], zone="Europe/Berlin")
     assert "schedule    0 3 * * * in Europe/Berlin" in (said := ctl("task", "show", "1")).stdout, said
     check_advice(ctl)
-    del ANSWERS["/v1/tasks/clock"]  # as on nodes of an older build
+    del ANSWERS["/v1/tasks/clock"]
     assert (said := ctl("task", "list")).stdout.splitlines()[-1] == "not ended: 6" and not said.stderr, said
     said = ctl("task", "show", "1", "--history")
     assert said.returncode == 1 and "waits for   payments.v1.Payments/Pay" in said.stdout, said
@@ -114,7 +115,7 @@ def main():
     said = ctl("task", "cancel", "shop.v1.Shop/Check", "--yes")
     assert said.stdout == "cancel: 2 calls\n" and CHANGES == [{"change": "cancel", "id": "4"}, {"change": "cancel", "id": "6"}], said
     said = ctl("task", "cancel", "shop.v1.Shop/Chec", "--yes")
-    assert said.returncode == 1 and "no call matches" in said.stderr and len(CHANGES) == 2, said
+    assert said.returncode == 1 and "no application has a method" in said.stderr and len(CHANGES) == 2, said
     said = ctl("task", "list", "--json", "--count", "5")
     assert len(json.loads(said.stdout)) == 5 and "more calls match" in said.stderr, said
     CALLS.extend(call(number, 5, "", "undoing") for number in range(7, 14))

@@ -156,9 +156,7 @@ export interface NodeStatus {
   role: string;
   ready: boolean;
   notReady: string | null;
-  nodeCount: number;
-  quorum: number;
-  membership?: Membership;
+  membership: Membership;
   durable: boolean;
   security: string;
   level: number;
@@ -167,11 +165,11 @@ export interface NodeStatus {
   execSeq: string;
   transactionsCommitted: string;
   journal: { bytes: string };
-  durableCalls: { living: string; undoing: string; held: string; parked?: string; paused: boolean; queues?: Queue[] };
+  durableCalls: { living: string; undoing: string; held: string; parked: string; paused: boolean; queues: Queue[] };
   dumps?: { latestSeq: string; latestWallMs?: string; latestAgeS?: number | null; diverged?: boolean } | null;
-  usage?: { limits: Limit[]; stateBytes: Record<string, string> };
-  gateways?: { address: string; owner: string }[];
-  risks?: string[];
+  usage: { limits: Limit[]; stateBytes: Record<string, string> };
+  gateways: { address: string; owner: string }[];
+  risks: string[];
   ranges: { range: string; owner: string; received: number; committed: number }[];
   peers: { node: number; admin: string; delayNs?: string }[];
   alarms: string[];
@@ -227,7 +225,7 @@ export interface Applications {
 
 export interface Plan {
   impossible: boolean;
-  needs?: string;
+  needs: string;
   plan: string[];
   execSeq: string;
   replaces?: string;

@@ -16,11 +16,11 @@ export const nodePath = (place, path) => `/console/api/nodes/${place}${path}`;
 /** @param {unknown} error */
 const isUnavailable = (error) => error instanceof ApiError && error.status >= 500;
 
-/** Whether a retry may succeed. Older nodes send no reason. @param {unknown} error */
+/** Whether a retry may succeed. @param {unknown} error */
 function isTransient(error) {
   if (!(error instanceof ApiError)) return false;
   if (error.reason) return error.reason === "not_leader" || error.reason === "busy";
-  return error.status === 0 || isUnavailable(error) || error.message.startsWith("this node does not lead");
+  return error.status === 0 || isUnavailable(error);
 }
 
 /** The reader's list changes with the cluster's members. It is empty for a session that has ended. */

@@ -24,7 +24,7 @@ async function leaderProblem(place) {
     {},
     AbortSignal.timeout(READER_TIMEOUT_MS),
   );
-  for (const { needed, voters } of membership ? voterSets(membership) : []) {
+  for (const { needed, voters } of voterSets(membership)) {
     const count = voters.filter(({ state }) => state !== "silent" && state !== "not-started").length;
     if (count < needed) return `The leader reaches ${count} of ${voters.length} voters, and a commit needs ${needed}.`;
   }

@@ -19,7 +19,7 @@ const RISKS = {
 };
 
 /** @param {Plan} plan */
-const flagsOf = (plan) => (plan.needs ?? "").split(",").filter(Boolean);
+const flagsOf = (plan) => plan.needs.split(",").filter(Boolean);
 
 /** A node refreshes its counts periodically, so this waits for a plan that includes the current epoch. @param {string} code */
 async function loadPlan(code) {
@@ -31,8 +31,6 @@ async function loadPlan(code) {
   for (let tried = 0; tried < PLAN_TRIES; tried++) {
     /** @type {Plan} */
     const plan = await getJson(nodePath(leader, "/v1/applications/plan"), { code });
-    if (plan.needs === undefined)
-      throw new Error("The leader runs an older release, whose plan lacks some checks. Use maroonctl.");
     if (BigInt(plan.execSeq) >= BigInt(execSeq)) return plan;
     await sleep(100);
   }

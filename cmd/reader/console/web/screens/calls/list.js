@@ -240,7 +240,7 @@ export function callList({ query, signal }) {
             ),
           ),
         ),
-      queueCard(status.durableCalls.queues ?? []),
+      queueCard(status.durableCalls.queues),
       callsCard(page),
       clock.methods.length > 0 && scheduleCard(clock.methods),
     ],

@@ -13,7 +13,7 @@ function fullIn({ fullInS }) {
   return fullInS === "0" ? "now" : duration(Number(fullInS) * 1e6);
 }
 
-/** Nodes of older releases report no usage. @param {Sample} sample */
+/** @param {Sample} sample */
 export function capacityTable({ nodes, best }) {
   const usage = nodes[best]?.status?.usage;
   if (!usage) return null;

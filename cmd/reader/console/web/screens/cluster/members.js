@@ -1,4 +1,4 @@
-// The cluster's members and quorums. Nodes of older releases report no membership.
+// The cluster's members and quorums.
 /** @import { Member, Membership, Tone } from "../../types.js" */
 /** @import { Sample } from "./samples.js" */
 

@@ -29,10 +29,7 @@ const orDash = (value, format) => (typeof value === "number" ? format(value) : "
 
 /** @param {Sample} sample */
 function readiness(sample) {
-  const { nodes, membership } = sample;
-  if (!membership)
-    return `${nodes.filter((node) => node.status?.ready).length} of ${plural(nodes.length, "node")} ready`;
-  const voters = membership.members.filter((member) => !isNonVoter(member));
+  const voters = sample.membership?.members.filter((member) => !isNonVoter(member)) ?? [];
   return `${readyCount(sample, voters)} of ${plural(voters.length, "voter")} ready`;
 }
 
@@ -70,14 +67,14 @@ function backupTile({ nodes }) {
 
 /** @param {Sample} sample @param {boolean} alarmed @param {boolean} isStale */
 function statusTile(sample, alarmed, isStale) {
-  const { nodes, best, membership, dataUs } = sample;
+  const { nodes, best, dataUs } = sample;
   const status = nodes[best]?.status;
   /** @param {string} health @param {string} tone @param {string} detail */
   const show = (health, tone, detail = readiness(sample)) =>
     tile("Status", h("span.health", { class: tone }, h("i.dot"), health), detail);
   if (!status || isStale) return show("Unknown", "bad", dataUs ? `last data ${dateTime(dataUs)}` : "no data yet");
   if (status.role !== "leader") return show("No leader", "bad");
-  if (membership && voterSets(membership).some(({ needed, voters }) => readyCount(sample, voters) < needed))
+  if (voterSets(status.membership).some(({ needed, voters }) => readyCount(sample, voters) < needed))
     return show("No quorum", "bad");
   return alarmed ? show("Degraded", "warn") : show("Healthy", "good");
 }
@@ -104,7 +101,7 @@ function tiles(sample, point, first, failing) {
       calls && [
         failing && [h("a", { href: href(["search"]) }, badge(`${failing} failing`, "warn")), " "],
         `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`,
-        Number(calls.parked) > 0 && `, ${integer(calls.parked ?? 0)} parked`,
+        Number(calls.parked) > 0 && `, ${integer(calls.parked)} parked`,
       ],
     ),
     tile(
@@ -122,7 +119,7 @@ function tiles(sample, point, first, failing) {
 /** Answers as `maroonctl status` does. @param {Sample} sample */
 function lossCard({ nodes, best }) {
   const status = nodes[best]?.status;
-  if (!status?.risks) return null;
+  if (!status) return null;
   const risks = [...new Set(nodes.flatMap((node) => node.status?.risks ?? []))];
   const canLose = status.role === "leader" && risks.length === 0;
   const items = risks.map((risk) => h("li", visible(capitalize(risk)).replaceAll("`", ""), "."));
@@ -292,7 +289,7 @@ export function clusterScreen({ signal }) {
         : [
             status.cluster,
             `level ${status.level}`,
-            sample.membership ? quorumText(sample.membership) : `quorum ${status.quorum} of ${status.nodeCount}`,
+            quorumText(status.membership),
             status.durable ? "on disk" : "in memory",
             `security ${status.security}`,
           ].join(" · ");

@@ -51,11 +51,11 @@ function drawFlow(key, [x1, y1], [x2, y2], rate, unit) {
   );
 }
 
-/** Older nodes know a gateway only by its key range. @param {Sample} sample @param {Rate} rate */
+/** @param {Sample} sample @param {Rate} rate */
 function gatewayBoxes({ nodes, best, gateway }, rate) {
   const own = gateway instanceof Error ? null : gateway;
   /** @param {string} owner */
-  const hostOf = (owner) => nodes[best]?.status?.gateways?.find((other) => other.owner === owner)?.address.split(":")[0];
+  const hostOf = (owner) => nodes[best]?.status?.gateways.find((other) => other.owner === owner)?.address.split(":")[0];
   /** @type {Box[]} */
   const boxes = (nodes[best]?.status?.ranges ?? [])
     .filter(({ range }) => range !== "0")
