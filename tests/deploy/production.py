@@ -122,7 +122,7 @@ def prepare_operator(operator, packages):
         maroonctl app new counter --lang ts""", "ann")
     project = operator.root / "home/ann/counter"
     direct = json.loads((project / "package.json").read_text())["devDependencies"]  # npm would hang here if one were missing
-    for name in (*direct, "@esbuild", "undici-types"):
+    for name in (*direct, "@esbuild", "@typescript", "undici-types"):
         shutil.copytree(packages / name, project / "node_modules" / name, symlinks=True)
     for name, text in {"counter.proto": SCHEMA, "src/index.ts": METHOD, "src/actions.ts": ACTION}.items():
         with open(project / name, "a") as file:

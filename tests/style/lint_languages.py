@@ -22,7 +22,7 @@ CONSOLE = "cmd/reader/console/web"
 RUST_CLIENTS = ("sdk/rust-client", "examples/rust/ledger/client")
 ENVIRONMENT = {**os.environ, "MAROONCTL": str(BUILD / "maroonctl"), "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never"}
 CHECK_JS = ("--strict", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext", "--target", "es2025",
-            "--lib", "es2025,dom", "--types", "node")
+            "--lib", "es2025,esnext.disposable,dom", "--types", "node")
 
 
 def run(directory, *command):
@@ -69,7 +69,11 @@ def typescript(work):
         if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
             return None
         (work / "node_modules").symlink_to(packages / "node_modules")
-        tsc, eslint = (packages / "node_modules/.bin" / name for name in ("tsc", "eslint"))
+        # The package named typescript is version 6, which typescript-eslint needs.
+        compiler = packages / "node_modules/typescript-7"
+        (work / "sdk/node_modules").mkdir()
+        (work / "sdk/node_modules/typescript").symlink_to(compiler)
+        tsc, eslint = compiler / "bin/tsc", packages / "node_modules/.bin/eslint"
         return [*run(work, tsc, *CHECK_JS, *(name for name in names if name.startswith("sdk/") and name.endswith(".mjs"))),
                 *run(work, tsc, "--strict", "--checkJs", "--project", CONSOLE),
                 *run(work, tsc, "--strict", "--project", "shop"),

@@ -56,7 +56,7 @@ static bool build_quickly(const char *directory, char ret_module[APP_PATH_BYTES]
     return build_module(directory, "quick", ret_module);
 }
 
-/* The checker keeps running, because a check then takes a tenth of the time. Each line asks for one. */
+/* The checker keeps running, so that checks never overlap. Each line asks for one. */
 static void check_in_background(const char *directory) {
     static int requests_fd = -1;
     static pid_t checker;

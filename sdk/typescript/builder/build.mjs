@@ -9,7 +9,7 @@ import { dirname, resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { bundle } from "./bundle.mjs";
 import { createModule } from "./image.mjs";
-import { BuildError, bundled, installPackages, readManifest, writeList } from "./project.mjs";
+import { BuildError, bundled, installCompiler, installPackages, readManifest, writeList } from "./project.mjs";
 import { runTests } from "./test.mjs";
 import { checkTypes } from "./types.mjs";
 import { bundleWorker, listLinkedSources, writeWorker } from "./worker.mjs";
@@ -68,6 +68,7 @@ function filesOf(error) {
  */
 async function run(command, argument) {
   installPackages();
+  installCompiler();
   if (command === "test") return runTests(argument);
   const types = command === "build" ? checkTypes("tsconfig.json", readManifest()) : Promise.resolve();
   const worker = bundleWorker(readManifest());

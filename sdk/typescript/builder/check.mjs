@@ -1,76 +1,72 @@
 // @ts-check
 // Checks types as `tsc --noEmit --listFiles` does, and then the fields of messages.
 //   node check.mjs TSCONFIG   prints diagnostics and then the files that it read, and exits with 1 after an error
-//   node check.mjs --follow   for `app dev`: checks again after each line of input, and reuses what has not changed
-import { readFileSync, statSync } from "node:fs";
-import { createRequire } from "node:module";
+//   node check.mjs --follow   for `app dev`: checks again after each line of input
+import { statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
+import { serverFS, ts } from "./compiler.mjs";
 import { findUnknownFields } from "./fields.mjs";
-import { packagePath, readManifest, writeList } from "./project.mjs";
-import { formatErrors, hasCompilerApi, typescriptVersion } from "./types.mjs";
+import { readManifest, writeList } from "./project.mjs";
+import { formatErrors } from "./types.mjs";
 
 const isFollowing = process.argv[2] === "--follow";
-if (isFollowing && !hasCompilerApi()) {
-  console.error(`package.json: warning: \`app dev\` cannot check types with TypeScript ${typescriptVersion()}; use 6.0`);
-  readFileSync(0);
-  process.exit();
-}
-
-/** @type {typeof import("typescript")} */
-const ts = createRequire(import.meta.url)(packagePath("typescript"));
 const config = isFollowing ? "tsconfig.json" : (process.argv[2] ?? "tsconfig.json");
 
-/** @typedef {{lines: string[], failed: boolean, files: string[]}} Report */
+/** @typedef {{lines: string[], failed: boolean, files: readonly string[]}} Report */
 
-/** @type {Map<string, import("typescript").SourceFile & {version?: string}>} */
-const parsedFiles = new Map();
-/** @type {import("typescript").SemanticDiagnosticsBuilderProgram | undefined} */
-let previous;
 /**
- * The paths at which imports were sought in vain. A new file there changes the result.
- * @type {Set<string>}
- */
-const missingFiles = new Set();
-/**
- * tsconfig.json, and the files that it extends.
- * @type {Set<string>}
- */
-const configFiles = new Set();
-/**
- * The version of each file that the last check has read.
+ * The version of each file that the last check has read or looked for. A new file at such a path changes the result.
  * @type {Map<string, string>}
  */
-const checkedVersions = new Map();
+const inputs = new Map();
 
 /** @param {string} name */
 function fileVersion(name) {
-  const status = statSync(name, { throwIfNoEntry: false });
-  return `${status?.size} ${status?.ctimeMs}`;
+  try {
+    const { size, ctimeMs } = statSync(name);
+    return `${size} ${ctimeMs}`;
+  } catch {
+    return "missing";
+  }
 }
 
 /**
- * @param {Report} report
- * @param {import("typescript").Diagnostic} diagnostic
+ * Records a file before the compiler accesses it.
+ * @param {string} name
+ * @returns {typeof serverFS.useOS}
  */
-function add(report, diagnostic) {
-  const host = { getCurrentDirectory: () => process.cwd(), getCanonicalFileName: String, getNewLine: () => "\n" };
-  report.lines.push(ts.formatDiagnostic(diagnostic, host).trimEnd());
-  report.failed ||= diagnostic.category === ts.DiagnosticCategory.Error;
+function record(name) {
+  if (!inputs.has(name)) inputs.set(name, fileVersion(name));
+  return serverFS.useOS;
 }
+
+/** @type {import("typescript/fs").FileSystemCallbacks} */
+const RECORDING_FS = {
+  fileExists: record,
+  readFile: record,
+  directoryExists: serverFS.useOS,
+  getAccessibleEntries: serverFS.useOS,
+  realpath: serverFS.useOS,
+  stat: serverFS.useOS,
+  writeFile: serverFS.error,
+  removeFile: serverFS.error,
+};
 
 /**
  * @param {Report} report
- * @param {import("typescript").Program} program
+ * @param {import("typescript/sync").API} api
+ * @param {import("typescript/sync").Program} program
  */
-function checkFields(report, program) {
-  const severity = ts.readConfigFile("tsconfig.json", ts.sys.readFile).config?.maroon?.unknownFields ?? "warning";
+function checkFields(report, api, program) {
+  const settings = /** @type {{maroon?: {unknownFields?: unknown}}} */ (api.readConfigFile("tsconfig.json").config);
+  const severity = settings.maroon?.unknownFields ?? "warning";
   if (severity !== "error" && severity !== "warning") {
     report.lines.push(`tsconfig.json: error: maroon.unknownFields must be "error" or "warning", and is ${JSON.stringify(severity)}`);
     report.failed = true;
     return;
   }
 
-  const lines = findUnknownFields(ts, program).map(({ node, text }) => {
+  const lines = findUnknownFields(program).map(({ node, text }) => {
     const file = node.getSourceFile();
     const { line, character } = file.getLineAndCharacterOfPosition(node.getStart());
     return `${relative(".", file.fileName)}(${line + 1},${character + 1}): ${severity}: ${text}`;
@@ -82,70 +78,39 @@ function checkFields(report, program) {
   }
 }
 
-/**
- * Returns a host that parses a file again only if the file or the options have changed.
- * @param {import("typescript").CompilerOptions} options
- * @returns {import("typescript").CompilerHost}
- */
-function cachingHost(options) {
-  const host = ts.createCompilerHost(options);
-  return {
-    ...host,
-    jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors,
-    fileExists(name) {
-      const exists = host.fileExists(name);
-      if (!exists) missingFiles.add(name);
-      return exists;
-    },
-    getSourceFile(name, ...rest) {
-      checkedVersions.set(name, fileVersion(name));
-      const version = `${checkedVersions.get(name)} ${JSON.stringify(options)}`;
-      const file = parsedFiles.get(name)?.version === version ? parsedFiles.get(name) : host.getSourceFile(name, ...rest);
-      if (file !== undefined) parsedFiles.set(name, Object.assign(file, { version }));
-      return file;
-    },
-  };
-}
-
+/** @returns {Report} */
 function check() {
-  /** @type {Report} */
-  const report = { lines: [], failed: false, files: [] };
-  const onUnRecoverableConfigFileDiagnostic = add.bind(undefined, report);
-  const readFile = (/** @type {string} */ name) => {
-    configFiles.add(name);
-    return ts.sys.readFile(name);
-  };
-  const parsed = ts.getParsedCommandLineOfConfigFile(resolve(config), { noEmit: true }, { ...ts.sys, readFile, onUnRecoverableConfigFileDiagnostic });
-  if (parsed === undefined) return report;
+  // Otherwise the paths of declarations could be in lower case, and fields.mjs would not recognize them.
+  using api = new ts.API({ useCaseSensitiveFileNames: true, fs: isFollowing ? RECORDING_FS : undefined });
+  const { fileNames, options, projectReferences, errors } = api.parseConfigFile(resolve(config));
+  const program = api.createProgram(fileNames, { ...options, noEmit: true }, { projectReferences });
 
-  const { fileNames, options, projectReferences, errors } = parsed;
-  const builder = ts.createSemanticDiagnosticsBuilderProgram(fileNames, options, cachingHost(options), previous, errors, projectReferences);
-  const program = builder.getProgram();
-  previous = builder;
-  const diagnostics = [...builder.getSyntacticDiagnostics()];
+  const diagnostics = [...program.getSyntacticDiagnostics()];
   if (diagnostics.length === 0) {
-    diagnostics.push(...builder.getConfigFileParsingDiagnostics(), ...builder.getOptionsDiagnostics());
-    diagnostics.push(...builder.getGlobalDiagnostics(), ...builder.getSemanticDiagnostics());
+    diagnostics.push(...errors, ...program.getProgramDiagnostics(), ...program.getGlobalDiagnostics(), ...program.getSemanticDiagnostics());
   }
-  for (const diagnostic of ts.sortAndDeduplicateDiagnostics(diagnostics)) add(report, diagnostic);
-  if (!report.failed) checkFields(report, program);
-  report.files = program.getSourceFiles().map(({ fileName }) => resolve(fileName));
+  const report = {
+    lines: ts.sortAndDeduplicateDiagnostics(diagnostics).map((diagnostic) => ts.formatDiagnostics([diagnostic], api).trimEnd()),
+    failed: diagnostics.some(({ category }) => category === ts.DiagnosticCategory.Error),
+    files: program.getSourceFileNames(),
+  };
+  if (!report.failed) checkFields(report, api, program);
   return report;
 }
 
 /** Repeats the check if a file was saved meanwhile, because its errors may already be fixed. */
 function checkCurrentFiles() {
   for (;;) {
-    checkedVersions.clear();
+    inputs.clear();
     const report = check();
-    if ([...checkedVersions].every(([name, version]) => fileVersion(name) === version)) return report;
+    if ([...inputs].every(([name, version]) => fileVersion(name) === version)) return report;
   }
 }
 
 if (isFollowing) {
   process.stdin.on("data", () => {
-    const { lines, failed, files } = checkCurrentFiles();
-    writeList("build/checked-inputs.txt", [...files, ...missingFiles, ...configFiles]);
+    const { lines, failed } = checkCurrentFiles();
+    writeList("build/checked-inputs.txt", [...inputs.keys()]);
     if (failed) lines.push("the code has type errors, which `maroonctl app build` will refuse");
     if (lines.length > 0) console.error(formatErrors(lines, readManifest()).join("\n"));
   });

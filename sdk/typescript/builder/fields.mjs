@@ -7,10 +7,11 @@
 // - the object is a literal, and no code uses the property at all.
 // Properties that a package declares, such as those of a provider's response, are never reported.
 import { relative } from "node:path";
+import { ast, ts } from "./compiler.mjs";
 
-/** @typedef {import("typescript").Node} Node */
-/** @typedef {import("typescript").Symbol} Property */
-/** @typedef {import("typescript").Type} Type */
+/** @typedef {import("typescript/ast").Node} Node */
+/** @typedef {import("typescript/sync").Symbol} Property */
+/** @typedef {import("typescript/sync").Type} Type */
 
 /**
  * An expression whose value becomes another type.
@@ -31,28 +32,27 @@ import { relative } from "node:path";
 
 const DEPTH_MAX = 12; // A generic type can expand forever.
 
-const fileOf = (/** @type {Node} */ node) => relative(".", node.getSourceFile().fileName);
-const isInPackage = (/** @type {Node} */ node) => /(^|\/)node_modules\/|^gen\/maroon\//.test(fileOf(node));
-const isAuthored = (/** @type {Node} */ node) => !isInPackage(node) && !fileOf(node).startsWith("gen/");
+// A symbol's declarations are handles, whose nodes the compiler sends only on request.
+/** @typedef {import("typescript/sync").NodeHandle} Handle */
+const keyOf = (/** @type {Handle | undefined} */ handle) => handle && `${handle.index} ${handle.path}`;
+
+const isInPackage = (/** @type {string} */ path) => /(^|\/)node_modules\/|^gen\/maroon\//.test(relative(".", path));
+const isAuthored = (/** @type {string} */ path) => !isInPackage(path) && !relative(".", path).startsWith("gen/");
 
 class Search {
   /** @type {Dropped[]} */
   dropped = [];
-  /** @type {Set<Node>} the declarations of properties that some code reads or passes on */
+  /** @type {Set<string | undefined>} the keys of the declarations of properties that some code reads or passes on */
   used = new Set();
 
-  /**
-   * @param {typeof import("typescript")} ts
-   * @param {import("typescript").TypeChecker} checker
-   */
-  constructor(ts, checker) {
-    this.ts = ts;
+  /** @param {import("typescript/sync").Checker} checker */
+  constructor(checker) {
     this.checker = checker;
   }
 
   /** @param {Property | undefined} property */
   use(property) {
-    for (const declaration of property?.declarations ?? []) this.used.add(declaration);
+    for (const declaration of property?.declarations ?? []) this.used.add(keyOf(declaration));
   }
 
   /**
@@ -60,9 +60,9 @@ class Search {
    * @param {Type} type
    */
   objectsOf(type) {
-    const { checker, ts } = this;
+    const { checker } = this;
     const awaited = checker.getAwaitedType(checker.getBaseConstraintOfType(type) ?? type) ?? type;
-    return (awaited.isUnion() ? awaited.types : [awaited]).filter(({ flags }) => flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection));
+    return (awaited.isUnionType() ? awaited.getTypes() : [awaited]).filter(({ flags }) => flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection));
   }
 
   /**
@@ -71,7 +71,7 @@ class Search {
    */
   elementOf(type) {
     const isMap = /^(Readonly)?Map$/.test(type.getSymbol()?.name ?? "") && type.getProperty("forEach") !== undefined;
-    return isMap ? this.checker.getTypeArguments(/** @type {import("typescript").TypeReference} */ (type))[1] : type.getNumberIndexType();
+    return isMap ? this.checker.getTypeArguments(/** @type {import("typescript/sync").TypeReference} */ (type))[1] : type.getNumberIndexType();
   }
 
   /**
@@ -80,8 +80,9 @@ class Search {
    */
   messageOf(type) {
     const properties = type.getProperties();
-    const parent = properties[0]?.declarations?.[0]?.parent;
-    if (parent === undefined || !this.ts.isInterfaceDeclaration(parent) || fileOf(parent) !== "gen/types.ts") return undefined;
+    const first = properties[0]?.declarations[0];
+    const parent = first && relative(".", first.path) === "gen/types.ts" ? first.resolve()?.parent : undefined;
+    if (parent === undefined || !ast.isInterfaceDeclaration(parent)) return undefined;
     return parent.members.length === properties.length ? parent.name.text : undefined;
   }
 
@@ -114,7 +115,7 @@ class Search {
     const [[given], [wanted]] = [source.getCallSignatures(), target.getCallSignatures()];
     if (given && wanted) {
       // Generated code checks the author's methods, so the report moves to their declarations.
-      const node = isAuthored(flow.node) ? flow.node : (given.declaration ?? flow.node);
+      const node = isAuthored(flow.node.getSourceFile().fileName) ? flow.node : (given.declaration?.resolve() ?? flow.node);
       this.compare({ ...flow, node }, given.getReturnType(), wanted.getReturnType(), depth);
       return;
     }
@@ -126,14 +127,14 @@ class Search {
     }
 
     for (const property of source.getProperties()) {
-      const declaration = property.declarations?.[0];
-      if (declaration !== undefined && isInPackage(declaration)) continue;
+      const declaration = property.declarations[0];
+      if (declaration !== undefined && isInPackage(declaration.path)) continue;
       const field = target.getProperty(property.name);
       if (field === undefined) {
         this.drop(flow, source, target, property);
         continue;
       }
-      if (field.declarations?.[0] !== declaration) [property, field].forEach((symbol) => this.use(symbol));
+      if (keyOf(field.declarations[0]) !== keyOf(declaration)) [property, field].forEach((symbol) => this.use(symbol));
       this.compare(flow, this.checker.getTypeOfSymbol(property), this.checker.getTypeOfSymbol(field), depth);
     }
   }
@@ -145,7 +146,7 @@ class Search {
    * @param {Property} property
    */
   drop(flow, source, target, property) {
-    const { checker, ts } = this;
+    const { checker } = this;
     const message = this.messageOf(target);
     const valueOf = (/** @type {Property} */ symbol) => checker.getTypeOfSymbol(symbol).getNonNullableType();
     if (message === undefined || valueOf(property).flags & ts.TypeFlags.Never || valueOf(property).getCallSignatures().length > 0) return;
@@ -163,54 +164,53 @@ class Search {
   /**
    * Returns the expressions whose values this node passes on.
    * @param {Node} node
-   * @returns {readonly (import("typescript").Expression | undefined)[]}
+   * @returns {readonly (import("typescript/ast").Expression | undefined)[]}
    */
   valuesOf(node) {
-    const { ts } = this;
-    if (ts.isCallExpression(node) || ts.isNewExpression(node)) return node.arguments ?? [];
-    if (ts.isReturnStatement(node) || ts.isSatisfiesExpression(node) || ts.isAsExpression(node)) return [node.expression];
-    if (ts.isArrowFunction(node) && !ts.isBlock(node.body)) return [node.body];
-    if (ts.isVariableDeclaration(node) || ts.isPropertyDeclaration(node) || ts.isParameter(node)) return node.type ? [node.initializer] : [];
-    if (!ts.isBinaryExpression(node)) return [];
-    const { kind } = node.operatorToken;
-    return kind >= ts.SyntaxKind.FirstAssignment && kind <= ts.SyntaxKind.LastAssignment ? [node.right] : [];
+    if (ast.isCallExpression(node) || ast.isNewExpression(node)) return node.arguments ?? [];
+    if (ast.isReturnStatement(node) || ast.isSatisfiesExpression(node) || ast.isAsExpression(node)) return [node.expression];
+    if (ast.isArrowFunction(node) && !ast.isBlock(node.body)) return [node.body];
+    if (ast.isVariableDeclaration(node) || ast.isPropertyDeclaration(node) || ast.isParameterDeclaration(node)) return node.type ? [node.initializer] : [];
+    return ast.isBinaryExpression(node) && ast.isAssignmentOperator(node.operatorToken.kind) ? [node.right] : [];
   }
 
   /** @param {Node} node */
   visit(node) {
-    const { checker, ts } = this;
-    if (ts.isPropertyAccessExpression(node)) this.use(checker.getSymbolAtLocation(node.name));
-    if (ts.isElementAccessExpression(node)) this.use(checker.getSymbolAtLocation(node.argumentExpression));
-    if (ts.isBindingElement(node)) this.use(checker.getTypeAtLocation(node.parent).getProperty((node.propertyName ?? node.name).getText()));
+    const { checker } = this;
+    if (ast.isPropertyAccessExpression(node)) this.use(checker.getSymbolAtLocation(node.name));
+    if (ast.isElementAccessExpression(node)) this.use(checker.getSymbolAtLocation(node.argumentExpression));
+    const bound = ast.isBindingElement(node) ? (node.propertyName ?? node.name) : undefined;
+    if (bound !== undefined) this.use(checker.getTypeAtLocation(node.parent).getProperty(bound.getText()));
 
-    const assigned = ts.isCallExpression(node) && node.expression.getText() === "Object.assign" ? node.arguments[0] : undefined;
+    const assigned = ast.isCallExpression(node) && node.expression.getText() === "Object.assign" ? node.arguments[0] : undefined;
     for (const value of this.valuesOf(node)) {
       const target = assigned ? checker.getTypeAtLocation(assigned) : value && checker.getContextualType(value);
       if (value && target) this.compare({ node: value, merges: !!assigned, seen: [] }, checker.getTypeAtLocation(value), target, 0);
     }
-    ts.forEachChild(node, (child) => this.visit(child));
+    node.forEachChild((child) => this.visit(child));
   }
 }
 
 /**
- * @param {typeof import("typescript")} ts
- * @param {import("typescript").Program} program
+ * @param {import("typescript/sync").Program} program
  * @returns {{node: Node, text: string}[]}
  */
-export function findUnknownFields(ts, program) {
-  const search = new Search(ts, program.getTypeChecker());
-  for (const file of program.getSourceFiles()) {
-    if (isAuthored(file) || ["gen/main.ts", "gen/worker.ts"].includes(fileOf(file))) search.visit(file);
+export function findUnknownFields(program) {
+  const search = new Search(program.getProject().checker);
+  for (const name of program.getSourceFileNames()) {
+    const isSearched = isAuthored(name) || ["gen/main.ts", "gen/worker.ts"].includes(relative(".", name));
+    const file = isSearched ? program.getSourceFile(name) : undefined;
+    if (file !== undefined) search.visit(file);
   }
 
   return search.dropped
-    .filter(({ property, candidates }) => candidates.length > 0 || !property.declarations?.some((node) => search.used.has(node)))
+    .filter(({ property, candidates }) => candidates.length > 0 || !property.declarations.some((handle) => search.used.has(keyOf(handle))))
     .map(({ node, property, message, candidates }) => {
-      const declaration = property.declarations?.[0];
+      const declaration = property.declarations[0];
       const fields = candidates.map((name) => `\`${name}\``).join(", ");
       const fix = fields ? `rename or remove it, or also set ${fields}` : "rename or remove it";
       return {
-        node: declaration && isAuthored(declaration) ? declaration : node,
+        node: (declaration && isAuthored(declaration.path) ? declaration.resolve() : undefined) ?? node,
         text: `${message} has no field \`${property.name}\`, so its value would be lost; ${fix}`,
       };
     });

@@ -1,13 +1,18 @@
 // @ts-check
 // The files and packages of the project in the current directory.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, relative, resolve } from "node:path";
 
 export const ENTRY = "src/index.ts";
 export const ACTIONS = "src/actions.ts";
 export const WORKER = "dist/worker.mjs";
+
+// A project whose own TypeScript lacks the API that check.mjs uses gets this version, in this folder.
+const COMPILER_VERSION = "7.1.2";
+const COMPILER_FOLDER = `build/typescript-${COMPILER_VERSION}`;
+const COMPILER_MANIFEST = resolve(COMPILER_FOLDER, "node_modules/typescript/package.json");
 
 /**
  * What the generator tells the builder.
@@ -53,6 +58,34 @@ export function loadEsbuild() {
   return require(packagePath("esbuild"));
 }
 
+/** Returns the package.json of the TypeScript that checks the project. */
+export function compilerManifest() {
+  const own = findPackage("typescript/package.json");
+  return own !== undefined && JSON.parse(readFileSync(own, "utf8")).exports?.["./sync"] ? own : COMPILER_MANIFEST;
+}
+
+/**
+ * @param {string[]} options
+ * @param {string} advice ends the error message
+ */
+function npmInstall(options, advice) {
+  const npm = spawnSync("npm", ["install", "--no-audit", "--no-fund", ...options], { stdio: ["ignore", 2, 2] });
+  if (npm.status !== 0) throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : advice}`]);
+}
+
+/** Installs TypeScript for the build, unless the project's own will do. The project's packages stay as they are. */
+export function installCompiler() {
+  // npm writes the lock file last, so an interrupted installation is repeated.
+  if (compilerManifest() !== COMPILER_MANIFEST || existsSync(join(COMPILER_FOLDER, "node_modules/.package-lock.json"))) return;
+  console.error(`installing TypeScript ${COMPILER_VERSION} in build/ with npm, because the project has no version from 7.1 on`);
+  rmSync(COMPILER_FOLDER, { recursive: true, force: true });
+  mkdirSync(COMPILER_FOLDER, { recursive: true });
+  if (existsSync(".npmrc")) symlinkSync(resolve(".npmrc"), join(COMPILER_FOLDER, ".npmrc")); // It may name the registry.
+  const compiler = `typescript@${COMPILER_VERSION}`;
+  const advice = `; to build without a registry, first run \`npm install --save-dev ${compiler}\` where you have one`;
+  npmInstall(["--prefix", COMPILER_FOLDER, "--prefer-offline", "--include=optional", compiler], advice);
+}
+
 /** Runs `npm install` if a package of package.json is missing. */
 export function installPackages() {
   let description;
@@ -64,9 +97,7 @@ export function installPackages() {
   const missing = Object.keys({ ...description.dependencies, ...description.devDependencies }).filter((name) => !findPackage(name));
   if (missing.length === 0) return;
   console.error(`installing ${missing.join(", ")} with npm`);
-  const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund"], { stdio: ["ignore", 2, 2] });
-  if (npm.status !== 0)
-    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
+  npmInstall(["--include=dev"], "");
 }
 
 /**

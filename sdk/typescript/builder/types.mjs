@@ -1,12 +1,12 @@
 // @ts-check
-// Checks types with the project's own TypeScript, unless nothing has changed since a check that found nothing.
+// Checks types with check.mjs, unless nothing has changed since a check that found nothing.
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ACTIONS, BuildError, ENTRY, listFiles, packagePath } from "./project.mjs";
+import { ACTIONS, BuildError, ENTRY, listFiles } from "./project.mjs";
 
 /** @param {string[]} files */
 function digestOf(files) {
@@ -52,45 +52,19 @@ export function formatErrors(diagnostics, manifest) {
   return diagnostics.map((text) => relocate(text.replace(/\((\d+),(\d+)\): /, ":$1:$2: "), manifest));
 }
 
-/** @returns {string} */
-export function typescriptVersion() {
-  return JSON.parse(readFileSync(join(packagePath("typescript"), "package.json"), "utf8")).version;
-}
-
-/** check.mjs needs the compiler's API of TypeScript 5.4 to 6. */
-export function hasCompilerApi() {
-  return /^(5\.[4-9]|6)\./.test(typescriptVersion());
-}
-
-/**
- * Returns the script that checks the project, and its arguments.
- * @param {string} config
- * @returns {[string, ...string[]]}
- */
-function commandFor(config) {
-  if (hasCompilerApi()) return [fileURLToPath(new URL("check.mjs", import.meta.url)), config];
-
-  // The file may have comments, and only that API parses them.
-  const isRequired = /"unknownFields"\s*:\s*"error"/.test(readFileSync("tsconfig.json", "utf8"));
-  const problem = `the build cannot find misspelled fields with TypeScript ${typescriptVersion()}; use 6.0`;
-  if (isRequired) throw new BuildError([`package.json: error: ${problem}, or set maroon.unknownFields to "warning" in tsconfig.json`]);
-  console.error(`package.json: warning: ${problem}`);
-  return [join(packagePath("typescript"), "bin/tsc"), "--project", config, "--noEmit", "--pretty", "false", "--listFiles"];
-}
-
 /**
  * @param {string} config
  * @param {import("./project.mjs").Manifest} manifest
  */
 export async function checkTypes(config, manifest) {
   const stampFile = join("build", `${config.replaceAll("/", "-")}.checked`);
-  const command = commandFor(config);
+  const script = fileURLToPath(new URL("check.mjs", import.meta.url));
   const isTest = (/** @type {string} */ file) => file.startsWith("test/");
   const project = digestOf(listFiles(".").filter((file) => /\.([cm]?[jt]sx?|json)$/.test(file) && (isTest(config) || !isTest(file))));
   const [digests, ...checked] = existsSync(stampFile) ? readFileSync(stampFile, "utf8").split("\n") : [];
   if (digests === project + digestOf(checked)) return;
 
-  const child = spawn(process.execPath, command, { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, [script, config], { stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
   const [status] = await once(child, "close");
@@ -98,9 +72,9 @@ export async function checkTypes(config, manifest) {
   const isFile = (/** @type {string} */ entry) => isAbsolute(entry) && existsSync(entry);
   const diagnostics = entries.filter((entry) => entry !== "" && !isFile(entry));
   const errors = formatErrors(diagnostics, manifest);
-  if (status !== 0) throw new BuildError(errors.length > 0 ? errors : [`maroonctl: tsc failed on ${config}`]);
+  if (status !== 0) throw new BuildError(errors.length > 0 ? errors : [`maroonctl: the type check failed on ${config}`]);
   if (errors.length > 0) return console.error(errors.join("\n")); // Without a stamp, the next build repeats these warnings.
-  const files = [command[0], ...entries.filter(isFile)];
+  const files = [script, ...entries.filter(isFile)];
   mkdirSync("build", { recursive: true });
   writeFileSync(stampFile, [project + digestOf(files), ...files].join("\n"));
 }

@@ -11,11 +11,12 @@ PORT = 5000
 ADDRESS = f"127.0.0.1:{PORT}"
 WAITS = "service Waiter { rpc Reach(Tally) returns (Tally) { option (maroon.durable) = true; } }\n"
 REACH = "export const reach = async (goal: Tally) => (await tallies.until(goal.name, (row) => row.value >= goal.value, 1e9))!;\n"
-FIXES_AFTER_READ = """const fs = require("fs"), read = fs.readFileSync;
-fs.readFileSync = (name, ...rest) => {
-  const content = read(name, ...rest);
-  if (`${name}`.endsWith("src/index.ts") && content.includes("mistake")) fs.writeFileSync(name, `${content}`.replace("mistake", ""));
-  return content;
+# The checker looks at a file's version before the compiler reads it, and again after the check.
+FIXES_AFTER_READ = """const fs = require("fs"), stat = fs.statSync;
+let count = 0;
+fs.statSync = (name, ...rest) => {
+  if (`${name}`.endsWith("src/index.ts") && ++count === 2) fs.writeFileSync(name, fs.readFileSync(name, "utf8").replace("mistake", ""));
+  return stat(name, ...rest);
 };"""
 
 

@@ -359,12 +359,25 @@ class Errors(Case):
                                 for message, names in wrong.items() for name in names.split()))
             shutil.copy(typescript.ROOT / "tests/released/ec82abc2/claims/tsconfig.json", project)
 
-    def test_a_new_project_requires_the_check_of_fields(self):
-        project = self.create("app")
-        (project / "src/index.ts").write_text("")  # This ends the rest of the build early.
+    def test_fields_are_checked_whatever_typescript_the_project_has(self):
+        project = self.project("message M { string text = 1 [(maroon.max_bytes) = 9]; } service App { rpc Run(M) returns (M); }",
+                               'const [, first] = ["", ""], reply = { txet: first, text: "" };\nexport const run = () => reply;')
+        error = r"src/index.ts:1:\d+: error: M has no field `txet`"
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1), error)
+        self.assertFalse(list(project.glob("build/typescript-*")))
+
         (project / "node_modules/typescript").mkdir(parents=True)
-        (project / "node_modules/typescript/package.json").write_text('{"version": "7.0.0"}')
-        self.assertIn("error: the build cannot find misspelled fields", self.check(project, CTL, "app", "build", status=1))
+        (project / "node_modules/typescript/package.json").write_text('{"version": "6.0.3"}')
+        description = (project / "package.json").read_text()
+        version = json.loads(description)["devDependencies"]["typescript"]
+        (project / ".npmrc").write_text(f"offline=true\ncache={project}/build/empty-cache\n")
+        self.assertIn(f"run `npm install --save-dev typescript@{version}`", self.check(project, CTL, "app", "build", status=1))
+        (project / ".npmrc").unlink()
+        for installs in (True, False):
+            output = self.check(project, CTL, "app", "build", status=1)
+            self.assert_lines(output, error)
+            self.assertEqual("installing TypeScript" in output, installs, output)
+        self.assertEqual((project / "package.json").read_text(), description)
 
     def test_missing_globals(self):
         service = "message M { string text = 1 [(maroon.max_bytes) = 99]; } service App { rpc Run(M) returns (M); }"
