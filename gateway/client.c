@@ -80,8 +80,6 @@ static void follow_cluster(struct mrn_gateway *g) {
     gateway_calls_tasks_change_cluster(g);
     gateway_reads_forget(&g->reads);
     gateway_watches_forget(&g->watches);
-    atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
-    g->takes_traces = g->takes_trace_state = false;
     gateway_core_change_cluster(g->core);
 }
 
@@ -249,9 +247,6 @@ static void publish(struct mrn_gateway *g) {
     if (c.resent != g->resent_seen)
         net_session_doubt_paths(g->port.sessions, g->now_us);
     g->resent_seen = c.resent;
-    for (uint32_t i = 0; i < g->members.slot_count; i++)
-        if (g->peers[i]->heard_us && g->peers[i]->version != WIRE_PACKET_VERSION_FIRST)
-            atomic_store_explicit(&g->heard_newer, true, memory_order_relaxed);
     gateway_core_narrow(g->core, narrow_paths(g));
     gateway_lock(g);
     g->facts = f;

@@ -218,13 +218,31 @@ uint32_t mrn_gateway_poll(struct mrn_gateway *g, struct mrn_gateway_answer *ret_
 
 /* ---- from programs ---- */
 
-int gateway_call_enqueue(struct mrn_gateway *g, struct call *call) {
-    pthread_mutex_lock(&g->mutex);
-    bool full = !call->system && g->incoming.count + g->waiting_count >= QUEUE_MAX;
-    int error = g->closing ? MRN_ERR_CLOSED : full ? MRN_ERR_FULL : 0;
-    if (!error)
-        gateway_list_push(&g->incoming, call);
-    pthread_mutex_unlock(&g->mutex);
+int gateway_call_set_caller(struct call *call, const struct mrn_gateway_caller *caller) {
+    if (!caller || !caller->length_bytes)
+        return 0;
+    if (!caller_is_valid(caller->bytes, caller->length_bytes))
+        return MRN_ERR_INVALID;
+    call->caller = gateway_call_alloc(call, sizeof *call->caller);
+    if (!call->caller)
+        return MRN_ERR_NO_MEMORY;
+    call->caller->length_bytes = caller->length_bytes;
+    memcpy(call->caller->bytes, caller->bytes, caller->length_bytes);
+    call->read.caller = call->caller;
+    return 0;
+}
+
+int gateway_call_enqueue_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                            struct call *call) {
+    int error = gateway_call_set_caller(call, caller);
+    if (!error) {
+        pthread_mutex_lock(&g->mutex);
+        bool full = !call->system && g->incoming.count + g->waiting_count >= QUEUE_MAX;
+        error = g->closing ? MRN_ERR_CLOSED : full ? MRN_ERR_FULL : 0;
+        if (!error)
+            gateway_list_push(&g->incoming, call);
+        pthread_mutex_unlock(&g->mutex);
+    }
     if (error) {
         gateway_call_free(call);
         return error;
@@ -240,10 +258,8 @@ static void hash_request(const struct call *call, const uint8_t *bytes, size_t l
     memcpy(ret_hash, hash.bytes, sizeof call->hash);
 }
 
-/* Older gateways know only the hash of the request itself. A new key is stored with that below level 10,
- * where they may still get its retry. */
-void gateway_call_set_key(const struct mrn_gateway *g, struct call *call,
-                          const struct mrn_gateway_request *request,
+/* A new key is stored with the hash of the fingerprint. A key from below level 10 has that of the request itself. */
+void gateway_call_set_key(struct call *call, const struct mrn_gateway_request *request,
                           const struct gateway_submit_options *options) {
     const size_t length_bytes = request->length_bytes - options->derived_bytes;
     const struct wire_hash hash = wire_hash_blake2b(request->key, request->key_bytes);
@@ -261,8 +277,7 @@ void gateway_call_set_key(const struct mrn_gateway *g, struct call *call,
     memcpy(call->other_hash, call->hash, sizeof call->hash);
     if (options->fingerprint && (options->fingerprint_bytes != length_bytes ||
                                  memcmp(options->fingerprint, call->bytes, length_bytes) != 0))
-        hash_request(call, options->fingerprint, options->fingerprint_bytes,
-                     gateway_has_decisions(g) ? call->hash : call->other_hash);
+        hash_request(call, options->fingerprint, options->fingerprint_bytes, call->hash);
 }
 
 static const struct gateway_submit_options NO_OPTIONS;
@@ -299,7 +314,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     call->system = system;
     call->cluster = options->cluster;
     if (request->key && !system)
-        gateway_call_set_key(g, call, request, options);
+        gateway_call_set_key(call, request, options);
     return gateway_call_enqueue_as(g, caller, call);
 }
 
@@ -319,11 +334,6 @@ int gateway_submit_with(struct mrn_gateway *g, const struct mrn_gateway_caller *
                         const struct gateway_submit_options *options, mrn_gateway_callback callback,
                         void *user) {
     return submit(g, caller, request, options, false, callback, user);
-}
-
-/* Nodes announce only one feature of that level. */
-bool gateway_has_decisions(const struct mrn_gateway *g) {
-    return g->takes_trace_state;
 }
 
 int gateway_submit_system(struct mrn_gateway *g, uint64_t cluster,
@@ -403,17 +413,12 @@ static void run_queries(struct mrn_gateway *g) {
         return;
     if (!call->repeat_us)
         call->since_us = g->now_us; /* one at a time: its turn begins */
-    int error = call->caller ? gateway_callers_error(g) : 0;
-    if (g->now_us - call->since_us > QUERY_TIMEOUT_US)
-        error = MRN_ERR_TIMEOUT;
-    if (error && error != MRN_ERR_UNAVAILABLE) {
-        gateway_call_fail(g, gateway_list_remove(&g->queries, call), error);
+    if (g->now_us - call->since_us > QUERY_TIMEOUT_US) {
+        gateway_call_fail(g, gateway_list_remove(&g->queries, call), MRN_ERR_TIMEOUT);
         gateway_call_free(call);
         return;
     }
     call->repeat_us = g->now_us + QUERY_REPEAT_US;
-    /* Even while the level is unknown: older nodes drop the frame, and the core must not answer this
-     * call from an earlier caller's query. */
     gateway_core_query_as(g->core, g->now_us, call->caller, call->id, call->owner_mark);
 }
 

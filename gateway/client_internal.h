@@ -112,11 +112,7 @@ struct mrn_gateway {
     mrn_gateway_callback late;         /* mrn_gateway_on_late */
     mrn_gateway_late_callback late_as; /* mrn_gateway_on_late_as */
     void *late_user;
-    bool keeps_marks;        /* gateway_keep_marks */
-    uint8_t unmarking_nodes; /* their latest vector lacks WIRE_VECTOR_ENDS */
-    bool takes_traces;       /* a node of this cluster has said WIRE_VECTOR_TRACES */
-    bool takes_trace_state;  /* likewise, WIRE_VECTOR_TRACE_STATE */
-    _Atomic enum mrn_gateway_callers callers;
+    bool keeps_marks; /* gateway_keep_marks */
     struct net *net;
     struct port port;
     struct gateway_core *core;
@@ -165,7 +161,6 @@ struct mrn_gateway {
     _Atomic uint32_t lasting_count;         /* told to any thread */
     uint64_t lasting_seen_us;               /* when those whose time is over were looked for */
     uint32_t generations[WIRE_NODES_MAX];   /* of the peers, as reads knows them */
-    bool has_tasks;                         /* nodes answer for durable calls: level 5 or more */
     _Atomic(void (*)(void *)) begun;        /* gateway_on_begun */
     void *begun_user;
     _Atomic(gateway_lease_callback) leased; /* gateway_on_lease */
@@ -184,10 +179,9 @@ struct mrn_gateway {
     _Atomic uint64_t configuration_id; /* of the cluster that it follows */
     int waiting_error;                 /* why the first one waits */
     struct contention contention;
-    bool blocks;              /* instead of polling, because other threads need the core */
-    struct sleeper sleeper;   /* the thread */
-    _Atomic bool heard_newer; /* gateway_heard_newer */
-    _Atomic uint32_t room;    /* bodies that could be sent now, less those that wait */
+    bool blocks;            /* instead of polling, because other threads need the core */
+    struct sleeper sleeper; /* the thread */
+    _Atomic uint32_t room;  /* bodies that could be sent now, less those that wait */
     uint64_t latency_count, latency_sum_us, latency[MRN_GATEWAY_BUCKETS];
 
     _Atomic bool fair; /* gateway_schedule_fairly */
@@ -221,8 +215,7 @@ int gateway_start_thread(struct mrn_gateway *g);
 void *gateway_call_alloc(const struct call *call, size_t bytes);
 void gateway_call_release(const struct call *call, void *memory);
 /* Hashes the key and the request, which the call already has. */
-void gateway_call_set_key(const struct mrn_gateway *g, struct call *call,
-                          const struct mrn_gateway_request *request,
+void gateway_call_set_key(struct call *call, const struct mrn_gateway_request *request,
                           const struct gateway_submit_options *options);
 /* Makes a pass call gateway_calls_expire at this time. */
 static inline void gateway_calls_expire_at(struct mrn_gateway *g, uint64_t at_us) {
@@ -243,8 +236,11 @@ void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 uint32_t gateway_cluster_mark(struct mrn_gateway *g);
 /* Frees a call that is in no list. */
 void gateway_call_free(struct call *call);
-/* Takes the call to the thread, or frees it. */
-int gateway_call_enqueue(struct mrn_gateway *g, struct call *call);
+/* Gives the call a copy of the caller, unless that is NULL or anonymous. Errors: INVALID, NO_MEMORY. */
+int gateway_call_set_caller(struct call *call, const struct mrn_gateway_caller *caller);
+/* Sets the caller, and takes the call to the thread. After an error, the call is freed. */
+int gateway_call_enqueue_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                            struct call *call);
 
 /* ---- client_schedule.c: the calls of `waiting` ---- */
 void gateway_schedule_open(struct mrn_gateway *g);
@@ -256,17 +252,6 @@ void gateway_schedule_fail(struct mrn_gateway *g, struct call *call, int error);
 void gateway_schedule_committed(struct mrn_gateway *g, const struct call *call);
 void gateway_schedule_done(struct mrn_gateway *g, const struct call *call,
                            const struct gateway_core_done *done);
-
-/* ---- client_callers.c ---- */
-/* Like gateway_call_enqueue, and gives the call a copy of the caller, which may be NULL. */
-int gateway_call_enqueue_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                            struct call *call);
-/* Gives the call a copy of a caller that is not anonymous. Errors: INVALID, NO_CALLERS, NO_MEMORY. */
-int gateway_call_set_caller(struct mrn_gateway *g, struct call *call,
-                            const struct mrn_gateway_caller *caller);
-void gateway_callers_listen(struct mrn_gateway *g, uint8_t vector_flags, bool from_leader);
-/* Returns 0 if a call with a caller may be sent, UNAVAILABLE if that is not known yet, or NO_CALLERS. */
-int gateway_callers_error(struct mrn_gateway *g);
 
 /* ---- client_reads.c ---- */
 void gateway_calls_reads_open(struct mrn_gateway *g);

@@ -77,7 +77,7 @@ bool gateway_calls_read_parts(struct mrn_gateway *g, struct call *call,
     else if (!begin(call, done, &failed))
         return false;
     if (failed) {
-        *done = (struct gateway_reads_done){.ordered = true, .silent = true};
+        *done = (struct gateway_reads_done){.ordered = true};
         return false;
     }
     const struct parts *parts = call->parts;

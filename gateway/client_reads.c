@@ -44,8 +44,6 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
         return;
     }
     struct call *call = read->user;
-    if (!d->ordered && read->service == wire_name_id(TASK_SERVICE, sizeof TASK_SERVICE - 1))
-        g->has_tasks = true;
     if (call->task || call->looks) {
         gateway_calls_looked(g, call, d);
         return;
@@ -98,18 +96,6 @@ void gateway_calls_reads_open(struct mrn_gateway *g) {
 }
 
 void gateway_calls_reads_start(struct mrn_gateway *g, struct call *call) {
-    int error = call->caller ? gateway_callers_error(g) : 0;
-    if (error == MRN_ERR_UNAVAILABLE) { /* until the level is known */
-        call->repeat_us = g->now_us;
-        if (g->is_connection)
-            gateway_calls_expire_at(g, g->now_us + READER_REPEAT_US);
-        return;
-    }
-    if (error) {
-        gateway_call_fail(g, gateway_list_remove(&g->reading, call), error);
-        gateway_call_free(call);
-        return;
-    }
     gateway_reads_begin(&g->reads, g->now_us, g->leader, &call->read);
 }
 
@@ -141,7 +127,7 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
             gateway_reads_node_began(&g->reads, i);
             gateway_core_node_began(g->core, i);
         }
-    gateway_watches_tick(&g->watches, g->now_us, g->leader, gateway_callers_error(g));
+    gateway_watches_tick(&g->watches, g->now_us, g->leader);
     gateway_reads_tick(&g->reads, g->now_us, g->leader);
     gateway_tasks_tick(&g->tasks, g->now_us, g->leader);
 }
@@ -153,12 +139,6 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
     if (frame->kind == WIRE_VECTOR) {
         memcpy(&vector, frame->payload, sizeof vector);
         gateway_reads_node_has(&g->reads, node, vector.exec_seq);
-        gateway_callers_listen(g, frame->flags, vector.is_leader);
-        g->unmarking_nodes &= (uint8_t)~wire_node_bit(node);
-        if (!(frame->flags & WIRE_VECTOR_ENDS))
-            g->unmarking_nodes |= wire_node_bit(node);
-        g->takes_traces |= (frame->flags & WIRE_VECTOR_TRACES) != 0;
-        g->takes_trace_state |= (frame->flags & WIRE_VECTOR_TRACE_STATE) != 0;
         if (vector.is_leader)
             g->leader = node;
         if (node == g->leader) {

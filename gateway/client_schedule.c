@@ -131,33 +131,18 @@ static int submit_to_core(struct mrn_gateway *g, struct call *call) {
     if (call->system)
         return gateway_core_submit_system(g->core, g->now_us, call->service, call->method,
                                           call->bytes, call->length_bytes, call, &call->id);
-    int error = call->caller ? gateway_callers_error(g) : 0;
-    if (error)
-        return error;
-    /* Without these options, the nodes could execute a retry again. */
-    if (call->key_options.flags && mrn_gateway_callers(g) == MRN_GATEWAY_CALLERS_UNKNOWN)
-        return MRN_ERR_UNAVAILABLE;
     if (g->pacer.draining)
         return MRN_ERR_FULL;
     /* The cluster may take longer requests than the settings say. */
     if (call->length_bytes > g->config.transaction_max_bytes && !atomic_load(&g->told))
         return MRN_ERR_UNAVAILABLE;
 
-    struct wire_trace_context *trace =
-        call->traced && g->takes_traces ? (void *)(call->bytes + call->length_bytes) : NULL;
-    if (trace && !g->takes_trace_state) { /* level 9 has only the ids of sampled traces */
-        trace->state.text_bytes = 0;
-        trace = trace->state.unsampled ? NULL : trace;
-    }
-    const bool has_options = call->key_options.flags && gateway_has_decisions(g);
-    /* Below level 10, nodes would give the result of a cookie's owner to an anonymous call. */
-    const uint8_t *key = !has_options && (call->key_options.flags & WIRE_BODY_GUEST_KEY)
-                             ? call->key_options.guest_key
-                             : call->key;
+    const void *trace = call->traced ? call->bytes + call->length_bytes : NULL;
     return gateway_core_submit_traced(g->core, g->now_us, call->caller, trace,
-                                      has_options ? &call->key_options : NULL, call->service,
-                                      call->method, call->bytes, call->length_bytes,
-                                      call->has_key ? key : NULL, call->hash, call, &call->id);
+                                      call->key_options.flags ? &call->key_options : NULL,
+                                      call->service, call->method, call->bytes, call->length_bytes,
+                                      call->has_key ? call->key : NULL, call->hash, call,
+                                      &call->id);
 }
 
 /* Calls of the system are measured, but don't count as work: they could keep all others waiting. */

@@ -16,7 +16,7 @@ int gateway_submit_system(struct mrn_gateway *gateway, uint64_t cluster,
 struct wire_trace_context;
 
 struct gateway_submit_options {
-    const struct wire_trace_context *trace; /* or NULL; ignored below level 9 */
+    const struct wire_trace_context *trace; /* or NULL */
     /* A keyed retry need not repeat this many bytes at the end of the request. The gateway has added them,
      * so they depend on its release. */
     size_t derived_bytes;
@@ -25,7 +25,7 @@ struct gateway_submit_options {
     size_t fingerprint_bytes;
     /* A durable call is answered once the cluster has accepted it, with its id and WIRE_TX_PENDING. */
     bool answer_when_accepted;
-    bool retries_bugs;         /* from level 10 on, a bug is not stored under the key */
+    bool retries_bugs;         /* a bug is not stored under the key */
     uint64_t first_attempt_us; /* with retries_bugs: see wire_body_caller_at */
     const char *guest_key;     /* the client's key, if a cookie selects its owner; otherwise NULL */
     uint64_t cluster;          /* see gateway_submit_system */
@@ -36,9 +36,6 @@ int gateway_submit_with(struct mrn_gateway *gateway, const struct mrn_gateway_ca
                         const struct mrn_gateway_request *request,
                         const struct gateway_submit_options *options, mrn_gateway_callback callback,
                         void *user);
-
-/* Whether the cluster is known to have FEATURE_DECISIONS. Only on the library's thread. */
-bool gateway_has_decisions(const struct mrn_gateway *gateway);
 
 /* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
 void gateway_keep_marks(struct mrn_gateway *gateway);
@@ -88,9 +85,6 @@ struct gateway_plaintext_refusal gateway_plaintext_refusal(struct mrn_gateway *g
 
 /* Returns the number of durable calls that this gateway is waiting for. */
 uint32_t gateway_lasting(struct mrn_gateway *gateway);
-
-/* Whether a node has been heard that speaks a newer packet version than the first. */
-bool gateway_heard_newer(struct mrn_gateway *gateway);
 
 /* Call once, before the first submission. `begun` runs on the library's thread whenever one of
  * this gateway's durable calls first waits, since it may have made an external call. */

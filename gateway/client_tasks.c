@@ -18,7 +18,6 @@ static_assert(MRN_GATEWAY_WAITING - MRN_GATEWAY_PAUSED == TASK_WAITING - TASK_PA
 struct looked { /* what the nodes said of the id as a transaction's */
     uint64_t epoch_seq;
     uint32_t outcome;
-    bool silent; /* nodes that answer such questions did not answer this one */
     uint8_t key[TASK_KEY_MAX_BYTES];
 };
 
@@ -77,7 +76,6 @@ void gateway_calls_begun(struct mrn_gateway *g, struct call *call,
     void (*tell)(void *) = atomic_load(&g->begun);
     struct gateway_task *task = gateway_call_alloc(call, sizeof *task);
     gateway_list_remove(&g->outstanding, call);
-    g->has_tasks = true;
     if (tell)
         tell(g->begun_user);
     if (!is_begun(begun->code, begun->bytes, begun->length_bytes, &id) || !task) {
@@ -180,10 +178,8 @@ bool gateway_calls_look(struct mrn_gateway *g, struct call *call,
     if (!call->looks)
         return false;
     *call->looks = (struct looked){.epoch_seq = state->epoch_seq, .outcome = state->outcome};
-    if (begun) { /* its end is no longer remembered, if nothing is known of it */
+    if (begun) /* its end is no longer remembered, if nothing is known of it */
         call->looks->outcome = WIRE_TX_EXPIRED;
-        g->has_tasks = true;
-    }
     if (id != state->id && g->is_connection) /* it has joined a call of any owner */
         call->owner_mark = 0;
     call->id = id;
@@ -204,8 +200,7 @@ bool gateway_calls_look(struct mrn_gateway *g, struct call *call,
 
 static void answer_query(struct mrn_gateway *g, struct call *call,
                          const struct gateway_reads_done *d) {
-    call->looks->silent |= d->silent;
-    if (d->ordered && (g->has_tasks || call->looks->silent)) { /* it may well go on */
+    if (d->ordered) { /* it may well go on */
         call->repeat_us = g->now_us + LOOK_REPEAT_US;
         gateway_calls_expire_at(g, call->repeat_us);
         return;
@@ -213,7 +208,7 @@ static void answer_query(struct mrn_gateway *g, struct call *call,
     struct task_state task = {.stage = TASK_UNKNOWN};
     struct gateway_core_state state = {
         .id = call->id, .epoch_seq = call->looks->epoch_seq, .outcome = call->looks->outcome};
-    if (!d->ordered && !d->code && task_state_read(d->bytes, d->length_bytes, &task) &&
+    if (!d->code && task_state_read(d->bytes, d->length_bytes, &task) &&
         task.stage != TASK_UNKNOWN && task.stage <= TASK_ENDED) {
         bool ended = task.stage == TASK_ENDED;
         state = (struct gateway_core_state){
@@ -262,10 +257,6 @@ int gateway_await_as(struct mrn_gateway *g, const struct mrn_gateway_caller *cal
     call->since_us = gateway_clock_us();
     call->timeout_us = timeout_us;
     return gateway_call_enqueue_as(g, caller, call);
-}
-
-bool gateway_heard_newer(struct mrn_gateway *g) {
-    return atomic_load_explicit(&g->heard_newer, memory_order_relaxed);
 }
 
 uint32_t gateway_lasting(struct mrn_gateway *g) {

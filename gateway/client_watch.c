@@ -92,8 +92,6 @@ int gateway_watch_open_by_id(struct mrn_gateway *g, uint32_t service, uint32_t m
         return MRN_ERR_TOO_LARGE;
     if (caller && !caller_is_valid(caller->bytes, caller->length_bytes))
         return MRN_ERR_INVALID;
-    if (caller && gateway_callers_error(g) == MRN_ERR_NO_CALLERS)
-        return MRN_ERR_NO_CALLERS;
     struct gateway_watch *watch = calloc(1, sizeof *watch + request->length_bytes);
     if (!watch)
         return MRN_ERR_NO_MEMORY;

@@ -9,10 +9,8 @@
  * An answer with a `code` other than 0 is the method's own error, such as a refusal by an access rule.
  * The watch continues until it is closed. An answer with an `error` is the last one:
  *
- *   MRN_ERR_TOO_LARGE     the response exceeds 64 KiB, and the cluster is below level 9
- *   MRN_ERR_UNSUPPORTED   the method does not exist (any more), or may write. Nodes of earlier
- *                         releases also report a response that is too large in this way.
- *   MRN_ERR_NO_CALLERS    the watch has a caller, and the cluster's level does not support callers
+ *   MRN_ERR_TOO_LARGE     the response is longer than the nodes can track
+ *   MRN_ERR_UNSUPPORTED   the method does not exist (any more), or may write
  *   MRN_ERR_UNAVAILABLE   the nodes now belong to another cluster, whose epochs are unrelated
  *   MRN_ERR_NO_MEMORY
  *
@@ -40,8 +38,7 @@ struct gateway_watch_request {
 void gateway_watch_limits(struct mrn_gateway *gateway, uint32_t interval_ms, uint32_t reads_per_s);
 
 /* Starts a watch. Its first answer reflects everything that this gateway has answered before.
- * Errors: TOO_LARGE (request and caller exceed WIRE_READ_MAX_BYTES), INVALID (the caller), NO_CALLERS,
- * NO_MEMORY. */
+ * Errors: TOO_LARGE (request and caller exceed WIRE_READ_MAX_BYTES), INVALID (the caller), NO_MEMORY. */
 int gateway_watch_open(struct mrn_gateway *gateway, const struct gateway_watch_request *request,
                        mrn_gateway_callback callback, void *user, struct gateway_watch **ret_watch);
 

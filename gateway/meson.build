@@ -4,7 +4,7 @@ gateway_core_sources = files('core/gateway_core.c', 'core/core_ranges.c', 'core/
 gateway_core_lib = static_library('gateway_core', gateway_core_sources, 'core/gateway_directory.c', gateway_watch_core_sources, 'core/gateway_tasks.c', 'core/task_state.c', include_directories: root_inc, dependencies: proto_dep)
 gateway_core_dep = declare_dependency(link_with: gateway_core_lib, include_directories: root_inc, dependencies: proto_dep)
 gateway_schedule_sources = files('schedule/fair_queue.c', 'schedule/pacer.c')
-gateway_lib = static_library('maroon_gateway', 'call_pool.c', 'client.c', 'client_callers.c', 'client_calls.c', 'client_cluster.c', 'client_limits.c', 'client_members.c', 'client_parts.c', 'client_reads.c', 'client_schedule.c', 'client_tasks.c', 'client_watch.c', gateway_schedule_sources, include_directories: root_inc,
+gateway_lib = static_library('maroon_gateway', 'call_pool.c', 'client.c', 'client_calls.c', 'client_cluster.c', 'client_limits.c', 'client_members.c', 'client_parts.c', 'client_reads.c', 'client_schedule.c', 'client_tasks.c', 'client_watch.c', gateway_schedule_sources, include_directories: root_inc,
   dependencies: [gateway_core_dep, port_dep, sodium_dep])
 gateway_dep = declare_dependency(link_with: gateway_lib, include_directories: root_inc,
   dependencies: [gateway_core_dep, port_dep, sodium_dep, dependency('threads')])
@@ -64,7 +64,7 @@ gateway_server_sources = gateway_text_sources + gateway_transport_sources + file
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')
 gateway_outside_text_sources = files('ini/ini.c', 'outside/outcome.c', 'outside/pace.c', 'outside/services.c')
 gateway_outside_rest_sources = files('outside/form.c', 'outside/rest_request.c', 'outside/rest_response.c')
-gateway_outside_sources = gateway_outside_text_sources + gateway_outside_rest_sources + files('outside/oauth.c', 'outside/requests.c', 'outside/attempts.c', 'outside/claims.c', 'outside/destinations.c', 'outside/leases.c', 'outside/messages.c', 'outside/reports.c', 'outside/route_calls.c', 'outside/nodes.c', 'outside/offers.c', 'outside/outage_legacy.c', 'outside/outside.c', 'server/catalog.c')
+gateway_outside_sources = gateway_outside_text_sources + gateway_outside_rest_sources + files('outside/oauth.c', 'outside/requests.c', 'outside/attempts.c', 'outside/claims.c', 'outside/destinations.c', 'outside/leases.c', 'outside/messages.c', 'outside/reports.c', 'outside/route_calls.c', 'outside/nodes.c', 'outside/offers.c', 'outside/outside.c', 'server/catalog.c')
 gateway_server_sources += gateway_outside_sources
 subdir('auth')
 subdir('rest')

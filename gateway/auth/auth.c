@@ -108,12 +108,6 @@ void auth_stop(void) {
     refresh_stop();
 }
 
-const char *auth_not_ready(struct mrn_gateway *gateway) {
-    if (!setup.required || mrn_gateway_callers(gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED)
-        return NULL;
-    return "an auth-file needs cluster level 8; update every node, then run `maroonctl upgrade`";
-}
-
 void auth_facts(struct auth_facts *ret_facts) {
     struct refresh_facts refresh;
     refresh_facts(&refresh);
@@ -597,23 +591,15 @@ static void leave_scheme_to_action(struct request *r, const struct target *targe
     r->auth.failure = NULL;
 }
 
-/* Nodes enforce the rules, but only from level 8 on, and followers serve reads before a leader has told the level. Refusing
- * here also keeps such calls out of the log. */
+/* Nodes enforce the rules too. Refusing here keeps such calls out of the log. */
 bool auth_refuse_call(struct request *r, const struct target *target) {
     struct mrn_gateway *gateway = r->server->gateway;
     if (r->auth.failure)
         leave_scheme_to_action(r, target);
     if (refuse_unadmitted(r))
         return true;
-    if (!setup.required && !setup.dev &&
-        !server_route_action(r, target) && /* no node checks those */
-        mrn_gateway_callers(gateway) == MRN_GATEWAY_CALLERS_SUPPORTED)
+    if (!setup.required && !setup.dev && !server_route_action(r, target)) /* no node checks those */
         return false;
-    const char *why = auth_not_ready(gateway);
-    if (why) {
-        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, why);
-        return true;
-    }
     const struct schema_access *allow = rules_of(r, target);
     if (allow && auth_admits(r, allow))
         return false;

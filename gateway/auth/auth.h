@@ -43,9 +43,6 @@ bool auth_start(void);
 /* Resumes the requests that wait for keys. */
 void auth_stop(void);
 
-/* Returns why the gateway cannot serve calls, or NULL. */
-const char *auth_not_ready(struct mrn_gateway *gateway);
-
 struct auth_facts {
     uint64_t failures[VERDICT_COUNT];
     uint64_t limited_callers, limited_addresses, limited_shares, signature_checks;

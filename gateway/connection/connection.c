@@ -65,7 +65,6 @@ static int open_gateway(struct mrn_client *client, const char *const settings[],
     mrn_gateway_follow(g);
     gateway_watch_limits(g, parsed->watch_interval_ms, parsed->watch_reads_per_s);
     g->reads.wanted = true; /* the first read need not wait for a probe */
-    g->has_tasks = true;    /* an AWAIT must not take a silent node for one without durable calls */
     return 0;
 }
 

@@ -35,12 +35,6 @@ static void take_answer(void *user, const struct mrn_gateway_answer *answer) {
     struct mrn_client_result result = connection_result(g, answer, progress, message);
     if (call->reads && !answer->error && answer->epoch_seq < call->read.from_seq)
         result = connection_other_epoch();
-
-    /* An older node's failure may be the end of a durable call whose acceptance was lost. */
-    const bool seems_rolled_back = !call->reads && result.effect == MRN_EFFECT_NONE &&
-                                   result.epoch != 0 && !result.is_retryable;
-    if (seems_rolled_back && (g->unmarking_nodes & g->members.member_slots))
-        result.effect = MRN_EFFECT_UNKNOWN;
     connection_call_deliver(call, &result);
 }
 
@@ -98,15 +92,14 @@ void connection_call_push(struct mrn_client *client, struct call *call) {
         gateway_wake(g);
 }
 
-static void make_transaction(const struct mrn_gateway *g, struct call *call,
-                             const struct mrn_client_options *options) {
+static void make_transaction(struct call *call, const struct mrn_client_options *options) {
     call->start = start_transaction;
     call->answer_when_accepted = options->kind == MRN_CLIENT_START;
     if (!options->key)
         return;
     const struct mrn_gateway_request keyed = {
         .length_bytes = call->length_bytes, .key = options->key, .key_bytes = options->key_bytes};
-    gateway_call_set_key(g, call, &keyed, &(struct gateway_submit_options){0});
+    gateway_call_set_key(call, &keyed, &(struct gateway_submit_options){0});
 }
 
 static void make_read(struct call *call, const struct mrn_client_options *options) {
@@ -126,11 +119,9 @@ static void make_read(struct call *call, const struct mrn_client_options *option
 static int fill(struct mrn_gateway *g, struct call *call, const struct mrn_client_request *request,
                 size_t length_bytes) {
     const struct mrn_client_options *options = &request->options;
-    if (options->caller && options->caller->length_bytes) {
-        const int error = gateway_call_set_caller(g, call, options->caller);
-        if (error)
-            return error;
-    }
+    const int error = gateway_call_set_caller(call, options->caller);
+    if (error)
+        return error;
 
     call->service = request->method.service;
     call->method = request->method.name;
@@ -144,7 +135,7 @@ static int fill(struct mrn_gateway *g, struct call *call, const struct mrn_clien
 
     switch (options->kind) {
     case MRN_CLIENT_CALL:
-    case MRN_CLIENT_START: make_transaction(g, call, options); break;
+    case MRN_CLIENT_START: make_transaction(call, options); break;
     case MRN_CLIENT_READ: make_read(call, options); break;
     case MRN_CLIENT_AWAIT:
         call->start = connection_await_start;

@@ -56,7 +56,7 @@ static void end(struct mrn_client_watch *watch, int error) {
     if (error == MRN_ERR_UNSUPPORTED) {
         result.message = "the method cannot be watched: it does not exist, or it may write";
     } else if (error == MRN_ERR_TOO_LARGE) {
-        result.message = "the response is too large to watch below cluster level 9";
+        result.message = "the response is too large to watch";
     } else if (error == MRN_ERR_UNAVAILABLE) {
         result.code = MRN_CODE_UNAVAILABLE;
         result.is_retryable = true;
@@ -143,8 +143,8 @@ int client_watch_closure(struct mrn_client *client, const struct mrn_client_requ
     struct call *unwatch = connection_call_new(client, 0);
     if (!watch || !start || !unwatch)
         error = MRN_ERR_NO_MEMORY;
-    else if (caller_prefix_bytes(request->options.caller))
-        error = gateway_call_set_caller(client->gateway, start, request->options.caller);
+    else
+        error = gateway_call_set_caller(start, request->options.caller);
     if (error) {
         free(watch);
         if (start)

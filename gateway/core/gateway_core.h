@@ -135,15 +135,14 @@ int gateway_core_submit(struct gateway_core *core, uint64_t now_us, uint32_t ser
                         const uint8_t *key, const uint8_t *request_hash, void *user,
                         uint64_t *ret_id);
 
-/* What follows a key from FEATURE_DECISIONS on; see wire_body_caller_at. */
+/* What may follow a key; see wire_body_caller_at. */
 struct gateway_key_options {
     uint16_t flags; /* WIRE_BODY_RETRIES_BUGS and WIRE_BODY_GUEST_KEY select the fields below */
     uint64_t first_attempt_us;
     uint8_t guest_key[WIRE_GUEST_KEY_BYTES];
 };
 
-/* As gateway_core_submit, with a caller and a trace context. Each may be NULL; otherwise a node must have said
- * WIRE_VECTOR_CALLERS or WIRE_VECTOR_TRACES, and WIRE_VECTOR_TRACE_STATE for a context with a state.
+/* As gateway_core_submit, with a caller and a trace context. Each may be NULL.
  * The context is left out if it could keep the transaction from being executed. `key_options`
  * is NULL unless there is a key. */
 int gateway_core_submit_traced(struct gateway_core *core, uint64_t now_us,

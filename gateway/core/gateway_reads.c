@@ -11,7 +11,7 @@
 #define TICK_US \
     (WAIT_LEAST_US / 5) /* while reads are outstanding; below what note_tick calls a pause */
 #define AWAY_US 100000
-#define SILENT_MAX 4 /* then the node is taken for one that does not know READ */
+#define SILENT_MAX 4 /* then the node gets only probes, until it responds */
 #define PROBE_FIRST_US 50000
 #define PROBE_MOST_US 10000000
 #define RECHECK_US 100000 /* between probes of a node that lags */
@@ -69,8 +69,8 @@ static void end(struct gateway_reads *r, struct gateway_read *read,
     r->shell.done(r->shell.context, read, done);
 }
 
-static void order(struct gateway_reads *r, struct gateway_read *read, bool silent) {
-    const struct gateway_reads_done done = {.ordered = true, .silent = silent};
+static void order(struct gateway_reads *r, struct gateway_read *read) {
+    const struct gateway_reads_done done = {.ordered = true};
     end(r, read, &done);
 }
 
@@ -116,14 +116,6 @@ static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_se
     return choose_among(r, now_us, from_seq, leader, nodes & ~(lagging & r->non_voters));
 }
 
-/* A node that tracks reads saves the gateway from repeating this one every second. */
-static uint32_t avoided_at_first(const struct gateway_reads *r, const struct gateway_read *read) {
-    uint32_t nodes = read->avoided_nodes;
-    for (uint8_t i = 0; read->tracked && i < r->node_count; i++)
-        nodes |= (uint32_t)r->nodes[i].untracked << i;
-    return nodes;
-}
-
 static uint8_t flags_of(const struct gateway_read *read) {
     return WIRE_READ_PULLS | (read->tracked ? WIRE_READ_TRACKED : 0);
 }
@@ -159,14 +151,14 @@ static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                 struct gateway_read *read) {
     release(r, read);
     uint8_t before = read->own.try_count ? read->own.node : (uint8_t)255;
-    uint32_t avoided = read->own.try_count ? 1u << before : avoided_at_first(r, read);
+    uint32_t avoided = read->own.try_count ? 1u << before : read->avoided_nodes;
     uint8_t node = choose(r, now_us, needed_seq(read), leader, avoided);
     if (node == 255 && avoided && !read->own.try_count)
         node = choose(r, now_us, needed_seq(read), leader, 0);
     if (node == 255) /* there may be no other one */
         node = before;
     if (node == 255 || !r->nodes[node].able || read->own.try_count == TRIES_MAX) {
-        order(r, read, read->own.try_count > 0);
+        order(r, read);
         return;
     }
     struct wire_read head = {read->own.nonce, needed_seq(read), read->service, read->method};
@@ -266,13 +258,13 @@ void gateway_reads_begin(struct gateway_reads *r, uint64_t now_us, uint8_t leade
     read->own.since_us = now_us;
     uint32_t bytes = expected_bytes(r, read);
     if (read->length_bytes > WIRE_READ_MAX_BYTES - caller_prefix_bytes(read->caller))
-        order(r, read, false);
+        order(r, read);
     else if (may_start(r, now_us, bytes) && !(bytes && r->queued_count))
         start(r, now_us, leader, read, bytes);
     else if (r->queued_count < GATEWAY_READS_QUEUED_MAX)
         enqueue(r, read);
     else
-        order(r, read, true);
+        order(r, read);
 }
 
 void gateway_reads_cancel(struct gateway_reads *r, struct gateway_read *read) {
@@ -375,7 +367,7 @@ static void pull_window(struct gateway_reads *r, uint64_t now_us, struct gateway
 static void start_pull(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read) {
     read->own.memory = r->shell.room(r->shell.context, read, read->own.total_bytes);
     if (!read->own.memory) {
-        order(r, read, true);
+        order(r, read);
         return;
     }
     read->own.phase = GATEWAY_READ_PULLED;
@@ -476,8 +468,6 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
     struct gateway_read *read = find(r, result.nonce);
     if (!read)
         return WIRE_DROP_STALE; /* two nodes were asked */
-    if (read->tracked)
-        n->untracked = !result.tracked;
     switch ((enum wire_read_outcome)result.outcome) {
     case WIRE_READ_DONE:
         if (result.epoch_seq < needed_seq(read))
@@ -529,7 +519,6 @@ static void probe(struct gateway_reads *r, uint64_t now_us) {
 
 void gateway_reads_node_began(struct gateway_reads *r, uint8_t node) {
     r->nodes[node].probe_at_us = r->nodes[node].probe_pause_us = 0;
-    r->nodes[node].untracked = false;
     r->nodes[node].lags = true;
 }
 

@@ -4,8 +4,7 @@
  *                     '-- timeout, or the node is behind --> another node ... --> ordered
  *
  * "Ordered" means that no node served the read, and the caller may submit it as a transaction.
- * This also happens with releases that lack READ; such nodes are probed periodically with empty
- * reads.
+ * A node that has not responded yet, or has fallen silent, is probed periodically with empty reads.
  *
  * Reads are monotonic: each response reflects every earlier response, and every epoch that was
  * passed to gateway_reads_saw.
@@ -54,9 +53,9 @@ struct gateway_read {
     bool waives_from_seq; /* except if this is set; the caller then compares the epochs */
     void *user;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
-    bool tracked;          /* WIRE_READ_TRACKED; its first try avoids nodes that ignore the flag */
-    uint8_t avoided_nodes; /* bits of further nodes that its first try avoids */
-    struct {               /* private */
+    bool tracked;                            /* WIRE_READ_TRACKED */
+    uint8_t avoided_nodes;                   /* bits of the nodes that its first try avoids */
+    struct {                                 /* private */
         uint64_t nonce, since_us, started_us, sent_us, epoch_seq;
         uint64_t seen_seq; /* newest_seq when this attempt began */
         uint32_t have_bytes, total_bytes;
@@ -74,8 +73,7 @@ struct gateway_read {
 };
 
 struct gateway_reads_done {
-    bool ordered; /* if set, only `silent` and `refused` are valid */
-    bool silent;  /* nodes that support reads did not respond; a retry may succeed */
+    bool ordered; /* if set, only `refused` is valid */
     bool refused; /* `node` said WIRE_READ_ORDERED, with `code` */
     bool tracked; /* the bytes start with a wire_watch_list */
     uint8_t node; /* that answered */
@@ -99,7 +97,6 @@ struct gateway_reads_shell {
 
 struct gateway_reads_node {
     bool able;         /* it has served a read */
-    bool untracked;    /* it ignored WIRE_READ_TRACKED */
     bool lags;         /* it was behind or silent when it was last asked */
     uint64_t exec_seq; /* the last epoch that it is known to have executed */
     uint64_t probe_at_us, probe_pause_us;

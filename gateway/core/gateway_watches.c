@@ -1,6 +1,5 @@
 #include "gateway/core/gateway_watches.h"
 
-#include "common/mutant.h"
 #include "proto/minmax.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
@@ -266,16 +265,6 @@ static void apply_changes(struct gateway_watches *w, uint64_t epoch_seq,
         invalidate(w, (void *)((char *)set - offsetof(struct watched_read, own.set)));
 }
 
-/* No node lists changes any more, as after a downgrade. */
-static void fall_back_to_repeating(struct gateway_watches *w) {
-    struct watched_read *watch;
-    stop_following(w);
-    TAILQ_FOREACH(watch, &w->all, own.all_link) {
-        if (watch->own.set.entries)
-            invalidate(w, watch);
-    }
-}
-
 /* A node that has just restarted has no list. Asking the others first saves a read of every watch. */
 static bool try_another_node(struct gateway_watches *w, uint8_t node) {
     const uint8_t bit = (uint8_t)(1u << node);
@@ -297,11 +286,8 @@ static void poll_done(struct gateway_watches *w, const struct gateway_reads_done
         w->poll.failures = 0;
         if (!(changes->flags & WIRE_WATCH_UNRECORDED) || !try_another_node(w, done->node))
             apply_changes(w, done->epoch_seq, changes);
-    } else if (!done->refused) {
-        if (w->poll.failures < SHORT_LIST_FAILURES)
-            w->poll.failures++;
-    } else if (!try_another_node(w, done->node)) {
-        fall_back_to_repeating(w);
+    } else if (w->poll.failures < SHORT_LIST_FAILURES) {
+        w->poll.failures++;
     }
     release(w, &w->poll.memory);
 }
@@ -315,14 +301,7 @@ static void back_off(struct gateway_watches *w, uint64_t now_us, struct watched_
 }
 
 static void start_read(struct gateway_watches *w, uint64_t now_us, uint8_t leader,
-                       int callers_error, struct watched_read *watch) {
-    if (callers_error && caller_prefix_bytes(watch->read.caller)) {
-        if (callers_error == MRN_ERR_UNAVAILABLE)
-            back_off(w, now_us, watch);
-        else
-            end_with(w, watch, callers_error);
-        return;
-    }
+                       struct watched_read *watch) {
     leave_state(w, watch);
     watch->own.state = WATCH_READING;
     watch->own.read_us = now_us;
@@ -334,18 +313,16 @@ static void start_read(struct gateway_watches *w, uint64_t now_us, uint8_t leade
     w->starting = false;
 }
 
-/* Decides when the watch is read next. `read_set`: NULL from an older node. False: no memory. */
+/* Decides when the watch is read next. False: no memory. */
 static bool schedule(struct gateway_watches *w, uint64_t now_us, struct watched_read *watch,
                      const struct wire_watch_list *read_set) {
-    enum watch_index_outcome outcome = WATCH_INDEX_ADDED;
-    if (read_set && !w->poll.following)
+    if (!w->poll.following)
         start_following(w, now_us, watch->own.set.epoch_seq);
-    if (read_set)
-        outcome = watch_index_add(&w->index, &watch->own.set, read_set);
+    const enum watch_index_outcome outcome = watch_index_add(&w->index, &watch->own.set, read_set);
     watch->own.state = WATCH_CURRENT;
     if (outcome == WATCH_INDEX_OUTDATED)
         invalidate(w, watch);
-    else if (read_set ? read_set->flags & WIRE_WATCH_VOLATILE : !MUTANT(watch_old_node_not_polled))
+    else if (read_set->flags & WIRE_WATCH_VOLATILE)
         start_timer(w, watch,
                     watch->own.read_us + max_of(GATEWAY_WATCHES_REPEAT_US, w->interval_us));
     return outcome != WATCH_INDEX_NO_MEMORY;
@@ -355,7 +332,7 @@ static bool schedule(struct gateway_watches *w, uint64_t now_us, struct watched_
 static void answered(struct gateway_watches *w, uint64_t now_us, struct watched_read *watch,
                      const struct gateway_reads_done *done,
                      const struct wire_watch_list *read_set) {
-    const uint32_t list_bytes = read_set ? wire_watch_list_bytes(read_set) : 0;
+    const uint32_t list_bytes = wire_watch_list_bytes(read_set);
     const struct gateway_watches_answer answer = {.code = done->code,
                                                   .length_bytes = done->length_bytes - list_bytes,
                                                   .epoch_seq = done->epoch_seq,
@@ -394,7 +371,7 @@ void gateway_watches_done(struct gateway_watches *w, uint64_t now_us, struct gat
     if (done->refused) {
         bool too_large = done->code == MRN_CODE_RESOURCE_EXHAUSTED;
         end_with(w, watch, too_large ? MRN_ERR_TOO_LARGE : MRN_ERR_UNSUPPORTED);
-    } else if (done->ordered || (done->tracked && !read_set)) {
+    } else if (!read_set) {
         if (w->starting) /* no node can be asked, so the others need not try */
             w->paused_until_us = now_us + BACKOFF_US;
         back_off(w, now_us, watch);
@@ -450,8 +427,7 @@ uint64_t gateway_watches_deadline_us(const struct gateway_watches *w) {
     return w->count ? w->credit_us + TICK_US : UINT64_MAX;
 }
 
-void gateway_watches_tick(struct gateway_watches *w, uint64_t now_us, uint8_t leader,
-                          int callers_error) {
+void gateway_watches_tick(struct gateway_watches *w, uint64_t now_us, uint8_t leader) {
     struct watched_read *watch;
     if (!w->count)
         return;
@@ -467,7 +443,7 @@ void gateway_watches_tick(struct gateway_watches *w, uint64_t now_us, uint8_t le
     add_credit(w, now_us);
     while (w->reading_count < GATEWAY_WATCHES_READS_MAX && now_us >= w->paused_until_us &&
            (watch = next_read(w)) != NULL)
-        start_read(w, now_us, leader, callers_error, watch);
+        start_read(w, now_us, leader, watch);
 }
 
 /* ---- opening and closing ---- */

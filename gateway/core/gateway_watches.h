@@ -2,11 +2,11 @@
  *
  *   open --> urgent ----------------------> reading --answer--> current
  *                                            ^  |                  | a change matches its read set, or a
- *            due --its caller's turn---------'  | failure          | second passes for an untracked one
+ *            due --its caller's turn---------'  | failure          | second passes for a volatile one
  *             ^                                 v                  |
  *             '---interval or backoff passes-- delayed <-----------'
  *
- * While a watch exists and some node tracks reads, the module asks for changes every 20 ms. First reads
+ * While a watch exists, the module asks for changes every 20 ms. First reads
  * and refreshes are urgent. Other reads share a rate, and callers take turns.
  *
  * Purity: as gateway_core.h, except that memory comes from the shell's allocator. All reads go through
@@ -21,7 +21,7 @@
 #include "gateway/core/watch_index.h"
 
 #define GATEWAY_WATCHES_POLL_US 20000
-#define GATEWAY_WATCHES_REPEAT_US 1000000 /* for reads of the time, and answers of older nodes */
+#define GATEWAY_WATCHES_REPEAT_US 1000000 /* for reads of the time */
 #define GATEWAY_WATCHES_READS_MAX 256     /* in flight; the other slots stay free for clients */
 #define GATEWAY_WATCHES_CALLER_BUCKETS 1024
 
@@ -124,10 +124,8 @@ void gateway_watches_close(struct gateway_watches *watches, struct watched_read 
 /* The nodes belong to another cluster now: the next tick ends all watches with UNAVAILABLE. */
 void gateway_watches_forget(struct gateway_watches *watches);
 
-/* Starts the reads that are due. Call at least every 10 ms. `callers_error`: 0 if the nodes accept
- * callers, NO_CALLERS if they do not, and UNAVAILABLE if that is not known yet. */
-void gateway_watches_tick(struct gateway_watches *watches, uint64_t now_us, uint8_t leader,
-                          int callers_error);
+/* Starts the reads that are due. Call at least every 10 ms. */
+void gateway_watches_tick(struct gateway_watches *watches, uint64_t now_us, uint8_t leader);
 
 /* When the next tick is due, or UINT64_MAX. Also tick after opening or refreshing a watch, and after
  * each batch of frames. */

@@ -12,7 +12,6 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "proto/actions.h"
-#include "proto/levels.h"
 #include "proto/parts.h"
 #include "schema/schema.h"
 #include <maroon/code.h>
@@ -38,7 +37,6 @@ static void leave_pace(struct outside_call *call) {
     if (call->is_paced)
         pace_abandon(&call->queue->pace, &call->paced);
     call->is_paced = false;
-    outage_legacy_end(call);
 }
 
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage) {
@@ -123,7 +121,7 @@ static bool needs_own_clock_stored(const struct outside_call *call) {
     const uint64_t lead_s =
         seconds_between(clock_read_us(CLOCK_REALTIME), call->external->first_claimed_us);
     return lead_s > call->policy.retry_for_s / TOLERATED_LEAD_SHARE && !call->state.reads &&
-           !call->state.keyless && level_has(call->external->level, FEATURE_FIRST_ATTEMPTS);
+           !call->state.keyless;
 }
 
 static void on_clock_stored(void *context, const struct mrn_gateway_answer *a) {
@@ -217,9 +215,9 @@ static void mask(struct outside_call *call, char *text) {
 }
 
 /* Returns the call to the nodes without an attempt. */
-static void postpone(struct outside_call *call, enum outcome_action action,
-                     const struct outcome_verdict *v) {
-    outside_call_report(call, action, v, outcome_pause_ms(v, call->state.attempts, &call->policy));
+static void postpone(struct outside_call *call, const struct outcome_verdict *v) {
+    outside_call_report(call, OUTCOME_SEND, v,
+                        outcome_pause_ms(v, call->state.attempts, &call->policy));
 }
 
 static void decide(struct outside_call *call, struct outcome_verdict *v) {
@@ -231,12 +229,7 @@ static void decide(struct outside_call *call, struct outcome_verdict *v) {
         snprintf(v->message, sizeof v->message, ACTIONS_NO_WORKER "%.400s", call->last_failure);
         text_clean_string(v->message);
     }
-
-    /* Below level 8, the nodes can neither count attempts nor pause between them. */
-    if (report.action == OUTCOME_SEND && !call->external->level && may_send(call))
-        loop_timer_set(call->of->loop, &call->timer, report.retry_after_ms, attempt, call);
-    else
-        outside_call_report(call, report.action, v, report.retry_after_ms);
+    outside_call_report(call, report.action, v, report.retry_after_ms);
 }
 
 static void conclude(struct outside_call *call, struct outcome_verdict *v) {
@@ -244,7 +237,6 @@ static void conclude(struct outside_call *call, struct outcome_verdict *v) {
     if (call->state.action && v->class == OUTCOME_NOT_STARTED &&
         v->retry_after_ms > ACTIONS_PAUSE_MAX_MS)
         v->retry_after_ms = ACTIONS_PAUSE_MAX_MS; /* a proxy cannot know when a worker returns */
-    outage_legacy_count(call, v);
     if (call->is_paced)
         pace_end(&queue->pace, &call->paced, &call->policy, queue->waiting > 0,
                  outside_now_ms(call->of), v);
@@ -342,9 +334,9 @@ static void on_reply(void *context, const struct http_answer *a) {
     struct outcome_verdict v;
     outcome_classify(&reply, &call->policy, &v);
     if (v.class == OUTCOME_SUCCESS)
-        call->response = messages_response(
-            &call->messages, a->body, a->body_bytes, &head, call->format,
-            nodes_limits(call->of->nodes, call->external->level), &call->response_bytes, &v);
+        call->response =
+            messages_response(&call->messages, a->body, a->body_bytes, &head, call->format,
+                              nodes_limits(call->of->nodes), &call->response_bytes, &v);
     outside_request_end_span(call,
                              v.class == OUTCOME_SUCCESS ? MRN_CODE_OK
                              : v.code                   ? v.code
@@ -367,10 +359,7 @@ static void return_undeclared(struct outside_call *call) {
                     "service=%s method=%s call=%" PRIu64
                     " do=\"activate a version that declares it: the gateway needs its types\"",
                     call->external->service, call->external->method, call->external->task);
-    if (call->external->level)
-        postpone(call, OUTCOME_SEND, &v);
-    else
-        postpone(call, call->state.held ? OUTCOME_KEEP_HELD : OUTCOME_RETURN, &v);
+    postpone(call, &v);
 }
 
 static void count_attempt(struct outside_call *call) {
@@ -499,11 +488,11 @@ static void log_protocol(const struct outside_call *call, struct services_entry 
 static void leave(struct outside_call *call, const char *why) {
     struct outcome_verdict v = {.code = MRN_CODE_UNAVAILABLE, .retry_after_ms = MISMATCH_PAUSE_MS};
     snprintf(v.message, sizeof v.message, "%s", why);
-    postpone(call, OUTCOME_SEND, &v);
+    postpone(call, &v);
 }
 
 /* The error that a request in the wrong protocol gets could pass for a refusal of work that another
- * gateway has done. Only versions in ABI 2 have routes, so the cluster is at level 8. */
+ * gateway has done. */
 static void send_connect(struct outside_call *call, struct services_entry *service) {
     static const char why[] = "the method has a route, but the service has no `protocol` in "
                               "outside-file; add protocol = rest, or protocol = connect";
@@ -521,20 +510,17 @@ static void send_rest(struct outside_call *call, struct services_entry *service)
     else if (!route || route->error) {
         const char *why = route ? route->error
                                 : "the service has protocol = rest, but the method has no route; "
-                                  "add option (google.api.http) to it, and in C also "
-                                  "`option (maroon.abi) = 2;` to the file";
+                                  "add option (google.api.http) to it, and rebuild the application";
         log_protocol(call, service, why);
         turn_away(call, MRN_CODE_UNIMPLEMENTED, why);
     } else
         send_attempt(call, service);
 }
 
-/* Another version may have other routes or JSON names, or be safe to repeat where the call's own is not.
- * Below level 10, nodes may never list the call's version, so Connect settles for the closest one. */
+/* Another version may have other routes or JSON names, or be safe to repeat where the call's own is not. */
 static bool lacks_version(const struct outside_call *call) {
     return call->messages.catalog && !call->messages.exact &&
-           (call->messages.action || call->format.rest ||
-            (call->external->task_version && level_has(call->external->level, FEATURE_LINES)));
+           (call->messages.action || call->format.rest || call->external->task_version);
 }
 
 static void leave_for_version(struct outside_call *call) {
@@ -574,8 +560,6 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     outside_destination_limit_retries(call, service);
     if (!call->policy.has_wait_for_s && call->messages.semantics >= 2)
         call->policy.wait_for_s = WAIT_FOR_DEFAULT_S;
-    if (!call->external->level) /* the nodes would hand out a returned call at once */
-        call->policy.wait_for_s = 0;
     if (is_unread(call)) /* releases a call that an earlier release held */
         call->policy.on_unusable = POLICY_UNUSABLE_EMPTY;
     call->sent_key = *service->key_header;
@@ -586,7 +570,7 @@ static void apply_settings(struct outside_call *call, const struct services_entr
 /* Returns false if the service has no room for the call's method. */
 static bool join_pace(struct outside_call *call) {
     const char *method = call->external->method;
-    if (call->is_paced || !level_has(call->external->level, FEATURE_LINES))
+    if (call->is_paced)
         return true;
     call->is_paced =
         pace_begin(&call->queue->pace, wire_name_id(method, strlen(method)),
@@ -611,7 +595,7 @@ static void wait_out_pause(struct outside_call *call) {
 static void attempt(void *context) {
     struct outside_call *call = context;
     struct services_entry *service = services_find(call->of->services, call->external->service);
-    if (!service || (outside_needs_level(service) && !call->external->level) || !may_send(call)) {
+    if (!service || !may_send(call)) {
         outside_call_give_back(call);
         return;
     }
@@ -633,8 +617,6 @@ static void attempt(void *context) {
         outside_call_give_back(call);
     else if (is_paused(call))
         wait_out_pause(call);
-    else if (outage_legacy_delay_ms(call))
-        loop_timer_set(call->of->loop, &call->timer, outage_legacy_delay_ms(call), attempt, call);
     else if (lacks_version(call))
         leave_for_version(call);
     else if (call->messages.action)
@@ -689,7 +671,7 @@ static void fetch_task(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_task, call);
 }
 
-/* From level 8 on, the Ask names the version, which saves the read. */
+/* The Ask usually names the version, which saves the read. */
 static void find_types(struct outside_call *call) {
     Maroon__V1__TaskLine task = MAROON__V1__TASK_LINE__INIT;
     task.method = call->external->task_method;
@@ -758,13 +740,13 @@ static void fetch_long_request(struct outside_call *call) {
 
 static void fetch_ask(void *context);
 
-/* Below level 8, with a low max-transaction-bytes, a method can make a request that no node can return. */
+/* With a low max-transaction-bytes, a method can make a request that no node can return. */
 static void fail_unfetched(struct outside_call *call) {
-    struct outcome_verdict v = {.code = MRN_CODE_RESOURCE_EXHAUSTED};
+    struct outcome_verdict v = {.class = OUTCOME_TURNED_AWAY, .code = MRN_CODE_RESOURCE_EXHAUSTED};
     snprintf(
         v.message, sizeof v.message,
         "the external request is too large for a max-transaction-bytes of %u: raise it to 65536",
-        nodes_limits(call->of->nodes, 0).transaction_bytes);
+        nodes_limits(call->of->nodes).transaction_bytes);
     mrn_log_warning("outside_request_too_large", "why=%s", mrn_log_quote(v.message));
     call->external = maroon__v1__ask__unpack(NULL, 0, NULL);
     if (call->external)
@@ -790,11 +772,14 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
         outside_call_end(call);
         return;
     }
+    if (!external->level) { /* see read_waiting; a claim may cross the move to a restored cluster */
+        outside_call_give_back(call);
+        return;
+    }
     call->fetched_us = a->logical_time_us;
     call->fetched_ns = loop_now_ns(call->of->loop);
     call->state = (struct outcome_call){.id = call->id,
-                                        .in_doubt = external->level ? external->in_doubt
-                                                                    : external->unknown > 0,
+                                        .in_doubt = external->in_doubt,
                                         .held = outside_hold_of(external),
                                         .forced = external->released,
                                         .attempts = external->attempts};
@@ -826,7 +811,6 @@ void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claim
     call->id = id;
     call->claimed_ns = claimed_ns;
     queue->calls[OUTSIDE_FETCHING]++;
-    outage_legacy_begin(call);
     outside_leases_add(call);
     if (!has_room || !may_send(call))
         outside_call_give_back(call);

@@ -12,7 +12,6 @@
 
 #include "common/log.h"
 #include "gateway/server/catalog.h"
-#include "proto/levels.h"
 #include "proto/wire.h"
 
 #define LOOK_BUSY_MS 5 /* while there is work, and for a moment after */
@@ -58,30 +57,16 @@ uint32_t outside_queue_calls(const struct outside_queue *queue) {
 
 uint32_t outside_queue_limit(const struct outside_queue *queue) {
     const uint32_t outages = pace_outages(&queue->pace, outside_now_ms(queue->of));
-    const bool is_down =
-        outage_legacy_is_on(&queue->legacy) || (outages && outages == queue->pace.method_count);
-    return is_down ? 1 : queue->pace.limit;
+    return outages && outages == queue->pace.method_count ? 1 : queue->pace.limit;
 }
 
 uint64_t outside_queue_backlog_s(const struct outside_queue *queue) {
     return queue->backlog_ns ? (loop_now_ns(queue->of->loop) - queue->backlog_ns) / 1000000000 : 0;
 }
 
-/* Without keys, a call that another gateway may have sent must not be sent again, and only the nodes
- * know of a gateway that crashed. Only the nodes can keep a REST call from a gateway of an earlier
- * release, which would send it to the wrong path and report the 404 as a refusal. */
-bool outside_needs_level(const struct services_entry *service) {
-    return !*service->key_header || service->protocol == SERVICES_REST;
-}
-
-static bool may_call(const struct outside_queue *queue) {
-    return queue->limit && (!queue->needs_level || queue->of->nodes_track_doubt);
-}
-
 uint32_t outside_queue_room(const struct outside_queue *queue) {
     uint32_t calls = outside_queue_calls(queue);
-    uint32_t room = queue->pace.limit > calls ? queue->pace.limit - calls : 0;
-    return outage_legacy_room(&queue->legacy, room);
+    return queue->pace.limit > calls ? queue->pace.limit - calls : 0;
 }
 
 /* Fetching calls shares the gateway's window of reads with its clients, so claims stay at most one batch
@@ -96,8 +81,8 @@ uint32_t outside_queue_claimable(const struct outside_queue *queue) {
 /* Whether the service has no room, except for starved lines. */
 static bool may_exceed(const struct outside_queue *queue) {
     const uint32_t calls = outside_queue_calls(queue);
-    return queue->of->nodes_have_lines && calls >= queue->pace.limit &&
-           calls < queue->pace.ceiling && queue->calls[OUTSIDE_FETCHING] <= OUTSIDE_BATCH_CALLS &&
+    return calls >= queue->pace.limit && calls < queue->pace.ceiling &&
+           queue->calls[OUTSIDE_FETCHING] <= OUTSIDE_BATCH_CALLS &&
            !outside_leases_overdue(queue->of);
 }
 
@@ -147,17 +132,18 @@ static uint64_t look_pause_ms(const struct outside *o) {
 /* ---- Waiting ---- */
 
 /* No gateway claims the calls of this service. It is logged once each time that this begins. */
-static void log_untaken(struct outside *o, const char *service) {
+static void log_untaken(struct outside *o, const Maroon__V1__WaitingResponse *response) {
+    const char *service = response->untaken;
     if (!strcmp(service, o->untaken))
         return;
     snprintf(o->untaken, sizeof o->untaken, "%s", service);
     const struct services_entry *listed = services_find(o->services, service);
-    if (listed && !may_call(listed->queue))
+    if (listed && !response->level)
         mrn_log_warning("outside_needs_level",
-                        "service=%s why=\"%s is not safe at the cluster's "
-                        "level, so its calls wait\" do=\"raise the level: see maroonctl level\"",
-                        service,
-                        *listed->key_header ? "protocol = rest" : "idempotency-header = none");
+                        "service=%s why=\"the state has no room for the current system tables, so "
+                        "external calls wait\" do=\"deploy a version with fewer tables, then run "
+                        "maroonctl app prune\"",
+                        service);
     if (*service && !listed)
         mrn_log_warning("outside_not_listed",
                         "service=%s why=\"calls wait for it, and no gateway has it in its "
@@ -175,14 +161,12 @@ static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a, 
         look_in(o, has_external_services() ? LOOK_FAILED_MS : LOOK_RARELY_MS);
         return false;
     }
-    o->nodes_have_lines = level_has(response->level, FEATURE_LINES);
-    *ret_count = response->count;
-    *ret_claimable = o->nodes_have_lines ? response->claimable : response->count;
-    o->nodes_track_doubt = response->level != 0;
-    o->nodes_take_offers = level_has(response->level, FEATURE_OFFERS);
+    /* Nodes with outdated system tables report level 0. They cannot track doubt, so their calls must wait. */
+    *ret_count = response->level ? response->count : 0;
+    *ret_claimable = response->level ? response->claimable : 0;
     o->idempotency_span_s = response->idempotency_span_s;
     outside_offers_compare(o, response);
-    log_untaken(o, response->untaken);
+    log_untaken(o, response);
     maroon__v1__waiting_response__free_unpacked(response, NULL);
     return true;
 }
@@ -326,8 +310,7 @@ static void claim(struct outside_queue *queue, bool starved) {
     struct method_limits limits;
     struct pace_plan plan;
     make_plan(queue, &plan);
-    if (o->nodes_have_lines)
-        add_plan(&plan, &limits, &request);
+    add_plan(&plan, &limits, &request);
     request.starved = queue->asked_starved = starved;
     queue->starving = false;
 
@@ -340,8 +323,7 @@ static void claim(struct outside_queue *queue, bool starved) {
     } else
         request.max = starved ? plan.max : outside_queue_claimable(queue);
     queue->asked_for = request.max;
-    request.long_messages = o->nodes_track_doubt;
-    request.actions = o->nodes_take_offers; /* both need level 9 */
+    request.long_messages = request.actions = true;
     request.services = &queue->id;
     request.n_services = 1;
     queue->asked_ns = loop_now_ns(o->loop);
@@ -353,7 +335,7 @@ static void claim(struct outside_queue *queue, bool starved) {
 /* ---- looking ---- */
 
 static bool may_ask(const struct outside_queue *queue) {
-    return !queue->asking && may_call(queue) && !queue->of->draining;
+    return !queue->asking && queue->limit && !queue->of->draining;
 }
 
 /* Sends the service's next request, if one is due. Without room, its calls are only counted now and then.
@@ -388,7 +370,7 @@ static void on_scanned(void *context, const struct mrn_gateway_answer *a) {
         outside_claims_look(o);
 }
 
-/* Even a Waiting for no service reports the cluster's level, and calls that no gateway claims. */
+/* Even a Waiting for no service reports calls that no gateway claims. */
 static void look(void *context) {
     struct outside *o = context;
     uint32_t idle[SERVICES_MAX];
@@ -403,7 +385,7 @@ static void look(void *context) {
     request.services = idle;
     for (struct outside_queue *queue = SLIST_FIRST(&o->queues); queue;
          queue = SLIST_NEXT(queue, link)) {
-        if (!may_call(queue))
+        if (!queue->limit)
             continue;
         if (is_active(queue) || request.n_services == SERVICES_MAX) {
             any_active = true;

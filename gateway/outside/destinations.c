@@ -78,8 +78,7 @@ int outside_destination_add_preferences(const struct outside_call *call,
     return 0;
 }
 
-/* Below level 10, a partition ignores `first-attempt`. All partitions run the same applications, so this
- * cluster's span and schemas stand in for the receiver's. */
+/* All partitions run the same applications, so this cluster's span and schemas stand in for the receiver's. */
 static uint32_t key_span_s(const struct outside_call *call, const struct services_entry *service) {
     const struct catalog *catalog = call->messages.catalog;
     uint32_t span_s = call->of->idempotency_span_s;

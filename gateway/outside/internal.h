@@ -18,7 +18,6 @@
 #include "gateway/outside/messages.h"
 #include "gateway/outside/nodes.h"
 #include "gateway/outside/oauth.h"
-#include "gateway/outside/outage_legacy.h"
 #include "gateway/outside/outcome.h"
 #include "gateway/outside/outside.h"
 #include "gateway/outside/pace.h"
@@ -74,7 +73,7 @@ struct outside_queue {
     uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
     bool adapts;    /* `pace` may go beyond that */
     struct pace pace;
-    bool needs_level, keyless;
+    bool keyless;
     bool has_unrepeatable_actions; /* some version has declared one */
     uint32_t calls[OUTSIDE_STAGE_COUNT];
     struct outside_offer offer;
@@ -92,7 +91,6 @@ struct outside_queue {
     bool backlog_logged;
     bool away;               /* its last attempt failed, and the log says so */
     uint64_t quiet_until_ns; /* until then, the log omits failed requests */
-    struct outage_legacy legacy;
 };
 
 struct outside_call {
@@ -166,9 +164,7 @@ struct outside {
     TAILQ_HEAD(, outside_call) reports; /* waiting to be sent */
     uint32_t report_count;              /* in flight */
 
-    bool nodes_track_doubt; /* the cluster's level reports every call that is in doubt */
-    bool nodes_take_offers, nodes_have_lines;
-    uint32_t idempotency_span_s;       /* the cluster's, from level 9 on */
+    uint32_t idempotency_span_s;       /* the cluster's */
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
         _Atomic uint64_t calls, attempts, answered, not_done, unknown, held, late, services, away;
@@ -240,7 +236,7 @@ void outside_request_free(struct outside_request *request);
 enum outcome_hold outside_hold_of(const Maroon__V1__Ask *external);
 /* Reports an action until the nodes have it, and then ends the call. `verdict` is that of the last
  * attempt, or NULL if the action comes from outcome_before_attempt. SEND and RETURN leave the call with the nodes
- * for `retry_after_ms`, which they ignore below level 8. */
+ * for `retry_after_ms`. */
 void outside_call_report(struct outside_call *call, enum outcome_action action,
                          const struct outcome_verdict *verdict, uint64_t retry_after_ms);
 /* Aborts an undecided call and returns it to the nodes, so that no gateway waits for its lease. Like
@@ -264,8 +260,6 @@ uint64_t outside_queue_backlog_s(const struct outside_queue *queue);
 void outside_claims_look(struct outside *o);
 /* The same when new calls are likely, so it looks often for a while. `context` is the struct outside. */
 void outside_claims_wake(void *context);
-/* Returns whether calls of this service are safe only from level 8 on. */
-bool outside_needs_level(const struct services_entry *service);
 
 /* ---- destinations.c ---- */
 

@@ -152,14 +152,13 @@ void nodes_free(struct nodes *n) {
     free(n);
 }
 
-struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
+struct messages_limits nodes_limits(struct nodes *n) {
     struct mrn_gateway_limits limits;
     mrn_gateway_limits(n->gateway, &limits);
     uint32_t most =
         limits.transaction_bytes > BESIDE_BYTES ? limits.transaction_bytes - BESIDE_BYTES : 0;
     uint32_t part_bytes = most < PARTS_PART_BYTES ? most : PARTS_PART_BYTES;
-    return (struct messages_limits){.response_bytes =
-                                        level && part_bytes ? PARTS_MESSAGE_BYTES : part_bytes,
+    return (struct messages_limits){.response_bytes = part_bytes ? PARTS_MESSAGE_BYTES : 0,
                                     .part_bytes = part_bytes,
                                     .transaction_bytes = limits.transaction_bytes};
 }
@@ -168,8 +167,7 @@ struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
 static int read_as_operator(struct nodes *n, const struct mrn_gateway_read *read,
                             struct nodes_question *q) {
     struct mrn_gateway_caller caller;
-    bool has_callers = mrn_gateway_callers(n->gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED;
-    if (!has_callers || (strcmp(read->method, "Show") != 0 && strcmp(read->method, "Asked") != 0))
+    if (strcmp(read->method, "Show") != 0 && strcmp(read->method, "Asked") != 0)
         return mrn_gateway_read(n->gateway, read, on_answer, q);
     (void)mrn_gateway_caller_init(&caller, "gateway");
     (void)mrn_gateway_caller_add_role(&caller, CALLER_ROLE_OPERATOR);

@@ -40,8 +40,8 @@ struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
 /* Wakes the loop from another thread. */
 void nodes_wake(struct nodes *nodes);
 
-/* Returns the limits that this cluster puts on responses. `level` is Ask.level. */
-struct messages_limits nodes_limits(struct nodes *nodes, uint32_t level);
+/* Returns the limits that this cluster puts on responses. */
+struct messages_limits nodes_limits(struct nodes *nodes);
 
 /* Call after mrn_gateway_stop. Pending responses are dropped without a callback. */
 void nodes_free(struct nodes *nodes);

@@ -1,4 +1,4 @@
-/* From level 9 on, a gateway offers its room for a service's calls in advance, and the nodes send it
+/* A gateway offers its room for a service's calls in advance, and the nodes send it
  * each call with the commit that creates it. proto/tasks.proto describes the protocol.
  *
  * Leases count only in the order of their numbers, so that none is taken twice. After a gap, the next
@@ -24,9 +24,8 @@ static struct outside_queue *queue_by_id(struct outside *o, uint32_t id) {
 
 /* Without keys, a call that was leased to a dead gateway would be held, although nobody sent it. */
 bool outside_offer_wanted(const struct outside_queue *queue) {
-    return queue->of->nodes_take_offers && queue->limit && !queue->keyless &&
-           !queue->has_unrepeatable_actions && !queue->of->draining &&
-           !pace_outages(&queue->pace, outside_now_ms(queue->of));
+    return queue->limit && !queue->keyless && !queue->has_unrepeatable_actions &&
+           !queue->of->draining && !pace_outages(&queue->pace, outside_now_ms(queue->of));
 }
 
 uint32_t outside_offer_update(struct outside_queue *queue) {

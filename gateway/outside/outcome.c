@@ -9,7 +9,6 @@
 #include "common/mutant.h"
 #include "common/text.h"
 #include "proto/actions.h"
-#include "proto/levels.h"
 #include "proto/refusals.h"
 #include "transcode/json_tokens.h"
 #include <maroon/code.h>
@@ -305,7 +304,7 @@ static bool is_misdirected(const struct outcome_reply *r) {
 }
 
 /* A maroon cluster has, or may have, executed a request with this key, and cannot return its result. No
- * `status` can make that final, nor the `refused` of older gateways. */
+ * `status` can make that final. */
 static bool is_unknowable(const struct outcome_reply *r, const char *message) {
     return r->outcome &&
            (!strcmp(message, REFUSAL_KEY_REUSED) || !strcmp(message, REFUSAL_KEY_FORGOTTEN) ||
@@ -530,13 +529,10 @@ struct outcome_report outcome_conclude(struct outcome_call *call, const struct p
 }
 
 enum outcome_wire outcome_to_wire(const struct outcome_call *call, enum outcome_action action,
-                                  const struct outcome_verdict *v, uint32_t level) {
+                                  const struct outcome_verdict *v) {
     const bool fault =
-        v && level_has(level, FEATURE_DECISIONS) &&
-        (v->unsendable || v->class == OUTCOME_UNKNOWN || v->class == OUTCOME_UNUSABLE);
-    const enum outcome_wire doubt = v && v->crashed && level_has(level, FEATURE_SETTLED_WRITES)
-                                        ? OUTCOME_WIRE_CRASHED
-                                        : OUTCOME_WIRE_UNKNOWN;
+        v && (v->unsendable || v->class == OUTCOME_UNKNOWN || v->class == OUTCOME_UNUSABLE);
+    const enum outcome_wire doubt = v && v->crashed ? OUTCOME_WIRE_CRASHED : OUTCOME_WIRE_UNKNOWN;
     switch (action) {
     case OUTCOME_SEND: return call->may_be_done ? doubt : OUTCOME_WIRE_LEFT;
     case OUTCOME_RETURN: return doubt;

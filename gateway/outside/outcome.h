@@ -162,9 +162,9 @@ struct outcome_report outcome_conclude(struct outcome_call *call, const struct p
                                        const struct outcome_verdict *verdict);
 
 /* Returns what the nodes are told; SEND returns the call to them. `verdict` may be NULL after
- * outcome_before_attempt, and `level` is Ask.level. */
+ * outcome_before_attempt. */
 enum outcome_wire outcome_to_wire(const struct outcome_call *call, enum outcome_action action,
-                                  const struct outcome_verdict *verdict, uint32_t level);
+                                  const struct outcome_verdict *verdict);
 
 /* ---- outages ---- */
 

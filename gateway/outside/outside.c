@@ -77,7 +77,6 @@ static void set_limits(struct outside *o) {
     for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
         const struct services_entry *service = services_find(o->services, q->service);
         q->limit = service ? service->at_once : 0;
-        q->needs_level = service && outside_needs_level(service);
         q->keyless = service && !*service->key_header;
         q->adapts = service && !service->sets_at_once && !q->keyless;
         adapting += q->adapts;
@@ -103,8 +102,7 @@ static void set_limits(struct outside *o) {
 
 static void log_backlog(struct outside_queue *queue) {
     bool lasts = outside_queue_backlog_s(queue) >= BACKLOG_LOGGED_S;
-    if (lasts && !queue->backlog_logged && !outage_legacy_is_on(&queue->legacy) &&
-        !pace_outages(&queue->pace, outside_now_ms(queue->of))) {
+    if (lasts && !queue->backlog_logged && !pace_outages(&queue->pace, outside_now_ms(queue->of))) {
         mrn_log_warning("outside_backlog",
                         "service=%s limit=%u why=\"calls have been queuing for %d s\" "
                         "do=\"raise at-once if the service can take more, or add gateways\"",

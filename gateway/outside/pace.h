@@ -1,4 +1,4 @@
-/* pace: how many requests a gateway sends to one service at once, and of which methods, from level 10 on
+/* pace: how many requests a gateway sends to one service at once, and of which methods
  * (docs/reference/external-calls.md#concurrency).
  *
  *   pace_plan --Claim--> pace_claimed --for each request--> pace_begin --attempt--> pace_end

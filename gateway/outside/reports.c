@@ -168,10 +168,6 @@ static void on_reported(void *context, const struct mrn_gateway_answer *a) {
     take_response(call, a);
 }
 
-static struct messages_limits limits_of(const struct outside_call *call) {
-    return nodes_limits(call->of->nodes, call->external ? call->external->level : 0);
-}
-
 static void select_part(struct outside_call *call, uint32_t part_bytes,
                         Maroon__V1__AnswerRequest *request) {
     size_t left_bytes = call->response_bytes - call->stored_bytes;
@@ -198,30 +194,28 @@ static struct nodes_question *submit(struct outside_call *call) {
     request.message = report->message;
     request.response.data = call->response;
     request.response.len = call->response_bytes;
-    uint32_t part_bytes = limits_of(call).part_bytes;
+    uint32_t part_bytes = nodes_limits(call->of->nodes).part_bytes;
     if (call->response_bytes > part_bytes)
         select_part(call, part_bytes, &request);
     request.task = call->external ? call->external->task : 0;
     request.again = report->again || call->state.reads; /* a read that timed out is not late */
     request.offer_end = outside_offer_update(call->queue);
-    if (call->external && call->external->level) {
-        request.retry_after_us = report->retry_after_ms * 1000;
-        request.attempts = call->attempts;
-    }
+    request.retry_after_us = report->retry_after_ms * 1000;
+    request.attempts = call->attempts;
     return nodes_call(call->of->nodes, "Answer", &request, on_reported, call);
 }
 
 /* Whether the report ends the claim, and the next Claim cannot return the same call. */
 static bool settles(const struct outside_call *call) {
     return call->report.outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED
-               ? call->response_bytes <= limits_of(call).part_bytes
-               : call->report.retry_after_ms && call->external->level;
+               ? call->response_bytes <= nodes_limits(call->of->nodes).part_bytes
+               : call->report.retry_after_ms > 0;
 }
 
 static void send_report(struct outside_call *call) {
     struct outside *o = call->of;
     assert(!call->http && !call->question); /* no attempt or earlier report is in flight */
-    if (call->response_bytes > limits_of(call).response_bytes) {
+    if (call->response_bytes > nodes_limits(o->nodes).response_bytes) {
         on_refused(call, "max-transaction-bytes was lowered");
         return;
     }
@@ -275,7 +269,7 @@ static void queue_report(struct outside_call *call) {
 void outside_call_report(struct outside_call *call, enum outcome_action action,
                          const struct outcome_verdict *v, uint64_t retry_after_ms) {
     const Maroon__V1__Outcome outcome =
-        (Maroon__V1__Outcome)outcome_to_wire(&call->state, action, v, call->external->level);
+        (Maroon__V1__Outcome)outcome_to_wire(&call->state, action, v);
     const char *last = *call->last_failure ? call->last_failure : "no result was recorded";
     switch (action) {
     case OUTCOME_DELIVER: describe(call, outcome, v->code, "", v->message); break;

@@ -229,7 +229,6 @@ static int submit(struct request *r, const ProtobufCMessageDescriptor *type,
                                           .length_bytes = call->length_bytes,
                                           .epoch_seq = epoch_seq,
                                           .timeout_us = call->timeout_us};
-    r->has_decisions = gateway_has_decisions(r->server->gateway);
     if (r->reads)
         return mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r);
 

@@ -270,13 +270,6 @@ void server_ready(struct request *r) {
         server_respond_text(r, 503, "text/plain", "node-urls names two clusters; see the log\n");
         return;
     }
-    const char *unfit = auth_not_ready(r->server->gateway);
-    if (unfit) {
-        char text[128];
-        snprintf(text, sizeof text, "%s\n", unfit);
-        server_respond_text(r, 503, "text/plain", text);
-        return;
-    }
     struct mrn_gateway_members members;
     mrn_gateway_members(r->server->gateway, &members);
     const char *leaderless = members.from_cluster

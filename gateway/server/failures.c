@@ -80,10 +80,7 @@ enum failure_origin failure_origin(const struct request *r) {
     if (a->method_key) /* only the end of a durable call names its method */
         return FAILURE_DECISION;
 
-    /* Below level 10, a full queue or key store can read like the method's own error. */
-    const bool may_lack_room =
-        !r->has_decisions && a->code == MRN_CODE_RESOURCE_EXHAUSTED && !a->permanent;
-    if (a->no_room || may_lack_room || mrn_gateway_is_misdirected(a))
+    if (a->no_room || mrn_gateway_is_misdirected(a))
         return FAILURE_CLUSTER;
     if (mark.kind == REASON_DETAIL && a->code == MRN_CODE_INVALID_ARGUMENT)
         return FAILURE_REQUEST;

@@ -10,19 +10,13 @@
 #include "applications/applications.h"
 #include "common/clock.h"
 #include "common/log.h"
-#include "gateway/client_system.h"
 #include "gateway/server/server.h"
 #include "proto/wire_served.h"
-#include <maroon/code.h>
 
 #define LOOK_MS 1000
 #define LOOK_AGAIN_MS 20 /* at the start, and between looks that requests ask for */
 #define ANSWER_US 500000
 #define PATIENCE_MS 3000 /* so long requests wait for a node that says it */
-/* So long after it hears the cluster, a gateway takes silence for nodes that do not know such questions. Those
- * of newer packet versions do, but for a few builds: they are slow. */
-#define OLD_NODES_MS 2000
-#define SLOW_NODES_MS 60000
 #define SCHEMA_MAX_BYTES (UINT64_C(4) << 20)
 
 struct known { /* an application of the cluster */
@@ -40,7 +34,7 @@ struct list {
 struct question {
     pthread_mutex_t mutex;
     pthread_cond_t cond;
-    bool done, refused;
+    bool done;
     uint8_t *bytes;
     size_t length_bytes;
 };
@@ -121,7 +115,6 @@ bool learn_settled(void) {
 static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     struct question *q = user;
     pthread_mutex_lock(&q->mutex);
-    q->refused = !answer->error && answer->code == MRN_CODE_INVALID_ARGUMENT;
     q->bytes = !answer->error && !answer->code ? malloc(answer->length_bytes + 1) : NULL;
     if (q->bytes) {
         memcpy(q->bytes, answer->bytes, answer->length_bytes);
@@ -132,9 +125,9 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     pthread_mutex_unlock(&q->mutex);
 }
 
-/* The answer, for the caller to free; NULL: there is none. ret_refused may be NULL. */
+/* The answer, for the caller to free; NULL: there is none. */
 static uint8_t *ask(const char *method, const void *request, size_t request_bytes,
-                    size_t *ret_bytes, bool *ret_refused) {
+                    size_t *ret_bytes) {
     struct question q = {.mutex = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER};
     const struct mrn_gateway_read read = {.service = WIRE_SERVED_SERVICE,
                                           .method = method,
@@ -149,8 +142,6 @@ static uint8_t *ask(const char *method, const void *request, size_t request_byte
         pthread_cond_wait(&q.cond, &q.mutex);
     pthread_mutex_unlock(&q.mutex);
     *ret_bytes = q.length_bytes;
-    if (ret_refused)
-        *ret_refused = q.refused;
     return q.bytes;
 }
 
@@ -169,7 +160,7 @@ static uint8_t *fetch_schema(const struct wire_served *entry) {
     uint8_t *schema = length <= SCHEMA_MAX_BYTES ? malloc(length + 1) : NULL;
     while (schema && request.from_bytes < length) {
         size_t got = 0;
-        uint8_t *piece = ask(WIRE_SERVED_SCHEMA, &request, sizeof request, &got, NULL);
+        uint8_t *piece = ask(WIRE_SERVED_SCHEMA, &request, sizeof request, &got);
         bool good = piece && got && got <= length - request.from_bytes;
         if (good)
             memcpy(schema + request.from_bytes, piece, got);
@@ -237,12 +228,9 @@ static bool read_page(struct list *list, bool *ret_is_last) {
     struct wire_served_request request = {.from_index = list->count};
     struct wire_served_head head = {.count = 0};
     size_t length = 0;
-    bool is_cut = false;
     if (current)
         request.known = current->hash;
-    uint8_t *answer = ask(WIRE_SERVED_APPLICATIONS, &request, sizeof request, &length, &is_cut);
-    if (is_cut) /* the node predates pages */
-        answer = ask(WIRE_SERVED_APPLICATIONS, &request.known, sizeof request.known, &length, NULL);
+    uint8_t *answer = ask(WIRE_SERVED_APPLICATIONS, &request, sizeof request, &length);
     bool good = answer && length >= sizeof head;
     if (good)
         memcpy(&head, answer, sizeof head);
@@ -250,7 +238,7 @@ static bool read_page(struct list *list, bool *ret_is_last) {
            (!list->count || !memcmp(&head.hash, &list->hash, sizeof head.hash)) &&
            add_entries(list, &head, answer + sizeof head);
     free(answer);
-    *ret_is_last = is_cut || head.count < WIRE_SERVED_MAX;
+    *ret_is_last = head.count < WIRE_SERVED_MAX;
     return good;
 }
 
@@ -392,25 +380,14 @@ static bool look_for(const struct request *taken) {
     return seen;
 }
 
-/* Whether nodes that have never answered will not. */
-static bool gives_up(uint64_t ready_ms) {
-    uint64_t patience_ms = gateway_heard_newer(gateway) ? SLOW_NODES_MS : OLD_NODES_MS;
-    return ready_ms && clock_now_ms() - ready_ms > patience_ms;
-}
-
 static void *run(void *argument) {
     (void)argument;
     struct request *taken;
-    uint64_t ready_ms = 0;
     while (wait_for_turn(learn_settled() ? LOOK_MS : LOOK_AGAIN_MS, &taken)) {
-        struct mrn_gateway_facts facts;
-        mrn_gateway_facts(gateway, &facts);
-        if (!ready_ms && facts.ready)
-            ready_ms = clock_now_ms();
         bool seen = look_for(taken);
-        if (seen || gives_up(ready_ms))
+        if (seen)
             atomic_store(&settled, true);
-        resume_all(taken, !seen && (current || gateway_heard_newer(gateway)));
+        resume_all(taken, !seen);
         pause_briefly();
     }
     resume_all(taken, false);

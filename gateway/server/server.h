@@ -81,9 +81,8 @@ struct request {
     bool over_share; /* with no_memory: only the client's share of http-buffer-bytes is used up */
     bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
-    bool retries_bugs;  /* Prefer: retry-bugs */
-    bool has_decisions; /* gateway_has_decisions, when the call was submitted */
-    uint64_t asked_id;  /* of a query */
+    bool retries_bugs; /* Prefer: retry-bugs */
+    uint64_t asked_id; /* of a query */
     uint32_t asked_mark;
     _Atomic uint64_t wait_until_ms; /* 0: it does not wait */
     uint64_t ask_ms;                /* waits.c, as next_waiting */

@@ -98,13 +98,12 @@ static void fail_for_error(struct watch *w, int error) {
     switch (error) {
     case MRN_ERR_TOO_LARGE:
         fail_with(w, MRN_CODE_RESOURCE_EXHAUSTED, 422, "LIMIT_EXCEEDED",
-                  pb_text("the response is longer than 64 KiB, the limit for a watch below "
-                          "level 9; run `maroonctl upgrade`, or watch one page at a time"));
+                  pb_text("the response is too large to watch; watch one page at a time"));
         break;
     case MRN_ERR_UNSUPPORTED:
         fail(w, MRN_CODE_UNIMPLEMENTED, "UNSUPPORTED",
-             "the nodes cannot watch this method: it was removed, it may write, it has no schema, "
-             "or its response is longer than 64 KiB");
+             "the nodes cannot watch this method: it was removed, it may write, or it has no "
+             "schema");
         break;
     case MRN_ERR_UNAVAILABLE:
         fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE",

@@ -150,8 +150,8 @@ struct mrn_gateway_read {
 
 /* Asks one node, which answers from its state: no transaction, no id. The answer has seen all that
  * this gateway's answers before had seen. What no node answers so becomes a transaction, and its answer
- * has an id: a method that may write, a request of more than one packet, an answer of more than 64 KiB
- * below level 9, nodes of an earlier build. For what must be the newest state at any gateway use mrn_gateway_submit.
+ * has an id: a method that may write, a request of more than one packet, or nodes that do not respond.
+ * For what must be the newest state at any gateway use mrn_gateway_submit.
  * Returns as mrn_gateway_submit; error TIMEOUT without an id: no answer came in time. */
 int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read *read,
                      mrn_gateway_callback callback, void *user);
@@ -215,10 +215,7 @@ int mrn_gateway_query(struct mrn_gateway *gateway, uint64_t id, uint32_t owner_m
  * zeroed is anonymous too. The caller is copied, and does not count towards the request's size.
  *
  * Nodes check the caller against the method's access rule, and answer MRN_CODE_UNAUTHENTICATED or
- * MRN_CODE_PERMISSION_DENIED. Each caller id has its own idempotency keys.
- *
- * Callers need cluster level 8. Below it the error is MRN_ERR_NO_CALLERS, and nothing is sent. It is
- * returned if the level is known, and otherwise comes as the answer's error. */
+ * MRN_CODE_PERMISSION_DENIED. Each caller id has its own idempotency keys. */
 
 int mrn_gateway_submit_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
                           const struct mrn_gateway_request *request, mrn_gateway_callback callback,
@@ -240,14 +237,6 @@ typedef void (*mrn_gateway_late_callback)(void *user, const struct mrn_gateway_a
                                           const char *caller_id);
 void mrn_gateway_on_late_as(struct mrn_gateway *gateway, mrn_gateway_late_callback callback,
                             void *user);
-
-enum mrn_gateway_callers {
-    MRN_GATEWAY_CALLERS_UNKNOWN, /* the leader has not been heard yet */
-    MRN_GATEWAY_CALLERS_UNSUPPORTED,
-    MRN_GATEWAY_CALLERS_SUPPORTED
-};
-/* Whether the cluster's level has callers. Takes no lock. */
-enum mrn_gateway_callers mrn_gateway_callers(struct mrn_gateway *gateway);
 
 /* ---- Monitoring and shutdown ---- */
 
@@ -301,8 +290,8 @@ struct mrn_gateway_member {
     char zone[MRN_GATEWAY_ZONE_BYTES];
 };
 
-/* The committed membership, by ascending index. Until the cluster reports it, which older releases
- * never do, these are the configured `nodes`, with their positions as indexes. */
+/* The committed membership, by ascending index. Until the cluster reports it,
+ * these are the configured `nodes`, with their positions as indexes. */
 struct mrn_gateway_members {
     bool from_cluster;
     uint64_t generation;

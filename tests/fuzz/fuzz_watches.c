@@ -96,7 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (at > size)
             break;
         now_us += step->ticks * UINT64_C(10000);
-        gateway_watches_tick(&watches, now_us, 0, 0);
+        gateway_watches_tick(&watches, now_us, 0);
         gateway_reads_tick(&reads, now_us, 0);
         receive(step);
     }

@@ -5,6 +5,7 @@
 
 #include "clock.h"
 #include "node.h"
+#include "proto/levels.h"
 #include "proto/parts.h"
 #include "proto/wire.h"
 #include <maroon/error.h>
@@ -33,6 +34,35 @@ extern const size_t rules_set_bytes;
 
 static struct nodes *gateways[GATEWAYS_MAX], *newest;
 static const char *file_path;
+
+/* ---- level 9 ----
+ *
+ * Only the gateways of earlier releases serve this level, but nodes must still replay their work and finish their calls.
+ * These functions make today's gateway act like one of them. */
+
+/* Without lines, every waiting call can be claimed, and none is starved. */
+static void count_claimable(const Maroon__V1__WaitingRequest *request,
+                            struct mrn_gateway_answer *answer) {
+    static uint8_t bytes[4096];
+    Maroon__V1__WaitingResponse *response =
+        maroon__v1__waiting_response__unpack(NULL, answer->length_bytes, answer->bytes);
+    response->claimable = request->starved ? 0 : (uint32_t)response->count;
+    assert(protobuf_c_message_get_packed_size(&response->base) <= sizeof bytes);
+    answer->length_bytes = protobuf_c_message_pack(&response->base, bytes);
+    answer->bytes = bytes;
+    maroon__v1__waiting_response__free_unpacked(response, NULL);
+}
+
+static Maroon__V1__Outcome outcome_of_level_9(struct nodes *gateway,
+                                              const Maroon__V1__AnswerRequest *answer) {
+    if (answer->outcome == MAROON__V1__OUTCOME__OUTCOME_FAULT)
+        return outside_leases_find(&gateway->outside, answer->ask)->state.reads
+                   ? MAROON__V1__OUTCOME__OUTCOME_ANSWERED
+                   : MAROON__V1__OUTCOME__OUTCOME_NOT_DONE;
+    return answer->outcome == MAROON__V1__OUTCOME__OUTCOME_CRASHED
+               ? MAROON__V1__OUTCOME__OUTCOME_UNKNOWN
+               : answer->outcome;
+}
 
 /* ---- gateway/outside/nodes.h ---- */
 
@@ -66,7 +96,9 @@ static void send_answer(void *context, const struct mrn_gateway_answer *answer) 
 struct nodes_question *nodes_read(struct nodes *nodes, const char *method, const void *request,
                                   nodes_callback callback, void *context) {
     struct nodes_question *question = new_question(nodes, callback, context);
-    const struct mrn_gateway_answer answer = node_read(TASKS, method, request);
+    struct mrn_gateway_answer answer = node_read(TASKS, method, request);
+    if (!answer.error && !strcmp(method, "Waiting") && !level_has(node_level(), FEATURE_LINES))
+        count_claimable(request, &answer);
     send_answer(question, &answer);
     return question;
 }
@@ -74,12 +106,16 @@ struct nodes_question *nodes_read(struct nodes *nodes, const char *method, const
 struct nodes_question *nodes_call(struct nodes *nodes, const char *method, const void *request,
                                   nodes_callback callback, void *context) {
     struct nodes_question *question = new_question(nodes, callback, context);
+    Maroon__V1__AnswerRequest answer;
     if (!strcmp(method, "Answer")) {
-        const Maroon__V1__AnswerRequest *answer = request;
+        answer = *(const Maroon__V1__AnswerRequest *)request;
+        request = &answer;
+        if (!level_has(node_level(), FEATURE_DECISIONS))
+            answer.outcome = outcome_of_level_9(nodes, &answer);
         question->is_lost = !scenario_draw(now_ms, LOST_ONE_IN);
         trace("gateway %u reports %s for request %" PRIu64 "%s: %s", nodes->range,
-              maroon__v1__outcome__descriptor.values[answer->outcome].name, answer->ask,
-              question->is_lost ? ", and gets no response" : "", answer->message);
+              maroon__v1__outcome__descriptor.values[answer.outcome].name, answer.ask,
+              question->is_lost ? ", and gets no response" : "", answer.message);
     }
     (void)node_submit(nodes->range, TASKS, method, request, send_answer, question);
     return question;
@@ -90,8 +126,8 @@ void nodes_forget(struct nodes_question *question) {
         question->callback = NULL;
 }
 
-struct messages_limits nodes_limits(struct nodes *nodes, uint32_t level) {
-    (void)nodes, (void)level;
+struct messages_limits nodes_limits(struct nodes *nodes) {
+    (void)nodes;
     return (struct messages_limits){PARTS_MESSAGE_BYTES, PARTS_PART_BYTES, 1 << 20};
 }
 

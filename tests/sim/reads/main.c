@@ -36,7 +36,7 @@ static uint64_t seed, seeds_run;
 static uint32_t next_id;
 static struct {
     uint32_t loss_ppm;
-    bool harms_nodes, has_old_node, gateway_gone;
+    bool harms_nodes, gateway_gone;
 } plan;
 
 void fail(const char *check, const char *format, ...) {
@@ -55,7 +55,7 @@ static uint32_t below(uint64_t bound) {
 }
 
 static bool is_faultless(void) {
-    return !plan.loss_ppm && !plan.harms_nodes && !plan.has_old_node;
+    return !plan.loss_ppm && !plan.harms_nodes;
 }
 
 /* ---- the network ---- */
@@ -282,11 +282,10 @@ static void begin_seed(void) {
     next_id = 0;
     memset(clients, 0, sizeof clients);
     memset(&plan, 0, sizeof plan);
-    plan.has_old_node = seed % 8 == 7;
     for (uint32_t i = 0; i < LATE_STEPS; i++)
         STAILQ_INIT(&wheel[i]);
     for (uint32_t i = 0; i < NODES; i++) {
-        world.nodes[i] = (struct node){.old = plan.has_old_node && i == seed % NODES};
+        world.nodes[i] = (struct node){0};
         node_restart(&world.nodes[i]);
     }
     gateway_reads_init(&reads, &shell, NODES);

@@ -34,8 +34,6 @@ static void take_pull(struct node *node, const struct wire_frame *frame) {
     const struct wire_read_pull *pull = (const void *)frame->payload;
     const struct read *read = &node->table.slots[pull->slot];
     const bool is_another = read->head.nonce != pull->nonce && node_has(node, read->head.nonce);
-    if (node->old)
-        fail("frames", "an old node received a READ_PULL");
     read_table_pull(&node->table, world.now_us, 0, frame);
     if (is_another && !node_has(node, read->head.nonce))
         fail("cancelled", "a late READ_PULL cancelled the next read in slot %u", pull->slot);
@@ -48,7 +46,7 @@ void node_receive(struct node *node, const struct wire_frame *frame) {
         take_pull(node, frame);
         return;
     }
-    struct read *read = read_table_open(&node->table, world.now_us, 0, frame, !node->old);
+    struct read *read = read_table_open(&node->table, world.now_us, 0, frame, true);
     if (read)
         node->queue[node->end++ % READ_TABLE_READS] = read;
 }
@@ -65,16 +63,11 @@ static void answer(struct node *node, struct read *read) {
     struct wire_read_result head = {.nonce = read->head.nonce,
                                     .epoch_seq = node->epoch_seq,
                                     .total_bytes = request.response_bytes};
-    if (head.total_bytes > WIRE_READ_PUSHED_BYTES && read->pulls) {
+    if (head.total_bytes > WIRE_READ_PUSHED_BYTES) {
         if (!read_table_keep(&node->table, read, &head, bytes))
             fail("memory", "out of memory");
         read_table_offer(&node->table, read);
         return;
-    }
-    if (head.total_bytes > WIRE_READ_PUSHED_BYTES) {
-        head.outcome = WIRE_READ_ORDERED;
-        head.total_bytes = 0;
-        world.tallies[TALLY_old_node_refused]++;
     }
     do {
         uint32_t piece_bytes = wire_read_piece_bytes(&head);

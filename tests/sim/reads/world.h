@@ -27,7 +27,6 @@ struct node {
     uint32_t first, end;
     struct read *running;
     uint64_t epoch_seq, busy_until_us, down_until_us, stalled_until_us;
-    bool old; /* it ignores WIRE_READ_PULLS */
 };
 
 struct world {

@@ -358,7 +358,7 @@ static int read_state(struct runtime *runtime, const struct wire_frame *frame, b
 
 void cluster_receive(uint8_t index, const struct wire_frame *frame) {
     const struct node *node = &world.nodes[index];
-    const bool tracked = !node->old && (frame->flags & WIRE_READ_TRACKED);
+    const bool tracked = frame->flags & WIRE_READ_TRACKED;
     struct runtime_result result = {0};
     if (frame->kind != WIRE_READ && frame->kind != WIRE_READ_AS)
         fail("frames", "a watch caused a %s", wire_kind_name(frame->kind));
@@ -369,7 +369,6 @@ void cluster_receive(uint8_t index, const struct wire_frame *frame) {
                                     .epoch_seq = runtime_exec_seq(node->runtime),
                                     .tracked = tracked};
     world.tallies[TALLY_node_behind] += error == MRN_ERR_AGAIN;
-    world.tallies[TALLY_old_node_answered] += node->old && !error;
     if (error) {
         head.outcome = error == MRN_ERR_AGAIN ? WIRE_READ_BEHIND : WIRE_READ_ORDERED;
         network_send(true, index, WIRE_READ_RESULT, 0, &head, sizeof head, NULL, 0);

@@ -93,16 +93,12 @@ static void callers_share_the_rate(void) {
     close_all();
 }
 
-static void time_and_old_nodes_cause_a_read_a_second(void) {
-    for (uint32_t old = 0; old < 2; old++) {
-        world_begin(0, 1);
-        world.nodes[0].old = old;
-        watch_open(&watches[0], read_of(old ? READ_COUNTER : READ_TIME, 1), 0);
-        world_run(3500 * MS);
-        EXPECT(watches[0].answer_count == 4);
-        EXPECT(!old || world.frames_sent == 4);
-        close_all();
-    }
+static void time_causes_a_read_a_second(void) {
+    world_begin(0, 1);
+    watch_open(&watches[0], read_of(READ_TIME, 1), 0);
+    world_run(3500 * MS);
+    EXPECT(watches[0].answer_count == 4);
+    close_all();
 }
 
 static void refreshes_wait_for_their_epoch(void) {
@@ -125,17 +121,13 @@ static void refreshes_wait_for_their_epoch(void) {
 
 static void errors_end_a_watch(void) {
     world_begin(0, 1);
-    world.callers_error = MRN_ERR_UNAVAILABLE;
     watch_open(&watches[0], make_request(BOARD_SERVICE, "Write", WRITE_COUNTER, 1), 0);
     watch_open(&watches[1], make_request(BOARD_SERVICE, "Missing", 0, 0), 0);
     watch_open(&watches[2], read_of(READ_COUNTER, 1), 1);
     watch_open(&watches[3], read_of(READ_COUNTER, 1), 0);
     world_run(200 * MS);
     EXPECT(watches[0].error == MRN_ERR_UNSUPPORTED && watches[1].error == MRN_ERR_UNSUPPORTED);
-    EXPECT(!watches[2].error && !watches[2].answer_count && watches[3].answer_count);
-    world.callers_error = MRN_ERR_NO_CALLERS;
-    world_run(SECOND);
-    EXPECT(watches[2].error == MRN_ERR_NO_CALLERS);
+    EXPECT(watches[2].answer_count && watches[3].answer_count);
     gateway_watches_forget(&world.watches);
     world_run(10 * MS);
     EXPECT(watches[3].error == MRN_ERR_UNAVAILABLE);
@@ -212,7 +204,7 @@ void run_directed(void) {
     unaffected_watches_cause_no_reads();
     rows_appear_and_expire();
     callers_share_the_rate();
-    time_and_old_nodes_cause_a_read_a_second();
+    time_causes_a_read_a_second();
     refreshes_wait_for_their_epoch();
     errors_end_a_watch();
     handlers_without_a_schema_and_durable_calls();

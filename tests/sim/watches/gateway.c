@@ -140,7 +140,7 @@ void gateway_begin(void) {
 
 void gateway_step(void) {
     deliver();
-    gateway_watches_tick(&world.watches, world.now_us, LEADER, world.callers_error);
+    gateway_watches_tick(&world.watches, world.now_us, LEADER);
     gateway_reads_tick(&world.reads, world.now_us, LEADER);
 }
 

@@ -36,7 +36,6 @@ void world_begin(uint64_t seed, uint8_t node_count) {
     world.loss_ppm = 0;
     world.latency_us = MS;
     world.audits = false;
-    world.callers_error = 0;
     sim_random_seed(&world.random, seed, 0);
     cluster_begin();
     gateway_begin();
@@ -99,7 +98,7 @@ static void use_a_watch(void) {
 
 /* ---- faults ---- */
 
-static void harm_a_node(bool has_old_nodes) {
+static void harm_a_node(void) {
     const uint8_t index = (uint8_t)below(world.node_count);
     struct node *node = &world.nodes[index];
     const uint64_t choice = below(10), until_us = world.now_us + below(400 * MS);
@@ -109,10 +108,9 @@ static void harm_a_node(bool has_old_nodes) {
     } else if (choice < 6) {
         node->down_until_us = until_us;
         world.tallies[TALLY_node_down]++;
-    } else if (choice < 9) { /* it restarts, perhaps as another release */
+    } else if (choice < 9) { /* it restarts */
         node->stalled_until_us = 0;
         runtime_stop_recording(node->runtime);
-        node->old = has_old_nodes && below(2) == 0;
         gateway_reads_node_began(&world.reads, index);
         world.tallies[TALLY_recording_stopped]++;
     } else {
@@ -123,7 +121,7 @@ static void harm_a_node(bool has_old_nodes) {
 
 /* A short burst of work and faults, so that no later write hides a missed one. Then all watches must
  * become current. */
-static void run_round(bool has_old_nodes) {
+static void run_round(void) {
     static const uint32_t LOSSES_PPM[] = {0, 10000, 200000};
     world.loss_ppm = LOSSES_PPM[below(3)];
     for (uint64_t events = 1 + below(40); events > 0; events--) {
@@ -134,7 +132,7 @@ static void run_round(bool has_old_nodes) {
         } else if (choice < 350) {
             use_a_watch();
         } else if (choice < 395) {
-            harm_a_node(has_old_nodes);
+            harm_a_node();
         } else if (choice < 398) {
             cluster_activate_other_version();
         } else {
@@ -150,17 +148,14 @@ static void run_round(bool has_old_nodes) {
 static void run_seed(uint64_t seed) {
     seeds_run++;
     world_begin(seed, (uint8_t)(1 + seed % NODES_MAX));
-    const bool has_old_nodes = below(3) == 0;
     world.latency_us = 1 + below(8 * MS);
     world.watches.interval_us = (10 + below(100)) * MS;
     world.watches.reads_per_s = below(2) ? 2000 : 100;
-    for (uint32_t i = 0; i < world.node_count; i++)
-        world.nodes[i].old = has_old_nodes && below(2) == 0;
     audit_begin();
     for (uint32_t i = 0; i < WATCHES; i++)
         watch_open(&watches[i], random_read(), (uint32_t)below(4));
     for (uint32_t round = 0; round < ROUNDS; round++)
-        run_round(has_old_nodes);
+        run_round();
     for (uint32_t i = 0; i < WATCHES; i++)
         watch_close(&watches[i]);
     gateway_end();

@@ -35,7 +35,6 @@ struct request {
 
 struct node {
     struct runtime *runtime;
-    bool old; /* of an earlier release: it ignores WIRE_READ_TRACKED */
     uint64_t down_until_us, stalled_until_us;
 };
 
@@ -59,7 +58,6 @@ struct world {
     uint32_t loss_ppm; /* also of duplicates */
     uint64_t latency_us, frames_sent;
     bool audits;
-    int callers_error;
     struct gateway_reads reads;
     struct gateway_watches watches;
 };

@@ -10,19 +10,28 @@
 
 #include "gateway/client_system.h"
 #include "proto/caller.h"
+#include "proto/levels.h"
 #include "proto/tasks.pb-c.h"
 #include "proto/wire.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
 #define ASKS_MAX 64
+#define OFFERS_MAX 4
+#define SHORT_PAUSE_US \
+    500000 /* after a shorter one, a returned call can be claimed again at once */
 
 struct ask {
     const char *service;
-    uint32_t unknown;
-    bool claimed, answered, over;
+    uint32_t attempts;
+    bool in_doubt, claimed, answered, over;
     uint32_t outcome, code;
     char message[600], text[100];
+};
+
+struct offer {
+    uint32_t service, lease_count;
+    uint64_t ids[ASKS_MAX]; /* by the number of the lease */
 };
 
 static struct {
@@ -37,11 +46,12 @@ static struct {
     bool names_owner;       /* an Ask has task_method */
     bool no_room;           /* claims return nothing */
     bool unreachable;       /* renewals fail */
+    bool withholds;         /* Asked fails */
+    bool outdated;          /* the system tables are those of level 7 */
     uint32_t shows, failed_renewals;
-    uint32_t level;
     uint32_t offers, offered; /* Claims with an offer, and the `max` of the last one */
-    uint32_t lease_count;     /* with offers, the call at place n gets the lease of number n */
-    bool delays;              /* the response to the next Answer is left to the test */
+    struct offer leases[OFFERS_MAX];
+    bool delays; /* the response to the next Answer is left to the test */
     mrn_gateway_callback delayed;
     void *delayed_user;
     void (*begun)(void *user);
@@ -66,6 +76,20 @@ static bool is_named(const uint32_t *services, size_t count, const char *service
     return false;
 }
 
+static struct offer *offer_of(uint32_t service) {
+    struct offer *offer = nodes.leases;
+    while (offer->service && offer->service != service)
+        assert_true(++offer < nodes.leases + OFFERS_MAX);
+    offer->service = service;
+    return offer;
+}
+
+static uint32_t add_lease(struct offer *offer, uint64_t id) {
+    assert_true(offer->lease_count < ASKS_MAX);
+    offer->ids[offer->lease_count] = id;
+    return offer->lease_count++;
+}
+
 static int claim(const Maroon__V1__ClaimRequest *request, mrn_gateway_callback callback,
                  void *user) {
     Maroon__V1__ClaimResponse response = MAROON__V1__CLAIM_RESPONSE__INIT;
@@ -81,9 +105,10 @@ static int claim(const Maroon__V1__ClaimRequest *request, mrn_gateway_callback c
         callback(user, &(struct mrn_gateway_answer){.error = MRN_ERR_TIMEOUT});
         return 0;
     }
-    for (uint32_t i = request->next_lease; request->offers && i < nodes.lease_count; i++) {
+    struct offer *offer = request->offers ? offer_of(request->services[0]) : NULL;
+    for (uint32_t i = request->next_lease; offer && i < offer->lease_count; i++) {
         maroon__v1__ask_key__init(&keys[response.n_asks]);
-        keys[response.n_asks].id = i + 1;
+        keys[response.n_asks].id = offer->ids[i];
         places[response.n_asks] = &keys[response.n_asks];
         response.n_asks++;
     }
@@ -93,6 +118,8 @@ static int claim(const Maroon__V1__ClaimRequest *request, mrn_gateway_callback c
             !is_named(request->services, request->n_services, ask->service))
             continue;
         ask->claimed = true;
+        if (offer)
+            (void)add_lease(offer, i + 1);
         maroon__v1__ask_key__init(&keys[response.n_asks]);
         keys[response.n_asks].id = i + 1;
         places[response.n_asks] = &keys[response.n_asks];
@@ -101,7 +128,6 @@ static int claim(const Maroon__V1__ClaimRequest *request, mrn_gateway_callback c
     if (request->offers) {
         nodes.offers++;
         nodes.offered = request->max;
-        nodes.lease_count = request->next_lease + (uint32_t)response.n_asks;
     }
     for (size_t i = 0; i < request->n_held; i++)
         if (nodes.asks[request->held[i] - 1].over)
@@ -121,6 +147,13 @@ static int take_answer(const Maroon__V1__AnswerRequest *request, mrn_gateway_cal
                                                     .length_bytes = 4});
         return 0;
     }
+    ask->attempts += request->attempts;
+    ask->in_doubt |= request->outcome == MAROON__V1__OUTCOME__OUTCOME_UNKNOWN;
+    if (request->retry_after_us > 0 && request->retry_after_us < SHORT_PAUSE_US) {
+        ask->claimed = false;
+        return reply(callback, user, &response);
+    }
+
     ask->outcome = request->outcome;
     ask->code = request->code;
     snprintf(ask->message, sizeof ask->message, "%s", request->message);
@@ -137,11 +170,6 @@ static int take_answer(const Maroon__V1__AnswerRequest *request, mrn_gateway_cal
         return 0;
     }
     return reply(callback, user, &response);
-}
-
-enum mrn_gateway_callers mrn_gateway_callers(struct mrn_gateway *gateway) {
-    (void)gateway;
-    return MRN_GATEWAY_CALLERS_SUPPORTED;
 }
 
 int mrn_gateway_read_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
@@ -162,16 +190,19 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
             maroon__v1__waiting_request__unpack(NULL, read->length_bytes, read->bytes);
         assert_non_null(of);
         nodes.looks++;
-        response.level = nodes.level;
+        response.level = nodes.outdated ? 0 : LEVEL_NEWEST;
         pthread_cond_broadcast(&nodes.cond);
         for (uint32_t i = 0; i < nodes.count; i++)
             response.count += !nodes.asks[i].claimed &&
                               is_named(of->services, of->n_services, nodes.asks[i].service);
+        response.claimable = of->starved ? 0 : (uint32_t)response.count;
         (void)reply(callback, user, &response);
         maroon__v1__waiting_request__free_unpacked(of, NULL);
     } else if (!strcmp(read->method, "Show")) { /* the durable call has ended */
         nodes.shows++;
         callback(user, &(struct mrn_gateway_answer){.code = MRN_CODE_NOT_FOUND, .epoch_seq = 1});
+    } else if (nodes.withholds) {
+        callback(user, &(struct mrn_gateway_answer){.error = MRN_ERR_TIMEOUT});
     } else {
         assert_string_equal(read->method, "Asked");
         Maroon__V1__AskKey *key =
@@ -184,7 +215,9 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
         ask.id = key->id;
         ask.service = (char *)(uintptr_t)nodes.asks[key->id - 1].service;
         ask.method = (char *)(uintptr_t)"Get";
-        ask.unknown = nodes.asks[key->id - 1].unknown;
+        ask.level = nodes.outdated ? 0 : LEVEL_NEWEST;
+        ask.in_doubt = nodes.asks[key->id - 1].in_doubt;
+        ask.attempts = nodes.asks[key->id - 1].attempts;
         ask.key = name;
         ask.begun_us = clock_read_us(CLOCK_REALTIME);
         if (nodes.names_owner)
@@ -242,10 +275,10 @@ void gateway_on_lease(struct mrn_gateway *gateway, gateway_lease_callback leased
 }
 
 /* A method asks; returns its place. */
-static uint32_t ask(const char *service, uint32_t unknown) {
+static uint32_t ask(const char *service, bool in_doubt) {
     pthread_mutex_lock(&nodes.mutex);
     uint32_t place = nodes.count++;
-    nodes.asks[place] = (struct ask){.service = service, .unknown = unknown};
+    nodes.asks[place] = (struct ask){.service = service, .in_doubt = in_doubt};
     pthread_mutex_unlock(&nodes.mutex);
     nodes.begun(nodes.begun_user);
     return place;

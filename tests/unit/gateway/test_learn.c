@@ -1,4 +1,4 @@
-/* When a gateway takes the silence of nodes for an answer. */
+/* A gateway never takes the silence of nodes for an answer. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,28 +11,23 @@
 #include <time.h>
 
 #include "applications/applications.h"
-#include "gateway/client_system.h"
 #include "gateway/server/learn.h"
 #include "maroon/error.h"
+#include "proto/wire_served.h"
 
-static _Atomic bool newer;
+static _Atomic uint32_t read_count;
+static _Atomic bool responds;
 
-/* Nodes that lead and execute, and answer no question. */
-bool gateway_heard_newer(struct mrn_gateway *gateway) {
-    (void)gateway;
-    return newer;
-}
-
-void mrn_gateway_facts(struct mrn_gateway *gateway, struct mrn_gateway_facts *ret_facts) {
-    (void)gateway;
-    *ret_facts = (struct mrn_gateway_facts){.ready = true};
-}
-
+/* Nodes that have no applications. */
 int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read *read,
                      mrn_gateway_callback callback, void *user) {
     (void)gateway;
     (void)read;
-    callback(user, &(struct mrn_gateway_answer){.error = MRN_ERR_UNAVAILABLE});
+    const struct wire_served_head head = {.count = 0};
+    read_count++;
+    callback(user, &(struct mrn_gateway_answer){.error = responds ? 0 : MRN_ERR_UNAVAILABLE,
+                                                .bytes = (const uint8_t *)&head,
+                                                .length_bytes = sizeof head});
     return 0;
 }
 
@@ -61,16 +56,16 @@ static void pause_ms(long ms) {
         ;
 }
 
-/* A node that knows the question and is slow would have its services answered with 404. */
-static void test_silence_is_an_answer_of_old_nodes_alone(void **state) {
+/* A slow node would have its services answered with 404. */
+static void test_only_a_response_settles_the_services(void **state) {
     (void)state;
     char text[CATALOG_TEXT_BYTES];
-    newer = true;
     assert_true(learn_begin("", text));
     assert_true(learn_start(NULL, resume));
-    pause_ms(3000);
+    while (read_count < 10)
+        pause_ms(10);
     assert_false(learn_settled());
-    newer = false;
+    responds = true;
     while (!learn_settled())
         pause_ms(10);
     learn_stop();
@@ -78,7 +73,7 @@ static void test_silence_is_an_answer_of_old_nodes_alone(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_silence_is_an_answer_of_old_nodes_alone),
+        cmocka_unit_test(test_only_a_response_settles_the_services),
     };
     return cmocka_run_group_tests_name("gateway_learn", tests, NULL, NULL);
 }

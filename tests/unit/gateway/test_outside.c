@@ -23,7 +23,7 @@
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
 #include "gateway/server/catalog.h"
-#include "proto/levels.h"
+#include "proto/parts.h"
 #include "proto/tasks.pb-c.h"
 #include "proto/wire.h"
 #include "proto/wire_served.h"
@@ -161,8 +161,10 @@ static void start(uint16_t port, const char *more) {
     assert_int_equal(fclose(file), 0);
     memset(nodes.asks, 0, sizeof nodes.asks);
     nodes.count = nodes.looks = nodes.claims = nodes.shows = 0;
-    nodes.level = nodes.offers = nodes.lease_count = 0;
-    nodes.late = nodes.full = nodes.older = nodes.names_owner = false;
+    nodes.offers = 0;
+    memset(nodes.leases, 0, sizeof nodes.leases);
+    nodes.late = nodes.full = nodes.older = nodes.names_owner = nodes.withholds = nodes.outdated =
+        false;
     transaction_bytes = 1048576;
     assert_true(outside_start(NULL, path, 0));
 }
@@ -327,7 +329,7 @@ static void test_nobody_listens(void **state) {
 
 /* What becomes of an answer with a text of so many bytes, for which there is one request. */
 static const struct ask *answered_with(size_t text_bytes) {
-    static char answer[70000];
+    static char answer[PARTS_MESSAGE_BYTES + 200];
     static const char *const script[] = {answer, NULL};
     struct shelf shelf;
     int at = snprintf(answer, sizeof answer, OK "{\"text\":\"");
@@ -342,12 +344,13 @@ static const struct ask *answered_with(size_t text_bytes) {
 
 static void test_too_long_a_response_is_held(void **state) {
     (void)state;
-    const size_t most_bytes = 61440 - 4; /* field and length take the rest */
+    const size_t most_bytes = PARTS_MESSAGE_BYTES - 4; /* field and length take the rest */
     const struct ask *a = answered_with(most_bytes);
     assert_true(a->outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED && a->code == MRN_CODE_OK);
     a = answered_with(most_bytes + 1);
     assert_int_equal(a->outcome, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN);
-    assert_string_equal(a->message, "unusable: the response has 61441 bytes; the limit is 61440");
+    assert_string_equal(a->message,
+                        "unusable: the response has 1048577 bytes; the limit is 1048576");
 }
 
 /* Only the refused response is held: `on-unusable = empty` would turn a held error into a success. */
@@ -409,21 +412,44 @@ static void test_what_no_application_declares(void **state) {
     start(9, "");
     write_file("[outside.v1.Cellar]\nurl = http://127.0.0.1:9\n");
     const struct ask *a = answer_of(ask("outside.v1.Cellar", 0));
-    assert_int_equal(a->outcome, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN);
+    assert_int_equal(a->outcome, MAROON__V1__OUTCOME__OUTCOME_LEFT);
     assert_string_equal(a->message, "no application here declares outside.v1.Cellar/Get any more");
     stop();
+}
+
+static void set_flag(bool *flag, bool value) {
+    pthread_mutex_lock(&nodes.mutex);
+    *flag = value;
+    pthread_mutex_unlock(&nodes.mutex);
+}
+
+/* Returns the place of a call that the gateway has claimed, and cannot read until `withholds` is cleared. */
+static uint32_t ask_withheld(void) {
+    struct outside_facts facts;
+    set_flag(&nodes.withholds, true);
+    const uint32_t place = ask("outside.v1.Shelf", 0);
+    for (outside_facts(&facts); !facts.calls; outside_facts(&facts))
+        usleep(1000);
+    return place;
+}
+
+static void assert_returned_unsent(uint32_t place) {
+    const struct ask *a = answer_of(place);
+    assert_int_equal(a->outcome, MAROON__V1__OUTCOME__OUTCOME_LEFT);
+    assert_int_equal(a->attempts, 0);
 }
 
 /* What it has not done it leaves to others as soon as it may no longer do it. */
 static void test_what_is_no_longer_listed(void **state) {
     (void)state;
-    static const char *const script[] = {BUSY, NULL};
-    struct shelf shelf;
-    start(shelf_open(&shelf, script), "pause-ms = 1500\npause-max-ms = 1500\n");
-    uint32_t place = ask("outside.v1.Shelf", 0);
-    shelf_close(&shelf);
+    struct outside_facts facts;
+    start(9, "");
+    const uint32_t place = ask_withheld();
     write_file("# nothing\n");
-    assert_int_equal(answer_of(place)->outcome, MAROON__V1__OUTCOME__OUTCOME_LEFT);
+    for (outside_facts(&facts); facts.services; outside_facts(&facts))
+        usleep(1000);
+    set_flag(&nodes.withholds, false);
+    assert_returned_unsent(place);
     stop();
 }
 
@@ -540,14 +566,11 @@ static void test_a_request_outlasts_its_lease(void **state) {
 
 static void test_a_drain_returns_unsent_calls_and_outlasts_silent_nodes(void **state) {
     (void)state;
-    static const char *const script[] = {BUSY, NULL};
-    struct shelf shelf;
     nodes.delays = true;
-    start(shelf_open(&shelf, script), "pause-ms = 600000\n");
-    uint32_t place = ask("outside.v1.Shelf", 0);
-    shelf_close(&shelf);
+    start(9, "");
+    const uint32_t place = ask_withheld();
     outside_drain();
-    assert_int_equal(answer_of(place)->outcome, MAROON__V1__OUTCOME__OUTCOME_LEFT);
+    assert_returned_unsent(place);
     while (!outside_is_drained())
         usleep(1000);
     outside_stop();
@@ -636,18 +659,12 @@ static void test_late_answers_are_counted(void **state) {
     stop();
 }
 
-static void set_level(uint32_t level) {
-    pthread_mutex_lock(&nodes.mutex);
-    nodes.level = level;
-    pthread_mutex_unlock(&nodes.mutex);
-}
-
 /* The nodes lease a new call. Returns its place. */
 static uint32_t lease(void) {
     pthread_mutex_lock(&nodes.mutex);
     uint32_t place = nodes.count++;
     nodes.asks[place] = (struct ask){.service = "outside.v1.Shelf", .claimed = true};
-    assert_int_equal(nodes.lease_count++, place);
+    assert_int_equal(add_lease(nodes.leases, place + 1), place);
     pthread_mutex_unlock(&nodes.mutex);
     return place;
 }
@@ -666,7 +683,6 @@ static void test_leases_count_once_in_order_and_within_the_limit(void **state) {
     static const char *const script[] = {OK "{}", OK "{}", OK "{}", OK "{}", NULL};
     struct shelf shelf;
     start(shelf_open(&shelf, script), "at-once = 1\n");
-    set_level(level_of(FEATURE_OFFERS));
     (void)answer_of(ask("outside.v1.Shelf", 0));
     uint32_t first = deliver(lease(), 0);
     assert_int_equal(answer_of(first)->outcome, MAROON__V1__OUTCOME__OUTCOME_ANSWERED);
@@ -695,7 +711,6 @@ static void test_a_lease_newer_than_the_loops_clock_is_valid(void **state) {
     static const char *const script[] = {OK "{}", OK "{}", NULL};
     struct shelf shelf;
     start(shelf_open(&shelf, script), "");
-    set_level(level_of(FEATURE_OFFERS));
     (void)answer_of(ask("outside.v1.Shelf", 0));
     assert_int_equal(answer_of(deliver(lease(), -60000000))->outcome,
                      MAROON__V1__OUTCOME__OUTCOME_ANSWERED);
@@ -703,22 +718,39 @@ static void test_a_lease_newer_than_the_loops_clock_is_valid(void **state) {
     stop();
 }
 
-static void test_no_offer_without_keys_or_below_level_9(void **state) {
+static void test_no_offer_without_keys(void **state) {
     (void)state;
     static const char *const script[] = {OK "{}", NULL};
     struct shelf shelf;
-    start(shelf_open(&shelf, script), "");
-    set_level(level_of(FEATURE_OFFERS) - 1);
-    (void)answer_of(ask("outside.v1.Shelf", 0));
+    start(shelf_open(&shelf, script), "idempotency-header = none\n");
+    assert_int_equal(answer_of(ask("outside.v1.Shelf", 0))->code, MRN_CODE_OK);
     shelf_close(&shelf);
     stop();
     assert_int_equal(nodes.offers, 0);
+}
 
-    start(9, "idempotency-header = none\n");
-    set_level(level_of(FEATURE_OFFERS));
-    (void)answer_of(ask("outside.v1.Shelf", 0));
+static void test_calls_wait_for_the_current_system_tables(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", NULL};
+    struct shelf shelf;
+    start(shelf_open(&shelf, script), IDLE);
+    set_flag(&nodes.outdated, true);
+    uint32_t place = ask("outside.v1.Shelf", 0);
+    look(20);
+    pthread_mutex_lock(&nodes.mutex);
+    assert_int_equal(nodes.claims, 0);
+    nodes.outdated = false;
+    pthread_mutex_unlock(&nodes.mutex);
+    assert_int_equal(answer_of(place)->code, MRN_CODE_OK);
+    shelf_close(&shelf);
     stop();
-    assert_int_equal(nodes.offers, 0);
+
+    start(9, "");
+    place = ask_withheld();
+    set_flag(&nodes.outdated, true);
+    set_flag(&nodes.withholds, false);
+    assert_returned_unsent(place);
+    stop();
 }
 
 static int make(void **state) {
@@ -763,7 +795,8 @@ int main(void) {
         cmocka_unit_test(test_late_answers_are_counted),
         cmocka_unit_test(test_leases_count_once_in_order_and_within_the_limit),
         cmocka_unit_test(test_a_lease_newer_than_the_loops_clock_is_valid),
-        cmocka_unit_test(test_no_offer_without_keys_or_below_level_9),
+        cmocka_unit_test(test_no_offer_without_keys),
+        cmocka_unit_test(test_calls_wait_for_the_current_system_tables),
     };
     return cmocka_run_group_tests(tests, make, end);
 }

@@ -297,35 +297,30 @@ static void test_unrepeatable_requests_share_a_ceiling(void **state) {
     assert_true(pace_is_at_ceiling(&pace, PACE_LEAST));
 }
 
-static void test_outcomes_by_level(void **state) {
+static void test_reported_outcomes(void **state) {
     (void)state;
-#define OUTCOMES(old, new)                     \
-    {                                          \
-        OUTCOME_WIRE_##old, OUTCOME_WIRE_##new \
-    }
     static const struct {
         struct outcome_call call;
         struct outcome_reply reply;
-        enum outcome_wire outcomes[2]; /* at levels 9 and 10 */
+        enum outcome_wire outcome;
     } rows[] = {
-        {{.reads = true}, {.status = 500}, OUTCOMES(ANSWERED, FAULT)},
-        {{.reads = true}, {.status = 404}, OUTCOMES(ANSWERED, ANSWERED)},
-        {{.reads = true}, {.status = 429}, OUTCOMES(LEFT, LEFT)},
-        {{.reads = true, .waited_s = 100}, {.status = 429}, OUTCOMES(ANSWERED, ANSWERED)},
-        {{.waited_s = 100}, {.status = 429}, OUTCOMES(NOT_DONE, NOT_DONE)},
-        {{0}, {.error = MRN_ERR_UNKNOWN_OUTCOME}, OUTCOMES(UNKNOWN, UNKNOWN)},
-        {{0}, {.action = true, .error = MRN_ERR_UNKNOWN_OUTCOME}, OUTCOMES(UNKNOWN, CRASHED)},
-        {{0}, {.action = true, .status = 502}, OUTCOMES(UNKNOWN, CRASHED)},
-        {{0}, {.action = true, .error = MRN_ERR_TIMEOUT}, OUTCOMES(UNKNOWN, UNKNOWN)},
-        {{0}, {.action = true, .status = 500, .outcome = "unknown"}, OUTCOMES(UNKNOWN, UNKNOWN)},
+        {{.reads = true}, {.status = 500}, OUTCOME_WIRE_FAULT},
+        {{.reads = true}, {.status = 404}, OUTCOME_WIRE_ANSWERED},
+        {{.reads = true}, {.status = 429}, OUTCOME_WIRE_LEFT},
+        {{.reads = true, .waited_s = 100}, {.status = 429}, OUTCOME_WIRE_ANSWERED},
+        {{.waited_s = 100}, {.status = 429}, OUTCOME_WIRE_NOT_DONE},
+        {{0}, {.error = MRN_ERR_UNKNOWN_OUTCOME}, OUTCOME_WIRE_UNKNOWN},
+        {{0}, {.action = true, .error = MRN_ERR_UNKNOWN_OUTCOME}, OUTCOME_WIRE_CRASHED},
+        {{0}, {.action = true, .status = 502}, OUTCOME_WIRE_CRASHED},
+        {{0}, {.action = true, .error = MRN_ERR_TIMEOUT}, OUTCOME_WIRE_UNKNOWN},
+        {{0}, {.action = true, .status = 500, .outcome = "unknown"}, OUTCOME_WIRE_UNKNOWN},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct outcome_call call = rows[i].call;
         const struct outcome_verdict v = verdict_of(rows[i].reply);
         call.attempts++;
         const enum outcome_action action = outcome_conclude(&call, &policy, &v).action;
-        for (uint32_t k = 0; k < 2; k++)
-            assert_int_equal(outcome_to_wire(&call, action, &v, 9 + k), rows[i].outcomes[k]);
+        assert_int_equal(outcome_to_wire(&call, action, &v), rows[i].outcome);
     }
 }
 
@@ -359,7 +354,7 @@ int main(void) {
         cmocka_unit_test_setup(test_a_throttled_key_is_no_outage, reset),
         cmocka_unit_test(test_probes_wait_for_retry_after),
         cmocka_unit_test(test_retries_spread_out),
-        cmocka_unit_test(test_outcomes_by_level),
+        cmocka_unit_test(test_reported_outcomes),
         cmocka_unit_test(test_only_a_ready_worker_passes_the_probe),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

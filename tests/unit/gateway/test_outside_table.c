@@ -147,7 +147,6 @@ static void test_a_partition_that_is_busy_leaves_the_call_in_doubt(void **state)
     assert_false(verdict_of(unreachable).may_be_resent);
 }
 
-/* Older gateways report a reused key as `refused`. */
 static void test_unknowable_outcomes_are_held(void **state) {
     (void)state;
     static const char *const bodies[] = {

@@ -209,12 +209,12 @@ static void test_refusals(void **state) {
     say(w, w->sent[1].node, w->sent[1].nonce, 10, WIRE_READ_BEHIND, 0, 0, 0);
     assert_int_equal(w->sent_count, 3);
     say(w, w->sent[2].node, w->sent[2].nonce, 10, WIRE_READ_BEHIND, 0, 0, 0);
-    assert_true(w->done_count == 1 && w->done.ordered && w->done.silent);
+    assert_true(w->done_count == 1 && w->done.ordered && !w->done.refused);
     pass_time(w, 200000);
     begin(w, &read, 0);
     say(w, w->sent[3].node, w->sent[3].nonce, 10, WIRE_READ_ORDERED, 0, 0, 0);
     assert_true(w->done_count == 2 && w->done.ordered && w->sent_count == 4);
-    assert_false(w->done.silent); /* it would be told the same again */
+    assert_true(w->done.refused); /* it would be told the same again */
     free(w);
 }
 
@@ -226,7 +226,7 @@ static void test_silence(void **state) {
     pass_time(w, 25000);
     assert_true(w->sent_count == 2 && w->sent[1].node != w->sent[0].node);
     pass_time(w, 100000);
-    assert_true(w->done_count == 1 && w->done.ordered && w->done.silent);
+    assert_true(w->done_count == 1 && w->done.ordered && !w->done.refused);
     for (int i = 0; i < 12; i++) { /* all of them have become nodes that know no reads */
         begin(w, &read, 0);
         pass_time(w, 100000);
