@@ -256,7 +256,6 @@ static void publish(struct mrn_gateway *g) {
     g->members_told = members;
     g->undelivered = (struct mrn_gateway_undelivered){c.undelivered, c.undelivered_bytes};
     g->waiting_count = g->waiting.count;
-    g->reads_told = g->reads_count;
     g->watch_stats = gateway_calls_watch_stats(g);
     gateway_unlock(g);
 }
@@ -513,7 +512,7 @@ static int open_port(struct mrn_gateway *g) {
 
 static void free_all(struct mrn_gateway *g) {
     port_close(&g->port);
-    gateway_calls_close(g);
+    pthread_mutex_destroy(&g->mutex);
     free(g->core_memory);
     sleeper_close(&g->sleeper);
     free(g);
@@ -533,7 +532,8 @@ int gateway_open_polled(const struct mrn_gateway_config *config, struct net *net
     g->expires_us = UINT64_MAX;
     randombytes_buf(&g->owner, sizeof g->owner);
     g->owner |= 1;
-    gateway_calls_open(g);
+    pthread_mutex_init(&g->mutex, NULL);
+    gateway_schedule_open(g);
     gateway_calls_reads_open(g);
     gateway_calls_tasks_open(g);
     struct gateway_core_config c = {.owner = g->owner,
@@ -588,7 +588,6 @@ void mrn_gateway_stop(struct mrn_gateway *g) {
     pthread_mutex_lock(&g->mutex);
     bool stopped = g->closing;
     g->closing = true;
-    pthread_cond_broadcast(&g->ready_cond);
     pthread_mutex_unlock(&g->mutex);
     if (stopped)
         return;

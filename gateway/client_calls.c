@@ -1,14 +1,9 @@
 /* What programs asked the library for, from submission to answer. */
 #include "common/cache.h"
-#include "common/clock.h"
 #include "gateway/client_internal.h"
 
-#include <assert.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "gateway/client_system.h"
 #include "proto/reasons.h"
@@ -81,25 +76,6 @@ bool gateway_call_is_overdue(struct mrn_gateway *g, const struct call *call) {
 
 /* ---- answers ---- */
 
-static void put_ready(struct mrn_gateway *g, const struct mrn_gateway_answer *answer) {
-    struct ready *ready = malloc(sizeof *ready + answer->length_bytes);
-    if (!ready)
-        abort(); /* an answer may not be lost, and there is no memory to say so */
-    ready->next = NULL;
-    ready->answer = *answer;
-    ready->answer.bytes = ready->bytes;
-    if (answer->length_bytes)
-        memcpy(ready->bytes, answer->bytes, answer->length_bytes);
-    pthread_mutex_lock(&g->mutex);
-    *g->ready_last = ready;
-    g->ready_last = &ready->next;
-    pthread_cond_signal(&g->ready_cond);
-    pthread_mutex_unlock(&g->mutex);
-}
-
-/* The four flags took the place of padding, so programs built before it keep working. */
-static_assert(offsetof(struct mrn_gateway_answer, epoch_seq) == 24, "the layout is public");
-
 void gateway_keep_marks(struct mrn_gateway *g) {
     g->keeps_marks = true;
 }
@@ -150,20 +126,12 @@ void gateway_call_answer(struct mrn_gateway *g, struct call *call,
     void *marked = gateway_format_message(g, &told, &message);
     told.user = call->user;
     told.owner_mark = call->query || call->task ? call->owner_mark : retired_mark(g->owner);
-    if (call->callback)
-        call->callback(call->user, &told);
-    else
-        put_ready(g, &told);
+    call->callback(call->user, &told);
     free(marked);
 }
 
-void mrn_gateway_on_late(struct mrn_gateway *g, mrn_gateway_callback callback, void *user) {
-    g->late = callback;
-    g->late_user = user;
-}
-
 void mrn_gateway_on_late_as(struct mrn_gateway *g, mrn_gateway_late_callback callback, void *user) {
-    g->late_as = callback;
+    g->late = callback;
     g->late_user = user;
 }
 
@@ -176,44 +144,13 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
     told.owner_mark = retired_mark(g->owner);
     told.method_key = wire_method_key(call->service, call->method);
     told.has_caller = call->caller != NULL;
-    if (g->late_as)
-        g->late_as(g->late_user, &told, call->caller ? call->caller->bytes : "");
-    else
-        g->late(g->late_user, &told);
+    g->late(g->late_user, &told, call->caller ? call->caller->bytes : "");
     free(marked);
 }
 
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error) {
     struct mrn_gateway_answer answer = {.id = call->id, .error = error};
     gateway_call_answer(g, call, &answer);
-}
-
-uint32_t mrn_gateway_poll(struct mrn_gateway *g, struct mrn_gateway_answer *ret_answers,
-                          uint32_t max, uint64_t timeout_us) {
-    struct timespec until = clock_deadline(timeout_us);
-    while (g->given) {
-        struct ready *next = g->given->next;
-        free(g->given);
-        g->given = next;
-    }
-    uint32_t count = 0;
-    struct ready **last = &g->given;
-    pthread_mutex_lock(&g->mutex);
-    while (!g->ready_first && timeout_us && !g->closing)
-        if (pthread_cond_timedwait(&g->ready_cond, &g->mutex, &until) == ETIMEDOUT)
-            break;
-    while (count < max && g->ready_first) {
-        struct ready *ready = g->ready_first;
-        g->ready_first = ready->next;
-        if (!g->ready_first)
-            g->ready_last = &g->ready_first;
-        ret_answers[count++] = ready->answer;
-        ready->next = NULL;
-        *last = ready;
-        last = &ready->next;
-    }
-    pthread_mutex_unlock(&g->mutex);
-    return count;
 }
 
 /* ---- from programs ---- */
@@ -280,16 +217,12 @@ void gateway_call_set_key(struct call *call, const struct mrn_gateway_request *r
         hash_request(call, options->fingerprint, options->fingerprint_bytes, call->hash);
 }
 
-static const struct gateway_submit_options NO_OPTIONS;
-
 static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                   const struct mrn_gateway_request *request,
                   const struct gateway_submit_options *options, bool system,
                   mrn_gateway_callback callback, void *user) {
     const struct wire_trace_context *trace = options->trace;
-    /* A longer key may be a caller's (proto/caller_key.h), so the public functions refuse it. */
-    if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
-        (request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES && options == &NO_OPTIONS))
+    if (request->length_bytes > atomic_load(&g->transaction_bytes))
         return MRN_ERR_TOO_LARGE;
     struct call *call =
         calloc(1, sizeof *call + request->length_bytes + (trace ? sizeof *trace : 0));
@@ -318,17 +251,6 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller
     return gateway_call_enqueue_as(g, caller, call);
 }
 
-int mrn_gateway_submit(struct mrn_gateway *g, const struct mrn_gateway_request *request,
-                       mrn_gateway_callback callback, void *user) {
-    return submit(g, NULL, request, &NO_OPTIONS, false, callback, user);
-}
-
-int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
-                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
-                          void *user) {
-    return submit(g, caller, request, &NO_OPTIONS, false, callback, user);
-}
-
 int gateway_submit_with(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                         const struct mrn_gateway_request *request,
                         const struct gateway_submit_options *options, mrn_gateway_callback callback,
@@ -341,16 +263,6 @@ int gateway_submit_system(struct mrn_gateway *g, uint64_t cluster,
                           void *user) {
     const struct gateway_submit_options options = {.cluster = cluster};
     return submit(g, NULL, request, &options, true, callback, user);
-}
-
-uint32_t mrn_gateway_method_key(const char *service, const char *method) {
-    return wire_method_key(wire_name_id(service, strlen(service)),
-                           wire_name_id(method, strlen(method)));
-}
-
-int mrn_gateway_query(struct mrn_gateway *g, uint64_t id, uint32_t owner_mark,
-                      mrn_gateway_callback callback, void *user) {
-    return mrn_gateway_query_as(g, NULL, id, owner_mark, callback, user);
 }
 
 int mrn_gateway_query_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
@@ -538,7 +450,7 @@ void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *d
     gateway_schedule_done(g, call, done);
     if (tries_other_hash(g, call, done))
         return;
-    if (call->answered && (g->late || g->late_as) && !call->system)
+    if (call->answered && g->late && !call->system)
         tell_late(g, call, &answer);
     if (done->code == WIRE_CODE_BEGUN) {
         gateway_calls_begun(g, call, done);
@@ -603,31 +515,13 @@ void gateway_calls_event(struct mrn_gateway *g, const struct gateway_core_event 
     }
 }
 
-/* ---- open and close ---- */
-
-void gateway_calls_open(struct mrn_gateway *g) {
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_mutex_init(&g->mutex, NULL);
-    pthread_cond_init(&g->ready_cond, &attributes);
-    pthread_condattr_destroy(&attributes);
-    g->ready_last = &g->ready_first;
-    gateway_schedule_open(g);
-}
+/* ---- stopping ---- */
 
 static void end_all(struct mrn_gateway *g, struct calls *calls) {
     while (calls->first) {
         struct call *call = gateway_list_remove(calls, calls->first);
         gateway_call_fail(g, call, MRN_ERR_CLOSED);
         gateway_call_free(call);
-    }
-}
-
-static void free_ready(struct ready *ready) {
-    for (struct ready *next; ready; ready = next) {
-        next = ready->next;
-        free(ready);
     }
 }
 
@@ -644,11 +538,4 @@ void gateway_calls_end(struct mrn_gateway *g) {
     end_all(g, &g->queries);
     end_all(g, &g->reading);
     end_all(g, &g->lasting);
-}
-
-void gateway_calls_close(struct mrn_gateway *g) {
-    free_ready(g->given);
-    free_ready(g->ready_first);
-    pthread_cond_destroy(&g->ready_cond);
-    pthread_mutex_destroy(&g->mutex);
 }

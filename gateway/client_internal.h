@@ -8,7 +8,7 @@
  *                 outstanding --"begun"--> lasting --its end--> freed
  * It may be answered before (at its deadline, or when it is sent) and stays until its result; a durable
  * call that goes on does not.
- * Threads: incoming, facts, closing and the answers to poll are guarded by mutex; the rest is the
+ * Threads: incoming, facts and closing are guarded by mutex; the rest is the
  * library's thread's. A polled gateway has no thread: one caller at a time runs its passes, without locks.
  * Ownership: a call belongs to the list it is in. */
 #ifndef MAROON_GATEWAY_CLIENT_INTERNAL_H
@@ -30,10 +30,10 @@
 #include "gateway/core/gateway_shed.h"
 #include "gateway/core/gateway_tasks.h"
 #include "gateway/core/gateway_watches.h"
+#include "gateway/gateway.h"
 #include "gateway/schedule/fair_queue.h"
 #include "gateway/schedule/pacer.h"
 #include "proto/reasons.h"
-#include <maroon/gateway.h>
 
 struct call {
     struct call *next, *previous;
@@ -80,12 +80,6 @@ struct calls {
     uint32_t count;
 };
 
-struct ready { /* an answer for mrn_gateway_poll */
-    struct ready *next;
-    struct mrn_gateway_answer answer;
-    uint8_t bytes[];
-};
-
 struct members { /* client_members.c */
     struct gateway_directory directory;
     bool follows; /* the session table has the directory's view */
@@ -109,8 +103,7 @@ struct cluster_search { /* client_cluster.c */
 
 struct mrn_gateway {
     struct mrn_gateway_config config;
-    mrn_gateway_callback late;         /* mrn_gateway_on_late */
-    mrn_gateway_late_callback late_as; /* mrn_gateway_on_late_as */
+    mrn_gateway_late_callback late; /* mrn_gateway_on_late_as */
     void *late_user;
     bool keeps_marks; /* gateway_keep_marks */
     struct net *net;
@@ -147,10 +140,7 @@ struct mrn_gateway {
     struct mrn_gateway_undelivered undelivered;
     struct mrn_gateway_members members_told;
     bool closing;
-    pthread_cond_t ready_cond;
-    struct ready *ready_first, **ready_last;
 
-    struct ready *given; /* by the last mrn_gateway_poll */
     struct calls waiting, outstanding, queries, reading, lasting;
     struct gateway_shed shed; /* of `waiting` */
     _Atomic uint64_t shed_after_us;
@@ -174,8 +164,6 @@ struct mrn_gateway {
     bool has_backlog;                            /* the last pass may have left packets unread */
     bool expects;                                /* something is to come from the nodes */
     uint64_t active_us; /* when something last came or went, or nothing was expected */
-    struct mrn_gateway_reads reads_told; /* by mutex, as facts */
-    struct mrn_gateway_reads reads_count;
     _Atomic uint64_t configuration_id; /* of the cluster that it follows */
     int waiting_error;                 /* why the first one waits */
     struct contention contention;
@@ -290,8 +278,6 @@ void gateway_calls_looked(struct mrn_gateway *g, struct call *call,
 void gateway_calls_tell_state(struct mrn_gateway *g, struct call *call,
                               const struct gateway_core_state *state);
 
-void gateway_calls_open(struct mrn_gateway *g);
-
 /* Calls of programs into the thread's lists. */
 void gateway_calls_take(struct mrn_gateway *g);
 /* Gives the core what it takes, asks for what is queried. */
@@ -305,8 +291,6 @@ void gateway_calls_state(struct mrn_gateway *g, const struct gateway_core_state 
 void gateway_calls_event(struct mrn_gateway *g, const struct gateway_core_event *event);
 /* Answers all that are left: the thread has ended, and `closing` is set. */
 void gateway_calls_end(struct mrn_gateway *g);
-/* Frees what no poll took. */
-void gateway_calls_close(struct mrn_gateway *g);
 
 /* ---- client_limits.c ---- */
 

@@ -154,10 +154,3 @@ void mrn_gateway_members(struct mrn_gateway *g, struct mrn_gateway_members *ret_
     *ret_members = g->members_told;
     pthread_mutex_unlock(&g->mutex);
 }
-
-uint32_t mrn_gateway_path_bytes(struct mrn_gateway *g, uint32_t node) {
-    pthread_mutex_lock(&g->mutex);
-    uint32_t bytes = node < g->members_told.count ? g->members_told.members[node].path_bytes : 0;
-    pthread_mutex_unlock(&g->mutex);
-    return bytes;
-}

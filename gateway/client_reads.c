@@ -61,7 +61,6 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
     gateway_list_remove(&g->reading, call);
     if (d->ordered && !call->never_ordered) {
         call->reads = false;
-        g->reads_count.ordered++;
         call->queued_us = g->now_us;
         gateway_list_push(&g->waiting, call);
         return;
@@ -77,10 +76,6 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
     if (d->ordered)
         answer =
             (struct mrn_gateway_answer){.id = MRN_GATEWAY_ID_NONE, .error = MRN_ERR_UNAVAILABLE};
-    else {
-        g->reads_count.answered++;
-        g->reads_count.latency_sum_us += d->latency_us;
-    }
     gateway_call_answer(g, call, &answer);
     gateway_call_free(call);
 }
@@ -190,10 +185,4 @@ int mrn_gateway_read_as(struct mrn_gateway *g, const struct mrn_gateway_caller *
 
 uint64_t mrn_gateway_cluster(struct mrn_gateway *g) {
     return atomic_load(&g->configuration_id);
-}
-
-void mrn_gateway_reads(struct mrn_gateway *g, struct mrn_gateway_reads *ret_reads) {
-    pthread_mutex_lock(&g->mutex);
-    *ret_reads = g->reads_told;
-    pthread_mutex_unlock(&g->mutex);
 }

@@ -96,7 +96,7 @@ static struct call *next_call(struct mrn_gateway *g) {
 
 /* ---- flow control for responses ---- */
 
-/* Only connections use it. Programs of maroon/gateway.h are promised their whole window. */
+/* Only connections use it. maroon-gateway may fill its whole window. */
 static uint32_t expected_response_bytes(struct mrn_gateway *g, const struct call *call) {
     if (!g->is_connection)
         return 0;

@@ -1,11 +1,10 @@
-/* Library functions for maroon's own gateway, in addition to include/maroon/gateway.h. libmaroon
- * does not export them.
+/* Library functions for maroon-gateway, in addition to gateway.h.
  *
  * Threads, ownership, errors: as gateway.h. */
 #ifndef MAROON_GATEWAY_CLIENT_SYSTEM_H
 #define MAROON_GATEWAY_CLIENT_SYSTEM_H
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 /* Submits a system transaction (WIRE_BODY_SYSTEM) of maroon.v1.Tasks. Its key is ignored. If `cluster` is not 0,
  * it fails with UNAVAILABLE rather than go to any other than that mrn_gateway_cluster. */
@@ -30,12 +29,6 @@ struct gateway_submit_options {
     const char *guest_key;     /* the client's key, if a cookie selects its owner; otherwise NULL */
     uint64_t cluster;          /* see gateway_submit_system */
 };
-
-/* As mrn_gateway_submit_as. */
-int gateway_submit_with(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
-                        const struct mrn_gateway_request *request,
-                        const struct gateway_submit_options *options, mrn_gateway_callback callback,
-                        void *user);
 
 /* Before the first call: a formatted error message is followed by a zero and its mark (proto/reasons.h), if it has one. */
 void gateway_keep_marks(struct mrn_gateway *gateway);

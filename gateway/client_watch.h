@@ -22,7 +22,7 @@
 #ifndef MAROON_GATEWAY_CLIENT_WATCH_H
 #define MAROON_GATEWAY_CLIENT_WATCH_H
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 struct gateway_watch;
 

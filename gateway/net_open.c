@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "common/log.h"
 #include "config/config.h"
@@ -11,11 +10,10 @@
 #include <maroon/error.h>
 
 #define OUTSTANDING_MAX 4096
-#define NAMES_PATIENCE_MS 30000 /* until DNS knows one node */
 
-_Static_assert(MRN_NET_TEXT_BYTES >= CONFIG_ERROR_BYTES, "a config's sentence fits");
-_Static_assert(MRN_NET_TEXT_BYTES >= NET_TEXT_BYTES, "a net's sentence fits");
-_Static_assert(MRN_NET_TEXT_BYTES >= IDENTITY_ERROR_BYTES, "an identity's error fits");
+_Static_assert(MRN_CLIENT_ERROR_BYTES >= CONFIG_ERROR_BYTES, "a config's sentence fits");
+_Static_assert(MRN_CLIENT_ERROR_BYTES >= NET_TEXT_BYTES, "a net's sentence fits");
+_Static_assert(MRN_CLIENT_ERROR_BYTES >= IDENTITY_ERROR_BYTES, "an identity's error fits");
 _Static_assert(MRN_GATEWAY_NODES_MAX == CONFIG_NODES_MAX, "one limit of nodes");
 
 #define SAME_VALUE(public, wire) _Static_assert((int)(public) == (int)(wire), #public)
@@ -37,7 +35,7 @@ static int check_cpus(const struct config *g, char *ret_error) {
         const int error = net_thread_try_cpu(g->cpu[i]);
         if (!error)
             continue;
-        snprintf(ret_error, MRN_NET_TEXT_BYTES,
+        snprintf(ret_error, MRN_CLIENT_ERROR_BYTES,
                  "cpus: cannot start a thread on CPU %" PRIu32 ": %s", g->cpu[i],
                  error == MRN_ERR_INVALID
                      ? "this machine, or the container's cpuset, has no such CPU"
@@ -72,17 +70,7 @@ static int start_net(const struct config *g, struct net **ret_net, char *ret_err
     return net_start(&n, ret_net, ret_error);
 }
 
-static int wait_for_a_node(const struct config *g, struct net_names *names, char *ret_error) {
-    for (uint32_t i = 0; i < g->node_count; i++)
-        if (net_names_number(g->node[i].ipv4) == WIRE_NODES_MAX) /* given by its address */
-            return 0;
-    if (net_names_wait(names, NAMES_PATIENCE_MS))
-        return 0;
-    snprintf(ret_error, MRN_NET_TEXT_BYTES, "the name of no node is known: %.80s", g->node[0].host);
-    return MRN_ERR_UNAVAILABLE;
-}
-
-static int open_net(struct config *g, bool waits_for_dns, struct net **ret_net, char *ret_error) {
+static int open_net(struct config *g, struct net **ret_net, char *ret_error) {
     struct security *security;
     struct net_names *names;
     int error = security_open_from_config(g, IDENTITY_ROLE_GATEWAY, &security, ret_error);
@@ -90,9 +78,7 @@ static int open_net(struct config *g, bool waits_for_dns, struct net **ret_net, 
         return error;
     error = net_names_from_config(g, NULL, &names);
     if (error)
-        snprintf(ret_error, MRN_NET_TEXT_BYTES, "cannot start a thread to look up node-urls");
-    if (!error && waits_for_dns)
-        error = wait_for_a_node(g, names, ret_error);
+        snprintf(ret_error, MRN_CLIENT_ERROR_BYTES, "cannot start a thread to look up node-urls");
     if (!error)
         error = start_net(g, ret_net, ret_error);
     if (error) {
@@ -105,40 +91,23 @@ static int open_net(struct config *g, bool waits_for_dns, struct net **ret_net, 
     return 0;
 }
 
-static int open_from_settings(const char *const settings[], bool waits_for_dns,
-                              struct config *ret_settings, struct mrn_gateway_config *ret_config,
-                              struct net **ret_net, char *ret_error) {
-    struct config *g = malloc(sizeof *g); /* the caller's stack may be small */
-    if (!g) {
-        snprintf(ret_error, MRN_NET_TEXT_BYTES, "no memory for the settings");
-        return MRN_ERR_NO_MEMORY;
-    }
+int gateway_net_open(const char *const settings[], struct config *ret_settings,
+                     struct mrn_gateway_config *ret_config, struct net **ret_net,
+                     char ret_error[MRN_CLIENT_ERROR_BYTES]) {
+    struct config *g = ret_settings;
     int error = config_load_settings(g, settings, ret_error);
     if (!error)
         error = check_cpus(g, ret_error);
     if (!error && config_source_of(g, "log-level") != CONFIG_SOURCE_DEFAULT)
         mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)g->log_level));
     if (!error)
-        error = open_net(g, waits_for_dns, ret_net, ret_error);
+        error = open_net(g, ret_net, ret_error);
     if (!error)
         *ret_config = gateway_config_of(g);
-    if (!error && ret_settings)
-        *ret_settings = *g;
-    free(g);
     return error;
 }
 
-int gateway_net_open(const char *const settings[], struct config *ret_settings,
-                     struct mrn_gateway_config *ret_config, struct net **ret_net, char *ret_error) {
-    return open_from_settings(settings, false, ret_settings, ret_config, ret_net, ret_error);
-}
-
-int mrn_net_open(const char *const settings[], struct mrn_gateway_config *ret_config,
-                 struct net **ret_net, char *ret_error) {
-    return open_from_settings(settings, true, NULL, ret_config, ret_net, ret_error);
-}
-
-void mrn_net_close(struct net *net) {
+void gateway_net_close(struct net *net) {
     struct net_names *names = net ? net_names(net) : NULL;
     struct security *security = net ? net_security(net) : NULL;
     net_stop(net);

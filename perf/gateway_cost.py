@@ -1,4 +1,4 @@
-"""Profile `gateway`: the CPU time that a gateway process spends on one bank transfer, for each protocol, compared with a release.
+"""Profile `gateway`: the CPU time that a gateway process spends on one bank transfer, for each protocol, compared with the previous release.
 
 h2load calls one node through one gateway on the loopback. Each measurement starts a new gateway, and subtracts the cost of a short run
 from that of a long one, which removes the handshakes. A call that moves no money fails the profile.
@@ -21,9 +21,9 @@ from typing import Any
 import bench
 from lib import http, local, released
 from lib.process import Process, wait_until
+from lib.released import RELEASE
 from site_setup import Failed, Site, cpu_ns
 
-RELEASE = "6cfbd354"
 COPIED_OPTIONS = ("optimization", "debug", "b_ndebug", "b_lto")  # the release is built with this build's values
 REQUIRED_OPTIONS: dict[str, object] = {"b_pgo": "off", "b_sanitize": "none", "perf_marks": False}  # it cannot be built with others
 IN_FLIGHT, STREAMS = 256, 64
@@ -60,7 +60,7 @@ def released_gateway() -> pathlib.Path:
         if options[name] not in (value, []):
             raise Failed(f"{bench.BUILD} has {name}={options[name]}, so it cannot be compared with {RELEASE}; use a default build")
     settings = [f"{name}={str(options[name]).lower()}" for name in COPIED_OPTIONS]
-    directory: pathlib.Path = released.built(RELEASE, "-".join([RELEASE, "gateway", *settings]),
+    directory: pathlib.Path = released.built("-".join([RELEASE, "gateway", *settings]),
                                              ["-Dtests=false", *(f"-D{setting}" for setting in settings)], ["maroon-gateway"])
     return directory / "maroon-gateway"
 

@@ -14,8 +14,6 @@ perf_cluster_objects = maroon_perf_probe.extract_objects('cluster.c', 'client.c'
 maroon_perf_net = executable('maroon-perf-net', 'probe.c', 'fabric_ring.c', 'probe_net.c', 'probe_client.c', 'probe_echo.c',
   objects: maroon_perf_probe.extract_objects(perf_sources),
   c_args: '-DPERF_NET', include_directories: root_inc, dependencies: perf_deps + [net_dep, net_config_dep, transcode_dep], link_args: perf_link_args)
-perf_client_cost = executable('perf-client-cost', 'client_cost.c', include_directories: root_inc, link_with: maroon_lib,
-  dependencies: dependency('threads'))
 perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', tpcc_sources, 'tpcc/transport_client.c', 'tpcc/transport_http.c',
   libpq_dep.found() ? 'tpcc/transport_postgres.c' : [], 'stream.c', c_args: libpq_dep.found() ? '-DPERF_LIBPQ' : [],
   include_directories: root_inc, link_with: maroon_lib, dependencies: [common_dep, gnutls_dep, libpq_dep])
@@ -23,7 +21,7 @@ perf_ledger = executable('perf-ledger', 'ledger/driver.c', 'ledger/transport_cli
   include_directories: root_inc, link_with: maroon_lib, dependencies: common_dep)
 executable('bench-journal', 'bench_journal.c', include_directories: root_inc, dependencies: journal_dep)
 alias_target('bench-programs', maroon_node, maroon_gateway, maroonctl_exe, maroon_bench, protoc_gen_maroon, maroon_perf_probe, maroon_perf_net, perf_tpcc,
-  perf_client_cost, perf_ledger)
+  perf_ledger)
 
 if not build_tests
   subdir_done()

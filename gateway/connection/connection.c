@@ -14,7 +14,6 @@
 #include "config/config.h"
 #include "gateway/net_open.h"
 #include "proto/minmax.h"
-#include <maroon/net.h>
 
 #define TICK_BUSY_US 1000 /* while calls wait for their turn */
 #define TICK_CONNECTING_US NET_HELLO_MIN_US
@@ -24,8 +23,6 @@
 #define SPIN_CALLS_MAX 16 /* with more in flight, the nodes have work while this thread wakes up */
 #define SIGNALS_US 1000   /* how long a signal may wait for a thread that does not sleep */
 #define CLOSE_CONNECT_US 1000000
-
-static_assert(MRN_CLIENT_ERROR_BYTES >= MRN_NET_TEXT_BYTES, "an error of the net fits");
 
 /* ---- child processes ---- */
 
@@ -57,7 +54,7 @@ static int open_gateway(struct mrn_client *client, const char *const settings[],
     if (error) {
         snprintf(ret_error, MRN_CLIENT_ERROR_BYTES, "cannot open the connection: %s",
                  mrn_error_text(error));
-        mrn_net_close(client->net);
+        gateway_net_close(client->net);
         return error;
     }
 
@@ -351,7 +348,7 @@ void connection_leave(struct mrn_client *client) {
         return;
     connection_watches_free(client);
     mrn_gateway_close(client->gateway);
-    mrn_net_close(client->net);
+    gateway_net_close(client->net);
     call_pool_close(&client->pool);
     pthread_cond_destroy(&client->watch_returned);
     free(client->waiter.buffer);

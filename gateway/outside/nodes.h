@@ -10,8 +10,8 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "common/loop.h"
+#include "gateway/gateway.h"
 #include "gateway/outside/messages.h"
-#include <maroon/gateway.h>
 
 struct nodes;
 struct nodes_question;

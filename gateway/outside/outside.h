@@ -16,7 +16,7 @@
 
 #include "common/alarms.h"
 #include "common/metrics.h"
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 #define OUTSIDE_TEXT_BYTES 512
 

@@ -8,8 +8,8 @@
 
 #include <stdbool.h>
 
+#include "gateway/gateway.h"
 #include "gateway/server/catalog.h"
-#include <maroon/gateway.h>
 
 struct request;
 

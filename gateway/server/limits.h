@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "config/config.h"
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 enum limits_kind {
     LIMITS_CONNECTIONS = 0, /* http-connections-max */

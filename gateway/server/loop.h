@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 /* Packets are exchanged after this much input, so that the nodes work while the rest is read.
  * Counting bytes is cheaper than reading a clock. */

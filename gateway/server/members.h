@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 #define MEMBERS_JSON_BYTES 3072
 

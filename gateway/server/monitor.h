@@ -14,7 +14,7 @@
 
 #include <stdint.h>
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 #define MONITOR_WATCHERS_MAX 64
 

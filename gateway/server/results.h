@@ -9,7 +9,7 @@
 #ifndef MAROON_SERVER_RESULTS_H
 #define MAROON_SERVER_RESULTS_H
 
-#include <maroon/gateway.h>
+#include "gateway/gateway.h"
 
 struct results_facts {
     uint64_t count, bytes;

@@ -16,6 +16,7 @@
 
 #include "config/config.h"
 #include "gateway/auth/auth.h"
+#include "gateway/gateway.h"
 #include "gateway/grpc/details.h"
 #include "gateway/server/buffers.h"
 #include "gateway/server/catalog.h"
@@ -28,7 +29,6 @@
 #include <maroon/application.h>
 #include <maroon/caller.h>
 #include <maroon/code.h>
-#include <maroon/gateway.h>
 #include <protobuf-c/protobuf-c.h>
 
 struct server {

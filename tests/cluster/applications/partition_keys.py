@@ -94,10 +94,10 @@ def protocols(solo):
         with sse.Stream(f"http://{address}/{LEDGER}/{method}", foreign) as stream:
             assert (stream.status, stream.headers["maroon-outcome"], stream.error()[1]) == (421, "none", "WRONG_PARTITION")
 
-    for account, result in ("p1.a", "0 12 1"), ("p2.a", "0 0 0"):
+    for account, result in ("p1.a", "12 1"), ("p2.a", "0 0"):
         done = subprocess.run([c.absolute(CLIENT), f"node-urls={solo.connect_flags[1]}", account],
                               capture_output=True, text=True, check=True)
-        assert done.stdout.splitlines() == [result, result, "0 12 0"], done
+        assert done.stdout.splitlines() == [result, result, "12 0"], done
     assert solo.call(LEDGER, "Total", {}).json()["count"] == 6, "only the calls with own keys have had an effect"
 
 

@@ -1,14 +1,14 @@
 /* A program with several connections of libmaroon, for network/connections.py. It reads one command
  * from each line of standard input, and prints one line in response:
  *
- *   open SLOT SETTING...                    with maroon/gateway.h; prints ok, or the error
- *   connect SLOT SETTING...                 the same with maroon/client.h
- *   connect-in-child SLOT SETTING...        the same in a child of fork, which then exits
+ *   connect SLOT SETTING...                 prints ok, or the error
+ *   open SLOT SETTING...                    the same, and starts the library's thread
+ *   connect-in-child SLOT SETTING...        connects in a child of fork, which then exits
  *   start-thread SLOT, descriptor SLOT      after connect
- *   deposit SLOT                            ok if it executed. A new thread polls the connection
+ *   deposit SLOT                            ok if it executed. A new thread polls, unless the library's does
  *   close SLOT
  *   cycle THREADS COUNT CALLS SETTING...    each thread opens, deposits and closes COUNT times,
- *                                           with each header in turn
+ *                                           with and without the library's thread in turn
  *   own-eal                                 starts an EAL of the program's own, or checks it
  *   state                                   what a library must not change, and the bytes in the heap
  */
@@ -27,7 +27,6 @@
 #include <unistd.h>
 
 #include <maroon/client.h>
-#include <maroon/net.h>
 
 #define SLOTS_MAX 64
 #define WORDS_MAX 32
@@ -36,11 +35,10 @@
 #define DEPOSIT "\x08\x01\x10\x01" /* 1 into account 1 */
 
 struct connection {
-    struct mrn_client *client; /* or the next two */
+    struct mrn_client *client;
+    bool has_thread;
     const char *result;
-    struct net *net;
-    struct mrn_gateway *gateway;
-    char error[MRN_NET_TEXT_BYTES];
+    char error[MRN_CLIENT_ERROR_BYTES];
 };
 
 struct cycles {
@@ -50,17 +48,20 @@ struct cycles {
     struct connection connection;
 };
 
-static const char *open_connection(struct connection *connection, const char *const settings[]) {
-    struct mrn_gateway_config config;
-    if (mrn_net_open(settings, &config, &connection->net, connection->error))
-        return connection->error;
-    config.request_timeout_us = TIMEOUT_US;
-    return mrn_gateway_open(&config, connection->net, &connection->gateway) ? "no gateway" : OK;
-}
-
 static const char *connect_client(struct connection *connection, const char *const settings[]) {
+    connection->has_thread = false;
     return mrn_client_open(settings, &connection->client, connection->error) ? connection->error
                                                                              : OK;
+}
+
+static const char *start_thread(struct connection *connection) {
+    connection->has_thread = mrn_client_start_thread(connection->client) == 0;
+    return connection->has_thread ? OK : "no thread";
+}
+
+static const char *open_connection(struct connection *connection, const char *const settings[]) {
+    const char *result = connect_client(connection, settings);
+    return strcmp(result, OK) == 0 ? start_thread(connection) : result;
 }
 
 static const char *connect_in_child(struct connection *connection, const char *const settings[]) {
@@ -79,21 +80,14 @@ static const char *connect_in_child(struct connection *connection, const char *c
 }
 
 static const char *close_connection(struct connection *connection) {
-    if (connection->client) {
-        mrn_client_close(connection->client);
-        connection->client = NULL;
-        return OK;
-    }
-    mrn_gateway_close(connection->gateway);
-    mrn_net_close(connection->net);
+    mrn_client_close(connection->client);
+    connection->client = NULL;
     return OK;
 }
 
-static struct mrn_gateway_answer next_answer(struct mrn_gateway *gateway) {
-    struct mrn_gateway_answer answer;
-    while (!mrn_gateway_poll(gateway, &answer, 1, 1000000)) {
-    }
-    return answer;
+static struct mrn_client_request deposit_request(void) {
+    return (struct mrn_client_request){
+        mrn_client_method_of("bank.v1.Bank", "Deposit"), DEPOSIT, 4, {.timeout_us = TIMEOUT_US}};
 }
 
 static void take_result(void *user, const struct mrn_client_result *result) {
@@ -104,8 +98,7 @@ static void take_result(void *user, const struct mrn_client_result *result) {
 static void *deposit_in_event_loop(void *argument) {
     struct connection *connection = argument;
     struct mrn_client *client = connection->client;
-    const struct mrn_client_request request = {
-        mrn_client_method_of("bank.v1.Bank", "Deposit"), DEPOSIT, 4, {.timeout_us = TIMEOUT_US}};
+    const struct mrn_client_request request = deposit_request();
     connection->result =
         mrn_client_submit(client, &request, take_result, connection) ? "not submitted" : NULL;
     while (!connection->result) {
@@ -118,28 +111,23 @@ static void *deposit_in_event_loop(void *argument) {
 }
 
 static const char *deposit(struct connection *connection) {
-    if (connection->client) {
+    if (!connection->has_thread) {
         pthread_t thread;
         if (pthread_create(&thread, NULL, deposit_in_event_loop, connection))
             abort();
         pthread_join(thread, NULL);
         return connection->result;
     }
-    const struct mrn_gateway_request request = {
-        .service = "bank.v1.Bank", .method = "Deposit", .bytes = DEPOSIT, .length_bytes = 4};
-    if (mrn_gateway_submit(connection->gateway, &request, NULL, NULL))
-        return "not submitted";
-    const struct mrn_gateway_answer answer = next_answer(connection->gateway);
-    if (answer.error || answer.code)
+
+    struct mrn_client_request request = deposit_request();
+    const struct mrn_client_result result = mrn_client_call(connection->client, &request);
+    if (result.effect != MRN_EFFECT_APPLIED)
         return "failed";
-    /* A node sends the result before it records that the epoch has executed. */
-    uint32_t outcome = MRN_GATEWAY_OUTCOME_COMMITTED;
-    while (outcome == MRN_GATEWAY_OUTCOME_COMMITTED) {
-        if (mrn_gateway_query(connection->gateway, answer.id, answer.owner_mark, NULL, NULL))
-            return "not queried";
-        outcome = next_answer(connection->gateway).outcome;
-    }
-    return outcome == MRN_GATEWAY_OUTCOME_EXECUTED ? OK : "not executed";
+    request.options.kind = MRN_CLIENT_AWAIT;
+    request.options.id = result.id;
+    return mrn_client_call(connection->client, &request).effect == MRN_EFFECT_APPLIED
+               ? OK
+               : "not executed";
 }
 
 static void *run_cycles(void *argument) {
@@ -219,7 +207,7 @@ static const char *execute(const char *const words[]) {
     if (strcmp(words[0], "connect-in-child") == 0)
         return connect_in_child(&connections[number], words + 2);
     if (strcmp(words[0], "start-thread") == 0)
-        return mrn_client_start_thread(connections[number].client) ? "no thread" : OK;
+        return start_thread(&connections[number]);
     if (strcmp(words[0], "descriptor") == 0)
         return mrn_client_fd(connections[number].client) >= 0 ? OK : "none";
     if (strcmp(words[0], "deposit") == 0)

@@ -1,82 +1,43 @@
-/* A program outside the tree, built against what was installed: deposits, answered by a callback,
- * then more, answered by polls; prints the balances. */
-#include <maroon/error.h>
-#include <maroon/gateway.h>
-#include <maroon/net.h>
-#include <semaphore.h>
+/* A program outside the tree, built against what was installed. It makes one blocking deposit, and then
+ * three that it polls for, and prints the balances. */
+#include <maroon/client.h>
 #include <stdio.h>
 
-static sem_t answered;
-static int status = 1;
+#define POLLED 3
 
-/* bank.v1.DepositResponse: field 1 is the balance, a varint. */
-static unsigned long balance_of(const struct mrn_gateway_answer *answer) {
+/* Field 1 of bank.v1.DepositResponse is the balance, a varint. */
+static void print_result(void *user, const struct mrn_client_result *result) {
     unsigned long balance = 0;
-    for (size_t i = 1; i < answer->length_bytes; i++)
-        balance |= (unsigned long)(answer->bytes[i] & 127) << 7 * (i - 1);
-    return balance;
-}
-
-static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
-    (void)user;
-    printf("error=%d code=%u balance=%lu\n", answer->error, answer->code, balance_of(answer));
-    status = answer->error || answer->code;
-    sem_post(&answered);
-}
-
-/* Three deposits without a callback: each answered once, two at most by one poll. */
-static int deposit_and_poll(struct mrn_gateway *gateway,
-                            const struct mrn_gateway_request *request) {
-    struct mrn_gateway_answer answers[2];
-    int users[3];
-    unsigned count = 0, seen = 0;
-    if (mrn_gateway_poll(gateway, answers, 2, 0))
-        return 1; /* the callback's answer is not given again */
-    for (unsigned i = 0; i < 3; i++)
-        if (mrn_gateway_submit(gateway, request, NULL, &users[i]))
-            return 1;
-    while (count < 3) {
-        unsigned got = mrn_gateway_poll(gateway, answers, 2, 10 * 1000 * 1000);
-        if (!got || got > 2)
-            return 1;
-        for (unsigned i = 0; i < got; i++, count++) {
-            unsigned user = (unsigned)((int *)answers[i].user - users);
-            if (user > 2 || (seen & 1u << user) || answers[i].error || answers[i].code)
-                return 1;
-            seen |= 1u << user;
-            printf("polled balance=%lu\n", balance_of(&answers[i]));
-        }
-    }
-    return (int)mrn_gateway_poll(gateway, answers, 2, 1000); /* none is left */
+    for (size_t i = 1; i < result->length_bytes; i++)
+        balance |= (unsigned long)(result->bytes[i] & 127) << 7 * (i - 1);
+    printf("%s code=%d balance=%lu\n", (const char *)user, (int)result->code, balance);
 }
 
 int main(int argc, char **argv) {
-    const char *settings[] = {argc > 1 ? argv[1] : "node-urls", NULL};
     static const unsigned char deposit[] = {0x08, 7, 0x10, 100}; /* account 7, amount 100 */
-    const struct mrn_gateway_request request = {.service = "bank.v1.Bank",
-                                                .method = "Deposit",
-                                                .bytes = deposit,
-                                                .length_bytes = sizeof deposit};
-    struct mrn_gateway_config config;
-    struct mrn_gateway *gateway;
-    struct net *net;
-    char error[MRN_NET_TEXT_BYTES];
-    if (mrn_net_open(settings, &config, &net, error)) {
+    static char called[] = "called", polled[] = "polled";
+    const char *settings[] = {argc > 1 ? argv[1] : "node-urls", NULL};
+    const struct mrn_client_request request = {.method =
+                                                   mrn_client_method_of("bank.v1.Bank", "Deposit"),
+                                               .bytes = deposit,
+                                               .length_bytes = sizeof deposit};
+    struct mrn_client *client;
+    char error[MRN_CLIENT_ERROR_BYTES];
+    if (mrn_client_open(settings, &client, error)) {
         printf("%s\n", error);
         return 2;
     }
-    sem_init(&answered, 0, 0);
-    int code = mrn_gateway_open(&config, net, &gateway);
-    if (!code)
-        code = mrn_gateway_submit(gateway, &request, on_answer, NULL);
-    if (code) {
-        printf("%s\n", mrn_error_text(code));
-        return 2;
+
+    const struct mrn_client_result result = mrn_client_call(client, &request);
+    print_result(called, &result);
+    for (int i = 0; i < POLLED; i++)
+        if (mrn_client_submit(client, &request, print_result, polled))
+            return 3;
+    for (int count = 0, got = 0; count < POLLED; count += got) {
+        got = mrn_client_poll(client, 1000000);
+        if (got < 0)
+            return 3;
     }
-    sem_wait(&answered);
-    if (deposit_and_poll(gateway, &request))
-        status = 3;
-    mrn_gateway_close(gateway);
-    mrn_net_close(net);
-    return status;
+    mrn_client_close(client);
+    return 0;
 }

@@ -1,40 +1,34 @@
 /* Uses libmaroon to add to an account of tenants.v1.Ledger and to read it, and then calls a method that
- * does not exist. usage: partition-client NODE_URLS ACCOUNT. Prints one line for each answer. */
+ * does not exist. usage: partition-client NODE_URLS ACCOUNT. Prints each result's code, and whether its
+ * message names another partition. */
 #include <stdio.h>
 #include <string.h>
 
-#include <maroon/gateway.h>
-#include <maroon/net.h>
+#include <maroon/client.h>
 
-#define LEDGER "tenants.v1.Ledger"
-
-static void report(struct mrn_gateway *gateway, int error) {
-    struct mrn_gateway_answer answer = {.error = error};
-    while (!error && !mrn_gateway_poll(gateway, &answer, 1, 1000000)) {
-    }
-    printf("%d %u %d\n", answer.error, answer.code, mrn_gateway_is_misdirected(&answer));
+static void call(struct mrn_client *client, const char *method, enum mrn_client_kind kind,
+                 const char *account) {
+    char entry[64];
+    const struct mrn_client_request request = {
+        .method = mrn_client_method_of("tenants.v1.Ledger", method),
+        .bytes = entry,
+        .length_bytes =
+            (size_t)snprintf(entry, sizeof entry, "\n%c%.32s", (char)strlen(account), account),
+        .options = {.kind = kind}};
+    const struct mrn_client_result result = mrn_client_call(client, &request);
+    printf("%d %d\n", (int)result.code, strstr(result.message, "names partition") != NULL);
 }
 
 int main(int argc, char **argv) {
     const char *settings[] = {argv[1], NULL};
-    struct mrn_gateway_config config;
-    struct mrn_gateway *gateway;
-    struct net *net;
-    char text[MRN_NET_TEXT_BYTES], entry[64];
-    if (argc != 3 || mrn_net_open(settings, &config, &net, text) ||
-        mrn_gateway_open(&config, net, &gateway))
+    struct mrn_client *client;
+    char error[MRN_CLIENT_ERROR_BYTES];
+    if (argc != 3 || mrn_client_open(settings, &client, error))
         return 2;
-    const size_t length_bytes =
-        (size_t)snprintf(entry, sizeof entry, "\n%c%.32s", (char)strlen(argv[2]), argv[2]);
-    struct mrn_gateway_request add = {
-        .service = LEDGER, .method = "Add", .bytes = entry, .length_bytes = length_bytes};
-    const struct mrn_gateway_read get = {
-        .service = LEDGER, .method = "Get", .bytes = entry, .length_bytes = length_bytes};
-    report(gateway, mrn_gateway_submit(gateway, &add, NULL, NULL));
-    report(gateway, mrn_gateway_read(gateway, &get, NULL, NULL));
-    add.method = "Missing";
-    report(gateway, mrn_gateway_submit(gateway, &add, NULL, NULL));
-    mrn_gateway_close(gateway);
-    mrn_net_close(net);
+
+    call(client, "Add", MRN_CLIENT_CALL, argv[2]);
+    call(client, "Get", MRN_CLIENT_READ, argv[2]);
+    call(client, "Missing", MRN_CLIENT_CALL, argv[2]);
+    mrn_client_close(client);
     return 0;
 }

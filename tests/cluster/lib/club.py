@@ -9,7 +9,6 @@ from .process import Process, wait_until
 from .solo import Solo
 
 PATIENCE_S = 300
-CLIENT = c.BUILD / "tests/cluster/cluster-caller-client"
 ROLES = {"ann": "", "bob": "staff", "ops": "operator"}
 TOKENS = {name: "mrn_" + name * 14 for name in ROLES}
 SECRET = "the-secret"

@@ -220,9 +220,8 @@ class Connections(SharedCluster):
             program.do("open", 1, "udp-port=4001", "config=client.conf")
             program.do("deposit", 1)
 
-    def test_only_the_old_header_waits_for_a_name(self):
+    def test_opening_does_not_wait_for_a_name(self):
         with self.program() as program:
-            self.assertRegex(program.ask("open", 0, "node-urls=/dns4/none.invalid/udp/3000"), "name of no node is known")
             program.do("connect", 0, "node-urls=/dns4/none.invalid/udp/3000")
             program.do("close", 0)
 

@@ -49,13 +49,16 @@ def client(cluster, root, port):
         done = subprocess.run([program, setting], env=environment, timeout=120, stdout=subprocess.PIPE, text=True)
         assert done.returncode == status, (setting, done)
         return done.stdout
-    for balance in (100, 500):  # one deposit by callback, three by polls
-        polled = "".join(f"polled balance={balance + more}\n" for more in (100, 200, 300))
-        assert run(f"node-urls=/ip4/127.0.0.1/udp/{port}", 0) == f"error=0 code=0 balance={balance}\n{polled}"
+    for balance in (100, 500):  # one blocking deposit, and three by polls
+        polled = "".join(f"polled code=0 balance={balance + more}\n" for more in (100, 200, 300))
+        assert run(f"node-urls=/ip4/127.0.0.1/udp/{port}", 0) == f"called code=0 balance={balance}\n{polled}"
     assert "no-such-key" in run("no-such-key=1", 2)
     names = subprocess.run(["nm", "-D", "--defined-only", library], check=True, stdout=subprocess.PIPE, text=True).stdout
-    foreign = [line for line in names.splitlines() if " T " in line and " T mrn_" not in line]
-    assert not foreign, f"names that are not ours to give: {foreign}"
+    exported = {line.split()[-1] for line in names.splitlines() if " T " in line}
+    (headers,) = root.glob("**/include/maroon")
+    declared = {name for header in ("client.h", "stub.h", "caller.h", "error.h")
+                for name in re.findall(r"^(?!static|typedef)\w[^(\n]*\b(mrn_\w+)\(", (headers / header).read_text(), re.M)}
+    assert exported == declared, f"the library and its headers differ in {exported ^ declared}"
 
 
 def install(cluster):
@@ -63,7 +66,7 @@ def install(cluster):
     subprocess.run(["meson", "install", "-C", c.absolute(c.BUILD), "--no-rebuild", "--quiet", "--destdir", root], check=True,
                    stdout=subprocess.DEVNULL)
     installed(root, "bin/maroon-node", "bin/maroon-gateway", "bin/maroonctl", "sbin/maroon-hugepages", "sbin/maroon-nic",
-              "include/maroon/gateway.h", "include/maroon/error.def", "include/google/api/annotations.proto",
+              "include/maroon/client.h", "include/maroon/error.def", "include/google/api/annotations.proto",
               "maroon.pc", "maroon-node.service", "maroon/node.conf", "sysctl.d/30-maroon.conf",
               "bin/maroon-reader", "maroon-reader.service", "maroon/reader.conf", "monitoring/alerts.yml", "monitoring/dashboard.json",
               "man8/maroon-nic.8", "man8/maroon-hugepages.8", "bash-completion/completions/maroonctl")

@@ -7,7 +7,7 @@ import time
 
 from lib import cluster as c
 from lib.cases import SharedCluster
-from lib.club import CLIENT, PATIENCE_S, Club
+from lib.club import PATIENCE_S, Club
 from lib.process import wait_until
 
 
@@ -97,4 +97,4 @@ class Callers(SharedCluster):
 
 
 if __name__ == "__main__":
-    Callers.main(programs=(CLIENT,), root=False, secure=False)
+    Callers.main(root=False, secure=False)

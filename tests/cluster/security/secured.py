@@ -72,7 +72,8 @@ def library(cluster):
         return subprocess.run([LIBRARY_CLIENT, f"node-urls={urls}", f"identity-file={identity}"], capture_output=True, text=True,
                               timeout=300, check=False)
     done = run(cluster.identities.gateway)
-    assert done.returncode == 0 and done.stdout.startswith("submit OK code=0 echoed=1"), done
+    assert done.returncode == 0 and done.stdout.splitlines() == [
+        "submit code=0 echoed=1", "read code=0 echoed=0", "ann code=0 echoed=1", "bob code=7 echoed=0", "anonymous code=7 echoed=0"], done
     assert run(cluster.workdir / "missing.pem").returncode == 2
 
 

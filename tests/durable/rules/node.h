@@ -3,8 +3,8 @@
 #ifndef MAROON_TESTS_RULES_NODE_H
 #define MAROON_TESTS_RULES_NODE_H
 
+#include "gateway/gateway.h"
 #include "scenario.h"
-#include <maroon/gateway.h>
 
 #define RUNNER "rules.v1.Runner"
 #define TASKS "maroon.v1.Tasks"

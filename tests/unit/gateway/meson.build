@@ -25,7 +25,7 @@ test('gateway_reads', executable('test_gateway_reads', 'test_reads.c', include_d
 test('gateway_tasks', executable('test_gateway_tasks', 'test_tasks.c', include_directories: root_inc,
   dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_client', executable('test_gateway_client', 'test_client.c', include_directories: root_inc,
-  link_with: maroon_lib, dependencies: [cmocka_dep]), suite: 'unit', timeout: 60)
+  dependencies: [gateway_client_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_schedule', executable('test_gateway_schedule', 'test_schedule.c', include_directories: root_inc,
   objects: gateway_lib.extract_objects(gateway_schedule_sources), dependencies: cmocka_dep), suite: 'unit', timeout: 60)
 test('gateway_refusals', executable('test_gateway_refusals', 'test_refusals.c', dependencies: [gateway_dep, cmocka_dep]), suite: 'unit', timeout: 60)

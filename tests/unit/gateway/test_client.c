@@ -1,4 +1,4 @@
-/* The library as a program holds it, against a node that never answers. */
+/* The library as maroon-gateway holds it, against a node that never answers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,9 +9,10 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "config/config.h"
+#include "gateway/client_system.h"
+#include "gateway/net_open.h"
 #include <maroon/error.h>
-#include <maroon/gateway.h>
-#include <maroon/net.h>
 
 static struct net *net;
 static struct mrn_gateway_config config;
@@ -21,13 +22,14 @@ static const struct mrn_gateway_request request = {
 static int start(void **state) {
     (void)state;
     const char *settings[] = {"node-urls=/ip4/127.0.0.1/udp/9", NULL};
-    char error[MRN_NET_TEXT_BYTES];
-    return mrn_net_open(settings, &config, &net, error);
+    static struct config parsed;
+    char error[MRN_CLIENT_ERROR_BYTES];
+    return gateway_net_open(settings, &parsed, &config, &net, error);
 }
 
 static int stop(void **state) {
     (void)state;
-    mrn_net_close(net);
+    gateway_net_close(net);
     return 0;
 }
 
@@ -38,11 +40,16 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     closed += answer->error == MRN_ERR_CLOSED;
 }
 
+static int submit(struct mrn_gateway *gateway) {
+    return gateway_submit_with(gateway, NULL, &request, &(struct gateway_submit_options){0},
+                               on_answer, NULL);
+}
+
 static void *submit_until_closed(void *context) {
     struct mrn_gateway *gateway = context;
     uintptr_t taken = 0;
     for (int error = 0; error != MRN_ERR_CLOSED;) {
-        error = mrn_gateway_submit(gateway, &request, on_answer, NULL);
+        error = submit(gateway);
         if (error && error != MRN_ERR_FULL && error != MRN_ERR_CLOSED)
             return NULL;
         taken += !error;
@@ -72,23 +79,18 @@ static void test_threads_may_submit_while_it_stops(void **state) {
     }
 }
 
-static void test_a_stopped_one_gives_what_is_left(void **state) {
+static void test_stopping_answers_every_call(void **state) {
     (void)state;
     struct mrn_gateway *gateway;
-    struct mrn_gateway_answer answers[4];
     assert_int_equal(mrn_gateway_open(&config, net, &gateway), 0);
     for (int i = 0; i < 3; i++)
-        assert_int_equal(mrn_gateway_submit(gateway, &request, NULL, NULL), 0);
-    assert_int_equal(mrn_gateway_query(gateway, 1, 0, on_answer, NULL), 0);
+        assert_int_equal(submit(gateway), 0);
+    assert_int_equal(mrn_gateway_query_as(gateway, NULL, 1, 0, on_answer, NULL), 0);
     closed = 0;
     mrn_gateway_stop(gateway);
-    assert_int_equal(closed, 1);
-    assert_int_equal(mrn_gateway_poll(gateway, answers, 2, 1000), 2);
-    assert_int_equal(answers[0].error, MRN_ERR_CLOSED);
-    assert_int_equal(mrn_gateway_poll(gateway, answers, 2, 1000), 1);
-    assert_int_equal(mrn_gateway_poll(gateway, answers, 2, 60 * 1000 * 1000), 0); /* at once */
-    assert_int_equal(mrn_gateway_submit(gateway, &request, NULL, NULL), MRN_ERR_CLOSED);
-    assert_int_equal(mrn_gateway_query(gateway, 1, 0, on_answer, NULL), MRN_ERR_CLOSED);
+    assert_int_equal(closed, 4);
+    assert_int_equal(submit(gateway), MRN_ERR_CLOSED);
+    assert_int_equal(mrn_gateway_query_as(gateway, NULL, 1, 0, on_answer, NULL), MRN_ERR_CLOSED);
     mrn_gateway_stop(gateway); /* no harm */
     mrn_gateway_close(gateway);
 }
@@ -96,7 +98,7 @@ static void test_a_stopped_one_gives_what_is_left(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_threads_may_submit_while_it_stops),
-        cmocka_unit_test(test_a_stopped_one_gives_what_is_left),
+        cmocka_unit_test(test_stopping_answers_every_call),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }

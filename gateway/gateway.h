@@ -1,12 +1,12 @@
-/* gateway: submit transactions to a maroon cluster from any program.
+/* gateway: submits transactions to a cluster, for maroon-gateway and for the connections of maroon/client.h.
  *
- *   mrn_gateway_open --> mrn_gateway_submit ... --> mrn_gateway_stop --> mrn_gateway_close
- *                            '--> one answer for each: to its callback, or by mrn_gateway_poll
+ *   mrn_gateway_open --> gateway_submit_with ... --> mrn_gateway_stop --> mrn_gateway_close
+ *                            '--> one answer for each: to its callback
  *
  * The library holds a key range, gives each transaction its id, sends it to every node, repeats it
  * until its result is there: a transaction that was taken is executed exactly once, whatever fails
  * on the way, unless its answer says otherwise.
- * Threads: open and close: one; mrn_gateway_poll: one at a time; all else: any. Callbacks and the
+ * Threads: open and close: one; all else: any. Callbacks and the
  * observer run on the library's thread and must not block.
  * Ownership: requests are copied; bytes given to a callback live until it returns.
  * Units: in the names.
@@ -46,11 +46,11 @@ struct mrn_gateway_event {
 typedef void (*mrn_gateway_observer)(void *user, const struct mrn_gateway_event *event);
 
 /* `nodes` are seeds: any of the cluster's members, in any order. The gateway learns the others from
- * them. Its zone is the setting `zone` of mrn_net_open. */
+ * them. Its zone is the setting `zone`. */
 struct mrn_gateway_config {
     uint32_t node_count;
     struct {
-        uint32_t ipv4; /* host byte order; of a named node: as mrn_net_open gave it */
+        uint32_t ipv4; /* host byte order; of a named node: as gateway_net_open gave it */
         uint16_t port;
     } nodes[MRN_GATEWAY_NODES_MAX];
     uint64_t pinned_range;          /* MRN_GATEWAY_RANGE_NONE: ask for one */
@@ -67,11 +67,11 @@ struct mrn_gateway_request {
     const char *service, *method; /* "package.Service", "Method" */
     const void *bytes;            /* its message in protobuf */
     size_t length_bytes;
-    const void *key; /* idempotency key, up to MRN_GATEWAY_KEY_MAX_BYTES; NULL: none */
+    const void *key; /* idempotency key, see proto/caller_key.h; NULL: none */
     size_t key_bytes;
     uint64_t timeout_us;   /* 0: the config's */
     bool answer_when_sent; /* answered as soon as it is sent: outcome pending, and an id that
-                              mrn_gateway_query tells more about */
+                              mrn_gateway_query_as tells more about */
 };
 
 /* The `outcome` of an answer, unless it is one of enum mrn_gateway_lasting. */
@@ -88,20 +88,20 @@ enum mrn_gateway_outcome {
 struct mrn_gateway_answer {
     void *user;          /* of the submission */
     uint64_t id;         /* MRN_GATEWAY_ID_NONE: it has none */
-    uint32_t owner_mark; /* under whom the id was given, for mrn_gateway_query */
+    uint32_t owner_mark; /* under whom the id was given, for mrn_gateway_query_as */
     bool permanent;      /* the call hit a limit or a trap, and a retry would hit it again */
     bool has_caller;     /* of a query: the result or durable call is not an anonymous call's */
     bool withheld;       /* of a query: it is another caller's. The outcome is EXPIRED */
     bool no_room;        /* refused without effect, and not stored under its key: retry later */
     uint64_t epoch_seq, logical_time_us, latency_us;
     int error;        /* 0: see code. MRN_ERR_TIMEOUT with an id: sent, no result yet; it goes on,
-                         and mrn_gateway_query tells more. Any other, or no id: never sent */
+                         and mrn_gateway_query_as tells more. Any other, or no id: never sent */
     uint32_t code;    /* enum mrn_code; UINT32_MAX: ordered, its outcome is no longer kept. UNKNOWN
                          with epoch_seq 0: sent, and its range went to another gateway since */
-    uint32_t outcome; /* mrn_gateway_query, answer_when_sent: enum mrn_gateway_outcome, or
+    uint32_t outcome; /* mrn_gateway_query_as, answer_when_sent: enum mrn_gateway_outcome, or
                          enum mrn_gateway_lasting */
-    uint32_t method_key;  /* mrn_gateway_query: which method the result is of, see
-                             mrn_gateway_method_key; 0: no call, its parts contradict each other */
+    uint32_t method_key;  /* mrn_gateway_query_as: which method the result is of, see
+                             wire_method_key; 0: no call, its parts contradict each other */
     const uint8_t *bytes; /* response, or message */
     size_t length_bytes;
 };
@@ -112,7 +112,7 @@ static inline bool mrn_gateway_is_misdirected(const struct mrn_gateway_answer *a
     return answer->code == MRN_CODE_UNIMPLEMENTED && answer->permanent;
 }
 
-/* What mrn_gateway_query says of a durable call that has not ended: `bytes` are a maroon.v1.TaskState
+/* What mrn_gateway_query_as says of a durable call that has not ended: `bytes` are a maroon.v1.TaskState
  * (proto/tasks.proto). Its end is told as any result. */
 enum mrn_gateway_lasting {
     MRN_GATEWAY_WAITING = 16,
@@ -127,7 +127,12 @@ typedef void (*mrn_gateway_callback)(void *user, const struct mrn_gateway_answer
 int mrn_gateway_open(const struct mrn_gateway_config *config, struct net *net,
                      struct mrn_gateway **ret_gateway);
 
-/* Takes a request. callback NULL: its answer is given by mrn_gateway_poll. Returns 0 (it will be
+struct gateway_submit_options; /* client_system.h */
+
+/* Functions that take a caller (maroon/caller.h) copy it. One that is NULL or zeroed is anonymous. Nodes check it
+ * against the method's access rule. Each caller id has its own idempotency keys. */
+
+/* Takes a request. Returns 0 (it will be
  * answered), MRN_ERR_TOO_LARGE, MRN_ERR_FULL (too many wait), MRN_ERR_NO_MEMORY, MRN_ERR_CLOSED.
  *
  * A durable call is answered when it ends, or with MRN_ERR_TIMEOUT and its id, which is that of the
@@ -135,8 +140,10 @@ int mrn_gateway_open(const struct mrn_gateway_config *config, struct net *net,
  *
  * An id that an answer named stays the transaction's: when its range is sealed before it was
  * ordered, it is not sent under another one, and a query says SEALED. */
-int mrn_gateway_submit(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
-                       mrn_gateway_callback callback, void *user);
+int gateway_submit_with(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_request *request,
+                        const struct gateway_submit_options *options, mrn_gateway_callback callback,
+                        void *user);
 
 struct mrn_gateway_read {
     const char *service, *method; /* one with idempotency_level = NO_SIDE_EFFECTS */
@@ -151,32 +158,26 @@ struct mrn_gateway_read {
 /* Asks one node, which answers from its state: no transaction, no id. The answer has seen all that
  * this gateway's answers before had seen. What no node answers so becomes a transaction, and its answer
  * has an id: a method that may write, a request of more than one packet, or nodes that do not respond.
- * For what must be the newest state at any gateway use mrn_gateway_submit.
- * Returns as mrn_gateway_submit; error TIMEOUT without an id: no answer came in time. */
+ * For what must be the newest state at any gateway use gateway_submit_with.
+ * Returns as that does; error TIMEOUT without an id: no answer came in time. */
 int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read *read,
                      mrn_gateway_callback callback, void *user);
+int mrn_gateway_read_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_read *read, mrn_gateway_callback callback,
+                        void *user);
 
 /* Names the cluster whose epochs are told of: epochs of two clusters have nothing to do with each other,
  * also when one was restored from the other. 0: none heard yet. */
 uint64_t mrn_gateway_cluster(struct mrn_gateway *gateway);
 
-struct mrn_gateway_reads {
-    uint64_t answered, ordered; /* by one node; as transactions */
-    uint64_t latency_sum_us;    /* of the answered ones */
-};
-void mrn_gateway_reads(struct mrn_gateway *gateway, struct mrn_gateway_reads *ret_reads);
-
 /* Before the first submission, once: `callback` is told the results that come after their request
  * was answered with an id (answer_when_sent, or MRN_ERR_TIMEOUT), with their method_key. Of a durable
  * call that goes on it is told code 17, and as bytes the id (little-endian) by which its end can be asked
- * for. */
-void mrn_gateway_on_late(struct mrn_gateway *gateway, mrn_gateway_callback callback, void *user);
-
-/* Answers of submissions without a callback, in the order in which they came; waits up to
- * timeout_us for the first. Returns how many (at most `max`); their bytes live until the next call
- * or close. */
-uint32_t mrn_gateway_poll(struct mrn_gateway *gateway, struct mrn_gateway_answer *ret_answers,
-                          uint32_t max, uint64_t timeout_us);
+ * for. `caller_id` is "" for an anonymous call, and is valid until the callback returns. */
+typedef void (*mrn_gateway_late_callback)(void *user, const struct mrn_gateway_answer *answer,
+                                          const char *caller_id);
+void mrn_gateway_on_late_as(struct mrn_gateway *gateway, mrn_gateway_late_callback callback,
+                            void *user);
 
 /* From now on as many bodies may be without a result as the cluster allows (its setting
  * `results-kept`), also when it is changed; up to 1.2 KB of memory each. */
@@ -199,44 +200,16 @@ void mrn_gateway_limits(struct mrn_gateway *gateway, struct mrn_gateway_limits *
  * is full, more wait in a queue. */
 uint32_t mrn_gateway_window(struct mrn_gateway *gateway);
 
-/* The number that stands for a method in answers to queries. */
-uint32_t mrn_gateway_method_key(const char *service, const char *method);
-
 /* Asks what became of any id. `owner_mark`: as the answer that told the id named it, so that
  * nothing is told of another's transaction which got the id later (a pinned range that changed
  * hands); 0: not known here, then it is this gateway's, if it gave the id, else whoever's. Calls
- * back once: error TIMEOUT when no node answers. Returns as mrn_gateway_submit. */
-int mrn_gateway_query(struct mrn_gateway *gateway, uint64_t id, uint32_t owner_mark,
-                      mrn_gateway_callback callback, void *user);
-
-/* ---- Calls on behalf of a caller (maroon/caller.h) ----
+ * back once: error TIMEOUT when no node answers. Returns as gateway_submit_with.
  *
- * These functions work like those without `_as`, which make anonymous calls. A caller that is NULL or
- * zeroed is anonymous too. The caller is copied, and does not count towards the request's size.
- *
- * Nodes check the caller against the method's access rule, and answer MRN_CODE_UNAUTHENTICATED or
- * MRN_CODE_PERMISSION_DENIED. Each caller id has its own idempotency keys. */
-
-int mrn_gateway_submit_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
-                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
-                          void *user);
-
-int mrn_gateway_read_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
-                        const struct mrn_gateway_read *read, mrn_gateway_callback callback,
-                        void *user);
-
-/* A result or durable call that has a caller is withheld unless `caller` has the same id or the role
- * "operator". That also holds for mrn_gateway_query, and for transactions of this gateway. */
+ * A result or durable call that has a caller is withheld unless `caller` has the same id or the role
+ * "operator". That also holds for transactions of this gateway. */
 int mrn_gateway_query_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
                          uint64_t id, uint32_t owner_mark, mrn_gateway_callback callback,
                          void *user);
-
-/* Replaces mrn_gateway_on_late. `caller_id` is "" for an anonymous call, and is valid until the callback
- * returns. */
-typedef void (*mrn_gateway_late_callback)(void *user, const struct mrn_gateway_answer *answer,
-                                          const char *caller_id);
-void mrn_gateway_on_late_as(struct mrn_gateway *gateway, mrn_gateway_late_callback callback,
-                            void *user);
 
 /* ---- Monitoring and shutdown ---- */
 
@@ -286,7 +259,7 @@ struct mrn_gateway_member {
     bool is_seed;  /* it is reached at one of the configured `nodes` */
     uint32_t ipv4; /* where packets go, in host byte order; 0: not known */
     uint16_t port;
-    uint32_t path_bytes; /* as mrn_gateway_path_bytes */
+    uint32_t path_bytes; /* the longest IP packet that reaches it; 0: not known yet */
     char zone[MRN_GATEWAY_ZONE_BYTES];
 };
 
@@ -300,16 +273,12 @@ struct mrn_gateway_members {
 };
 void mrn_gateway_members(struct mrn_gateway *gateway, struct mrn_gateway_members *ret_members);
 
-/* IP packets so long reach the node with this position in mrn_gateway_members; 0: not known yet. Less
- * than 1,264: too narrow a path, on which long transactions are lost. */
-uint32_t mrn_gateway_path_bytes(struct mrn_gateway *gateway, uint32_t node);
-
 /* Name of a reason, from 0; NULL behind the last. */
 const char *mrn_gateway_drop_name(uint32_t reason);
 
 /* Ends the gateway's thread; what has no answer yet is answered with MRN_ERR_CLOSED, in the
  * caller's thread, before this returns. Other threads may go on calling: submit and query return
- * MRN_ERR_CLOSED, facts stay as they were, poll gives the answers that are left. By one thread. */
+ * MRN_ERR_CLOSED, and facts stay as they were. By one thread. */
 void mrn_gateway_stop(struct mrn_gateway *gateway);
 
 /* Stops, unless that was done, and frees: no other thread may be inside a call, or make one. */
