@@ -44,7 +44,7 @@ def main():
     for reason in ({}, {"reason": "denied"}):
         refusing = serve(403, {"message": "this needs the role read", **reason})
         done = subprocess.run([sys.argv[1], "--admin", refusing, "status"], capture_output=True, text=True, timeout=60, check=False)
-        assert "this needs the role read" in done.stdout + done.stderr, done
+        assert "HTTP status 403" in done.stderr and "another HTTP server" not in done.stderr, done
 
 
 if __name__ == "__main__":
