@@ -7,7 +7,6 @@
 
 #define PROMPT_MS (2 * CLOCK_POLL_MS + 100) /* for what happens "at once" */
 #define LINE_WAIT_MS 2000
-#define OLD_PROBE_MS 3000 /* for which an outage at level 9 can stop a whole service */
 #define UNREPEATABLE_MAX 16
 
 #define EACH_ROUTINE(r) for (int r = 0; r < (int)scenario.routine_count; r++)
@@ -461,7 +460,7 @@ static void check_line(int n) {
     if (ops[n].request.tried_ms >= to_ms && !(unhealthy_ms && unhealthy_ms < to_ms) &&
         !calls[n / STRIDE].paused_ms && !history_is_disturbed(ANY_DISTURBANCE, from_ms, to_ms) &&
         !has_rival(n, from_ms, to_ms))
-        report_since(from_ms - OLD_PROBE_MS, LINE_STARVED, n);
+        report_since(from_ms, LINE_STARVED, n);
 }
 
 /* ---- 6: a write happens once, and is held only in doubt ---- */

@@ -36,7 +36,7 @@ enum frequency { NEVER, RARELY, OFTEN };
     X(UNDO_ORDER, NEVER, "4: compensations are out of order")                              \
     X(UNDO_PAYMENT, NEVER, "4: an attached compensation lacks its payment's id")           \
     X(RATE_EXCEEDED, OFTEN, "5: calls reach the provider faster than their rate")          \
-    X(LINE_STARVED, OFTEN, "5: a healthy idle line waits for two seconds")                 \
+    X(LINE_STARVED, RARELY, "5: a healthy idle line waits for two seconds")                \
     X(WRITE_REPEATED, NEVER, "6: a write happens twice")                                   \
     X(WRITE_DROPPED, NEVER, "6: a successful call's write is never sent")                  \
     X(HELD_WITHOUT_DOUBT, RARELY, "6: a request is held although no attempt is in doubt")  \
