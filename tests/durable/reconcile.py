@@ -1,6 +1,7 @@
 """An operator restores a dump whose calls the old cluster has continued, follows the manual, and nobody pays twice.
 
-With a number, it instead releases that many held calls with one command, and prints how long that takes."""
+With the argument "released", it instead restores a dump of level 9. With a number, it releases that many held calls with one command,
+and prints how long that takes."""
 import collections
 import concurrent.futures
 import json
@@ -13,7 +14,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 from lib import cluster as c  # noqa: E402
-from lib import http, mock, scenario, secrets  # noqa: E402
+from lib import http, mock, samples, scenario, secrets  # noqa: E402
 from lib.local import free_port  # noqa: E402
 from lib.process import wait_until  # noqa: E402
 from lib.reader import READER, Reader  # noqa: E402
@@ -112,14 +113,14 @@ class Provider(mock.Server):
 
 
 class Shop(Solo):
-    def __init__(self, cluster, *node_flags, node=c.NODE):
+    def __init__(self, cluster, *node_flags):
         self.provider, self.store = Provider(), cluster.workdir / "store"
         self.store.mkdir()
         url, outside = f"url = http://127.0.0.1:{self.provider.server_port}\n", cluster.workdir / "outside.conf"
         limit = "at-once = 16\n"  # the mock has a thread for each connection, and thrashes with a thousand
         outside.write_text(f"[shop.v1.Bank]\n{url}{limit}[shop.v1.Mail]\n{url}idempotency-header = none\n")
         super().__init__(cluster, free_port(), "--store-url", f"dir:{self.store}", "--dump-interval-s", "3600", *node_flags,
-                         node=node, gateway_flags=("--outside-file", outside))
+                         gateway_flags=("--outside-file", outside))
         self.deploy(self.write("shop", PROTO, SOURCE))
 
     def run(self, method, number, period=0, headers=None):
@@ -322,10 +323,13 @@ def reconcile(cluster):
     late_response(shop)
 
 
-def replays(shop, number):
+def from_level_9(cluster):
     """The payroll began at level 9 in the first cluster, so only the cluster's identity shows that it is marked. Every program that
     executes the log of a restored cluster must hold its payment, as the node does."""
-    shop.ctl("dump", "now")
+    shop, number = Shop(cluster), 100
+    shop.node.kill()
+    shutil.rmtree(shop.store)
+    samples.unpack(samples.SAMPLES / "4dc02d02/payroll.tar.xz", cluster.workdir)  # the store
     shop.go_back()
     shop.ctl("dump", "now")
     reader = Reader(shop.cluster, shop)
@@ -375,4 +379,5 @@ def release_many(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(release_many if sys.argv[1:] else reconcile, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)
+    main = {"": reconcile, "released": from_level_9}.get("".join(sys.argv[1:]), release_many)
+    scenario.main(main, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)

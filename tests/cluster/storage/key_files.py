@@ -7,7 +7,7 @@ key_files.py PART
   small_disk   a restore checks its room, and keeps what it has downloaded
   accept_loss  a restore in place brings them along too
   lost         a single node loses the only copy of a block
-  upgrade      a full store of level 9 is sealed under load, while nodes are killed"""
+  upgrade      a full store of level 9 is sealed, while nodes are killed"""
 import concurrent.futures
 import os
 import shutil
@@ -16,7 +16,7 @@ import sys
 import threading
 
 from lib import cluster as c
-from lib import dumps, http, loss, maroonctl, released, scenario
+from lib import dumps, http, loss, maroonctl, samples, scenario
 from lib.key_files import LIMIT, SHORT_JOURNAL, Client, damage, key_files, oldest, repairs, truncate_journal
 from lib.local import free_port
 from lib.process import wait_until
@@ -258,24 +258,16 @@ def lost(cluster):
 
 
 def upgrade(cluster):
-    cluster.node_programs = dict.fromkeys(range(3), released.programs("4dc02d02")[0])
-    cluster.start(etcd=1, node_keys={**c.CALM, **LIMIT})
-    client = Client(cluster.gateway_addresses[0])
-    client.add(850)
-    while (answer := client.send(key := f"echo-{os.urandom(8).hex()}")).status == 200:
-        client.results[key] = answer.body
-    answer.expect(429)
-
-    for index, node in enumerate(cluster.nodes):
-        node.stop()
-        node.command[0] = str(c.absolute(c.NODE))
-        cluster.restart(index)
+    cluster.start_network()
+    samples.start(cluster, samples.SAMPLES / "4dc02d02/keys.tar.xz", LIMIT)
     assert not key_files(cluster.workdir / "n0.data/snapshots")
+    samples.upgrade(cluster)
+    client = Client(cluster.add_gateway())
+    client.results = {key: body.encode("latin-1") for key, body in samples.expected(cluster).items()}
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        retries = pool.submit(lambda: [client.retry() for _ in range(2)])
-        cluster.ctl("upgrade")
+        retries = pool.submit(client.retry)
         cluster.restart(0, 1)
-        assert retries.result() == [{}, {}]
+        assert retries.result() == {}
     client.send("echo-refused").expect(429)
     wait_until(lambda: all(len(key_files(cluster.workdir / f"n{index}.data/snapshots")) >= 50 for index in range(3)), 120, "sealing")
 
