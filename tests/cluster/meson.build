@@ -309,7 +309,6 @@ foreach name, scenario : {
   'released_lockers': ['upgrades/released_lockers.py', 600, []],
   'released_claims': ['upgrades/released_claims.py', 900, []],
   'released_calls': ['upgrades/released_calls.py', 900, []],
-  'released_calls_rebuilt': ['upgrades/released_calls.py', 900, ['--rebuilt']],
   'released_parcels': ['upgrades/released_parcels.py', 900, []],
   'released_rentals': ['upgrades/released_rentals.py', 900, []],
   'released_budgets': ['upgrades/released_budgets.py', 900, []],

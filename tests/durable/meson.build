@@ -37,6 +37,8 @@ foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreem
     env: cluster_environment)
 endforeach
 test('durable_clock_ahead', python, args: files('clock_ahead.py'), suite: ['cluster', 'long'], timeout: 400, env: cluster_environment)
+test('durable_reconcile_level_9', python, args: [files('reconcile.py'), 'released'], suite: ['cluster', 'long'], timeout: 900,
+  env: cluster_environment)
 test('durable_reconcile_many', python, args: [files('reconcile.py'), '100000'], suite: ['cluster', 'long'], timeout: 900,
   env: cluster_environment)
 subdir('queued')
