@@ -46,7 +46,9 @@ class Nodes:
             listed = ",".join((first.address, *also_listed))
             done = subprocess.run([sys.argv[1], "--admin", listed, *words], capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == bool(error) and (error or "") in done.stderr, done
+        marks = [query.pop("retry_after", None) for _, query in self.posts]
         assert self.posts == [(node, self.posts[0][1]) for node in receivers], self.posts
+        return marks
 
 
 def apply(nodes):
@@ -99,6 +101,7 @@ def main():
         Nodes(accept_and_lose, apply).check(words, [1, 0])
         Nodes(fail_over, apply).check(words, [1, 0])
         Nodes(apply_and_crash).check(words, [1])
+    assert Nodes(accept_and_lose, apply).check(CONFIG, [1, 0]) == [None, "10"], "only the retry names the epoch of the first attempt"
     Nodes(fail_over).check(("leader", "--handover"), [1])
     Nodes(apply_and_forget).check(CONFIG, [1], error="the outcome is unknown")
     Nodes(apply, stall_s=STALL_S).check(CONFIG, [1])
