@@ -262,7 +262,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: There is no room for the system tables of level 8
+          summary: There is no room for the current system tables
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonExecutionStalled
         expr: maroon_alarm{alarm="execution_stalled"} == 1

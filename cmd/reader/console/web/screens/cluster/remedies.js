@@ -4,6 +4,7 @@ export const REMEDIES = [
   ["etcd refuses this node (user, password, certificate or role)", "Correct the credentials or the role."],
   ["etcd was restored from an older snapshot", "Raise the term base."],
   ["the journal was truncated past the newest dump (epoch ", "Repair the object store, and raise retain-bytes."],
+  ["there is no room for the current system tables, so external calls wait", "Deploy a version with fewer tables and run maroonctl app prune. The nodes then add the system tables automatically."],
   ["execution is stalled on this node", "Install gcc or tcc, or free space in data-dir. The node retries every 10 s."],
   ["a bug or a deployment has blocked a durable call, which is paused", "Repair the call, or fix the schema. maroonctl task list --stage paused finds other blocked calls."],
   ["the interface has no link", "Check the cable, the switch port and ip link."],
