@@ -11,7 +11,7 @@ endif
 subdir('store')
 subdir('dump')
 controlplane_lib = static_library('maroon-controlplane',
-  'control.c', 'creation.c', 'control_config.c', 'control_directory.c', 'control_log.c', 'control_relay.c', 'failure_log.c', 'membership.c', 'outbox.c', 'rollback.c', 'dump/dump_turns.c', 'dump/dump_turns_legacy.c', 'from_config.c',
+  'control.c', 'creation.c', 'control_config.c', 'control_directory.c', 'control_log.c', 'control_relay.c', 'failure_log.c', 'membership.c', 'outbox.c', 'rollback.c', 'dump/dump_turns.c', 'from_config.c',
   'etcd/etcd.c', 'etcd/etcd_json.c', 'etcd/etcd_members.c', 'etcd/etcd_refusal.c', 'etcd/etcd_token.c', 'etcd/etcd_watch.c',
   'arbiter/arbiter.c', 'arbiter/arbiter_identity.c', 'arbiter/arbiter_import.c', 'arbiter/arbiter_embedded.c', 'arbiter/arbiter_etcd.c', 'arbiter/arbiter_etcd_dump.c', 'arbiter/arbiter_etcd_enter.c',
   'arbiter/arbiter_etcd_follow.c', 'arbiter/arbiter_etcd_join.c', 'arbiter/arbiter_etcd_members.c', 'arbiter/arbiter_etcd_leader.c', 'arbiter/arbiter_etcd_level.c', 'arbiter/arbiter_etcd_publish.c', 'arbiter/arbiter_etcd_ranges.c',

@@ -16,8 +16,8 @@
 
 #include "applications/applications.h"
 #include "bank/v1/bank.pb-c.h"
+#include "controlplane/dump/dump_archive.h"
 #include "controlplane/dump/dump_read.h"
-#include "controlplane/dump/dump_write.h"
 #include "maroon/error.h"
 #include "perf/clock.h"
 #include "runtime/runtime.h"
@@ -26,6 +26,7 @@
 #define EPOCH_BODIES 256
 #define ECHO_BYTES (256u << 10)
 #define CONNECTIONS 8
+#define CLUSTER_ID 1
 
 static uint64_t cpu_ns(void) {
     struct rusage usage;
@@ -144,7 +145,8 @@ static void writer_begin(struct dump_writer *writer, struct dump_store *store,
                          struct dump_signer *signer) {
     static const struct dump_key none;
     crypto_sign_keypair(signer->public_key, signer->secret_key);
-    *writer = (struct dump_writer){.store = store, .key = &none, .signer = signer};
+    *writer = (struct dump_writer){
+        .store = store, .key = &none, .signer = signer, .cluster_id = CLUSTER_ID};
     snprintf(writer->cluster, sizeof writer->cluster, "measured");
 }
 
@@ -154,7 +156,7 @@ int probe_dump_make(void) {
     struct dump_store store;
     struct dump_signer signer;
     struct dump_writer writer;
-    struct dump_report report;
+    struct dump_outcome outcome;
     const char *file = probe_text("file", "state"), *kind = probe_text("kind", "random");
     uint64_t bytes = probe_number("bytes", UINT64_C(256) << 20);
     store_open(&store);
@@ -167,20 +169,28 @@ int probe_dump_make(void) {
         probe_die("%s cannot be read", file);
     writer_begin(&writer, &store, &signer);
     uint64_t since_ns = perf_clock_ns(), cpu = cpu_ns();
-    if (dump_write(&writer, chain, &report, text))
+    if (dump_archive_base(&writer, chain, NULL, &outcome, text))
         probe_die("%s", text);
     uint64_t all_ns = perf_clock_ns() - since_ns;
     snapshot_chain_release(chain);
     probe_print(json_pack("{sI sI sI sI}", "page_bytes",
-                          (json_int_t)(report.pages * DUMP_PAGE_BYTES), "object_bytes",
-                          (json_int_t)report.sent_bytes, "ns", (json_int_t)all_ns, "cpu_ns",
+                          (json_int_t)(outcome.report.pages * DUMP_PAGE_BYTES), "object_bytes",
+                          (json_int_t)outcome.report.sent_bytes, "ns", (json_int_t)all_ns, "cpu_ns",
                           (json_int_t)(cpu_ns() - cpu)));
-    dump_state_free(&writer.state);
     dump_store_close(&store);
     return 0;
 }
 
 /* ---- what a node does ---- */
+
+static void find_base(struct dump_store *store, char ret_path[DUMP_NAME_MAX]) {
+    char text[DUMP_TEXT_BYTES];
+    struct dump_pointer pointer;
+    if (dump_pointer_load(&(struct dump_writer){.store = store, .cluster_id = CLUSTER_ID}, &pointer,
+                          text))
+        probe_die("%s", text);
+    memcpy(ret_path, pointer.base, DUMP_NAME_MAX);
+}
 
 static void tell(void *context, const struct dump_progress *progress) {
     *(struct dump_progress *)context = *progress;
@@ -213,15 +223,12 @@ int probe_dump_fetch(void) {
     struct dump_manifest manifest = {0};
     struct dump_progress progress = {0};
     const char *file = probe_text("file", "fetched");
-    uint64_t seq;
     (void)unlink(file);
     store_open(&store);
     probe_options_end();
     uint64_t since_ns = perf_clock_ns(), cpu = cpu_ns();
-    int error = dump_latest(&store, path, &seq, text);
-    if (!error)
-        error = dump_read(&store, &none, path, file, tell, &progress, &manifest, text);
-    if (error)
+    find_base(&store, path);
+    if (dump_read(&store, &none, path, file, tell, &progress, &manifest, text))
         probe_die("%s", text);
     uint64_t fetch_ns = perf_clock_ns() - since_ns, fetch_cpu = cpu_ns() - cpu;
     struct runtime *runtime = restore(file, &manifest);
@@ -324,7 +331,7 @@ static void objects_of(struct floor *f, const struct dump_manifest *manifest) {
             object->name = kind ? chunk->name : chunk->index;
             object->bytes = kind ? chunk->chunk_bytes : chunk->index_bytes;
             object->pages = kind ? chunk->pages : 0;
-            dump_object_path(kind ? DUMP_CHUNK : DUMP_INDEX, &object->name, object->path);
+            dump_path_in(manifest, kind ? DUMP_CHUNK : DUMP_INDEX, &object->name, object->path);
         }
 }
 
@@ -336,11 +343,10 @@ int probe_dump_floor(void) {
     struct dump_manifest manifest;
     struct floor f = {.base = probe_text("base", ""), .work = probe_number("work", 1)};
     pthread_t threads[CONNECTIONS];
-    uint64_t seq;
     store_open(&store);
     probe_options_end();
-    if (dump_latest(&store, path, &seq, text) ||
-        dump_manifest_get(&store, &none, path, &manifest, text))
+    find_base(&store, path);
+    if (dump_manifest_get(&store, &none, path, &manifest, text))
         probe_die("%s", text);
     objects_of(&f, &manifest);
     uint64_t since_ns = perf_clock_ns(), cpu = cpu_ns();

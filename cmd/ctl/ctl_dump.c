@@ -399,14 +399,15 @@ static int prune(struct dump_command *c) {
         fprintf(stderr, "maroonctl: dump prune needs --keep N, where N is at least 1\n");
         return 2;
     }
+    /* Without etcd's answer, the newest cluster in the store might be the wrong one. */
     char named[DUMP_NAME_MAX];
     uint64_t seq;
     int error = named_by_etcd(c, named, &seq);
     if (!error)
         error = check_key(c);
     if (!error)
-        error = dump_expire(&c->store, &c->key, named_cluster(c), (uint32_t)c->options->keep,
-                            c->options->grace_s, named, &pruned, c->text);
+        error = dump_expire(&c->store, named_cluster(c), (uint32_t)c->options->keep,
+                            c->options->grace_s, &pruned, c->text);
     if (error)
         return ctl_dump_failed(c, "dump prune", error);
     printf("removed %u dumps, %u objects, %" PRIu64

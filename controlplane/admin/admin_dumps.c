@@ -47,9 +47,7 @@ json_t *admin_dumps_json(const struct admin_setup *setup) {
     admin_number(object, "lastWallMs", status.last_wall_ms);
     admin_number(object, "lastDurationMs", status.last_duration_ms);
     admin_number(object, "lastPages", status.last_pages);
-    admin_number(object, "lastChangedPages", status.last_changed_pages);
     admin_number(object, "lastSentBytes", status.last_sent_bytes);
-    admin_number(object, "lastSkippedBytes", status.last_skipped_bytes);
     admin_number(object, "lastCheckedBytes", status.last_checked_bytes);
     admin_number(object, "lies", status.lies);
     admin_number(object, "lastEpochs", status.last_epochs);

@@ -68,7 +68,9 @@ static enum MHD_Result dump(struct admin *admin, struct admin_request *request) 
     if (!admin->setup.dumps)
         return admin_reply_message(connection, MHD_HTTP_CONFLICT,
                                    "no store is configured (store-url)");
-    dump_turns_ask(admin->setup.dumps);
+    if (!dump_turns_ask(admin->setup.dumps))
+        return admin_reply_message(connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                   "this node cannot write dumps now; see maroonctl status");
     return admin_reply_message(connection, MHD_HTTP_ACCEPTED, "asked; see dumps in /v1/status");
 }
 

@@ -187,7 +187,7 @@ static const char *reason_for_base(struct dump_writer *writer, const struct dump
 static int link_log(struct dump_upload *upload, struct dump_outcome *outcome) {
     const struct dump_writer *writer = upload->writer;
     const struct dump_pointer *pointer = &outcome->pointer;
-    struct dump_manifest *manifest = &upload->state->manifest;
+    struct dump_manifest *manifest = &upload->manifest;
     const bool is_first = !*pointer->manifest;
     const uint64_t after_seq = is_first ? writer->begin_seq : pointer->seq;
     const struct wire_hash *after_hash = is_first ? &writer->genesis_hash : &pointer->epoch_hash;
@@ -212,7 +212,7 @@ static int link_log(struct dump_upload *upload, struct dump_outcome *outcome) {
 }
 
 static int publish(struct dump_upload *upload, struct dump_outcome *outcome) {
-    const struct dump_manifest *manifest = &upload->state->manifest;
+    const struct dump_manifest *manifest = &upload->manifest;
     struct dump_pointer pointer = outcome->pointer;
     int error = dump_upload_manifest(upload);
     if (error)
@@ -220,13 +220,13 @@ static int publish(struct dump_upload *upload, struct dump_outcome *outcome) {
 
     /* The log may have passed this base, and then have been found damaged. */
     if (!manifest->is_log_only && (*pointer.base || pointer.seq <= manifest->head.seq)) {
-        memcpy(pointer.base, upload->state->path, sizeof pointer.base);
+        memcpy(pointer.base, upload->manifest.path, sizeof pointer.base);
         pointer.log_bytes = 0;
     }
     for (uint32_t i = 0; manifest->is_log_only && i < manifest->stretch_count; i++)
         pointer.log_bytes += manifest->stretches[i].stretch_bytes;
     if (pointer.seq <= manifest->head.seq) {
-        memcpy(pointer.manifest, upload->state->path, sizeof pointer.manifest);
+        memcpy(pointer.manifest, upload->manifest.path, sizeof pointer.manifest);
         pointer.seq = manifest->head.seq;
         pointer.epoch_hash = manifest->head.epoch_hash;
         pointer.wall_us = manifest->wall_us;
@@ -263,7 +263,7 @@ static int append(struct dump_upload *upload, const struct dump_position *positi
     head.result_hash = position->result_hash;
     head.logical_time_us = previous.time_us;
     dump_upload_describe(upload, &head, pointer->number + 1);
-    upload->state->manifest.is_log_only = true;
+    upload->manifest.is_log_only = true;
     if ((error = link_log(upload, outcome)))
         return error;
     if (*upload->report.gap) {
@@ -278,13 +278,12 @@ static int append(struct dump_upload *upload, const struct dump_position *positi
 
 int dump_archive_append(struct dump_writer *writer, const struct dump_position *position,
                         struct dump_outcome *ret_outcome, char *text) {
-    struct dump_state state = {0};
     struct dump_upload upload;
     *ret_outcome = (struct dump_outcome){0};
-    dump_upload_start(&upload, writer, &state, text);
+    dump_upload_start(&upload, writer, text);
     const int error = append(&upload, position, ret_outcome);
     dump_upload_finish(&upload, error, &ret_outcome->report);
-    dump_state_free(&state);
+    dump_manifest_free(&upload.manifest);
     return error;
 }
 
@@ -297,7 +296,7 @@ struct base_upload {
 
 static int allow_interlude(struct dump_upload *upload) {
     const struct dump_interlude *interlude = ((struct base_upload *)upload)->interlude;
-    if (!interlude->is_wanted(interlude->context))
+    if (!interlude || !interlude->is_wanted(interlude->context))
         return 0;
 
     /* The interlude shares the store, and must not get the errors of this upload. */
@@ -315,9 +314,9 @@ static void turn_away_old_programs(struct dump_store *store) {
     char path[DUMP_NAME_MAX];
     dump_manifest_path(UINT64_MAX, &(struct wire_hash){{0}}, path);
     if (dump_bytes_add(&bytes, POINTER, sizeof POINTER - 1))
-        (void)dump_store_put(store, "latest", &bytes, 0);
+        (void)dump_store_put(store, "latest", &bytes, false);
     if (dump_bytes_add(&bytes, OBJECT, sizeof OBJECT))
-        (void)dump_store_put(store, path, &bytes, 0);
+        (void)dump_store_put(store, path, &bytes, false);
 }
 
 static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
@@ -327,8 +326,6 @@ static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
     int error = dump_snapshot_head_check(head, upload->text);
     if (!error)
         error = dump_pointer_find(writer, &outcome->pointer, upload->text);
-    if (!error && (error = dump_state_new(head->region_bytes / DUMP_PAGE_BYTES, upload->state)))
-        snprintf(upload->text, DUMP_TEXT_BYTES, "no memory");
     if (error)
         return error;
 
@@ -336,7 +333,7 @@ static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
     upload->advanced = allow_interlude;
     error = dump_keys_upload(upload, chain, outcome->pointer.base);
     if (!error)
-        error = dump_upload_pages(upload, chain, NULL);
+        error = dump_upload_pages(upload, chain);
     upload->advanced = NULL;
     if (!error && (error = dump_store_wait(writer->store)))
         return store_failed(writer, error, upload->text);
@@ -353,7 +350,7 @@ static int write_base(struct dump_upload *upload, struct snapshot_chain *chain,
 
 /* A manifest whose upload failed may still arrive, unless the store has refused it. */
 static bool may_have_manifest(const struct dump_upload *upload, int error) {
-    const char *path = upload->state->path;
+    const char *path = upload->manifest.path;
     return *path &&
            (error != MRN_ERR_NO_SPACE ||
             dump_store_head(upload->writer->store, path, &(uint64_t){0}) != MRN_ERR_NOT_FOUND);
@@ -362,16 +359,15 @@ static bool may_have_manifest(const struct dump_upload *upload, int error) {
 int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
                       const struct dump_interlude *interlude, struct dump_outcome *ret_outcome,
                       char *text) {
-    struct dump_state state = {0};
     struct base_upload base = {.interlude = interlude};
     *ret_outcome = (struct dump_outcome){0};
-    dump_upload_start(&base.upload, writer, &state, text);
+    dump_upload_start(&base.upload, writer, text);
     const int error = write_base(&base.upload, chain, ret_outcome);
     dump_upload_finish(&base.upload, error, &ret_outcome->report);
     /* No other attempt can use its chunks, and they would take the room that the log needs. */
-    if (error && state.manifest.number && !may_have_manifest(&base.upload, error))
-        dump_expire_failed_base(writer->store, &state.manifest);
-    dump_state_free(&state);
+    if (error && base.upload.manifest.number && !may_have_manifest(&base.upload, error))
+        dump_expire_failed_base(writer->store, &base.upload.manifest);
+    dump_manifest_free(&base.upload.manifest);
     if (!error)
         dump_manifest_free(&writer->stored_keys);
     if (!error && !*ret_outcome->pointer.base)

@@ -1,4 +1,4 @@
-/* dump_archive: writes the dumps of format 2, from level 10 on.
+/* dump_archive: writes dumps, in format 2.
  *
  *   base ---- log ---- log ---- log ---- log ---- log ...
  *                         '-- base
@@ -43,6 +43,7 @@ struct dump_interlude {
     void *context;
 };
 
+/* Stores the snapshot, and the epochs that lead to it. `interlude` may be NULL. */
 int dump_archive_base(struct dump_writer *writer, struct snapshot_chain *chain,
                       const struct dump_interlude *interlude, struct dump_outcome *ret_outcome,
                       char *text);

@@ -8,6 +8,8 @@
 #include "maroon/error.h"
 #include "proto/minmax.h"
 
+#define FORMAT_1_MARK "dumping" /* left by a writer that did not finish */
+
 struct object {
     char path[DUMP_NAME_MAX];
     uint64_t size_bytes, modified_ms;
@@ -84,7 +86,7 @@ static int remove_cluster(struct expiry *expiry, const struct dump_listed *dumps
     const uint64_t cluster_id = dumps[0].cluster_id;
     char pointer[DUMP_NAME_MAX];
     snprintf(pointer, sizeof pointer, "pointers/%016" PRIx64, cluster_id);
-    int error = dump_store_remove(expiry->store, cluster_id ? pointer : DUMP_MARK_NAME);
+    int error = dump_store_remove(expiry->store, cluster_id ? pointer : FORMAT_1_MARK);
 
     for (int i = 0; !error && i < 3; i++) {
         const struct object *objects;
@@ -218,9 +220,8 @@ void dump_expire_failed_base(struct dump_store *store, const struct dump_manifes
     dump_bytes_free(&expiry.objects);
 }
 
-int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
-                uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
-                char *text) {
+int dump_expire(struct dump_store *store, uint64_t cluster_id, uint32_t keep, uint64_t grace_s,
+                struct dump_pruned *ret_pruned, char *text) {
     struct expiry expiry = {.store = store};
     struct dump_listed *dumps;
     uint32_t count, first = 0;
@@ -228,15 +229,21 @@ int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t c
     if (error)
         return error;
 
-    const uint64_t id = cluster_id || count == 0 ? cluster_id : dumps[count - 1].cluster_id;
-    while (first < count && dumps[first].cluster_id != id)
-        first++;
-    if (count == 0 || !dumps[count - 1].number) {
+    if (count == 0) {
         free(dumps);
-        return dump_prune(store, key, cluster_id, keep, grace_s, named, ret_pruned, text);
+        *ret_pruned = expiry.pruned;
+        return 0;
     }
 
-    if (first == count) {
+    const uint64_t id = cluster_id ? cluster_id : dumps[count - 1].cluster_id;
+    while (first < count && dumps[first].cluster_id != id)
+        first++;
+    if (!dumps[count - 1].number) {
+        snprintf(text, DUMP_TEXT_BYTES,
+                 "the store holds only dumps of format 1, which are deleted together once newer "
+                 "dumps replace them; run `maroonctl upgrade` and `maroonctl dump now` first");
+        error = MRN_ERR_NOT_FOUND;
+    } else if (first == count) {
         snprintf(text, DUMP_TEXT_BYTES,
                  "the store holds no dump of format 2 from the cluster with the id %016" PRIx64
                  "; see `maroonctl dump list`",

@@ -5,18 +5,22 @@
  * A base without a manifest is deleted once it has had no new object for `grace_s`.
  *
  * Threads: one that may wait.
- * Errors, with a message in `text` (DUMP_TEXT_BYTES): NOT_FOUND (the cluster has no dump), those of the store, and
+ * Errors, with a message in `text` (DUMP_TEXT_BYTES): NOT_FOUND (the cluster has no dump of format 2), those of the store, and
  * NO_MEMORY. A later call completes an interrupted one. */
 #ifndef MAROON_DUMP_EXPIRE_H
 #define MAROON_DUMP_EXPIRE_H
 
-#include "controlplane/dump/dump_keep.h"
+#include "controlplane/dump/dump_catalog.h"
 
-/* The arguments are those of dump_prune, which it calls if the store has only dumps of format 1.
- * `cluster_id` 0 is the newest cluster, and then it fails as dump_catalog_check_order does. */
-int dump_expire(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
-                uint32_t keep, uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned,
-                char *text);
+struct dump_pruned {
+    uint32_t manifests, objects; /* removed */
+    uint64_t bytes;
+    uint32_t young; /* unused objects that stay because they are younger than the grace period */
+};
+
+/* `keep` is at least 1. `cluster_id` 0 is the newest cluster, and then it fails as dump_catalog_check_order does. */
+int dump_expire(struct dump_store *store, uint64_t cluster_id, uint32_t keep, uint64_t grace_s,
+                struct dump_pruned *ret_pruned, char *text);
 
 /* Deletes the chunks and indexes of a base whose manifest is not stored and never will be. If that fails,
  * dump_expire deletes them later. */

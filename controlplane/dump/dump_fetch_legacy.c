@@ -5,6 +5,21 @@
 
 #include "maroon/error.h"
 
+#define POINTER_MAX_BYTES 4096
+
+/* Reads the object `latest`. */
+static int read_pointer(struct dump_store *store, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq,
+                        char *text) {
+    struct dump_bytes bytes = {0};
+    int error = dump_store_get(store, "latest", POINTER_MAX_BYTES, &bytes);
+    if (error)
+        snprintf(text, DUMP_TEXT_BYTES, "%s", store->text);
+    else
+        error = dump_pointer_read((const char *)bytes.at, bytes.count, ret_path, ret_seq, text);
+    dump_bytes_free(&bytes);
+    return error;
+}
+
 /* The manifest first: that a pointer names one that a prune has removed, or that is another
  * cluster's, is known before anything is written. */
 static int choose(const struct dump_fetch *fetch, const char *path, uint64_t seq, char *text) {
@@ -34,7 +49,7 @@ int dump_fetch_legacy_choose(const struct dump_fetch *fetch, char ret_path[DUMP_
         !dump_pointer_read(fetch->pointer, strlen(fetch->pointer), ret_path, &seq, text))
         error = choose(fetch, ret_path, seq, text);
     if (error == MRN_ERR_NOT_FOUND) {
-        error = dump_latest(fetch->store, ret_path, &seq, text);
+        error = read_pointer(fetch->store, ret_path, &seq, text);
         if (error == MRN_ERR_UNSUPPORTED) /* the dumps of the cluster that this one replaces */
             return MRN_ERR_NOT_FOUND;
         if (!error)

@@ -1,4 +1,4 @@
-/* dump_fetch_legacy: chooses the dump to fetch from a store of format 1, which levels below 10 write.
+/* dump_fetch_legacy: chooses the dump to fetch from a store of format 1, which releases before 0.4.0 wrote.
  *
  *   pointer given (of etcd) --its manifest is gone--> the store's pointer
  *

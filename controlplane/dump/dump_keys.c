@@ -68,7 +68,7 @@ static int upload_file(struct dump_upload *upload, const char *directory,
 /* Waits for the manifest's files from *first on, and remembers them for another attempt. */
 static int confirm(struct dump_upload *upload, uint32_t *first) {
     struct dump_writer *writer = upload->writer;
-    const struct dump_manifest *manifest = &upload->state->manifest;
+    const struct dump_manifest *manifest = &upload->manifest;
     const int error = dump_store_wait(writer->store);
     if (error)
         snprintf(upload->text, DUMP_TEXT_BYTES, "%s", writer->store->text);
@@ -90,7 +90,7 @@ static int upload_files(struct dump_upload *upload, const char *directory,
             stored != NULL ? *stored : (struct dump_key_file){.name = names[i]};
         if (stored == NULL)
             error = upload_file(upload, directory, &file);
-        if (!error && !dump_key_file_add(&upload->state->manifest, &file))
+        if (!error && !dump_key_file_add(&upload->manifest, &file))
             error = fail(MRN_ERR_NO_MEMORY, &file.name, "no memory", upload->text);
         if (!error && stored == NULL && ++uploaded % FILES_AT_ONCE == 0)
             error = confirm(upload, &confirmed);
@@ -101,7 +101,7 @@ static int upload_files(struct dump_upload *upload, const char *directory,
 int dump_keys_upload(struct dump_upload *upload, struct snapshot_chain *chain,
                      const char *previous_path) {
     struct dump_writer *writer = upload->writer;
-    const uint64_t wall_us = upload->state->manifest.wall_us;
+    const uint64_t wall_us = upload->manifest.wall_us;
     char directory[KEY_FILE_PATH_BYTES], ignored[DUMP_TEXT_BYTES];
     struct dump_manifest previous = {0};
     struct key_file_name *names;

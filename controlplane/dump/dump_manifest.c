@@ -208,7 +208,6 @@ static void put_chunks(const struct dump_manifest *manifest, struct lists *lists
         message->name = binary(&chunk->name, sizeof chunk->name);
         message->index = binary(&chunk->index, sizeof chunk->index);
         message->pages = chunk->pages;
-        message->zeros = chunk->zeros;
         message->chunk_bytes = chunk->chunk_bytes;
         message->index_bytes = chunk->index_bytes;
     }
@@ -251,7 +250,7 @@ static void put_history(const struct dump_manifest *manifest, struct lists *list
 static int encode_inner(const struct dump_manifest *manifest, struct lists *lists,
                         struct dump_bytes *ret_bytes) {
     Dump__V1__Manifest message = DUMP__V1__MANIFEST__INIT;
-    message.format_version = manifest->number ? DUMP_ARCHIVE_FORMAT : DUMP_FORMAT_VERSION;
+    message.format_version = DUMP_ARCHIVE_FORMAT;
     message.number = manifest->number;
     message.previous_path = (char *)(uintptr_t)manifest->previous_path;
     message.cluster = (char *)(uintptr_t)manifest->cluster;
@@ -471,13 +470,6 @@ int dump_manifest_decode(const struct dump_bytes *payload, struct dump_manifest 
 
 /* ---- names ---- */
 
-void dump_object_path(enum dump_kind kind, const struct wire_hash *name,
-                      char ret_path[DUMP_NAME_MAX]) {
-    char text[65];
-    dump_name_text(name, text);
-    snprintf(ret_path, DUMP_NAME_MAX, "%s/%.2s/%s", dump_kind_folder(kind), text, text);
-}
-
 void dump_manifest_path(uint64_t seq, const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]) {
     char text[65];
     dump_name_text(name, text);
@@ -493,7 +485,7 @@ void dump_path_in(const struct dump_manifest *manifest, enum dump_kind kind,
     if (!manifest->number && kind == DUMP_MANIFEST)
         dump_manifest_path(seq, name, ret_path);
     else if (!manifest->number)
-        dump_object_path(kind, name, ret_path);
+        snprintf(ret_path, DUMP_NAME_MAX, "%s/%.2s/%s", dump_kind_folder(kind), text, text);
     else if (kind == DUMP_MANIFEST)
         snprintf(ret_path, DUMP_NAME_MAX, "dumps/" HEX "/" HEX "-" HEX "-" HEX "-" HEX "-%s",
                  cluster_id, seq, manifest->number, manifest->head.logical_time_us,
@@ -545,19 +537,6 @@ bool dump_manifest_path_read(const char *path, uint64_t *ret_seq, struct wire_ha
 
 /* ---- the pointer ---- */
 
-char *dump_pointer_text(const struct dump_manifest *manifest, const char *path) {
-    char seq[24], epoch_hash[65], state_hash[65];
-    snprintf(seq, sizeof seq, "%" PRIu64, manifest->head.seq);
-    dump_name_text(&manifest->head.epoch_hash, epoch_hash);
-    dump_name_text(&manifest->tail.state_hash, state_hash);
-    json_t *object = json_pack("{s:i, s:s, s:s, s:s, s:s, s:s}", "format", DUMP_FORMAT_VERSION,
-                               "manifest", path, "seq", seq, "epochHash", epoch_hash, "stateHash",
-                               state_hash, "cluster", manifest->cluster);
-    char *text = object ? json_dumps(object, JSON_INDENT(2)) : NULL;
-    json_decref(object);
-    return text;
-}
-
 int dump_pointer_read(const char *text, size_t count, char ret_path[DUMP_NAME_MAX],
                       uint64_t *ret_seq, char *ret_text) {
     struct wire_hash name;
@@ -568,9 +547,7 @@ int dump_pointer_read(const char *text, size_t count, char ret_path[DUMP_NAME_MA
     if (format > DUMP_ARCHIVE_FORMAT)
         error = wrong(ret_text, MRN_ERR_UNSUPPORTED, "the pointer is of a newer format version");
     else if (format == DUMP_ARCHIVE_FORMAT && !path)
-        error = wrong(ret_text, MRN_ERR_UNSUPPORTED,
-                      "the store holds dumps of level 10, and this cluster is at an older level: "
-                      "run `maroonctl upgrade`, or give it another store-url");
+        error = wrong(ret_text, MRN_ERR_UNSUPPORTED, "dumps of format 2 have replaced format 1");
     else if (!path || !dump_manifest_path_read(path, ret_seq, &name))
         error = wrong(ret_text, MRN_ERR_CORRUPT, "the pointer `latest` cannot be read");
     else

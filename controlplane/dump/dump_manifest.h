@@ -1,12 +1,8 @@
-/* dump_manifest: what a dump consists of, signed by the node that wrote it; and the pointer to the
- * newest one.
+/* dump_manifest: what a dump consists of, signed by the node that wrote it.
  *
- * Vocabulary
- *   manifest  head and tail of the snapshot, the list of its chunks, and the stretches of the
- *             journal that lead to it. An object of the store, manifests/<seq, 16 hex digits>-<name>
- *   pointer   the object "latest": JSON that names the newest complete manifest. Written last
- *
- * That is format 1. In format 2 (dump_archive.h), only a *base* has a state, and the objects have other paths.
+ * A manifest has the stretches of the journal that lead to its epoch. That of a *base* (dump_archive.h) also has
+ * the snapshot's tail and the list of its chunks. In format 1, which is only read, every dump has a state, and
+ * the objects have other paths.
  *
  * Pure; any thread.
  * Ownership: chunks belong to the manifest, dump_manifest_free.
@@ -54,7 +50,7 @@ struct dump_application {
 };
 
 struct dump_manifest {
-    char path[DUMP_NAME_MAX]; /* where it was read; "": nowhere yet */
+    char path[DUMP_NAME_MAX]; /* where it is stored; "": nowhere yet */
     char cluster[DUMP_CLUSTER_MAX];
     uint64_t cluster_id;
     struct wire_hash genesis_hash; /* all zero: unknown */
@@ -116,8 +112,6 @@ int dump_manifest_encode(const struct dump_manifest *manifest, const struct dump
 int dump_manifest_decode(const struct dump_bytes *payload, struct dump_manifest *ret_manifest,
                          char *text);
 
-void dump_object_path(enum dump_kind kind, const struct wire_hash *name,
-                      char ret_path[DUMP_NAME_MAX]);
 void dump_manifest_path(uint64_t seq, const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]);
 /* False when `path` is not a manifest's. */
 bool dump_manifest_path_read(const char *path, uint64_t *ret_seq, struct wire_hash *ret_name);
@@ -128,8 +122,7 @@ bool dump_path_field(const char **at, char end, uint64_t *ret_value);
 void dump_path_in(const struct dump_manifest *manifest, enum dump_kind kind,
                   const struct wire_hash *name, char ret_path[DUMP_NAME_MAX]);
 
-/* The pointer's text, malloc'ed; NULL without memory. And back: the manifest's path and seq. */
-char *dump_pointer_text(const struct dump_manifest *manifest, const char *path);
+/* Takes the manifest's path and epoch from a pointer of either format. */
 int dump_pointer_read(const char *text, size_t count, char ret_path[DUMP_NAME_MAX],
                       uint64_t *ret_seq, char *ret_text);
 

@@ -5,7 +5,7 @@
  *           became all zeros, which have no bytes in the chunk
  *
  * A state is a list of (chunk, index), oldest first: where two name a page, the later one counts.
- * So an incremental snapshot adds what changed and leaves the rest where it is.
+ * Only format 1 repeats pages, or has pages of zeros.
  *
  * Pure; any thread.
  * Errors: CORRUPT with words in `text` (DUMP_TEXT_BYTES); NO_MEMORY. */

@@ -154,7 +154,7 @@ static int put(struct dump_writer *writer, const struct dump_pointer *pointer, c
         return MRN_ERR_NO_MEMORY;
     }
 
-    (void)dump_store_put(writer->store, path_of(writer, path), &bytes, 0);
+    (void)dump_store_put(writer->store, path_of(writer, path), &bytes, false);
     const int error = dump_store_wait(writer->store);
     if (error)
         snprintf(text, DUMP_TEXT_BYTES, "%s", writer->store->text);

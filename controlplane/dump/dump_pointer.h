@@ -35,7 +35,7 @@ int dump_pointer_advance(struct dump_writer *writer, struct dump_pointer *pointe
 /* Makes the cluster write a new base, unless it has one that is newer than `base`. */
 int dump_pointer_drop_base(struct dump_writer *writer, const char *base, char *text);
 
-/* Returns false without memory. Older programs can read the text too, if it names a dump of format 1. */
+/* Returns false without memory. */
 bool dump_pointer_format(const struct dump_pointer *pointer, const char *cluster,
                          char ret_text[DUMP_POINTER_BYTES]);
 

@@ -7,7 +7,6 @@
 
 #include "common/log.h"
 #include "common/words.h"
-#include "controlplane/dump/dump_expire.h"
 #include "controlplane/dump/dump_verify.h"
 #include "maroon/error.h"
 
@@ -58,8 +57,7 @@ static int prune_store(struct dump_store *store, const struct dump_key *key, con
     if (error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_DENIED)
         drop_base(store, cluster, cluster_id);
     return error ? error
-                 : dump_expire(store, key, cluster_id, job->keep, GRACE_S, job->newest,
-                               &job->pruned, job->text);
+                 : dump_expire(store, cluster_id, job->keep, GRACE_S, &job->pruned, job->text);
 }
 
 static int prune(const struct control_config *config, uint64_t cluster_id,

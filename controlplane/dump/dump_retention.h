@@ -12,7 +12,7 @@
 #include <pthread.h>
 
 #include "controlplane/arbiter/arbiter.h"
-#include "controlplane/dump/dump_keep.h"
+#include "controlplane/dump/dump_expire.h"
 #include "controlplane/dump/dumper.h"
 
 /* While `running` is set, the fields from `keep` on belong to the prune's thread. */

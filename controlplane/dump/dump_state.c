@@ -1,67 +1,16 @@
 #include "controlplane/dump/dump_state.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "maroon/error.h"
 
-#define POINTER_MAX_BYTES 4096
 #define NO_CHUNK UINT32_MAX
 
 static int told(const struct dump_store *store, int error, char *text) {
     snprintf(text, DUMP_TEXT_BYTES, "%s", store->text);
     return error;
-}
-
-int dump_pointer_get(struct dump_store *store, char *ret_pointer, size_t room,
-                     char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq, char *text) {
-    struct dump_bytes bytes = {0};
-    int error = dump_store_get(store, "latest", POINTER_MAX_BYTES, &bytes);
-    if (error)
-        (void)told(store, error, text);
-    else if (bytes.count >= room || memchr(bytes.at, 0, bytes.count)) {
-        snprintf(text, DUMP_TEXT_BYTES, "the pointer `latest` cannot be read");
-        error = bytes.count >= room ? MRN_ERR_TOO_LARGE : MRN_ERR_CORRUPT;
-    } else
-        error = dump_pointer_read((const char *)bytes.at, bytes.count, ret_path, ret_seq, text);
-    if (!error) {
-        memcpy(ret_pointer, bytes.at, bytes.count);
-        ret_pointer[bytes.count] = '\0';
-    }
-    dump_bytes_free(&bytes);
-    return error;
-}
-
-int dump_latest(struct dump_store *store, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq,
-                char *text) {
-    char pointer[POINTER_MAX_BYTES];
-    return dump_pointer_get(store, pointer, sizeof pointer, ret_path, ret_seq, text);
-}
-
-void dump_mark_get(struct dump_store *store, char ret_mark[DUMP_MARK_MAX], uint32_t *ret_node) {
-    struct dump_bytes bytes = {0};
-    char *end;
-    ret_mark[0] = '\0';
-    if (!dump_store_get(store, DUMP_MARK_NAME, DUMP_MARK_MAX - 1, &bytes) && bytes.count) {
-        memcpy(ret_mark, bytes.at, bytes.count);
-        ret_mark[bytes.count] = '\0';
-        *ret_node = (uint32_t)strtoul(ret_mark, &end, 10);
-        if (end == ret_mark)
-            ret_mark[0] = '\0';
-    }
-    dump_bytes_free(&bytes);
-}
-
-void dump_mark_put(struct dump_store *store, uint32_t node, uint64_t incarnation, uint64_t beat) {
-    struct dump_bytes bytes = {0};
-    char text[DUMP_MARK_MAX];
-    int length = snprintf(text, sizeof text, "%" PRIu32 " %" PRIu64 " %" PRIu64 "\n", node,
-                          incarnation, beat);
-    if (dump_bytes_add(&bytes, text, (size_t)length))
-        (void)dump_store_put(store, DUMP_MARK_NAME, &bytes,
-                             0); /* trouble is told by the next put */
 }
 
 int dump_manifest_take(const struct dump_key *key, const char *path,
@@ -105,7 +54,7 @@ int dump_manifest_get(struct dump_store *store, const struct dump_key *key, cons
     return error;
 }
 
-int dump_state_new(uint64_t page_count, struct dump_state *ret_state) {
+static int dump_state_new(uint64_t page_count, struct dump_state *ret_state) {
     struct dump_page *pages = calloc(page_count, sizeof *pages);
     if (!pages)
         return MRN_ERR_NO_MEMORY;
@@ -113,45 +62,23 @@ int dump_state_new(uint64_t page_count, struct dump_state *ret_state) {
     return 0;
 }
 
-int dump_state_extend(struct dump_state *state, uint64_t page_count) {
-    if (page_count == state->page_count)
-        return 0;
-    struct dump_page *pages = realloc(state->pages, page_count * sizeof *pages);
-    if (!pages)
-        return MRN_ERR_NO_MEMORY;
-    memset(pages + state->page_count, 0, (page_count - state->page_count) * sizeof *pages);
-    state->pages = pages;
-    state->page_count = page_count;
-    return 0;
-}
-
 void dump_state_free(struct dump_state *state) {
     dump_manifest_free(&state->manifest);
     free(state->pages);
-    free(state->live);
     memset(state, 0, sizeof *state);
 }
 
-int dump_state_add(struct dump_state *state, const struct dump_chunk *chunk,
-                   const struct dump_index_entry *entries) {
-    uint32_t number = state->manifest.chunk_count, place = 0;
-    uint32_t *live = realloc(state->live, (number + 1) * sizeof *live);
-    if (!live)
-        return MRN_ERR_NO_MEMORY;
-    state->live = live;
-    if (!dump_chunk_add(&state->manifest, chunk))
-        return MRN_ERR_NO_MEMORY;
-    live[number] = chunk->pages;
+/* A later chunk replaces the pages of earlier ones. */
+static void add_index(struct dump_state *state, uint32_t number, const struct dump_chunk *chunk,
+                      const struct dump_index_entry *entries) {
+    uint32_t place = 0;
     for (uint64_t i = 0; i < (uint64_t)chunk->pages + chunk->zeros; i++) {
         struct dump_page *page = &state->pages[entries[i].page];
-        if (!dump_page_hash_zero(&page->hash))
-            live[page->chunk]--;
         bool zero = dump_page_hash_zero(&entries[i].hash);
         page->hash = entries[i].hash;
         page->chunk = zero ? NO_CHUNK : number;
         page->place = zero ? 0 : place++;
     }
-    return 0;
 }
 
 /* ---- indexes, several at once ---- */
@@ -190,7 +117,7 @@ static int take_indexes(const struct dump_key *key, const struct dump_manifest *
             error = dump_index_decode(&payload, chunk->pages, chunk->zeros, state->page_count,
                                       &entries, text);
         if (!error)
-            error = dump_state_add(state, chunk, entries);
+            add_index(state, i, chunk, entries);
     }
     dump_bytes_free(&payload);
     return error;
@@ -219,14 +146,7 @@ int dump_state_load(struct dump_store *store, const struct dump_key *key, const 
         dump_bytes_free(&fetched[i].bytes);
     free(fetched);
     if (!error) {
-        struct dump_chunk *chunks = state.manifest.chunks;
-        uint32_t count = state.manifest.chunk_count, room = state.manifest.chunk_room;
-        free(manifest.chunks);
         state.manifest = manifest;
-        state.manifest.chunks = chunks;
-        state.manifest.chunk_count = count;
-        state.manifest.chunk_room = room;
-        snprintf(state.path, sizeof state.path, "%s", path);
         *ret_state = state;
     } else {
         dump_manifest_free(&manifest);

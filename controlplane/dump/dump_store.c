@@ -4,22 +4,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "maroon/error.h"
 
 #define PASS_MS 50
-#define FRESH_MS (30 * 60 * 1000)
-#define AHEAD_MS (5 * 60 * 1000) /* clocks of a store and of nodes may differ by so much */
-#define PUTS_MAX 3               /* of one object that the store does not give back */
+#define PUTS_MAX 3 /* of one object that the store does not give back */
 
 struct dump_put {
     struct dump_put *next, *previous;
     struct dump_store *store;
     struct dump_bytes bytes;
-    unsigned how;
+    bool reads_back;
     uint32_t puts; /* so far */
-    bool found;    /* it was there */
     char name[OBJECT_NAME_MAX];
 };
 
@@ -35,7 +31,6 @@ int dump_store_open(struct dump_store *store, const struct object_store_config *
                     const _Atomic bool *stop) {
     memset(store, 0, sizeof *store);
     store->stop = stop;
-    store->fresh_ms = FRESH_MS;
     store->loop = loop_create();
     store->http = store->loop ? http_client_create(store->loop) : NULL;
     int error = store->http ? object_store_open(store->loop, store->http, config, &store->store,
@@ -81,20 +76,12 @@ static void note(struct dump_store *store, int error, const char *text) {
     snprintf(store->text, sizeof store->text, "%s", text);
 }
 
-/* What was put later than now by our clock shows that it is wrong: better once more than missing.
- */
-static bool is_fresh(const struct dump_store *store, uint64_t modified_ms) {
-    uint64_t now_ms = (uint64_t)time(NULL) * 1000;
-    return modified_ms + store->fresh_ms > now_ms && modified_ms < now_ms + AHEAD_MS;
-}
-
 static void on_put(void *context, struct object_store_answer *answer);
 
-/* Sends it, whatever is there. */
 static void put_again(struct dump_put *put) {
     struct dump_store *store = put->store;
-    if (object_store_put(store->store, put->name, put->bytes.at, put->bytes.count, false, on_put,
-                         put) == 0) {
+    if (object_store_put(store->store, put->name, put->bytes.at, put->bytes.count, on_put, put) ==
+        0) {
         store->open++;
         return;
     }
@@ -103,10 +90,7 @@ static void put_again(struct dump_put *put) {
 }
 
 static void put_done(struct dump_put *put) {
-    if (put->found)
-        put->store->skipped_bytes += put->bytes.count;
-    else
-        put->store->sent_bytes += put->bytes.count;
+    put->store->sent_bytes += put->bytes.count;
     put_free(put);
 }
 
@@ -135,7 +119,6 @@ static void on_back(void *context, struct object_store_answer *answer) {
         store->lies++;
         snprintf(store->lie, sizeof store->lie, "%.191s %s", put->name, lie);
         if (put->puts < PUTS_MAX && !store->error) {
-            put->found = false;
             put_again(put);
             return;
         }
@@ -148,15 +131,11 @@ static void on_put(void *context, struct object_store_answer *answer) {
     struct dump_put *put = context;
     struct dump_store *store = put->store;
     store->open--;
-    put->found = answer->error == MRN_ERR_EXISTS;
     put->puts++;
-    if (put->found && !is_fresh(store, answer->modified_ms)) {
-        put->puts--;
-        put_again(put);
-    } else if (answer->error && !put->found) {
+    if (answer->error) {
         note(store, answer->error, answer->text);
         put_free(put);
-    } else if (!(put->how & DUMP_PUT_CHECK)) {
+    } else if (!put->reads_back) {
         put_done(put);
     } else if (object_store_get(store->store, put->name, put->bytes.count, on_back, put) == 0) {
         store->open++;
@@ -174,7 +153,7 @@ void dump_store_drain(struct dump_store *store, uint32_t below) {
 }
 
 int dump_store_put(struct dump_store *store, const char *name, struct dump_bytes *bytes,
-                   unsigned how) {
+                   bool reads_back) {
     dump_store_drain(store, DUMP_TRANSFERS);
     struct dump_put *put = store->error ? NULL : calloc(1, sizeof *put);
     if (!put) {
@@ -183,7 +162,7 @@ int dump_store_put(struct dump_store *store, const char *name, struct dump_bytes
         return store->error;
     }
     put->store = store;
-    put->how = how;
+    put->reads_back = reads_back;
     put->bytes = *bytes;
     *bytes = (struct dump_bytes){0};
     snprintf(put->name, sizeof put->name, "%s", name);
@@ -191,8 +170,7 @@ int dump_store_put(struct dump_store *store, const char *name, struct dump_bytes
     if (put->next)
         put->next->previous = put;
     store->puts = put;
-    int error = object_store_put(store->store, name, put->bytes.at, put->bytes.count,
-                                 (how & DUMP_PUT_SKIP) != 0, on_put, put);
+    int error = object_store_put(store->store, name, put->bytes.at, put->bytes.count, on_put, put);
     if (error) {
         note(store, error, mrn_error_text(error));
         put_free(put);

@@ -1,6 +1,5 @@
 #include "controlplane/dump/dump_turns.h"
 
-#include "controlplane/dump/dump_turns_legacy.h"
 #include "proto/levels.h"
 #include "proto/minmax.h"
 
@@ -26,6 +25,10 @@ static void on_snapshot(void *context, int error, struct snapshot_chain *chain, 
         turns->snapshot_failures++;
     } else
         (void)dumper_take(turns->dumper, chain);
+}
+
+static bool may_dump(const struct mailbox_facts *facts) {
+    return level_is_served(facts->level) && facts->role != MAILBOX_ROLE_QUARANTINED;
 }
 
 /* A store in trouble is left alone for 1, 2, 4, ... s. */
@@ -55,8 +58,8 @@ static uint64_t wanted_since_ns(const struct dump_turns *turns, const struct dum
     if (turns
             ->fresh_ns) /* After a rest all have waited long: it is the first transaction since that counts. */
         return max_of(status->latest_change_ns, turns->fresh_ns);
-    const bool is_idle = turns->archives && facts->exec_seq == status->latest_seq &&
-                         facts->leader != MAILBOX_NODE_NONE;
+    const bool is_idle =
+        facts->exec_seq == status->latest_seq && facts->leader != MAILBOX_NODE_NONE;
     return is_idle ? max_of(status->latest_write_ns, 1) : 0;
 }
 
@@ -64,14 +67,12 @@ static bool is_due(const struct dump_turns *turns, const struct dumper_status *s
                    const struct mailbox_facts *facts, uint64_t now_ns) {
     const uint64_t since_ns = wanted_since_ns(turns, status, facts);
     uint64_t interval_ns = turns->interval_s * SECOND_NS;
-    if (turns->others_ns && now_ns - turns->others_ns < TURN_RETRY_NS)
+    if (!turns->may_dump || (turns->others_ns && now_ns - turns->others_ns < TURN_RETRY_NS))
         return false;
     if (turns->asked)
         return now_ns - turns->tried_ns > ASKED_RETRY_NS;
     if (!since_ns || !interval_ns || !status->latest_known ||
         now_ns - turns->tried_ns < interval_ns)
-        return false;
-    if (dump_turns_legacy_other_is_dumping(status, now_ns, look_ns(turns)))
         return false;
     uint32_t leader = arbiter_leader(turns->arbiter)->node;
     if (leader >= WIRE_NODES_MAX)
@@ -80,9 +81,7 @@ static bool is_due(const struct dump_turns *turns, const struct dumper_status *s
         arbiter_listed(turns->arbiter).members | wire_node_bit(turns->node) | wire_node_bit(leader);
     uint32_t patience = dump_turns_patience(rank(members, turns->node), rank(members, leader),
                                             wire_nodes_count(members));
-    /* A dump of the log is quick, so the next node can step in sooner. */
-    return now_ns - since_ns >=
-           (turns->archives ? (patience + 1) * interval_ns / 2 : patience * interval_ns);
+    return now_ns - since_ns >= (patience + 1) * interval_ns / 2;
 }
 
 static void append(struct dump_turns *turns) {
@@ -93,7 +92,7 @@ static void append(struct dump_turns *turns) {
     const bool serves = turns->asked && facts.exec_seq >= turns->asked_seq;
     const struct dump_position position = {facts.exec_seq, facts.exec_hash, facts.result_hash,
                                            serves};
-    if ((turns->asked && !serves) ||
+    if (!may_dump(&facts) || (turns->asked && !serves) ||
         !dumper_append(turns->dumper, &position,
                        atomic_load(&turns->status->stage_busy_ns[EXECUTE_STAGE])))
         return;
@@ -128,10 +127,7 @@ static bool continue_archive(struct dump_turns *turns, const struct dumper_statu
 
 static void begin(struct dump_turns *turns) {
     turns->may_write_base = true;
-    if (turns->archives)
-        append(turns);
-    else
-        dump_turns_legacy_begin(turns);
+    append(turns);
 }
 
 static void give_back(struct dump_turns *turns) {
@@ -170,7 +166,7 @@ static void on_turn(void *context, enum arbiter_turn turn) {
         if (turns->asked && now_ns - turns->asked_ns >= TURN_ASKED_NS)
             break;
         turns->may_write_base = false;
-        if (turns->asked && turns->archives) /* the other node may be busy with a base */
+        if (turns->asked) /* the other node may be busy with a base */
             append(turns);
         return;
     case ARBITER_TURN_UNKNOWN: break;
@@ -195,14 +191,10 @@ static void keep_turn(struct dump_turns *turns, const struct dumper_status *stat
     }
 }
 
-/* A quarantined node takes no snapshot, and so writes no dump. */
 static void read_facts(struct dump_turns *turns, const struct dumper_status *status,
                        struct mailbox_facts *ret_facts, uint64_t now_ns) {
-    *ret_facts = (struct mailbox_facts){0};
-    if (turns->status)
-        mailbox_facts_read(turns->status, ret_facts);
-    turns->archives = level_has(ret_facts->level, FEATURE_ARCHIVED_LOG) &&
-                      ret_facts->exec_seq > 0 && ret_facts->role != MAILBOX_ROLE_QUARANTINED;
+    mailbox_facts_read(turns->status, ret_facts);
+    turns->may_dump = may_dump(ret_facts);
 
     if (ret_facts->role != MAILBOX_ROLE_LEADER || ret_facts->last_seq >= status->latest_seq ||
         !turns->reached_ns)
@@ -230,15 +222,11 @@ static void on_tick(void *context) {
     uint64_t named_seq = arbiter_dump(turns->arbiter)->seq;
     if (named_seq != turns->told_seq && turns->dumped)
         turns->dumped(turns->context, turns->told_seq = named_seq);
-    if (turns->archives)
-        status.dumping = continue_archive(turns, &status, now_ns);
-    else if (turns->waiting)
-        dumper_announce(turns->dumper);
+    status.dumping = continue_archive(turns, &status, now_ns);
     if (turns->ours)
         keep_turn(turns, &status, now_ns);
     if (turns->taking || turns->waiting || status.dumping || status.looking ||
-        status.fetch.under_way || is_pausing(&status, now_ns) ||
-        dump_turns_legacy_look_first(turns))
+        status.fetch.under_way || is_pausing(&status, now_ns))
         return;
     if (is_due(turns, &status, &facts, now_ns)) {
         if (turns->ours)
@@ -260,15 +248,21 @@ void dump_turns_stop(struct dump_turns *turns) {
     arbiter_turn_end(turns->arbiter);
 }
 
-void dump_turns_ask(struct dump_turns *turns) {
+bool dump_turns_ask(struct dump_turns *turns) {
+    struct mailbox_facts facts;
+    mailbox_facts_read(turns->status, &facts);
+    if (!may_dump(&facts))
+        return false;
+
     if (!turns->asked)
         turns->asked_ns = loop_now_ns(turns->loop);
-    turns->asked = turns->must_look = true;
+    turns->asked = true;
     turns->asked_seq = turns->executed(turns->context);
     turns->tried_ns = 0;
     turns->is_serving = false;
+    return true;
 }
 
 uint64_t dump_turns_retain_after(const struct dump_turns *turns) {
-    return turns->archives ? turns->told_seq : UINT64_MAX;
+    return turns->may_dump ? turns->told_seq : UINT64_MAX;
 }

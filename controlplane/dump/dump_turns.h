@@ -1,13 +1,12 @@
-/* dump_turns: when this node dumps. Looks into the store, waits for its turn, has a snapshot taken
- * and gives it to the dumper.
+/* dump_turns: when this node dumps. Looks into the store, waits for its turn, and has the dumper append the log.
  *
- *   idle --due--> asks for the turn --ours, or etcd does not say--> snapshot --> dump --.
- *    ^                   |                                                              |
- *    |                   '--another's, or a newer dump is named--> looks again          |
- *    '--------------------------------- gives it back ----------------------------------'
+ *   idle --due--> asks for the turn --ours, or etcd does not say--> log [--> snapshot --> base] --.
+ *    ^                   |                                                                        |
+ *    |                   '--another's, or a newer dump is named--> looks again                    |
+ *    '--------------------------------- gives it back --------------------------------------------'
  *
- * From level 10, a dump is the log, and only a base needs a snapshot (dump_archive.h). The node that writes a
- * base keeps the turn, and dumps the log meanwhile.
+ * Only a base needs a snapshot (dump_archive.h). The node that writes a base keeps the turn, and dumps the log
+ * meanwhile. A node that is quarantined, or below the lowest served level, only looks.
  *
  * The turn (arbiter_turn_take) keeps two nodes from dumping one epoch at once. Two do all the same
  * while etcd does not answer, when a holder stood still for longer than 6 s, when its dump makes
@@ -30,24 +29,22 @@ struct dump_turns {
     void (*dumped)(void *context, uint64_t seq); /* the newest dump, when it changes; may be NULL */
     uint64_t (*executed)(void *context); /* newest epoch here: no snapshot is taken for nothing */
     void *context;
-    struct mailbox_status *status; /* of the dataplane; NULL: every dump is a snapshot */
+    struct mailbox_status *status; /* of the dataplane */
     uint32_t node, interval_s;     /* interval_s 0: only when asked */
     struct loop_timer timer;
     uint64_t looked_ns, tried_ns, told_seq;
     /* since when there is something that the newest dump lacks; 0: there is not */
     uint64_t fresh_ns;
-    bool asked, waiting;          /* by an operator; for a snapshot */
-    bool must_look;               /* before an operator's dump: the store may have lost the last */
-    uint64_t asked_seq;           /* executed when the operator asked */
-    uint64_t snapshot_failures;   /* snapshots for dumps that could not be taken */
-    int snapshot_error;           /* of the last of them */
-    bool taking, ours;            /* the turn */
-    uint64_t asked_ns, others_ns; /* by an operator; when another was found to have the turn */
+    bool asked, waiting;            /* by an operator; for a snapshot */
+    uint64_t asked_seq;             /* executed when the operator asked */
+    uint64_t snapshot_failures;     /* snapshots for dumps that could not be taken */
+    int snapshot_error;             /* of the last of them */
+    bool taking, ours;              /* the turn */
+    uint64_t asked_ns, others_ns;   /* by an operator; when another was found to have the turn */
     uint64_t progress, progress_ns; /* of the dump in our turn; when that last changed */
     uint64_t idle_ns;               /* since when there is nothing to do in it */
     uint64_t deferred_seq;          /* a newer dump, named by etcd, that was looked for */
-    /* From level 10. */
-    bool archives;
+    bool may_dump;
     bool may_write_base;      /* as far as other nodes are concerned */
     bool is_serving;          /* the operator's request, which the next outcome answers */
     uint64_t served_outcomes; /* dumps and failures before that */
@@ -61,8 +58,8 @@ void dump_turns_start(struct dump_turns *turns);
 /* Gives the turn back. A snapshot that is waited for may still come: snapshot_destroy says so. */
 void dump_turns_stop(struct dump_turns *turns);
 /* Requests a dump of all that is executed, whoever's turn it is. `asked` stays set until that dump
- * has started, or the store was found to hold one already. */
-void dump_turns_ask(struct dump_turns *turns);
+ * has ended. Returns false, and requests nothing, if this node writes no dumps now. */
+bool dump_turns_ask(struct dump_turns *turns);
 
 /* A node without a journal must keep the epochs above this one for dumps. UINT64_MAX: none. */
 uint64_t dump_turns_retain_after(const struct dump_turns *turns);

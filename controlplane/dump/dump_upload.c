@@ -15,7 +15,6 @@
 #define LOG_TRIES 40 /* the newest epochs may be executed before they are written */
 #define LOG_PAUSE_US 50000
 #define ADVANCE_PAGES 4096
-#define ZEROS_MAX (64 * DUMP_CHUNK_PAGES)
 
 static int fail(struct dump_upload *upload, int error, const char *message) {
     snprintf(upload->text, DUMP_TEXT_BYTES, "%s", message);
@@ -39,14 +38,12 @@ int dump_upload_object(struct dump_upload *upload, enum dump_kind kind, struct w
                          &upload->object, ret_name))
         return no_memory(upload);
     *ret_bytes = upload->object.count;
-    dump_path_in(&upload->state->manifest, kind, ret_name, path);
+    dump_path_in(&upload->manifest, kind, ret_name, path);
 
     int error = advance(upload);
     if (error)
         return error;
-    const bool may_exist = upload->state->manifest.number == 0; /* format 1 shares objects */
-    error = dump_store_put(store, path, &upload->object,
-                           (may_exist ? DUMP_PUT_SKIP : 0) | DUMP_PUT_CHECK);
+    error = dump_store_put(store, path, &upload->object, true);
     return error ? fail(upload, error, store->text) : 0;
 }
 
@@ -56,55 +53,38 @@ struct paging {
     struct dump_upload *upload;
     struct snapshot_chain *chain;
     struct snapshot_cursor *cursor;
-    const bool *moves;
     /* The chunk that is being filled. */
-    uint32_t page_count, zero_count;
-    struct dump_index_entry entries[DUMP_CHUNK_PAGES + ZEROS_MAX];
+    uint32_t page_count;
+    struct dump_index_entry entries[DUMP_CHUNK_PAGES];
     uint8_t pages[DUMP_CHUNK_PAGES][DUMP_PAGE_BYTES];
 };
 
 static int store_chunk(struct paging *paging) {
     struct dump_upload *upload = paging->upload;
-    struct dump_chunk chunk = {.pages = paging->page_count, .zeros = paging->zero_count};
-    if (chunk.pages + chunk.zeros == 0)
+    struct dump_chunk chunk = {.pages = paging->page_count};
+    if (chunk.pages == 0)
         return 0;
 
     int error = dump_chunk_encode(paging->pages[0], chunk.pages, &upload->payload);
     if (!error)
         error = dump_upload_object(upload, DUMP_CHUNK, &chunk.name, &chunk.chunk_bytes);
     if (!error)
-        error = dump_index_encode(paging->entries, chunk.pages + chunk.zeros, &upload->payload);
+        error = dump_index_encode(paging->entries, chunk.pages, &upload->payload);
     if (!error)
         error = dump_upload_object(upload, DUMP_INDEX, &chunk.index, &chunk.index_bytes);
-    if (!error)
-        error = dump_state_add(upload->state, &chunk, paging->entries);
+    if (!error && !dump_chunk_add(&upload->manifest, &chunk))
+        error = MRN_ERR_NO_MEMORY;
 
-    paging->page_count = paging->zero_count = 0;
+    paging->page_count = 0;
     upload->report.chunks++;
     return error == MRN_ERR_NO_MEMORY ? no_memory(upload) : error;
 }
 
-/* `bytes` is NULL for a page that has become all zeros. */
 static int add_page(struct paging *paging, uint64_t number, struct dump_page_hash hash,
                     const uint8_t *bytes) {
-    paging->entries[paging->page_count + paging->zero_count] =
-        (struct dump_index_entry){number, hash};
-    paging->upload->report.changed_pages++;
-    if (bytes)
-        memcpy(paging->pages[paging->page_count++], bytes, DUMP_PAGE_BYTES);
-    else
-        paging->zero_count++;
-    return paging->page_count == DUMP_CHUNK_PAGES || paging->zero_count == ZEROS_MAX
-               ? store_chunk(paging)
-               : 0;
-}
-
-static int add_zeros(struct paging *paging, uint64_t from, uint64_t to) {
-    int error = 0;
-    for (uint64_t number = from; !error && number < to; number++)
-        if (!dump_page_hash_zero(&paging->upload->state->pages[number].hash))
-            error = add_page(paging, number, (struct dump_page_hash){{0}}, NULL);
-    return error;
+    paging->entries[paging->page_count] = (struct dump_index_entry){number, hash};
+    memcpy(paging->pages[paging->page_count++], bytes, DUMP_PAGE_BYTES);
+    return paging->page_count == DUMP_CHUNK_PAGES ? store_chunk(paging) : 0;
 }
 
 static int unreadable(struct paging *paging, int error) {
@@ -119,13 +99,6 @@ static struct dump_page_hash short_hash(const struct snapshot_page *page) {
     struct dump_page_hash hash;
     memcpy(hash.bytes, page->hash.bytes, sizeof hash.bytes);
     return hash;
-}
-
-static bool must_send(const struct paging *paging, const struct snapshot_page *page) {
-    const struct dump_page *old = &paging->upload->state->pages[page->number];
-    const struct dump_page_hash hash = short_hash(page);
-    return memcmp(&hash, &old->hash, sizeof hash) != 0 ||
-           (paging->moves && paging->moves[old->chunk]);
 }
 
 static int add_batch(struct paging *paging, const struct snapshot_page *pages, uint32_t count) {
@@ -143,14 +116,12 @@ static int add_pages(struct paging *paging) {
     struct dump_upload *upload = paging->upload;
     struct snapshot_page batch[SNAPSHOT_BATCH_PAGES], page;
     uint32_t count = 0;
-    uint64_t next = 0; /* the page after the last one seen */
     int error = 0, more = 0;
     while (!error && (more = snapshot_cursor_next(paging->cursor, &page)) > 0) {
-        error = add_zeros(paging, next, page.number);
-        next = page.number + 1;
-        if (must_send(paging, &page))
+        const struct dump_page_hash hash = short_hash(&page);
+        if (!dump_page_hash_zero(&hash))
             batch[count++] = page;
-        if (!error && count == SNAPSHOT_BATCH_PAGES) {
+        if (count == SNAPSHOT_BATCH_PAGES) {
             error = add_batch(paging, batch, count);
             count = 0;
         }
@@ -162,19 +133,16 @@ static int add_pages(struct paging *paging) {
         return unreadable(paging, more);
     if (!error && count)
         error = add_batch(paging, batch, count);
-    if (!error)
-        error = add_zeros(paging, next, upload->state->page_count);
     return error ? error : store_chunk(paging);
 }
 
-int dump_upload_pages(struct dump_upload *upload, struct snapshot_chain *chain, const bool *moves) {
+int dump_upload_pages(struct dump_upload *upload, struct snapshot_chain *chain) {
     struct paging *paging = calloc(1, sizeof *paging);
     if (!paging)
         return no_memory(upload);
     paging->upload = upload;
     paging->chain = chain;
-    paging->moves = moves;
-    upload->state->manifest.tail = snapshot_chain_tip(chain)->tail;
+    upload->manifest.tail = snapshot_chain_tip(chain)->tail;
 
     int error = snapshot_cursor_open(chain, chain->file_count, &paging->cursor);
     error = error ? unreadable(paging, error) : add_pages(paging);
@@ -202,7 +170,7 @@ static int store_range(struct logging *logging) {
     int error = dump_stretch_encode(logging->records.at, logging->records.count, &upload->payload)
                     ? no_memory(upload)
                     : dump_upload_object(upload, DUMP_STRETCH, &range->name, &range->stretch_bytes);
-    if (!error && !dump_stretch_add(&upload->state->manifest, range))
+    if (!error && !dump_stretch_add(&upload->manifest, range))
         error = no_memory(upload);
     range->first_seq = 0;
     logging->records.count = 0;
@@ -232,9 +200,9 @@ static int add_record(void *context, uint64_t seq, const struct wire_hash *hash,
         return no_memory(upload);
     logging->range.last_seq = seq;
     logging->range.last_hash = logging->last_hash = *hash;
-    if (upload->state->manifest.is_log_only) { /* a snapshot's tail authenticates its head */
-        upload->state->manifest.head.term = head.term;
-        upload->state->manifest.head.logical_time_us = head.logical_time_us;
+    if (upload->manifest.is_log_only) { /* a snapshot's tail authenticates its head */
+        upload->manifest.head.term = head.term;
+        upload->manifest.head.logical_time_us = head.logical_time_us;
     }
     upload->report.epochs++;
     upload->writer->progress++;
@@ -245,7 +213,7 @@ static int add_record(void *context, uint64_t seq, const struct wire_hash *hash,
 static int read_log(struct logging *logging, uint64_t after_seq) {
     struct dump_upload *upload = logging->upload;
     struct dump_writer *writer = upload->writer;
-    const struct snapshot_head *head = &upload->state->manifest.head;
+    const struct snapshot_head *head = &upload->manifest.head;
     const struct dump_journal_span span = {.after_seq = after_seq + upload->report.epochs,
                                            .to_seq = head->seq,
                                            .to_hash = head->epoch_hash,
@@ -263,12 +231,12 @@ static int read_log(struct logging *logging, uint64_t after_seq) {
 int dump_upload_log(struct dump_upload *upload, uint64_t after_seq,
                     const struct wire_hash *after_hash) {
     struct dump_writer *writer = upload->writer;
-    struct dump_manifest *manifest = &upload->state->manifest;
+    struct dump_manifest *manifest = &upload->manifest;
     const struct snapshot_head head = manifest->head;
     struct logging logging = {.upload = upload, .last_hash = *after_hash};
     int error = MRN_ERR_UNAVAILABLE;
     manifest->stretch_count = 0;
-    if (!writer->journal && !(writer->catch_up_dir && manifest->number))
+    if (!writer->journal && !writer->catch_up_dir)
         error = fail(upload, MRN_ERR_NOT_FOUND, "durability is memory: no journal");
 
     for (int i = 0; i < LOG_TRIES && error == MRN_ERR_UNAVAILABLE && !logging.has_failed; i++) {
@@ -299,7 +267,7 @@ int dump_upload_log(struct dump_upload *upload, uint64_t after_seq,
 void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head *head,
                           uint64_t number) {
     const struct dump_writer *writer = upload->writer;
-    struct dump_manifest *manifest = &upload->state->manifest;
+    struct dump_manifest *manifest = &upload->manifest;
     snprintf(manifest->cluster, sizeof manifest->cluster, "%s", writer->cluster);
     manifest->cluster_id = writer->cluster_id;
     manifest->genesis_hash = writer->genesis_hash;
@@ -316,7 +284,7 @@ void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head
 
 int dump_upload_manifest(struct dump_upload *upload) {
     struct dump_writer *writer = upload->writer;
-    struct dump_manifest *manifest = &upload->state->manifest;
+    struct dump_manifest *manifest = &upload->manifest;
     struct wire_hash name;
     int error = dump_store_wait(writer->store);
     if (error)
@@ -328,21 +296,18 @@ int dump_upload_manifest(struct dump_upload *upload) {
         dump_object_make(DUMP_MANIFEST, writer->key, upload->payload.at, upload->payload.count,
                          &upload->object, &name))
         return no_memory(upload);
-    dump_path_in(manifest, DUMP_MANIFEST, &name, upload->state->path);
+    dump_path_in(manifest, DUMP_MANIFEST, &name, upload->manifest.path);
 
-    (void)dump_store_put(writer->store, upload->state->path, &upload->object, DUMP_PUT_CHECK);
+    (void)dump_store_put(writer->store, upload->manifest.path, &upload->object, true);
     error = dump_store_wait(writer->store);
     return error ? fail(upload, error, writer->store->text) : 0;
 }
 
-void dump_upload_start(struct dump_upload *ret_upload, struct dump_writer *writer,
-                       struct dump_state *state, char *text) {
+void dump_upload_start(struct dump_upload *ret_upload, struct dump_writer *writer, char *text) {
     const struct dump_store *store = writer->store;
     *ret_upload = (struct dump_upload){
         .writer = writer,
-        .state = state,
         .report = {.sent_bytes = store->sent_bytes, /* so far, until the upload finishes */
-                   .skipped_bytes = store->skipped_bytes,
                    .checked_bytes = store->checked_bytes},
         .journal_place = writer->journal ? writer->journal->place : 0,
         .text = text};
@@ -358,9 +323,8 @@ void dump_upload_finish(struct dump_upload *upload, int error, struct dump_repor
             writer->journal->place = upload->journal_place; /* its epochs are in no dump yet */
     } else {
         report->sent_bytes = writer->store->sent_bytes - report->sent_bytes;
-        report->skipped_bytes = writer->store->skipped_bytes - report->skipped_bytes;
         report->checked_bytes = writer->store->checked_bytes - report->checked_bytes;
-        snprintf(report->path, sizeof report->path, "%s", upload->state->path);
+        snprintf(report->path, sizeof report->path, "%s", upload->manifest.path);
         *ret_report = *report;
     }
     dump_bytes_free(&upload->payload);

@@ -1,4 +1,4 @@
-/* dump_upload: stores the parts of one dump, in either format.
+/* dump_upload: stores the parts of one dump.
  *
  *   start --> describe --> [pages] --> [log] --> manifest --> finish
  *
@@ -31,19 +31,17 @@ struct dump_writer {
     uint64_t begin_seq;            /* the cluster's first epoch is the one after */
     struct wire_hash genesis_hash; /* which this precedes */
     struct wire_hash origin;       /* as in its snapshots, and in those of its ancestors */
-    struct dump_state state;       /* format 1: of the newest dump; dump_state_free at the end */
-    struct dump_manifest base;     /* format 2: the newest base; dump_manifest_free at the end */
+    struct dump_manifest base;     /* the newest base; dump_manifest_free at the end */
     /* The key files that a failed base has stored; dump_manifest_free at the end. */
     struct dump_manifest stored_keys;
     key_files_fetch *fetch_key_file; /* repairs a damaged one; may be NULL */
     void *fetch_context;
-    uint32_t check_next;       /* format 1: the chunk to read back next */
     _Atomic uint64_t progress; /* changes while a dump advances; any thread may read it */
 };
 
 struct dump_report {
-    uint64_t seq, pages, changed_pages;
-    uint64_t sent_bytes, skipped_bytes, checked_bytes; /* of objects; checked: read back */
+    uint64_t seq, pages;
+    uint64_t sent_bytes, checked_bytes; /* of objects; checked: read back */
     uint32_t chunks, stretches;
     uint64_t epochs;           /* in the log ranges */
     char gap[DUMP_TEXT_BYTES]; /* why the log ranges are missing; "": they are not */
@@ -52,7 +50,7 @@ struct dump_report {
 
 struct dump_upload {
     struct dump_writer *writer;
-    struct dump_state *state; /* gets the manifest, and its path */
+    struct dump_manifest manifest; /* the caller frees it after dump_upload_finish */
     /* Called between objects, unless it is NULL. An error ends the upload. */
     int (*advanced)(struct dump_upload *upload);
     struct dump_report report;
@@ -61,10 +59,9 @@ struct dump_upload {
     char *text;
 };
 
-void dump_upload_start(struct dump_upload *ret_upload, struct dump_writer *writer,
-                       struct dump_state *state, char *text);
+void dump_upload_start(struct dump_upload *ret_upload, struct dump_writer *writer, char *text);
 
-/* Fills in the fields that the objects' paths depend on. `number` is 0 for format 1. */
+/* Fills in the fields that the objects' paths depend on. */
 void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head *head,
                           uint64_t number);
 
@@ -72,8 +69,8 @@ void dump_upload_describe(struct dump_upload *upload, const struct snapshot_head
 int dump_upload_object(struct dump_upload *upload, enum dump_kind kind, struct wire_hash *ret_name,
                        uint64_t *ret_bytes);
 
-/* Stores the pages that differ from the state's, and those of the chunks that `moves` marks. It may be NULL. */
-int dump_upload_pages(struct dump_upload *upload, struct snapshot_chain *chain, const bool *moves);
+/* Stores all pages that are not zeros. */
+int dump_upload_pages(struct dump_upload *upload, struct snapshot_chain *chain);
 
 /* Stores the epochs after this one, up to the manifest's. If this node does not have them, it sets report.gap
  * and returns 0. If they follow another epoch than `after_hash`, it does so too, but returns MISMATCH. */

@@ -13,17 +13,47 @@
 #include "common/log.h"
 #include "common/words.h"
 #include "controlplane/dump/dump_fetch.h"
-#include "controlplane/dump/dumper_internal.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
-#include "proto/levels.h"
 
 #define BASE_RETRY_NS (UINT64_C(60) * 1000000000)
 #define REPLAY_NS_MAX (UINT64_C(300) * 1000000000) /* a restore executes this much of the log */
 
+struct dumper {
+    struct dump_store store;
+    struct dump_writer writer;
+    struct dump_key key;
+    struct dump_signer signer;
+    char tmp_dir[480];
+    uint64_t configuration_id;
+    struct dump_journal journal;
+    char base[DUMP_NAME_MAX]; /* the newest one that an append has seen */
+    uint64_t base_busy_ns;    /* at that time */
+    uint64_t reported_lies;
+    pthread_t thread;
+    _Atomic bool stop;
+
+    pthread_mutex_t lock; /* of all below */
+    pthread_cond_t wake;
+    bool peek;
+    struct snapshot_chain *chain; /* to dump, or being dumped; NULL: none */
+    bool append;                  /* is pending or running */
+    struct dump_position position;
+    uint64_t busy_ns;
+    bool is_behind;
+    uint64_t base_failed_ns; /* its error stands until any node stores a base; 0: none has failed */
+    char newest_base[DUMP_NAME_MAX];
+    uint64_t diverged_seq; /* of a dump that contradicts this node's log; 0: none */
+    bool error_of_look;
+    bool fetch;
+    uint64_t fetch_above;
+    char fetch_pointer[DUMPER_POINTER_MAX];
+    struct dumper_status status;
+};
+
 /* With the lock held; of a look or a dump. A dump's trouble is over when a dump succeeds, here or
  * on another node; a look's with the next look. Says what is new, once. */
-void dumper_note_outcome(struct dumper *dumper, bool looked, int error, const char *text) {
+static void note_outcome(struct dumper *dumper, bool looked, int error, const char *text) {
     struct dumper_status *status = &dumper->status;
     char words[DUMP_TEXT_BYTES];
     if (error == MRN_ERR_CLOSED)
@@ -49,14 +79,14 @@ void dumper_note_outcome(struct dumper *dumper, bool looked, int error, const ch
 }
 
 /* With the lock held. */
-void dumper_see_latest(struct dumper *dumper, uint64_t seq, const char *pointer) {
+static void see_latest(struct dumper *dumper, uint64_t seq, const char *pointer) {
     struct dumper_status *status = &dumper->status;
     snprintf(status->pointer, sizeof status->pointer, "%s", pointer);
     if (!status->latest_known || seq != status->latest_seq)
         status->latest_change_ns =
             status->latest_known || !seq ? clock_read_ns(CLOCK_MONOTONIC) : 0;
     if (status->latest_known && seq > status->latest_seq)
-        dumper_note_outcome(dumper, false, 0, "");
+        note_outcome(dumper, false, 0, "");
     status->latest_known = true;
     status->latest_seq = seq;
     if (dumper->diverged_seq != seq)
@@ -77,22 +107,19 @@ static void see_pointer(struct dumper *dumper, const struct dump_pointer *pointe
         status->latest_write_ns = clock_read_ns(CLOCK_MONOTONIC);
     status->latest_number = pointer->number;
     status->latest_wall_ms = pointer->wall_us / 1000;
-    dumper_see_latest(dumper, pointer->seq, text);
+    see_latest(dumper, pointer->seq, text);
 }
 
 static void look(struct dumper *dumper) {
     char text[DUMP_TEXT_BYTES] = "";
     struct dump_pointer pointer;
-    int error = dump_pointer_load(&dumper->writer, &pointer, text);
-    const bool has_format_1 = error == MRN_ERR_NOT_FOUND && dumper_legacy_look(dumper);
-    if (!has_format_1 && dump_is_damage(error))
-        error = dump_pointer_find(&dumper->writer, &pointer, text);
+    const int error = dump_pointer_find(&dumper->writer, &pointer, text);
 
     pthread_mutex_lock(&dumper->lock);
     dumper->status.looking = false;
     if (!error)
         see_pointer(dumper, &pointer);
-    dumper_note_outcome(dumper, true, has_format_1 ? 0 : error, text);
+    note_outcome(dumper, true, error, text);
     dumper->status.counters = *object_store_counters(dumper->store.store);
     pthread_mutex_unlock(&dumper->lock);
 }
@@ -105,19 +132,15 @@ static void note_report(struct dumper *dumper, const struct dump_report *report,
     status->last_duration_ms = took_ms;
     status->last_wall_ms = clock_read_us(CLOCK_REALTIME) / 1000;
     status->last_sent_bytes = report->sent_bytes;
-    status->last_skipped_bytes = report->skipped_bytes;
     status->last_checked_bytes = report->checked_bytes;
     status->last_pages = report->pages;
-    status->last_changed_pages = report->changed_pages;
     status->last_epochs = report->epochs;
     status->last_gap = report->gap[0] != '\0';
     mrn_log_info("dumped",
-                 "seq=%" PRIu64 " pages=%" PRIu64 " changed=%" PRIu64 " sent_bytes=%" PRIu64
-                 " skipped_bytes=%" PRIu64 " checked_bytes=%" PRIu64 " epochs=%" PRIu64
-                 " ms=%" PRIu64 " manifest=%s%s%s",
-                 report->seq, report->pages, report->changed_pages, report->sent_bytes,
-                 report->skipped_bytes, report->checked_bytes, report->epochs, took_ms,
-                 report->path, report->gap[0] ? " gap=" : "",
+                 "seq=%" PRIu64 " pages=%" PRIu64 " sent_bytes=%" PRIu64 " checked_bytes=%" PRIu64
+                 " epochs=%" PRIu64 " ms=%" PRIu64 " manifest=%s%s%s",
+                 report->seq, report->pages, report->sent_bytes, report->checked_bytes,
+                 report->epochs, took_ms, report->path, report->gap[0] ? " gap=" : "",
                  report->gap[0] ? mrn_log_quote(report->gap) : "");
 }
 
@@ -149,7 +172,7 @@ static void note_dump(struct dumper *dumper, const struct dump_outcome *outcome,
 
     const bool is_overtaken = error == MRN_ERR_EXISTS; /* another node was faster: as good */
     status->overtaken += is_overtaken;
-    dumper_note_outcome(dumper, false, is_overtaken ? 0 : error, text);
+    note_outcome(dumper, false, is_overtaken ? 0 : error, text);
 }
 
 static bool wants_append(void *context) {
@@ -201,25 +224,20 @@ static void append(void *context) {
 
 static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
     const struct dump_interlude interlude = {wants_append, append, dumper};
-    const bool is_base =
-        level_has(snapshot_chain_tip(chain)->head.format_version, FEATURE_ARCHIVED_LOG);
     const uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC);
     struct dump_outcome outcome = {0};
     char text[DUMP_TEXT_BYTES];
     int error = refuse_if_diverged(dumper, text);
     if (!error)
-        error = is_base ? dump_archive_base(&dumper->writer, chain, &interlude, &outcome, text)
-                        : dumper_legacy_write(dumper, chain, &outcome.report, text);
+        error = dump_archive_base(&dumper->writer, chain, &interlude, &outcome, text);
     snapshot_chain_release(chain);
 
     pthread_mutex_lock(&dumper->lock);
     dumper->chain = NULL;
     note_dump(dumper, &outcome, error, since_ns, text);
-    if (is_base && error && *outcome.pointer.base)
+    if (error && *outcome.pointer.base)
         dumper->base_failed_ns = clock_read_ns(CLOCK_MONOTONIC);
     pthread_mutex_unlock(&dumper->lock);
-    if (is_base)
-        dump_state_free(&dumper->writer.state);
 }
 
 static void fetched_some(void *context, uint64_t seq, const struct dump_progress *progress) {
@@ -256,18 +274,16 @@ static void *run(void *context) {
     struct dumper *dumper = context;
     while (!atomic_load(&dumper->stop)) {
         pthread_mutex_lock(&dumper->lock);
-        while (!atomic_load(&dumper->stop) && !dumper->peek && !dumper->announce &&
-               !dumper->fetch && !dumper->append && !dumper->chain)
+        while (!atomic_load(&dumper->stop) && !dumper->peek && !dumper->fetch && !dumper->append &&
+               !dumper->chain)
             pthread_cond_wait(&dumper->wake, &dumper->lock);
         struct snapshot_chain *chain = dumper->chain;
-        bool peek = dumper->peek, wants = dumper->fetch, announces = dumper->announce;
+        bool peek = dumper->peek, wants = dumper->fetch;
         uint64_t above = dumper->fetch_above;
-        dumper->peek = dumper->fetch = dumper->announce = false;
+        dumper->peek = dumper->fetch = false;
         pthread_mutex_unlock(&dumper->lock);
         if (atomic_load(&dumper->stop))
             break;
-        if (announces)
-            dumper_legacy_announce(dumper);
         if (peek)
             look(dumper);
         if (wants)
@@ -354,7 +370,6 @@ void dumper_stop(struct dumper *dumper) {
     pthread_join(dumper->thread, NULL);
     snapshot_chain_release(dumper->chain);
     dump_store_close(&dumper->store);
-    dump_state_free(&dumper->writer.state);
     dump_manifest_free(&dumper->writer.base);
     dump_manifest_free(&dumper->writer.stored_keys);
     pthread_cond_destroy(&dumper->wake);

@@ -2,14 +2,13 @@
  *
  *   idle --peek--> looking --> idle              (how new is the newest dump in the store?)
  *   idle --append(position)--> dumping --> idle   (the log; also between the objects of a base)
- *   idle --take(snapshot)--> dumping --> idle     (a base, or a dump of format 1)
+ *   idle --take(snapshot)--> dumping --> idle     (a base)
  *   idle --fetch--> fetching --> idle             (the newest dump becomes a snapshot file here)
  *
  * Who dumps: every node looks at the pointer. One that has been standing still for the interval is
  * overdue; a node waits longer for each place behind the leader on the way round, so
  * that the leader comes last and dumps only when no other node does. Whose views differ are kept
- * apart by a key in etcd (dump_turns.h), and, also without etcd, a dump that takes longer than that
- * shows that it goes on (dump_mark_put). Two at once do no harm.
+ * apart by a key in etcd (dump_turns.h). Two at once do no harm.
  *
  * Threads: dumper_* are the control plane's; they never block but for a mutex held for a copy
  * (start and stop apart). Files, hashes, zstd and the network are the dump thread's. A store in
@@ -64,20 +63,19 @@ struct dumper_status {
     uint64_t progress;                     /* changes while a dump advances */
     bool latest_known;                     /* the store has been looked into */
     uint64_t latest_seq, latest_change_ns; /* of the newest dump; when it became that (monotonic) */
-    uint64_t latest_number, latest_write_ns; /* the same for format 2, which has empty dumps too */
+    uint64_t latest_number, latest_write_ns; /* the same, counting empty dumps too */
     uint64_t latest_wall_ms;                 /* when it was written, by its writer's clock */
     bool diverged;                           /* it is not of this node's history, so dumps fail */
     bool wants_base;                         /* see dumper_claim_base */
     char pointer[DUMPER_POINTER_MAX];        /* the store's pointer to it; "" when there is none */
-    uint64_t other_ns; /* when another node's dump was last seen to go on (monotonic); 0: none is */
-    uint64_t dumps, failures; /* of this process */
-    uint64_t overtaken;       /* dumps given up since another node's is as new */
-    uint64_t last_seq, last_duration_ms, last_wall_ms, last_sent_bytes, last_skipped_bytes;
+    uint64_t dumps, failures;                /* of this process */
+    uint64_t overtaken;                      /* dumps given up since another node's is as new */
+    uint64_t last_seq, last_duration_ms, last_wall_ms, last_sent_bytes;
     uint64_t last_checked_bytes; /* read back from the store */
     uint64_t lies;               /* objects that the store lost or changed, found in time */
     bool last_lie;               /* the last dump found one; `lie` says which */
     char lie[DUMP_TEXT_BYTES];
-    uint64_t last_pages, last_changed_pages, last_epochs;
+    uint64_t last_pages, last_epochs;
     bool last_gap; /* the last dump does not have the epochs that lead to it */
     int error;     /* what stands in the way of dumps now; 0: nothing */
     uint32_t failures_in_a_row;
@@ -95,8 +93,6 @@ void dumper_stop(struct dumper *dumper);
 
 /* False when it is not idle. */
 bool dumper_peek(struct dumper *dumper);
-/* A dump is about to be taken: others are told so, once a second at most (dump_mark_put). */
-void dumper_announce(struct dumper *dumper);
 /* Dumps the log up to this epoch. `busy_ns` counts the time that this process has spent executing. False while
  * another such dump is pending. */
 bool dumper_append(struct dumper *dumper, const struct dump_position *position, uint64_t busy_ns);
@@ -104,7 +100,7 @@ bool dumper_append(struct dumper *dumper, const struct dump_position *position, 
 bool dumper_claim_base(struct dumper *dumper);
 /* Whether this node leads, and yet lacks the epoch of the newest dump. */
 void dumper_set_behind(struct dumper *dumper, bool is_behind);
-/* Dumps the snapshot, and retains it meanwhile. False while it has another one. */
+/* Stores the snapshot as a base, and retains it meanwhile. False while it has another one. */
 bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain);
 /* Fetches the newest dump above `newer_than` into data_dir/tmp, taking up what an earlier try or
  * process left of it there. `pointer` (text, may be ""): tried first; then the store's own. False

@@ -48,7 +48,8 @@ static bool write_record(struct dump_store *store, uint64_t range) {
     struct dump_bytes bytes = {0};
     char *text = arbiter_encode_number(RECORD_FIELD, range);
     const bool is_written = text && dump_bytes_add(&bytes, text, strlen(text)) &&
-                            !dump_store_put(store, RECORD, &bytes, 0) && !dump_store_wait(store);
+                            !dump_store_put(store, RECORD, &bytes, false) &&
+                            !dump_store_wait(store);
     free(text);
     return is_written;
 }

@@ -165,8 +165,8 @@ static int upload(struct revocation_uploader *uploader, uint32_t count) {
         return error;
     }
     make_path(uploader->cluster, &name, path);
-    /* DUMP_PUT_CHECK compares bytes, but each node encrypts the same list differently. */
-    (void)dump_store_put(&uploader->store, path, &object, 0);
+    /* `reads_back` would compare bytes, but each node encrypts the same list differently. */
+    (void)dump_store_put(&uploader->store, path, &object, false);
     error = dump_store_wait(&uploader->store);
     if (error)
         return error;

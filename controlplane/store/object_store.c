@@ -34,7 +34,7 @@ uint64_t object_store_upload_delay_ms(struct object_store *store, uint64_t count
 
 void object_store_finish(struct object_store *store, object_store_done done, void *context,
                          struct object_store_answer *answer) {
-    if (answer->error && answer->error != MRN_ERR_NOT_FOUND && answer->error != MRN_ERR_EXISTS)
+    if (answer->error && answer->error != MRN_ERR_NOT_FOUND)
         store->counters.failures++;
     if (!answer->text)
         answer->text = "";
@@ -80,10 +80,10 @@ void object_store_close(struct object_store *store) {
 }
 
 int object_store_put(struct object_store *store, const char *name, const void *bytes, size_t count,
-                     bool skip_if_same, object_store_done done, void *context) {
+                     object_store_done done, void *context) {
     if (!object_store_name_valid(name, false))
         return MRN_ERR_INVALID;
-    return store->kind->put(store, name, bytes, count, skip_if_same, done, context);
+    return store->kind->put(store, name, bytes, count, done, context);
 }
 
 int object_store_get(struct object_store *store, const char *name, uint64_t max_bytes,

@@ -69,7 +69,7 @@ struct object_store_config {
 struct object_store_counters {
     uint64_t requests; /* sent, retries included; dir: operations */
     uint64_t retries;
-    uint64_t failures;  /* calls that ended with an error other than NOT_FOUND and EXISTS */
+    uint64_t failures;  /* calls that ended with an error other than NOT_FOUND */
     uint64_t throttled; /* answers that asked to slow down */
     uint64_t corrupt;   /* transfers whose bytes did not fit their hash */
     uint64_t uploaded_bytes, downloaded_bytes; /* of objects; each try counts */
@@ -84,7 +84,7 @@ struct object_store_answer {
      * calls free() later. */
     uint8_t *bytes;
     uint64_t size_bytes;  /* put, get, head: of the object */
-    uint64_t modified_ms; /* head, and put with EXISTS: Unix time; 0: not told */
+    uint64_t modified_ms; /* head: Unix time; 0: not told */
 };
 
 typedef void (*object_store_done)(void *context, struct object_store_answer *answer);
@@ -105,13 +105,11 @@ int object_store_open(struct loop *loop, struct http_client *http,
 void object_store_close(struct object_store *store);
 
 /* Stores count bytes, which stay the caller's and must not change before `done`; a mapped file
- * does. Replaces what was there. With `skip_if_same` nothing is sent when an object of this size
- * and hash is there already: EXISTS. What is there and differs (the half object of a store that is
- * not atomic) is replaced. An object larger than part_bytes goes up in parts; parts of an earlier
- * unfinished put with the same bytes are not sent again.
+ * does. Replaces what was there. An object larger than part_bytes goes up in parts; parts of an
+ * earlier unfinished put with the same bytes are not sent again.
  * Returns 0, MRN_ERR_INVALID (name), MRN_ERR_NO_MEMORY; so do the others. */
 int object_store_put(struct object_store *store, const char *name, const void *bytes, size_t count,
-                     bool skip_if_same, object_store_done done, void *context);
+                     object_store_done done, void *context);
 
 /* The whole object. Errors: NOT_FOUND; TOO_LARGE above max_bytes. A download that breaks goes on
  * where it broke. */

@@ -22,7 +22,6 @@
 #define TEMPORARY ".put-"
 #define PATH_BYTES_MAX 2048
 #define DEPTH_MAX 32
-#define COPY_BYTES 65536
 
 enum operation_kind { PUT, GET, HEAD, LIST, REMOVE, CLEAN };
 
@@ -32,7 +31,7 @@ struct operation {
     char name[OBJECT_NAME_MAX]; /* LIST: the prefix */
     const uint8_t *bytes;
     size_t count;
-    bool skip_if_same, paced;
+    bool paced;
     uint64_t max_bytes, older_s;
     void (*each)(void *context, const struct object_store_entry *entry);
     object_store_done done;
@@ -107,34 +106,11 @@ static uint64_t modified_ms(const struct stat *info) {
     return (uint64_t)info->st_mtim.tv_sec * 1000 + (uint64_t)info->st_mtim.tv_nsec / 1000000;
 }
 
-static bool same_content(const char *path, const uint8_t *bytes, size_t count,
-                         uint64_t *ret_modified_ms) {
-    struct stat info;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool same = fstat(fd, &info) == 0 && (uint64_t)info.st_size == count;
-    *ret_modified_ms = same ? modified_ms(&info) : 0;
-    uint8_t buffer[COPY_BYTES];
-    for (size_t at = 0; same && at < count;) {
-        ssize_t got = read(fd, buffer, sizeof buffer);
-        same = got > 0 && (size_t)got <= count - at && memcmp(buffer, bytes + at, (size_t)got) == 0;
-        at += got > 0 ? (size_t)got : 0;
-    }
-    close(fd);
-    return same;
-}
-
 static void do_put(struct dir_store *dir, const struct operation *operation,
                    struct outcome *outcome) {
     char path[PATH_BYTES_MAX], temporary[PATH_BYTES_MAX];
     path_of(dir, operation->name, path);
     outcome->answer.size_bytes = operation->count;
-    if (operation->skip_if_same &&
-        same_content(path, operation->bytes, operation->count, &outcome->answer.modified_ms)) {
-        outcome->answer.error = MRN_ERR_EXISTS;
-        return;
-    }
     char *slash = strrchr(path, '/');
     snprintf(temporary, sizeof temporary, "%.*s/" TEMPORARY "%08x%08x", (int)(slash - path), path,
              randombytes_random(), randombytes_random());
@@ -375,13 +351,12 @@ static struct operation *enqueue(struct object_store *store, enum operation_kind
 }
 
 static int dir_put(struct object_store *store, const char *name, const void *bytes, size_t count,
-                   bool skip_if_same, object_store_done done, void *context) {
+                   object_store_done done, void *context) {
     struct operation *operation = enqueue(store, PUT, name, done, context);
     if (!operation)
         return MRN_ERR_NO_MEMORY;
     operation->bytes = bytes;
     operation->count = count;
-    operation->skip_if_same = skip_if_same;
     return 0;
 }
 

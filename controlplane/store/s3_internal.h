@@ -135,7 +135,7 @@ void s3_md5_hex(const void *bytes, size_t count, char ret_hex[33]);
 void s3_hash_hex(const void *bytes, size_t count, char ret_hex[S3_HASH_HEX]);
 
 int s3_put(struct object_store *store, const char *name, const void *bytes, size_t count,
-           bool skip_if_same, object_store_done done, void *context);
+           object_store_done done, void *context);
 int s3_get(struct object_store *store, const char *name, uint64_t max_bytes, bool checked,
            object_store_done done, void *context);
 int s3_list(struct object_store *store, const char *prefix,

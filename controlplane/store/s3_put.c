@@ -1,12 +1,11 @@
 /* An upload.
  *
- *   [head: is it there?] --> put --> proven by its ETag
- *   [head] --> seek an unfinished upload --> its parts --+--> parts, several at once --> complete
- *                    \--> begin a new one ---------------+       --> head: proven by size and hash
+ *   put --> proven by its ETag
+ *   seek an unfinished upload --> its parts --+--> parts, several at once --> complete
+ *         \--> begin a new one ---------------+       --> head: proven by size and hash
  *
  * A part found uploaded counts only when its MD5 is that of our bytes; an unfinished upload with
  * another part in it is left alone. The hash of the whole goes with the object as metadata. */
-#include <curl/curl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -442,31 +441,8 @@ static bool start_upload(struct put_job *job) {
     return job->parts && seek_upload(job);
 }
 
-static void upload(struct put_job *job) {
-    if (!start_upload(job))
-        put_end(job, MRN_ERR_NO_MEMORY, "no memory to upload");
-}
-
-static void on_looked(struct s3_request *request, int error, const char *text,
-                      const struct http_answer *answer) {
-    struct put_job *job = (struct put_job *)request->job;
-    if (!error && is_ours(job, answer)) {
-        const char *modified = http_answer_header(answer, "last-modified");
-        time_t modified_s = modified ? curl_getdate(modified, NULL) : -1;
-        struct object_store_answer result = {
-            .error = MRN_ERR_EXISTS,
-            .size_bytes = job->count,
-            .modified_ms = modified_s > 0 ? (uint64_t)modified_s * 1000 : 0,
-        };
-        s3_job_end(&job->job, &result);
-    } else if (!error || error == MRN_ERR_NOT_FOUND)
-        upload(job);
-    else
-        put_end(job, error, text);
-}
-
 int s3_put(struct object_store *store, const char *name, const void *bytes, size_t count,
-           bool skip_if_same, object_store_done done, void *context) {
+           object_store_done done, void *context) {
     struct put_job *job = s3_job_new(store, sizeof *job, done, context);
     if (!job)
         return MRN_ERR_NO_MEMORY;
@@ -478,13 +454,7 @@ int s3_put(struct object_store *store, const char *name, const void *bytes, size
     if (count / PARTS_MAX >= job->part_bytes)
         job->part_bytes = count / PARTS_MAX + 1;
     s3_hash_hex(bytes, count, job->hash);
-    struct s3_request *look = skip_if_same ? s3_request_new(&job->job, "HEAD", name) : NULL;
-    if (look) {
-        look->done = on_looked;
-        s3_request_start(look);
-        return 0;
-    }
-    if (!skip_if_same && start_upload(job))
+    if (start_upload(job))
         return 0;
     s3_job_free(&job->job);
     return MRN_ERR_NO_MEMORY;

@@ -1,5 +1,4 @@
 """The life of a store: bases and the log, idle clusters, memory durability, damage, upgrades, and restored clusters that share it."""
-import hashlib
 import json
 import os
 import re
@@ -55,6 +54,16 @@ class Node(Solo):
 
     def status(self):
         return http.request(self.admin, "/v1/status").json()
+
+
+class OldNode(Node):
+    """Upgrades the data that it starts with."""
+
+    def wait_ready(self):
+        _, self.old_status = samples.settle([self.node], [self.admin])
+        http.request(self.admin, "/v1/dump", "POST").expect(503)
+        samples.upgrade_nodes([self.node], [self.admin], kills=False)
+        super().wait_ready()
 
 
 class Backups(SharedCluster):
@@ -200,30 +209,26 @@ class Backups(SharedCluster):
         assert "3 of 3 dumps are sound" in self.store.ctl("dump", "verify", "--all")
 
     def test_log_continues_from_format_1(self):
-        samples.unpack(samples.SAMPLES / "4dc02d02/dumps.tar.xz", released := self.place("released"))
-        (released / "key").write_text(hashlib.sha256(b"sample-" * 6).hexdigest())
-        self.place("first").mkdir()
-        maroonctl.run("restore", "--store-url", f"dir:{released}/dumps", "--dump-key-file", released / "key", "--cluster", "main", *SMALL,
-                      self.place("first") / "data")
-        node = self.node()
-        for _ in range(2):
-            node.deposit()
-            old_seq = node.dump()
-        found, before = dumps.read_dump.read(self.store.directory), self.store.total()
-        assert (found["format"], found["seq"], node.status()["level"]) == (1, old_seq, 9) and found["epochs"] > 0, found
+        """The node has a snapshot of level 3, and epochs that its last dump lacks."""
+        samples.unpack(samples.SAMPLES / "0744753/single.tar.xz", folder := self.place("first"))
+        samples.unpack(samples.SAMPLES / "0744753/single-dumps.tar.xz", folder)
+        (folder / "single").rename(folder / "data")
+        (folder / "single-dumps").rename(self.store.directory)
+        before = int(json.loads((samples.SAMPLES / "0744753/single-expected.json").read_text())["total"])
+        old, old_files = dumps.read_dump.read(self.store.directory), self.store.files()
+        assert "run `maroonctl upgrade`" in self.store.ctl("dump", "prune", "--keep", 1, status=1)
 
+        node = OldNode(self.cluster, folder.name, self.store)
+        between = int(node.old_status["execSeq"])
+        assert old["format"] == 1 and old["seq"] < between and self.store.files() == old_files
         node.deposit(10)
-        between = int(node.status()["executingSeq"])
-        assert "applies: dumps are enabled" in str(node.ctl("upgrade", "--check"))
-        node.ctl("clock", "confirm", "--yes")  # the sample may be over a week old
-        node.ctl("upgrade")
-        wait_until(lambda: node.status()["level"] == c.LEVEL, 60, "the step is executed")
         node.dump()
         found = dumps.read_dump.read(self.store.directory)
-        assert (found["format"], found["isBase"], found["previousSeq"], found["epochs"]) == (2, True, old_seq, found["seq"] - old_seq)
+        assert (found["format"], found["isBase"], found["previousSeq"]) == (2, True, old["seq"]), found
+        assert found["epochs"] == found["seq"] - old["seq"], found
         node.deposit(100)
         node.dump()
-        assert (self.store.total("--epoch", between), self.store.total()) == (before + 10, before + 110)
+        assert (self.store.total("--epoch", between), self.store.total()) == (before, before + 110)
         assert "4 of 4 dumps are sound" in self.store.ctl("dump", "verify", "--all")
 
         node.ctl("set", "dump-keep", 2)

@@ -69,7 +69,9 @@ int dump_fixture_write(const struct dump_fixture *fixture, struct dump_writer *w
     char culprit[SNAPSHOT_PATH_BYTES];
     struct snapshot_chain *chain;
     assert_int_equal(snapshot_chain_open(fixture->snapshot, &chain, culprit), 0);
-    int error = dump_write(writer, chain, ret_report, ret_text);
+    struct dump_outcome outcome;
+    int error = dump_archive_base(writer, chain, NULL, &outcome, ret_text);
+    *ret_report = outcome.report;
     snapshot_chain_release(chain);
     return error;
 }

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "controlplane/dump/dump_write.h"
+#include "controlplane/dump/dump_archive.h"
 
 struct dump_fixture {
     char dir[64];
@@ -21,7 +21,7 @@ void dump_fixture_remove(const struct dump_fixture *fixture);
 void dump_fixture_snapshot(const struct dump_fixture *fixture, struct snapshot_head head,
                            const uint8_t *region, uint64_t pages);
 
-/* Dumps fixture->snapshot: dump_write's value and text. */
+/* Stores fixture->snapshot as a base: dump_archive_base's value and text. */
 int dump_fixture_write(const struct dump_fixture *fixture, struct dump_writer *writer,
                        struct dump_report *ret_report, char *ret_text);
 

@@ -261,9 +261,8 @@ static struct store_result *finish(struct store_client *client, int error) {
 }
 
 struct store_result *store_put(struct store_client *client, const char *name, const void *bytes,
-                               size_t count, bool skip_if_same) {
-    return finish(client, object_store_put(client->store, name, bytes, count, skip_if_same,
-                                           store_take, fresh()));
+                               size_t count) {
+    return finish(client, object_store_put(client->store, name, bytes, count, store_take, fresh()));
 }
 
 struct store_result *store_get(struct store_client *client, const char *name, uint64_t max_bytes) {

@@ -62,7 +62,7 @@ void store_client_close(struct store_client *client);
 
 /* Each waits for its end, at most 30 s. The result is valid until the next call. */
 struct store_result *store_put(struct store_client *client, const char *name, const void *bytes,
-                               size_t count, bool skip_if_same);
+                               size_t count);
 struct store_result *store_get(struct store_client *client, const char *name, uint64_t max_bytes);
 struct store_result *store_head(struct store_client *client, const char *name);
 struct store_result *store_list(struct store_client *client, const char *prefix);

@@ -1,4 +1,4 @@
-/* Dumps: snapshot files into a store and back, incremental, damaged, killed, pruned. */
+/* Dumps: snapshot files into a store and back, damaged and killed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,12 +14,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "controlplane/dump/dump_expire.h"
 #include "controlplane/dump/dump_fetch.h"
-#include "controlplane/dump/dump_keep.h"
 #include "controlplane/dump/dump_read.h"
 #include "controlplane/dump/dump_show.h"
 #include "controlplane/dump/dump_turns.h"
-#include "controlplane/dump/dump_write.h"
 #include "controlplane/dump/dumper.h"
 #include "dump_fixture.h"
 #include "fixture.h"
@@ -27,6 +26,7 @@
 #include "store_fixture.h"
 
 #define PAGES 3000 /* of 4 KiB: 12 MB */
+#define CLUSTER_ID 12
 
 static struct dump_fixture here;
 static char again[96];  /* a file: what came back */
@@ -59,14 +59,24 @@ static void open_store(struct dump_store *store, const char *url) {
 static int write_dump(struct dump_writer *writer, struct dump_report *report) {
     char text[DUMP_TEXT_BYTES];
     int error = dump_fixture_write(&here, writer, report, text);
-    if (error && error != MRN_ERR_EXISTS)
+    if (error)
         print_message("%s\n", text);
     return error;
 }
 
 static void begin(struct dump_writer *writer, struct dump_store *store) {
-    *writer = (struct dump_writer){.store = store, .key = &no_key, .signer = &signer};
+    *writer = (struct dump_writer){
+        .store = store, .key = &no_key, .signer = &signer, .cluster_id = CLUSTER_ID};
     strcpy(writer->cluster, "test");
+}
+
+static struct dump_pointer pointer_of(struct dump_store *store) {
+    char text[DUMP_TEXT_BYTES];
+    struct dump_writer writer;
+    struct dump_pointer pointer;
+    begin(&writer, store);
+    assert_int_equal(dump_pointer_load(&writer, &pointer, text), 0);
+    return pointer;
 }
 
 /* What the store gives back is the file that went in, byte for byte. */
@@ -96,58 +106,22 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static void test_there_and_back_incrementally(void **state) {
+static void test_there_and_back(void **state) {
     (void)state;
     struct dump_store store;
     struct dump_writer writer;
-    struct dump_report first, second = {0}, third;
+    struct dump_report first, second;
     open_store(&store, here.url);
     begin(&writer, &store);
     write_snapshot(10, 1);
     assert_int_equal(write_dump(&writer, &first), 0);
-    assert_int_equal(first.changed_pages, first.pages);
     expect_back(&store, &no_key, first.path);
-    assert_int_equal(write_dump(&writer, &second), MRN_ERR_EXISTS); /* the same epoch */
-    for (uint64_t page = 50; page < PAGES; page += 100)
-        fill_page(page, 2);                                     /* 1 % of the pages, far apart */
-    memset(region + 150 * DUMP_PAGE_BYTES, 0, DUMP_PAGE_BYTES); /* and one becomes zeros */
+    fill_page(51, 2);
+    memset(region + 150 * DUMP_PAGE_BYTES, 0, DUMP_PAGE_BYTES);
     write_snapshot(20, 1);
     assert_int_equal(write_dump(&writer, &second), 0);
-    assert_int_equal(second.changed_pages, PAGES / 100);
-    assert_true(second.sent_bytes * 100 < first.sent_bytes * 2); /* about 1 % of the bytes */
+    assert_int_equal(second.pages, first.pages - 1);
     expect_back(&store, &no_key, second.path);
-    /* A new process knows nothing and learns it from the store. */
-    dump_state_free(&writer.state);
-    begin(&writer, &store);
-    fill_page(150, 3);
-    write_snapshot(30, 1);
-    assert_int_equal(write_dump(&writer, &third), 0);
-    assert_int_equal(third.changed_pages, 1);
-    expect_back(&store, &no_key, third.path);
-    dump_state_free(&writer.state);
-    dump_store_close(&store);
-}
-
-static void test_garbage_is_bounded(void **state) {
-    (void)state;
-    struct dump_store store;
-    struct dump_writer writer;
-    struct dump_report report;
-    open_store(&store, here.url);
-    begin(&writer, &store);
-    uint64_t stored = 0;
-    for (uint32_t round = 1; round <= 8; round++) {
-        for (uint64_t page = round % 2; page < PAGES; page += 2)
-            fill_page(page, 100 + round);
-        write_snapshot(round, 1);
-        assert_int_equal(write_dump(&writer, &report), 0);
-        stored = 0;
-        for (uint32_t i = 0; i < writer.state.manifest.chunk_count; i++)
-            stored += writer.state.manifest.chunks[i].pages;
-    }
-    assert_true(stored <= 3 * PAGES + 2 * DUMP_CHUNK_PAGES);
-    expect_back(&store, &no_key, report.path);
-    dump_state_free(&writer.state);
     dump_store_close(&store);
 }
 
@@ -169,7 +143,6 @@ static void test_sealed(void **state) {
     assert_int_equal(dump_read(&store, &no_key, report.path, "", NULL, NULL, NULL, text),
                      MRN_ERR_DENIED);
     assert_non_null(strstr(text, "key file"));
-    dump_state_free(&writer.state);
     dump_store_close(&store);
 }
 
@@ -180,7 +153,6 @@ static int write_once(uint64_t configuration_id, uint64_t seq, struct dump_repor
     begin(&writer, &store);
     write_snapshot(seq, configuration_id);
     int error = write_dump(&writer, report);
-    dump_state_free(&writer.state);
     dump_store_close(&store);
     return error;
 }
@@ -194,7 +166,8 @@ static void test_every_damage_is_found(void **state) {
     assert_int_equal(write_once(1, 10, &report), 0);
     open_store(&store, here.url);
     assert_int_equal(dump_read(&store, &no_key, report.path, "", NULL, NULL, NULL, text), 0);
-    snprintf(command, sizeof command, "find %s/objects -type f ! -name latest", here.dir);
+    snprintf(command, sizeof command, "find %s/objects/dumps %s/objects/bases -type f", here.dir,
+             here.dir);
     FILE *list = popen(command, "r");
     int objects = 0;
     while (fgets(line, sizeof line, list)) {
@@ -229,13 +202,12 @@ static void test_every_damage_is_found(void **state) {
     dump_store_close(&store);
 }
 
-static void test_a_damaged_snapshot_or_another_cluster_is_refused(void **state) {
+static void test_a_damaged_snapshot_is_refused(void **state) {
     (void)state;
     struct dump_store store;
     struct dump_writer writer;
     struct dump_report report;
     assert_int_equal(write_once(1, 10, &report), 0);
-    assert_int_equal(write_once(2, 11, &report), MRN_ERR_MISMATCH);
     write_snapshot(12, 1);
     open_store(&store, here.url);
     begin(&writer, &store);
@@ -247,11 +219,7 @@ static void test_a_damaged_snapshot_or_another_cluster_is_refused(void **state) 
     assert_int_equal(write_dump(&writer, &report), MRN_ERR_CORRUPT);
     assert_int_equal(truncate(here.snapshot, 50000), 0);
     assert_int_equal(write_dump(&writer, &report), MRN_ERR_CORRUPT);
-    char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES];
-    uint64_t seq;
-    assert_int_equal(dump_latest(&store, path, &seq, text), 0);
-    assert_int_equal(seq, 10); /* the pointer has not moved */
-    dump_state_free(&writer.state);
+    assert_int_equal(pointer_of(&store).seq, 10); /* the pointer has not moved */
     dump_store_close(&store);
 }
 
@@ -268,11 +236,10 @@ static void add_version(const char *glob, int more) {
 /* Whoever meets a dump of a program to come says so, and leaves it as it is. */
 static void test_a_newer_format_is_refused_in_words(void **state) {
     (void)state;
-    static const char *const kinds[] = {"manifests/*", "indexes/*/*", "chunks/*/*"};
+    static const char *const kinds[] = {"dumps/*/*", "bases/*/*/indexes/*", "bases/*/*/chunks/*"};
     struct dump_store store;
     struct dump_report report, other;
-    char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES], glob[120], command[400];
-    uint64_t seq;
+    char text[DUMP_TEXT_BYTES], glob[120], command[400];
     assert_int_equal(write_once(1, 10, &report), 0);
     open_store(&store, here.url);
     for (uint32_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
@@ -281,20 +248,17 @@ static void test_a_newer_format_is_refused_in_words(void **state) {
         assert_int_equal(dump_read(&store, &no_key, report.path, again, NULL, NULL, NULL, text),
                          MRN_ERR_UNSUPPORTED);
         assert_non_null(strstr(text, "format version 2; this program reads version 1"));
-        if (i == 0) /* nor is anything built on it */
-            assert_int_equal(write_once(1, 11, &other), MRN_ERR_UNSUPPORTED);
         add_version(glob, 0);
         assert_int_equal(dump_read(&store, &no_key, report.path, "", NULL, NULL, NULL, text), 0);
     }
-    snprintf(
-        command, sizeof command,
-        "cd %s/objects && sed -i 's/\"format\": 1/\"format\": 3/' latest && cp latest ../latest",
-        here.dir);
+    snprintf(command, sizeof command,
+             "cd %s && sed -i 's/\"format\":2/\"format\":3/' objects/pointers/* && cp -r "
+             "objects/pointers .",
+             here.dir);
     assert_int_equal(system(command), 0);
-    assert_int_equal(dump_latest(&store, path, &seq, text), MRN_ERR_UNSUPPORTED);
-    assert_non_null(strstr(text, "newer format version"));
     assert_int_equal(write_once(1, 12, &other), MRN_ERR_UNSUPPORTED);
-    snprintf(command, sizeof command, "cmp %s/objects/latest %s/latest", here.dir, here.dir);
+    snprintf(command, sizeof command, "diff -r %s/objects/pointers %s/pointers", here.dir,
+             here.dir);
     assert_int_equal(system(command), 0);
     dump_store_close(&store);
 }
@@ -317,7 +281,6 @@ static void test_a_manifest_that_its_key_did_not_sign_is_refused(void **state) {
     assert_int_equal(dump_read(&store, &no_key, report.path, "", NULL, NULL, NULL, text),
                      MRN_ERR_DENIED);
     assert_non_null(strstr(text, "signature"));
-    dump_state_free(&writer.state);
     dump_store_close(&store);
 }
 
@@ -340,54 +303,14 @@ static void test_a_state_of_another_format_is_refused(void **state) {
     assert_non_null(strstr(text, expected));
 }
 
-static void test_prune(void **state) {
-    (void)state;
-    struct dump_store store;
-    struct dump_report report;
-    struct dump_pruned pruned;
-    char text[DUMP_TEXT_BYTES];
-    for (uint64_t seq = 1; seq <= 5; seq++) {
-        for (uint64_t page = 0; page < PAGES; page += 3)
-            fill_page(page, (uint32_t)(200 + seq));
-        assert_int_equal(write_once(1, seq, &report), 0);
-    }
-    open_store(&store, here.url);
-    char command[400]; /* what a killed writer left */
-    snprintf(command, sizeof command,
-             "mkdir -p %s/objects/chunks/ab && echo x > %s/objects/chunks/ab/ab%062d", here.dir,
-             here.dir, 7);
-    assert_int_equal(system(command), 0);
-    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 3600, "", &pruned, text), 0);
-    assert_int_equal(pruned.manifests, 3);
-    assert_int_equal(pruned.objects, 0); /* all young */
-    assert_true(pruned.young > 0);
-    snprintf(command, sizeof command, "find %s -exec touch -d '3 days ago' {} +", here.dir);
-    assert_int_equal(system(command), 0); /* as after a jump of the clock */
-    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 3600, "", &pruned, text), 0);
-    assert_int_equal(pruned.objects, 0);
-    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 0, "", &pruned, text), 0);
-    assert_true(pruned.objects > 0);
-    struct dump_listed *list;
-    uint32_t count;
-    assert_int_equal(dump_list(&store, &list, &count, text), 0);
-    assert_int_equal(count, 2);
-    assert_int_equal(list[0].seq, 4);
-    for (uint32_t i = 0; i < count; i++)
-        assert_int_equal(dump_read(&store, &no_key, list[i].path, "", NULL, NULL, NULL, text), 0);
-    expect_back(&store, &no_key, list[1].path);
-    free(list);
-    assert_int_equal(dump_prune(&store, &no_key, 0, 2, 0, "", &pruned, text), 0);
-    assert_int_equal(pruned.objects + pruned.manifests, 0); /* nothing orphaned is left */
-    dump_store_close(&store);
-}
-
 /* A writer killed at any point: what the pointer names is whole, always. */
 static void test_a_writer_killed_at_any_point(void **state) {
     (void)state;
     struct dump_store store;
     struct dump_report report;
-    char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES];
-    uint64_t seq = 0, last = 0;
+    struct dump_pointer pointer;
+    char text[DUMP_TEXT_BYTES];
+    uint64_t last = 0;
     int moved = 0, killed = 0;
     assert_int_equal(write_once(1, 1, &report), 0);
     fill_page(1, 299);
@@ -418,16 +341,16 @@ static void test_a_writer_killed_at_any_point(void **state) {
         }
         waitpid(pid, &status, 0);
         killed += WIFSIGNALED(status);
-        assert_int_equal(dump_latest(&store, path, &seq, text), 0);
-        if (dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text))
+        pointer = pointer_of(&store);
+        if (dump_read(&store, &no_key, pointer.base, "", NULL, NULL, NULL, text))
             fail_msg("after a kill in round %u: %s", round, text);
-        moved += seq != last;
-        last = seq;
+        moved += pointer.seq != last;
+        last = pointer.seq;
     }
     assert_true(moved >= 3 && killed >= 1);
     struct dump_pruned pruned;
-    assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
-    assert_int_equal(dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text), 0);
+    assert_int_equal(dump_expire(&store, 0, 1, 0, &pruned, text), 0);
+    assert_int_equal(dump_read(&store, &no_key, pointer.base, "", NULL, NULL, NULL, text), 0);
     dump_store_close(&store);
 }
 
@@ -451,56 +374,6 @@ static void test_a_fetch_is_taken_up(void **state) {
     assert_true(rest.fetched_bytes > 0 && rest.fetched_bytes < whole.fetched_bytes * 2 / 3);
     snprintf(command, sizeof command, "cmp %s %s", here.snapshot, again);
     assert_int_equal(system(command), 0);
-    dump_store_close(&store);
-}
-
-static char *pointer_to(struct dump_store *store, const char *path) {
-    struct dump_manifest manifest;
-    char text[DUMP_TEXT_BYTES];
-    assert_int_equal(dump_manifest_get(store, &no_key, path, &manifest, text), 0);
-    char *pointer = dump_pointer_text(&manifest, path);
-    dump_manifest_free(&manifest);
-    return pointer;
-}
-
-/* A node that lacks the state: etcd's pointer first, then the store's. */
-static void test_a_node_fetches_what_is_pointed_to(void **state) {
-    (void)state;
-    struct dump_store store;
-    struct dump_report first, second;
-    char got[512], text[DUMP_TEXT_BYTES], command[900];
-    uint64_t seq;
-    assert_int_equal(write_once(1, 10, &first), 0);
-    open_store(&store, here.url);
-    char *old = pointer_to(&store, first.path);
-    fill_page(5, 2);
-    assert_int_equal(write_once(1, 20, &second), 0);
-    struct dump_fetch fetch = {.store = &store,
-                               .key = &no_key,
-                               .configuration_id = 1,
-                               .directory = here.dir,
-                               .pointer = old};
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), 0);
-    assert_int_equal(seq, 10); /* the one that was named */
-    fetch.newer_than = 10;
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), 0);
-    assert_int_equal(seq, 20);
-    snprintf(command, sizeof command, "cmp %s %s && test $(ls %s | grep -c fetch-) = 1",
-             here.snapshot, got, here.dir);
-    assert_int_equal(system(command), 0); /* what the first left is gone */
-    fetch.newer_than = 20;
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), MRN_ERR_NOT_FOUND);
-    fetch.newer_than = 0;
-    fetch.configuration_id = 2;
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), MRN_ERR_MISMATCH);
-    fetch.configuration_id = 1;
-    /* The manifest that etcd names was pruned. */
-    assert_int_equal(dump_store_remove(&store, first.path), 0);
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), 0);
-    assert_int_equal(seq, 20);
-    fetch.pointer = "not a pointer";
-    assert_int_equal(dump_fetch(&fetch, got, &seq, text), 0);
-    free(old);
     dump_store_close(&store);
 }
 
@@ -535,9 +408,8 @@ static void test_a_fetch_goes_on_with_the_next_dump(void **state) {
     open_store(&store, here.url);
     struct dump_fetch fetch = {.store = &store,
                                .key = &no_key,
-                               .configuration_id = 1,
+                               .cluster_id = CLUSTER_ID,
                                .directory = here.dir,
-                               .pointer = "",
                                .tell = note_progress,
                                .context = &progress};
     for (uint64_t dump = 10; dump <= 40; dump += 10) {
@@ -550,7 +422,8 @@ static void test_a_fetch_goes_on_with_the_next_dump(void **state) {
         if (dump == 10)
             whole = progress.fetched_bytes;
         else
-            assert_true(progress.fetched_bytes > 0 && progress.fetched_bytes < whole / 100);
+            assert_true(progress.fetched_bytes > 0 &&
+                        progress.fetched_bytes < whole / 2); /* one chunk */
         snprintf(command, sizeof command, "cmp %s %s && test $(ls %s | grep -c fetch-) = 1",
                  here.snapshot, got, here.dir);
         assert_int_equal(system(command), 0);
@@ -588,22 +461,20 @@ static void test_through_a_bad_line_to_s3(void **state) {
     store_fault(&server, "fault wrong_down skip=6 count=2");
     expect_back(&store, &no_key, report.path);
     store_fault(&server, "clear");
-    /* One that stays away ends the dump; the next takes up what was stored. */
+    /* One that stays away ends the dump, and the next one succeeds. */
     for (uint64_t page = 0; page < PAGES; page++)
         fill_page(page, 400);
     write_snapshot(20, 1);
-    store_fault(&server, "fault status code=503 method=PUT skip=6");
+    store_fault(&server, "fault status code=503 method=PUT skip=3");
     assert_int_equal(write_dump(&writer, &report), MRN_ERR_UNAVAILABLE);
     store_fault(&server, "clear");
     assert_int_equal(write_dump(&writer, &report), 0);
-    assert_true(report.skipped_bytes > 0);
     expect_back(&store, &no_key, report.path);
     /* The store lies, for good. */
     store_fault(&server, "fault wrong_down match=chunks");
     assert_int_equal(dump_read(&store, &no_key, report.path, "", NULL, NULL, NULL, text),
                      MRN_ERR_CORRUPT);
     store_fault(&server, "clear");
-    dump_state_free(&writer.state);
     dump_store_close(&store);
 }
 
@@ -616,13 +487,12 @@ static void test_a_store_that_lies(void **state) {
     static const char *const lies[] = {"fault lie_up method=PUT match=chunks count=2",
                                        "fault drop_up method=PUT match=chunks count=2",
                                        "fault lie_up method=PUT match=indexes count=1",
-                                       "fault drop_up method=PUT match=manifests count=1",
-                                       "fault drop_up method=PUT match=latest count=1"};
+                                       "fault drop_up method=PUT match=/dumps/000 count=1",
+                                       "fault drop_up method=PUT match=pointers count=1"};
     struct dump_store store;
     struct dump_writer writer;
     struct dump_report report;
     char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES];
-    uint64_t seq;
     open_store(&store, "s3://" STORE_BUCKET "/a/lies");
     begin(&writer, &store);
     memset(region + (size_t)1200 * DUMP_PAGE_BYTES, 0, (size_t)(PAGES - 1200) * DUMP_PAGE_BYTES);
@@ -636,189 +506,27 @@ static void test_a_store_that_lies(void **state) {
         store_fault(&server, "clear");
         if (i < 4)
             assert_true(store.lies > before && store.lie[0]);
-        assert_true(report.checked_bytes + 1000 > report.sent_bytes); /* all but the pointer */
+        assert_true(report.checked_bytes + 2000 > report.sent_bytes); /* all but pointers */
         expect_back(&store, &no_key, report.path);
-        assert_int_equal(dump_latest(&store, path, &seq, text), 0);
+        strcpy(path, pointer_of(&store).base);
         assert_string_equal(path, report.path);
     }
     /* It goes on lying: the pointer stays where it was, and the words say why. */
     static const char *const constant[] = {"fault lie_up method=PUT match=chunks",
-                                           "fault drop_up method=PUT match=manifests",
-                                           "fault drop_up method=PUT match=latest"};
+                                           "fault drop_up method=PUT match=/dumps/000",
+                                           "fault drop_up method=PUT match=pointers"};
     for (uint32_t i = 0; i < sizeof constant / sizeof *constant; i++) {
-        char again_path[DUMP_NAME_MAX];
         fill_page(7, 600 + i);
         write_snapshot(100 + i, 1);
         store_fault(&server, constant[i]);
         assert_int_equal(write_dump(&writer, &report), MRN_ERR_CORRUPT);
         store_fault(&server, "clear");
-        assert_int_equal(dump_latest(&store, again_path, &seq, text), 0);
-        assert_string_equal(again_path, path);
+        const struct dump_pointer pointer = pointer_of(&store);
+        assert_string_equal(pointer.base, path);
         assert_int_equal(dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text), 0);
     }
     assert_int_equal(write_dump(&writer, &report), 0);
     expect_back(&store, &no_key, report.path);
-    dump_state_free(&writer.state);
-    dump_store_close(&store);
-}
-
-/* An object of the newest dump is gone, or another one: the next dump does not build on it. */
-static void test_what_the_newest_dump_lost_is_sent_anew(void **state) {
-    (void)state;
-    static const char *const harms[] = {"rm $(ls %s/objects/chunks/*/* | head -1)",
-                                        "truncate -s 100 $(ls %s/objects/chunks/*/* | tail -1)",
-                                        "rm $(ls %s/objects/indexes/*/* | head -1)",
-                                        "for f in %s/objects/chunks/*/*; do printf x | dd of=$f "
-                                        "bs=1 seek=200 conv=notrunc status=none; done",
-                                        "for f in %s/objects/indexes/*/*; do printf x | dd of=$f "
-                                        "bs=1 seek=20 conv=notrunc status=none; done",
-                                        "for f in %s/objects/manifests/*; do printf x | dd of=$f "
-                                        "bs=1 seek=60 conv=notrunc status=none; done"};
-    struct dump_report report;
-    struct dump_pruned pruned;
-    char text[DUMP_TEXT_BYTES];
-    uint64_t seq = 1;
-    memset(region + (size_t)1200 * DUMP_PAGE_BYTES, 0, (size_t)(PAGES - 1200) * DUMP_PAGE_BYTES);
-    assert_int_equal(write_once(1, seq, &report), 0);
-    for (uint32_t i = 0; i < sizeof harms / sizeof *harms; i++) {
-        for (int fresh = 0; fresh < 2;
-             fresh++) { /* a writer that knows the dump, and one that loads it */
-            struct dump_store store;
-            struct dump_writer writer;
-            char command[300];
-            open_store(&store, here.url);
-            begin(&writer, &store);
-            fill_page(3, (uint32_t)seq);
-            write_snapshot(++seq, 1);
-            assert_int_equal(write_dump(&writer, &report), 0);
-            uint64_t previous = seq;
-            assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
-            snprintf(command, sizeof command, harms[i], here.dir);
-            assert_int_equal(system(command), 0);
-            if (fresh)
-                dump_state_free(&writer.state);
-            fill_page(3, (uint32_t)seq);
-            write_snapshot(++seq, 1);
-            bool unseen =
-                !fresh && i >= 4; /* index and manifest are in memory, and not read again */
-            uint64_t lies = store.lies;
-            assert_int_equal(write_dump(&writer, &report), 0);
-            assert_int_equal(store.lies > lies, !unseen);
-            assert_int_equal(writer.state.manifest.previous_seq, previous);
-            if (unseen) { /* who loads them finds it */
-                dump_state_free(&writer.state);
-                write_snapshot(++seq, 1);
-                assert_int_equal(write_dump(&writer, &report), 0);
-                assert_int_equal(store.lies > lies,
-                                 i == 4); /* that manifest is no part of the new one */
-            }
-            expect_back(&store, &no_key, report.path);
-            dump_state_free(&writer.state);
-            dump_store_close(&store);
-        }
-    }
-}
-
-/* The pointer is a hint: without it, or when it is noise, the manifests say which dump is the
- * newest. */
-static void test_a_lost_pointer_is_written_anew(void **state) {
-    (void)state;
-    static const char *const harms[] = {"rm %s/objects/latest", "echo noise > %s/objects/latest",
-                                        "head -c 9000 /dev/zero > %s/objects/latest"};
-    struct dump_report report;
-    struct dump_store store;
-    char pointer[1024], path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES], command[200];
-    uint64_t seq = 1, at;
-    bool lost;
-    assert_int_equal(write_once(1, seq, &report), 0);
-    for (uint32_t i = 0; i < sizeof harms / sizeof *harms; i++) {
-        snprintf(command, sizeof command, harms[i], here.dir);
-        assert_int_equal(system(command), 0);
-        open_store(&store, here.url);
-        assert_int_equal(
-            dump_newest(&store, &no_key, pointer, sizeof pointer, path, &at, &lost, text), 0);
-        assert_int_equal(lost, i > 0);
-        assert_int_equal(at, seq);
-        assert_string_equal(path, report.path);
-        dump_store_close(&store);
-        fill_page(2, 700 + (uint32_t)seq);
-        assert_int_equal(write_once(1, ++seq, &report), 0);
-        assert_int_equal(report.changed_pages, 1); /* it builds on that one */
-        open_store(&store, here.url);
-        assert_int_equal(dump_latest(&store, path, &at, text), 0);
-        assert_string_equal(path, report.path);
-        dump_store_close(&store);
-    }
-}
-
-/* Two writers of one epoch: both dumps are whole, and prune keeps the one that is pointed to. */
-static void test_prune_of_two_dumps_of_one_epoch(void **state) {
-    (void)state;
-    struct dump_report report;
-    struct dump_store store;
-    struct dump_pruned pruned;
-    char path[DUMP_NAME_MAX], text[DUMP_TEXT_BYTES], command[400];
-    uint64_t seq;
-    assert_int_equal(write_once(1, 5, &report), 0);
-    snprintf(command, sizeof command, "cd %s/objects && mv manifests a && mv latest b", here.dir);
-    assert_int_equal(system(command), 0);
-    assert_int_equal(write_once(1, 5, &report), 0);
-    snprintf(command, sizeof command,
-             "cd %s && mv objects/a/* objects/manifests/ && cp -a objects copy", here.dir);
-    assert_int_equal(system(command), 0);
-    for (int other = 0; other < 2; other++) {
-        snprintf(command, sizeof command, "cd %s && rm -r objects && cp -a copy objects%s",
-                 here.dir, other ? " && mv objects/b objects/latest" : "");
-        assert_int_equal(system(command), 0);
-        open_store(&store, here.url);
-        assert_int_equal(dump_latest(&store, path, &seq, text), 0);
-        assert_int_equal(strcmp(path, report.path) == 0, !other);
-        assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
-        assert_int_equal(pruned.manifests, 1);
-        assert_int_equal(dump_read(&store, &no_key, path, "", NULL, NULL, NULL, text), 0);
-        dump_store_close(&store);
-    }
-}
-
-/* While a dump is made others can see it; afterwards, and after a prune, no trace of that is left.
- */
-static void test_a_dump_under_way_can_be_seen(void **state) {
-    (void)state;
-    struct dump_store store;
-    struct dump_writer writer;
-    struct dump_report report;
-    struct dump_pruned pruned;
-    char mark[DUMP_MARK_MAX], before[DUMP_MARK_MAX], text[DUMP_TEXT_BYTES], command[200];
-    uint32_t node = 7;
-    open_store(&store, here.url);
-    begin(&writer, &store);
-    writer.node = 2;
-    dump_mark_get(&store, mark, &node);
-    assert_string_equal(mark, "");
-    write_snapshot(10, 1);
-    /* One that comes to nothing: the place of manifests is taken. */
-    snprintf(command, sizeof command, "touch %s/objects/manifests", here.dir);
-    assert_int_equal(system(command), 0);
-    assert_int_not_equal(write_dump(&writer, &report), 0);
-    dump_mark_get(&store, before, &node);
-    assert_true(before[0]);
-    assert_int_equal(node, 2);
-    dump_mark_put(&store, 1, 5, 6);
-    assert_int_equal(dump_store_wait(&store), 0);
-    dump_mark_get(&store, mark, &node);
-    assert_string_not_equal(mark, before);
-    assert_int_equal(node, 1);
-    snprintf(command, sizeof command, "rm %s/objects/manifests", here.dir);
-    assert_int_equal(system(command), 0);
-    assert_int_equal(write_dump(&writer, &report), 0);
-    dump_mark_get(&store, mark, &node);
-    assert_string_equal(mark, "");
-    dump_mark_put(&store, 1, 5, 7);
-    assert_int_equal(dump_store_wait(&store), 0);
-    assert_int_equal(dump_prune(&store, &no_key, 0, 1, 0, "", &pruned, text), 0);
-    dump_mark_get(&store, mark, &node);
-    assert_string_equal(mark, "");
-    dump_state_free(&writer.state);
     dump_store_close(&store);
 }
 
@@ -862,29 +570,20 @@ int main(void) {
     region = malloc((size_t)PAGES * DUMP_PAGE_BYTES);
     have_server = store_server_start(&server, NULL);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_there_and_back_incrementally, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_garbage_is_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_there_and_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_sealed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_every_damage_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_damaged_snapshot_or_another_cluster_is_refused,
-                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_damaged_snapshot_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_newer_format_is_refused_in_words, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_manifest_that_its_key_did_not_sign_is_refused,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_state_of_another_format_is_refused, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(test_prune, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_writer_killed_at_any_point, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_fetch_is_taken_up, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_node_fetches_what_is_pointed_to, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_fetch_goes_on_with_the_next_dump, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_through_a_bad_line_to_s3, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_store_that_lies, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_what_the_newest_dump_lost_is_sent_anew, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(test_a_lost_pointer_is_written_anew, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_prune_of_two_dumps_of_one_epoch, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_dump_under_way_can_be_seen, set_up, tear_down),
         cmocka_unit_test(test_progress_is_shown),
         cmocka_unit_test(test_the_leader_comes_last),
     };

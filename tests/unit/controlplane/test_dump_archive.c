@@ -61,9 +61,9 @@ int __real_object_store_list(struct object_store *store, const char *prefix, eac
 int __wrap_object_store_list(struct object_store *store, const char *prefix, each_entry *each,
                              object_store_done done, void *context);
 int __real_object_store_put(struct object_store *store, const char *name, const void *bytes,
-                            size_t count, bool skip_if_same, object_store_done done, void *context);
+                            size_t count, object_store_done done, void *context);
 int __wrap_object_store_put(struct object_store *store, const char *name, const void *bytes,
-                            size_t count, bool skip_if_same, object_store_done done, void *context);
+                            size_t count, object_store_done done, void *context);
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *now) {
     const int result = __real_clock_gettime(clock, now);
@@ -78,11 +78,10 @@ int __wrap_object_store_list(struct object_store *store, const char *prefix, eac
 }
 
 int __wrap_object_store_put(struct object_store *store, const char *name, const void *bytes,
-                            size_t count, bool skip_if_same, object_store_done done,
-                            void *context) {
+                            size_t count, object_store_done done, void *context) {
     return full_at && strstr(name, full_at)
                ? MRN_ERR_NO_SPACE
-               : __real_object_store_put(store, name, bytes, count, skip_if_same, done, context);
+               : __real_object_store_put(store, name, bytes, count, done, context);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
@@ -156,7 +155,6 @@ static void site_open(struct site *site, uint64_t cluster_id) {
 }
 
 static void site_close(struct site *site) {
-    dump_state_free(&site->writer.state);
     dump_manifest_free(&site->writer.base);
     dump_store_close(&site->store);
 }
@@ -273,7 +271,7 @@ static int find_time(uint64_t time_us, uint64_t cluster_id, uint64_t expected_se
 /* Returns the number of dumps that it deleted, or an error. */
 static int expire(uint64_t cluster_id, uint32_t keep, uint64_t grace_s) {
     struct dump_pruned pruned = {0};
-    const int error = dump_expire(&own.store, &key, cluster_id, keep, grace_s, "", &pruned, text);
+    const int error = dump_expire(&own.store, cluster_id, keep, grace_s, &pruned, text);
     return error ? error : (int)pruned.manifests;
 }
 
@@ -571,26 +569,6 @@ static void test_unfinished_base_has_a_grace_period(void **state) {
     assert_int_equal(count_damaged(), 0);
 }
 
-static void test_format_1_is_continued_and_pruned(void **state) {
-    (void)state;
-    struct dump_report report;
-    write_snapshot(10);
-    assert_int_equal(dump_fixture_write(&here, &own.writer, &report, text), 0);
-    expect_reason(20, MRN_ERR_AGAIN, "none");
-    base(&own, 20);
-    append(&own, 30);
-    assert_int_equal(reach(15), 10);
-    assert_int_equal(find_time(1501, 0, 15), CLUSTER_ID);
-
-    write_snapshot(40);
-    assert_int_equal(dump_fixture_write(&here, &other.writer, &report, text), MRN_ERR_UNSUPPORTED);
-    assert_int_equal(expire(0, 3, 0), 0);
-    assert_int_equal(expire(0, 2, 0), 1);
-    assert_int_equal(count_files("[cis][hnt]*/*/*"), 0); /* chunks, indexes and stretches */
-    assert_int_equal(count_files("manifests/*"), 1);     /* the marker */
-    assert_int_equal(count_damaged(), 0);
-}
-
 static void test_restored_cluster_keeps_the_store(void **state) {
     (void)state;
     base(&own, 10);
@@ -762,7 +740,6 @@ int main(void) {
         TEST(test_prune_keeps_whole_generations),
         TEST(test_failed_base_frees_its_room),
         TEST(test_unfinished_base_has_a_grace_period),
-        TEST(test_format_1_is_continued_and_pruned),
         TEST(test_restored_cluster_keeps_the_store),
         TEST(test_two_clusters_write_at_once),
         TEST(test_times_that_are_refused),

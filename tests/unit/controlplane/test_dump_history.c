@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "controlplane/dump/dump_history.h"
-#include "controlplane/dump/dump_write.h"
 #include "dataplane/journal/journal.h"
 #include "dump_fixture.h"
 #include "journal_log.h"
@@ -60,7 +59,6 @@ static void dumping_open(struct dumping *d) {
 }
 
 static void dumping_close(struct dumping *d) {
-    dump_state_free(&d->writer.state);
     dump_store_close(&d->store);
 }
 
@@ -202,13 +200,11 @@ static void test_a_failed_dump_loses_no_epoch(void **state) {
     dumping_open(&d);
     assert_int_equal(dump_at(&d, &log, 20).epochs, 20);
     /* The place of manifests is taken: all else has been put by then. */
-    snprintf(command, sizeof command, "cd %s/objects && mv manifests away && touch manifests",
-             here.dir);
+    snprintf(command, sizeof command, "cd %s/objects && mv dumps away && touch dumps", here.dir);
     assert_int_equal(system(command), 0);
     write_snapshot(&log, 50);
     assert_int_not_equal(dump_fixture_write(&here, &d.writer, &report, text), 0);
-    snprintf(command, sizeof command, "cd %s/objects && rm manifests && mv away manifests",
-             here.dir);
+    snprintf(command, sizeof command, "cd %s/objects && rm dumps && mv away dumps", here.dir);
     assert_int_equal(system(command), 0);
     report = dump_at(&d, &log, 40);
     assert_string_equal(report.gap, "");
@@ -285,7 +281,7 @@ static void test_a_store_that_lies(void **state) {
     struct dump_report report = dump_at(&d, &log, 60);
     assert_int_equal(dump_manifest_get(&d.store, &no_key, report.path, &manifest, text), 0);
     assert_int_equal(dump_history_verify(&d.store, &no_key, &manifest, text), 0);
-    dump_object_path(DUMP_STRETCH, &manifest.stretches[0].name, name);
+    dump_path_in(&manifest, DUMP_STRETCH, &manifest.stretches[0].name, name);
     snprintf(path, sizeof path, "%s/objects/%s", here.dir, name);
     for (long at = 0; at < 120; at += 7) {
         flip(path, at, 8);
@@ -338,9 +334,9 @@ static void test_clusters_are_not_mixed(void **state) {
     /* The same configuration, as a restored disk would have it. */
     snprintf(d.journal.directory, sizeof d.journal.directory, "%s", there);
     d.journal.place = 0;
-    struct dump_report report = dump_at(&d, &other, 60);
-    assert_int_equal(report.stretches, 0); /* its journal does not continue that dump */
-    assert_true(report.gap[0]);
+    struct dump_report report;
+    write_snapshot(&other, 60); /* its journal does not continue that dump */
+    assert_int_equal(dump_fixture_write(&here, &d.writer, &report, text), MRN_ERR_MISMATCH);
     assert_int_equal(read_back(30, &log.hashes[30], 60, &seen, &seq, text), MRN_ERR_NOT_FOUND);
     dumping_close(&d);
     journal_close(log.journal);

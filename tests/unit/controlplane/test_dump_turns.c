@@ -19,6 +19,7 @@
 #include "controlplane/dump/dump_turns.h"
 #include "dump_fixture.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
 #include "store_fixture.h"
 
 #define NODES 3
@@ -42,6 +43,19 @@ static uint8_t *region;
 static struct node nodes[NODES];
 static int cluster_number;
 static uint64_t executed_seq;
+static struct mailbox_status status_of_all;
+
+static void execute(uint64_t seq, uint32_t level, uint8_t role) {
+    executed_seq = seq;
+    mailbox_facts_write(&status_of_all, &(struct mailbox_facts){.role = role,
+                                                                .leader = MAILBOX_NODE_NONE,
+                                                                .exec_seq = seq,
+                                                                .level = level});
+}
+
+static void execute_to(uint64_t seq) {
+    execute(seq, LEVEL_SERVED_MIN, MAILBOX_ROLE_FOLLOWER);
+}
 
 static uint64_t executed(void *context) {
     (void)context;
@@ -57,9 +71,8 @@ static void send_down(void *context, const struct mailbox_down *message) {
 }
 
 static struct mailbox_status *status_page(void *context) {
-    static struct mailbox_status status;
     (void)context;
-    return &status;
+    return &status_of_all;
 }
 
 static void open_arbiters(uint8_t count, const char *endpoint) {
@@ -99,6 +112,7 @@ static void open_node(struct node *node, uint32_t interval_s) {
                                   .data_dir = config->data_dir,
                                   .key_file = "",
                                   .cluster = config->cluster,
+                                  .cluster_id = 12,
                                   .configuration_id = 1,
                                   .incarnation = 1,
                                   .node = config->node_index};
@@ -106,6 +120,7 @@ static void open_node(struct node *node, uint32_t interval_s) {
                                       .snapshot = node->snapshot,
                                       .arbiter = node->arbiter.arbiter,
                                       .executed = executed,
+                                      .status = &status_of_all,
                                       .node = config->node_index,
                                       .interval_s = interval_s};
     assert_int_equal(dumper_start(&dumper, &node->turns.dumper, text), 0);
@@ -165,23 +180,23 @@ static bool at_rest(const struct node *node) {
            !status_of(node).dumping;
 }
 
-/* Manifests in the store, and of how many epochs. */
-static void count_dumps(uint32_t *ret_manifests, uint32_t *ret_epochs) {
+/* Bases in the store, and of how many epochs. */
+static void count_dumps(uint32_t *ret_bases, uint32_t *ret_epochs) {
     char command[200];
     snprintf(command, sizeof command,
-             "l=$(ls %s/objects/manifests) && echo \"$l\" | wc -l && "
+             "l=$(ls %s/objects/bases/*) && echo \"$l\" | wc -l && "
              "echo \"$l\" | cut -d- -f1 | sort -u | wc -l",
              here.dir);
     FILE *out = popen(command, "r");
     assert_non_null(out);
-    assert_int_equal(fscanf(out, "%" SCNu32 " %" SCNu32, ret_manifests, ret_epochs), 2);
+    assert_int_equal(fscanf(out, "%" SCNu32 " %" SCNu32, ret_bases, ret_epochs), 2);
     assert_int_equal(pclose(out), 0);
 }
 
 static int set_up(void **state) {
     (void)state;
     dump_fixture_make(&here);
-    executed_seq = 10;
+    execute_to(10);
     return 0;
 }
 
@@ -192,9 +207,9 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static void test_two_asked_at_once_make_one_dump(void **state) {
+static void test_two_asked_at_once_make_one_base(void **state) {
     (void)state;
-    uint32_t manifests, epochs;
+    uint32_t bases, epochs;
     open_arbiters(NODES, server.endpoint);
     for (int i = 0; i < 2; i++) {
         open_node(&nodes[i], 0);
@@ -202,26 +217,26 @@ static void test_two_asked_at_once_make_one_dump(void **state) {
     }
     assert_true(AWAIT(at_rest(&nodes[0]) && at_rest(&nodes[1]), PATIENCE_MS));
     struct dumper_status a = status_of(&nodes[0]), b = status_of(&nodes[1]);
-    count_dumps(&manifests, &epochs);
-    assert_int_equal(manifests, 1);
-    assert_int_equal(a.dumps + b.dumps, 1);
+    count_dumps(&bases, &epochs);
+    assert_int_equal(bases, 1);
+    assert_true(a.dumps == 1 && b.dumps == 1); /* one of them is empty */
     assert_int_equal(a.overtaken + b.overtaken, 0);
     assert_int_equal(nodes[0].turns.unfenced + nodes[1].turns.unfenced, 0);
     assert_true(nodes[0].turns.others + nodes[1].turns.others > 0);
-    /* Who asks again when there is news gets it, from either. */
-    executed_seq = 20;
-    dump_turns_ask(&nodes[a.dumps ? 1 : 0].turns);
+    /* Who asks again when there is news gets it. Without a log, that takes a base. */
+    execute_to(20);
+    dump_turns_ask(&nodes[1].turns);
     assert_true(AWAIT(at_rest(&nodes[0]) && at_rest(&nodes[1]), PATIENCE_MS));
-    count_dumps(&manifests, &epochs);
-    assert_int_equal(manifests, 2);
-    assert_int_equal(status_of(&nodes[a.dumps ? 1 : 0]).latest_seq, 20);
+    count_dumps(&bases, &epochs);
+    assert_int_equal(bases, 2);
+    assert_int_equal(status_of(&nodes[1]).latest_seq, 20);
 }
 
 /* Two that each take themselves for the first behind the leader, as while views of the leader
  * differ. */
 static void test_two_with_the_same_patience_never_dump_one_epoch(void **state) {
     (void)state;
-    uint32_t manifests, epochs;
+    uint32_t bases, epochs;
     open_arbiters(NODES, server.endpoint);
     arbiter_campaign(nodes[2].arbiter.arbiter, 0);
     for (int i = 0; i < 2; i++) {
@@ -231,14 +246,14 @@ static void test_two_with_the_same_patience_never_dump_one_epoch(void **state) {
         nodes[i].turns.node = 0;
     }
     uint64_t until_ms = fixture_now_ms() + PATIENCE_MS;
-    for (manifests = epochs = 0; manifests < 5 && fixture_now_ms() < until_ms;) {
-        executed_seq++;
+    for (bases = epochs = 0; bases < 5 && fixture_now_ms() < until_ms;) {
+        execute_to(executed_seq + 1);
         (void)AWAIT(false, 100);
         if (status_of(&nodes[0]).dumps + status_of(&nodes[1]).dumps)
-            count_dumps(&manifests, &epochs);
-        assert_int_equal(manifests, epochs);
+            count_dumps(&bases, &epochs);
+        assert_int_equal(bases, epochs);
     }
-    assert_true(manifests >= 5);
+    assert_true(bases >= 5);
     assert_int_equal(status_of(&nodes[0]).overtaken + status_of(&nodes[1]).overtaken, 0);
     assert_int_equal(nodes[0].turns.unfenced + nodes[1].turns.unfenced, 0);
 }
@@ -253,10 +268,33 @@ static void test_without_etcd_dumps_go_on(void **state) {
     assert_int_equal(nodes[0].turns.unfenced, 1);
     assert_true(AWAIT(at_rest(&nodes[0]), PATIENCE_MS));
     fixture_proxy_down(proxy, false);
-    executed_seq = 20;
+    execute_to(20);
     dump_turns_ask(&nodes[0].turns);
     assert_true(AWAIT(status_of(&nodes[0]).dumps == 2, PATIENCE_MS));
     assert_true(AWAIT(at_rest(&nodes[0]), PATIENCE_MS));
+}
+
+static void test_an_old_or_quarantined_node_writes_no_dump(void **state) {
+    (void)state;
+    struct dump_turns *turns = &nodes[0].turns;
+    open_arbiters(NODES, server.endpoint);
+    arbiter_campaign(nodes[2].arbiter.arbiter, 0);
+    assert_true(
+        arbiter_await(loop, arbiter_leader(nodes[0].arbiter.arbiter)->node == 2, PATIENCE_MS));
+    open_node(&nodes[0], 1);
+    for (int quarantined = 0; quarantined < 2; quarantined++) {
+        execute(10, quarantined ? LEVEL_SERVED_MIN : LEVEL_SERVED_MIN - 1,
+                quarantined ? MAILBOX_ROLE_QUARANTINED : MAILBOX_ROLE_FOLLOWER);
+        assert_false(dump_turns_ask(turns));
+        for (int looks = 0; looks < 3; looks++) { /* one in each interval */
+            const uint64_t looked_ns = turns->looked_ns;
+            assert_true(AWAIT(turns->looked_ns != looked_ns, PATIENCE_MS));
+        }
+        assert_true(status_of(&nodes[0]).latest_known && !turns->tried_ns && at_rest(&nodes[0]));
+        assert_int_equal(turns->progress_ns, 0); /* it never took the turn */
+    }
+    execute_to(11);
+    assert_true(AWAIT(status_of(&nodes[0]).latest_seq == 11, PATIENCE_MS));
 }
 
 /* What etcd names is not in the store: looked for once, not waited for. */
@@ -378,10 +416,12 @@ int main(void) {
     if (!fixture_etcd_start(&server, NULL))
         return 77;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_two_asked_at_once_make_one_dump, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_two_asked_at_once_make_one_base, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_two_with_the_same_patience_never_dump_one_epoch,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_without_etcd_dumps_go_on, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_old_or_quarantined_node_writes_no_dump, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_a_pointer_to_what_the_store_lost_stops_no_dump, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(

@@ -14,7 +14,6 @@
 
 #include "applications/applications.h"
 #include "bank/v1/bank.pb-c.h"
-#include "controlplane/dump/dump_write.h"
 #include "controlplane/restore/restore_state.h"
 #include "dataplane/journal/journal.h"
 #include "dump_fixture.h"
@@ -94,7 +93,6 @@ static void node_open(struct node *node, const struct mrn_application *const *ap
 static void node_close(struct node *node) {
     journal_close(node->journal);
     runtime_close(node->runtime);
-    dump_state_free(&node->writer.state);
     dump_store_close(&node->store);
 }
 

@@ -37,7 +37,7 @@ static struct fixture_server *open_told(const char *answer) {
 static void test_a_bare_400_reads_the_keys_anew(void **state) {
     (void)state;
     open_at(NULL);
-    assert_int_equal(store_put(&client, "x", "abc", 3, false)->error, 0);
+    assert_int_equal(store_put(&client, "x", "abc", 3)->error, 0);
     store_fault(&server, "fault status code=400 s3code=ExpiredToken method=HEAD count=1");
     struct store_result *head = store_head(&client, "x");
     assert_int_equal(head->error, 0);
@@ -60,7 +60,7 @@ static void test_a_temporary_redirect_is_followed(void **state) {
              "/a/prefix/r\r\nContent-Length: 0\r\n\r\n",
              server.port);
     struct fixture_server *told = open_told(answer);
-    assert_int_equal(store_put(&client, "r", "abcd", 4, false)->error, 0);
+    assert_int_equal(store_put(&client, "r", "abcd", 4)->error, 0);
     assert_int_equal(store_head(&client, "r")->size_bytes, 4);
     struct store_result *got = store_get(&client, "r", 100);
     assert_int_equal(got->error, 0);

@@ -51,11 +51,10 @@ static void write_file(const char *name, const char *text) {
 static void test_put_get_head_list_remove(void **state) {
     (void)state;
     uint8_t *bytes = store_bytes(300000, 1);
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 300000, true)->error, 0);
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 300000, true)->error, MRN_ERR_EXISTS);
+    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 300000)->error, 0);
     bytes[299999] ^= 1;
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 300000, true)->error, 0);
-    assert_int_equal(store_put(&client, "latest", "", 0, false)->error, 0);
+    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 300000)->error, 0);
+    assert_int_equal(store_put(&client, "latest", "", 0)->error, 0);
     struct store_result *got = store_get(&client, "chunks/ab/x", 300000);
     assert_int_equal(got->error, 0);
     assert_int_equal(got->size_bytes, 300000);
@@ -81,7 +80,7 @@ static void test_what_is_not_there(void **state) {
     (void)state;
     assert_int_equal(store_get(&client, "none", 10)->error, MRN_ERR_NOT_FOUND);
     assert_int_equal(store_head(&client, "no/ne")->error, MRN_ERR_NOT_FOUND);
-    store_put(&client, "a/b", "12345", 5, false);
+    store_put(&client, "a/b", "12345", 5);
     assert_int_equal(store_get(&client, "a", 10)->error, MRN_ERR_NOT_FOUND);
     assert_int_equal(store_get(&client, "a/b/c", 10)->error, MRN_ERR_NOT_FOUND);
     assert_int_equal(store_get(&client, "a/b", 4)->error, MRN_ERR_TOO_LARGE);
@@ -166,7 +165,7 @@ static void test_only_the_prefix_must_be_readable(void **state) {
 static void test_a_missing_directory_is_not_made(void **state) {
     (void)state;
     rmdir(dir);
-    struct store_result *put = store_put(&client, "a", "1", 1, false);
+    struct store_result *put = store_put(&client, "a", "1", 1);
     assert_int_equal(put->error, MRN_ERR_NO_STORE);
     assert_non_null(strstr(put->text, dir));
     assert_int_equal(store_get(&client, "a", 1)->error, MRN_ERR_NO_STORE);
@@ -182,11 +181,11 @@ static void test_a_full_disk(void **state) {
         mount("tmpfs", dir, "tmpfs", 0, "size=1m"))
         skip();
     uint8_t *bytes = store_bytes(2 << 20, 2);
-    struct store_result *put = store_put(&client, "large", bytes, 2 << 20, false);
+    struct store_result *put = store_put(&client, "large", bytes, 2 << 20);
     assert_int_equal(put->error, MRN_ERR_NO_SPACE);
     assert_non_null(strstr(put->text, "No space left"));
     assert_int_equal(store_list(&client, "")->count, 0);
-    assert_int_equal(store_put(&client, "small", bytes, 4096, false)->error, 0);
+    assert_int_equal(store_put(&client, "small", bytes, 4096)->error, 0);
     umount(dir);
     free(bytes);
 }
@@ -199,7 +198,7 @@ static void test_the_rate_is_kept(void **state) {
     uint8_t *bytes = store_bytes(100000, 3);
     uint64_t since_ms = fixture_now_ms();
     for (int i = 0; i < 6; i++)
-        assert_int_equal(store_put(&client, "a", bytes, 100000, false)->error, 0);
+        assert_int_equal(store_put(&client, "a", bytes, 100000)->error, 0);
     uint64_t took_ms = fixture_now_ms() - since_ms;
     assert_in_range(took_ms, 490, PATIENCE_MS); /* the sixth begins when five have had their time */
     free(bytes);

@@ -73,7 +73,7 @@ static void test_puts_outlive(void **state) {
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         store_fault(&server, faults[i]);
         uint64_t retries = counters()->retries;
-        struct store_result *put = store_put(&client, "x", bytes, COUNT, false);
+        struct store_result *put = store_put(&client, "x", bytes, COUNT);
         if (put->error)
             fail_msg("%s: %s", faults[i], put->text);
         /* libcurl itself repeats a request whose kept connection ended without an answer */
@@ -94,7 +94,7 @@ static void test_gets_outlive(void **state) {
         "fault wrong_down count=3",
         "fault cut_down bytes=0 count=3",
     };
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         store_fault(&server, faults[i]);
         uint64_t retries = counters()->retries;
@@ -109,7 +109,7 @@ static void test_gets_outlive(void **state) {
 
 static void test_a_download_goes_on_where_it_broke(void **state) {
     (void)state;
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     store_fault(&server, "fault cut_down bytes=20000 count=2");
     uint64_t before = counters()->downloaded_bytes;
     struct store_result *got = store_get(&client, "x", COUNT);
@@ -123,7 +123,7 @@ static void test_an_object_replaced_meanwhile_is_not_mixed(void **state) {
     (void)state;
     uint8_t *other = store_bytes(COUNT, 77);
     struct store_result got = {0};
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     store_fault(&server, "fault cut_down bytes=20000 count=1");
     assert_int_equal(object_store_get(client.store, "x", COUNT, store_take, &got), 0);
     while (store_stat(&server, "faults", "cut_down") < 3) /* two came before */
@@ -131,7 +131,7 @@ static void test_an_object_replaced_meanwhile_is_not_mixed(void **state) {
     struct store_client second;
     struct object_store_config config = {.part_bytes = PART};
     store_client_open(&second, &server, &config);
-    assert_int_equal(store_put(&second, "x", other, COUNT, false)->error, 0);
+    assert_int_equal(store_put(&second, "x", other, COUNT)->error, 0);
     store_client_close(&second);
     store_run(&client, &got.done, PATIENCE_MS);
     assert_int_equal(got.error, 0);
@@ -153,7 +153,7 @@ static void test_parts_outlive(void **state) {
     };
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         store_fault(&server, faults[i]);
-        struct store_result *put = store_put(&client, "large", bytes, LARGE, true);
+        struct store_result *put = store_put(&client, "large", bytes, LARGE);
         if (put->error)
             fail_msg("%s: %s", faults[i], put->text);
         expect_stored("large", LARGE);
@@ -163,12 +163,12 @@ static void test_parts_outlive(void **state) {
 
 static void test_a_store_that_lies_is_found_out(void **state) {
     (void)state;
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     store_fault(&server, "fault wrong_down");
     expect_one_clear_line(store_get(&client, "x", COUNT), MRN_ERR_CORRUPT, "do not fit their hash");
     store_fault(&server, "clear");
     store_fault(&server, "fault wrong_up method=PUT");
-    expect_one_clear_line(store_put(&client, "y", bytes, COUNT, false), MRN_ERR_CORRUPT, "damaged");
+    expect_one_clear_line(store_put(&client, "y", bytes, COUNT), MRN_ERR_CORRUPT, "damaged");
     store_fault(&server, "clear");
     assert_int_equal(store_head(&client, "y")->error, MRN_ERR_NOT_FOUND);
     char path[160]; /* on its disk, behind its back */
@@ -184,25 +184,24 @@ static void test_a_store_that_lies_is_found_out(void **state) {
 static void test_half_an_object_is_replaced(void **state) {
     (void)state;
     char path[160];
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     snprintf(path, sizeof path, "%s/dumps/a/prefix/x._S3rver_object", server.dir);
     assert_int_equal(truncate(path, 1000), 0);
     assert_int_equal(store_get(&client, "x", COUNT)->error, MRN_ERR_CORRUPT);
-    assert_int_equal(store_put(&client, "x", bytes, COUNT, true)->error, 0);
+    assert_int_equal(store_put(&client, "x", bytes, COUNT)->error, 0);
     expect_stored("x", COUNT);
-    assert_int_equal(store_put(&client, "x", bytes, COUNT, true)->error, MRN_ERR_EXISTS);
 }
 
 static void test_away_and_back(void **state) {
     (void)state;
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     store_fault(&server, "fault away");
-    expect_one_clear_line(store_put(&client, "x", bytes, COUNT, false), MRN_ERR_UNAVAILABLE,
+    expect_one_clear_line(store_put(&client, "x", bytes, COUNT), MRN_ERR_UNAVAILABLE,
                           "gave up after 6 tries");
     expect_one_clear_line(store_list(&client, ""), MRN_ERR_UNAVAILABLE, "gave up");
     assert_int_equal(counters()->failures, 2);
     struct store_result put = {0};
-    assert_int_equal(object_store_put(client.store, "y", bytes, COUNT, false, store_take, &put), 0);
+    assert_int_equal(object_store_put(client.store, "y", bytes, COUNT, store_take, &put), 0);
     for (int i = 0; i < 3; i++)
         loop_run_once(client.loop, 20);
     store_fault(&server, "clear");
@@ -217,7 +216,7 @@ static void test_slow_is_waited_for_and_still_is_not(void **state) {
     struct object_store_config config = {.stall_timeout_s = 3, .tries_max = 2};
     reopen(&config);
     store_fault(&server, "fault slow bytes_per_s=12000");
-    assert_int_equal(store_put(&client, "x", bytes, COUNT, false)->error, 0);
+    assert_int_equal(store_put(&client, "x", bytes, COUNT)->error, 0);
     assert_int_equal(store_get(&client, "x", COUNT)->error, 0);
     assert_int_equal(counters()->retries, 0);
     store_fault(&server, "clear");
@@ -229,7 +228,7 @@ static void test_one_that_throttles_is_spared(void **state) {
     (void)state;
     struct object_store_config config = {.retry_first_ms = 200, .retry_max_ms = 400};
     reopen(&config);
-    store_put(&client, "x", bytes, COUNT, false);
+    store_put(&client, "x", bytes, COUNT);
     struct store_result results[30] = {0};
     store_fault(&server, "fault status code=503 s3code=SlowDown count=1");
     uint64_t requests = counters()->requests;
@@ -253,7 +252,7 @@ static void test_wrong_credentials(void **state) {
     struct object_store_config config = {.part_bytes = PART};
     setenv("AWS_SECRET_ACCESS_KEY", "another", 1);
     reopen(&config);
-    expect_one_clear_line(store_put(&client, "x", bytes, COUNT, false), MRN_ERR_DENIED,
+    expect_one_clear_line(store_put(&client, "x", bytes, COUNT), MRN_ERR_DENIED,
                           "the secret key does not fit access key " STORE_ACCESS_KEY);
     assert_true(counters()->requests <= 2); /* no storm */
     setenv("AWS_ACCESS_KEY_ID", "NOBODY", 1);
@@ -268,9 +267,9 @@ static void test_missing_bucket(void **state) {
     (void)state;
     struct object_store_config config = {.url = "s3://no-such-bucket/p", .part_bytes = PART};
     reopen(&config);
-    expect_one_clear_line(store_put(&client, "x", bytes, COUNT, true), MRN_ERR_NO_STORE,
+    expect_one_clear_line(store_put(&client, "x", bytes, COUNT), MRN_ERR_NO_STORE,
                           "the bucket does not exist");
-    expect_one_clear_line(store_put(&client, "x", bytes, LARGE, true), MRN_ERR_NO_STORE,
+    expect_one_clear_line(store_put(&client, "x", bytes, LARGE), MRN_ERR_NO_STORE,
                           "the bucket does not exist");
     expect_one_clear_line(store_get(&client, "x", COUNT), MRN_ERR_NO_STORE, "does not exist");
     expect_one_clear_line(store_list(&client, ""), MRN_ERR_NO_STORE, "does not exist");
@@ -285,13 +284,13 @@ static void test_full_bucket(void **state) {
     };
     for (size_t i = 0; i < 2; i++) {
         store_fault(&server, faults[i]);
-        expect_one_clear_line(store_put(&client, "x", bytes, COUNT, false), MRN_ERR_NO_SPACE,
+        expect_one_clear_line(store_put(&client, "x", bytes, COUNT), MRN_ERR_NO_SPACE,
                               "the bucket is full");
-        expect_one_clear_line(store_put(&client, "large", bytes, LARGE, false), MRN_ERR_NO_SPACE,
+        expect_one_clear_line(store_put(&client, "large", bytes, LARGE), MRN_ERR_NO_SPACE,
                               "the bucket is full");
         store_fault(&server, "clear");
     }
-    assert_int_equal(store_put(&client, "x", bytes, COUNT, false)->error, 0);
+    assert_int_equal(store_put(&client, "x", bytes, COUNT)->error, 0);
     store_clean(&client, 0);
 }
 

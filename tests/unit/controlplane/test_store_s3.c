@@ -37,11 +37,10 @@ static int set_up(void **state) {
 static void test_put_get_head_list_remove(void **state) {
     (void)state;
     uint8_t *bytes = store_bytes(50000, 1);
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 50000, true)->error, 0);
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 50000, true)->error, MRN_ERR_EXISTS);
+    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 50000)->error, 0);
     bytes[49999] ^= 1;
-    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 50000, true)->error, 0);
-    assert_int_equal(store_put(&client, "latest", "", 0, false)->error, 0);
+    assert_int_equal(store_put(&client, "chunks/ab/x", bytes, 50000)->error, 0);
+    assert_int_equal(store_put(&client, "latest", "", 0)->error, 0);
     struct store_result *got = store_get(&client, "chunks/ab/x", 50000);
     assert_int_equal(got->error, 0);
     assert_int_equal(got->size_bytes, 50000);
@@ -91,12 +90,11 @@ static void test_a_large_object_goes_up_in_parts(void **state) {
     (void)state;
     size_t count = 9 * PART + 17;
     uint8_t *bytes = store_bytes(count, 2);
-    assert_int_equal(store_put(&client, "large", bytes, count, true)->error, 0);
+    assert_int_equal(store_put(&client, "large", bytes, count)->error, 0);
     struct store_result *got = store_get(&client, "large", count);
     assert_int_equal(got->error, 0);
     assert_int_equal(got->size_bytes, count);
     assert_memory_equal(got->bytes, bytes, count);
-    assert_int_equal(store_put(&client, "large", bytes, count, true)->error, MRN_ERR_EXISTS);
     store_remove(&client, "large");
     free(bytes);
 }
@@ -108,8 +106,7 @@ static void leave_half(const uint8_t *bytes, size_t count, int parts) {
     snprintf(line, sizeof line, "fault delay ms=60000 match=partNumber skip=%d", parts);
     store_fault(&server, line);
     uint64_t before = store_stat(&server, "faults", "delay");
-    assert_int_equal(object_store_put(client.store, "large", bytes, count, true, store_take, &none),
-                     0);
+    assert_int_equal(object_store_put(client.store, "large", bytes, count, store_take, &none), 0);
     for (int i = 0; i < 6000 && store_stat(&server, "faults", "delay") < before + 4; i++)
         loop_run_once(client.loop, 10);
     uint64_t until_ms = fixture_now_ms() + 1000; /* those that pass arrive */
@@ -127,7 +124,7 @@ static void test_an_upload_is_resumed_after_a_restart(void **state) {
     uint8_t *bytes = store_bytes(count, 3);
     leave_half(bytes, count, 5);
     uint64_t up = store_stat(&server, "", "up_bytes");
-    assert_int_equal(store_put(&client, "large", bytes, count, true)->error, 0);
+    assert_int_equal(store_put(&client, "large", bytes, count)->error, 0);
     uint64_t resumed = object_store_counters(client.store)->parts_resumed;
     assert_in_range(resumed, 4, 6); /* the list has pages of three */
     assert_true(store_stat(&server, "", "up_bytes") - up < count - 4 * PART + 4096);
@@ -144,7 +141,7 @@ static void test_an_upload_of_other_bytes_is_not_taken_up(void **state) {
     uint8_t *bytes = store_bytes(count, 4);
     leave_half(bytes, count, 5);
     memset(bytes, 7, count);
-    assert_int_equal(store_put(&client, "large", bytes, count, true)->error, 0);
+    assert_int_equal(store_put(&client, "large", bytes, count)->error, 0);
     assert_int_equal(object_store_counters(client.store)->parts_resumed, 0);
     struct store_result *got = store_get(&client, "large", count);
     assert_memory_equal(got->bytes, bytes, count);
@@ -163,7 +160,7 @@ static void test_many_transfers_at_once(void **state) {
     (void)state;
     struct store_result results[40] = {0};
     uint8_t *bytes = store_bytes(20000, 5);
-    store_put(&client, "one", bytes, 20000, false);
+    store_put(&client, "one", bytes, 20000);
     store_fault(&server, "fault delay ms=100");
     for (int i = 0; i < 40; i++)
         assert_int_equal(object_store_get(client.store, "one", 20000, store_take, &results[i]), 0);
@@ -185,7 +182,7 @@ static void test_closing_ends_what_is_open(void **state) {
     store_fault(&server, "fault delay ms=50");
     for (int i = 0; i < 20; i++)
         assert_int_equal(object_store_put(client.store, i % 2 ? "x" : "y", bytes,
-                                          i % 4 ? 100 : 9 * PART, i % 3, store_take, &results[i]),
+                                          i % 4 ? 100 : 9 * PART, store_take, &results[i]),
                          0);
     for (int i = 0; i < 12; i++)
         loop_run_once(client.loop, 20);
@@ -202,7 +199,7 @@ static void test_virtual_host_style(void **state) {
     snprintf(endpoint, sizeof endpoint, "http://s3.localhost:%d", server.port);
     struct object_store_config config = {.endpoint = endpoint, .url = "s3://" STORE_BUCKET};
     reopen(&config);
-    assert_int_equal(store_put(&client, "by-host", "abc", 3, false)->error, 0);
+    assert_int_equal(store_put(&client, "by-host", "abc", 3)->error, 0);
     assert_int_equal(store_get(&client, "by-host", 3)->size_bytes, 3);
     assert_string_equal(store_list(&client, "by-")->names, "by-host ");
     config.path_style = true;
@@ -221,8 +218,7 @@ static void test_the_upload_rate_is_kept(void **state) {
     uint64_t since_ms = fixture_now_ms();
     for (int i = 0; i < 8; i++)
         assert_int_equal(
-            object_store_put(client.store, names[i], bytes, 200000, false, store_take, &results[i]),
-            0);
+            object_store_put(client.store, names[i], bytes, 200000, store_take, &results[i]), 0);
     for (int i = 0; i < 8; i++) {
         store_run(&client, &results[i].done, PATIENCE_MS);
         assert_int_equal(results[i].error, 0);
@@ -248,7 +244,7 @@ static void test_tls(void **state) {
     snprintf(authority, sizeof authority, "%s/cert.pem", dir);
     struct object_store_config config = {.endpoint = endpoint, .ca_file = authority};
     reopen(&config);
-    assert_int_equal(store_put(&client, "secret", "abc", 3, false)->error, 0);
+    assert_int_equal(store_put(&client, "secret", "abc", 3)->error, 0);
     assert_int_equal(store_get(&client, "secret", 3)->error, 0);
     config.ca_file = NULL;
     config.tries_max = 2;
