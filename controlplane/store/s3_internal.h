@@ -10,9 +10,9 @@
 #ifndef MAROON_S3_INTERNAL_H
 #define MAROON_S3_INTERNAL_H
 
+#include "common/buffer.h"
 #include "controlplane/store/object_store_internal.h"
 #include "controlplane/store/s3_credentials.h"
-#include "controlplane/store/s3_sign.h"
 
 #define S3_KEY_MAX (2 * OBJECT_NAME_MAX)
 #define S3_VALUE_MAX 1100 /* upload ids and list tokens are opaque, up to 1 KiB */
@@ -20,13 +20,14 @@
 #define S3_HEADERS_MAX 3
 #define S3_HASH_HEADER "x-amz-meta-maroon-blake2b"
 #define S3_HASH_HEX 65
+#define S3_SHA256_HEX 65
 
 struct s3_store;
 struct s3_request;
 
 struct s3_place { /* where a request goes, and what it is signed for */
     bool https, path_style;
-    char host[300]; /* as in the Host header, the bucket in front unless path_style */
+    char host[300]; /* HOST[:PORT], with the bucket in front unless path_style */
     char region[40];
 };
 
@@ -47,7 +48,7 @@ struct s3_request {
 
     const char *method;
     char key[S3_KEY_MAX]; /* "": the bucket itself */
-    struct {
+    struct s3_parameter {
         const char *name;
         char value[S3_VALUE_MAX];
     } query[S3_QUERY_MAX];
@@ -131,6 +132,8 @@ bool s3_etag_fits(const struct http_answer *answer, const char *md5_hex);
 /* Unix time of "2026-01-31T23:59:59.000Z"; 0 when it is none. */
 int64_t s3_time_read(const char *text);
 
+/* Appends `count` bytes, and percent-encodes all but [A-Za-z0-9._~-]. */
+void s3_escape(struct buffer *out, const char *text, size_t count);
 void s3_md5_hex(const void *bytes, size_t count, char ret_hex[33]);
 void s3_hash_hex(const void *bytes, size_t count, char ret_hex[S3_HASH_HEX]);
 

@@ -8,7 +8,7 @@
 
 #define REDIRECTS_MAX 5
 
-/* The host of a URL, when it can be signed for. */
+/* The host of a URL, if it is valid. */
 static bool take_host(struct s3_place *place, const char *url) {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
                                   ".-:[]";
@@ -17,12 +17,8 @@ static bool take_host(struct s3_place *place, const char *url) {
         return false; /* never from https to http */
     const char *host = url + (https ? 8 : 7);
     size_t count = strspn(host, allowed);
-    const char *usual = https ? ":443" : ":80"; /* libcurl leaves it out of Host */
-    size_t usual_bytes = strlen(usual);
     if (!count || count >= sizeof place->host || (host[count] && !strchr("/?", host[count])))
         return false;
-    if (count > usual_bytes && memcmp(host + count - usual_bytes, usual, usual_bytes) == 0)
-        count -= usual_bytes;
     place->https = https;
     memcpy(place->host, host, count);
     place->host[count] = '\0';

@@ -22,6 +22,12 @@ void s3_md5_hex(const void *bytes, size_t count, char ret_hex[33]) {
     sodium_bin2hex(ret_hex, 33, hash, sizeof hash);
 }
 
+static void sha256_hex(const void *bytes, size_t count, char ret_hex[S3_SHA256_HEX]) {
+    unsigned char hash[crypto_hash_sha256_BYTES];
+    crypto_hash_sha256(hash, bytes, count);
+    sodium_bin2hex(ret_hex, S3_SHA256_HEX, hash, sizeof hash);
+}
+
 void s3_hash_hex(const void *bytes, size_t count, char ret_hex[S3_HASH_HEX]) {
     struct wire_hash hash = wire_hash_blake2b(bytes, count);
     sodium_bin2hex(ret_hex, S3_HASH_HEX, hash.bytes, sizeof hash.bytes);
@@ -69,7 +75,7 @@ struct s3_request *s3_request_new(struct s3_job *job, const char *method, const 
     request->method = method;
     if (name)
         snprintf(request->key, sizeof request->key, "%s%s", job->s3->prefix, name);
-    s3_sha256_hex("", 0, request->body_sha256);
+    sha256_hex("", 0, request->body_sha256);
     request->answer_max_bytes = 16384;
     return request;
 }
@@ -90,7 +96,7 @@ void s3_request_header(struct s3_request *request, const char *name, const char 
 void s3_request_body(struct s3_request *request, const void *bytes, size_t count) {
     request->body = bytes ? bytes : "";
     request->body_bytes = count;
-    s3_sha256_hex(request->body, count, request->body_sha256);
+    sha256_hex(request->body, count, request->body_sha256);
     s3_md5_hex(request->body, count, request->body_md5);
 }
 

@@ -154,13 +154,6 @@ static bool take_endpoint(struct s3_store *s3, const char *endpoint) {
     if (is_address(host, name_bytes) || (s3->place.https && strchr(s3->bucket, '.')))
         s3->place.path_style =
             true; /* a certificate for *.HOST does not cover a bucket with a dot */
-    const char *port = host[0] == '[' ? strstr(host, "]:") : strchr(host, ':');
-    const char *usual = s3->place.https ? ":443" : ":80"; /* libcurl leaves it out of Host */
-    if (port && *port == ']')
-        port++;
-    if (port && (size_t)(host + count - port) == strlen(usual) &&
-        memcmp(port, usual, strlen(usual)) == 0)
-        count = (size_t)(port - host);
     int written = snprintf(s3->place.host, sizeof s3->place.host, "%s%s%.*s",
                            s3->place.path_style ? "" : s3->bucket, s3->place.path_style ? "" : ".",
                            (int)count, host);

@@ -104,9 +104,10 @@ def check_signature(key, method, url, headers, body):
         raise Refused(403, "RequestTimeTooSkewed", "the time is too far off")
     signed = fields["SignedHeaders"].split(";")
     needed = [name for name in headers if name.startswith("x-amz-")] + ["host"]
-    if sorted(signed) != signed or not set(needed) <= set(signed):
-        raise Refused(403, "AccessDenied", "a header is not signed")
+    if sorted(signed) != signed or not set(needed) <= set(signed) <= set(headers):
+        raise Refused(403, "AccessDenied", "a header is not signed, or not sent")
     path, _, query = url.partition("?")
+    path = urllib.parse.quote(urllib.parse.unquote(path), safe="/-_.~")
     digest = headers["x-amz-content-sha256"]
     canonical = "\n".join([method, path, canonical_query(query), *(f"{n}:{' '.join(headers[n].split())}" for n in signed), "",
                            ";".join(signed), digest])

@@ -294,6 +294,25 @@ static CURLcode use_proxy(CURL *easy, const char *proxy) {
     return bad;
 }
 
+/* libcurl 7.88 would sign an "Expect:" that only suppresses the header, and the server would refuse that. So a
+ * large body is announced with "Expect: 100-continue", but does not wait for the response. */
+static CURLcode sign_for_aws(struct http_handle *http, const struct http_aws_keys *keys) {
+    char scope[160], *token_header;
+    snprintf(scope, sizeof scope, "aws:amz:%s:%s", keys->region, keys->service);
+    CURLcode bad = curl_easy_setopt(http->easy, CURLOPT_AWS_SIGV4, scope);
+    bad |= curl_easy_setopt(http->easy, CURLOPT_USERNAME, keys->access_key);
+    bad |= curl_easy_setopt(http->easy, CURLOPT_PASSWORD, keys->secret_key);
+    bad |= curl_easy_setopt(http->easy, CURLOPT_EXPECT_100_TIMEOUT_MS, 0L);
+    if (!*keys->session_token)
+        return bad;
+
+    if (asprintf(&token_header, "x-amz-security-token: %s", keys->session_token) < 0)
+        return CURLE_OUT_OF_MEMORY;
+    bad |= http_handle_add_header(http, token_header);
+    free(token_header);
+    return bad;
+}
+
 static int call_configure(struct http_call *call, const struct http_options *options) {
     if (http_handle_open(&call->http,
                          options->answer_max_bytes ? options->answer_max_bytes : 65536))
@@ -304,8 +323,9 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     for (const char *at = options->more_headers; at && *at; at += strlen(at) + 1)
         if (http_handle_add_header(&call->http, at))
             return MRN_ERR_NO_MEMORY;
-    if (http_handle_add_header(&call->http,
-                               options->await_continue ? "Expect: 100-continue" : "Expect:"))
+    const char *expect = options->await_continue ? "Expect: 100-continue" : "Expect:";
+    if (options->aws_keys ? sign_for_aws(&call->http, options->aws_keys)
+                          : http_handle_add_header(&call->http, expect))
         return MRN_ERR_NO_MEMORY;
     CURL *easy = call->http.easy;
     long connect_ms = options->connect_timeout_ms ? (long)options->connect_timeout_ms : 1000;

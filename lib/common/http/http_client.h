@@ -28,6 +28,11 @@ struct http_tls { /* paths, "" or NULL: not set */
     const char *ca_file, *certificate_file, *key_file;
 };
 
+struct http_aws_keys { /* for AWS Signature Version 4 */
+    const char *service, *region, *access_key, *secret_key;
+    const char *session_token; /* "": none */
+};
+
 struct http_answer {
     int error; /* 0: an answer came, look at status. MRN_ERR_UNAVAILABLE: nothing was sent.
                   _UNKNOWN_OUTCOME: it may have been received. _TOO_LARGE, _TIMEOUT: also unknown */
@@ -69,6 +74,8 @@ struct http_options {
     /* Without a ca_file: keeps the system's authorities in memory for ten minutes. Loading them takes
      * about 50 ms of CPU time, which every connection would otherwise spend. */
     bool cache_authorities;
+    /* Signs the request. The URL is signed as it is, so it must be canonical, with a sorted query. */
+    const struct http_aws_keys *aws_keys;
     const struct http_tls *tls;
     const struct http_identity *identity; /* its PEM stays the caller's until `done` */
     /* With `identity` and `fresh_connection`: sees the server's verified certificate, or NULL if

@@ -34,7 +34,7 @@ test('controlplane-from_config',
   suite: 'unit')
 # The object store, against a real S3 server that npm installs into the build directory; without npm those are skipped.
 store_fixture = static_library('store-fixture', 'store_fixture.c', 'dump_fixture.c', 'journal_log.c', dependencies: [controlplane_dep, cmocka_dep, threads_dep])
-foreach name : ['s3_sign', 'store_dir', 'store_s3', 'store_faults', 'store_credentials', 'dump', 'dump_history', 'dump_key', 'dump_format_1', 'dump_turns', 'stretches', 'salvage', 's3_answers']
+foreach name : ['s3_xml', 'store_dir', 'store_s3', 'store_faults', 'store_credentials', 'dump', 'dump_history', 'dump_key', 'dump_format_1', 'dump_turns', 'stretches', 'salvage', 's3_answers']
   if not fs.exists('test_' + name + '.c')
     continue
   endif

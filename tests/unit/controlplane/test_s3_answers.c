@@ -1,4 +1,4 @@
-/* What S3 answers rarely: a HEAD's bare 400, redirects, the name of another region. */
+/* What S3 answers rarely: a HEAD's bare 400, redirects, the name of another region. Also rare requests. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "controlplane/store/s3_internal.h"
 #include "fixture.h"
 #include "maroon/error.h"
 #include "store_fixture.h"
@@ -116,6 +117,38 @@ static void test_another_region_is_named(void **state) {
     }
 }
 
+static void on_response(struct s3_request *request, int error, const char *text,
+                        const struct http_answer *answer) {
+    (void)answer;
+    s3_job_end(request->job, &(struct object_store_answer){.error = error, .text = text});
+}
+
+/* The server checks the signature. The keys of unfinished uploads come from the store, and can be any text. */
+static void test_rare_requests_are_signed_correctly(void **state) {
+    (void)state;
+    enum { LARGE_BYTES = 2 << 20 }; /* libcurl adds an Expect header from 1 MiB on */
+    char token[2048] = "a+b/c=";
+    uint8_t *bytes = store_bytes(LARGE_BYTES, 1);
+    memset(token + 6, 'T', sizeof token - 7);
+    setenv("AWS_SESSION_TOKEN", token, 1);
+    open_at(NULL);
+    assert_int_equal(store_put(&client, "large", bytes, LARGE_BYTES)->error, 0);
+
+    struct store_result result = {0};
+    struct s3_job *job = s3_job_new(client.store, sizeof *job, store_take, &result);
+    struct s3_request *request = s3_request_new(job, "GET", "a b+c//\xc3\xa4%2F~=?#&*");
+    s3_request_query(request, "z", "x y/+&=%\xc3\xa4~");
+    s3_request_query(request, "a-b", "");
+    s3_request_query(request, "a", "1");
+    request->done = on_response;
+    s3_request_start(request);
+    store_run(&client, &result.done, PATIENCE_MS);
+    assert_int_equal(result.error, MRN_ERR_NOT_FOUND);
+    assert_int_equal(object_store_counters(client.store)->retries, 0);
+    unsetenv("AWS_SESSION_TOKEN");
+    free(bytes);
+}
+
 int main(void) {
     setenv("AWS_ACCESS_KEY_ID", STORE_ACCESS_KEY, 1);
     setenv("AWS_SECRET_ACCESS_KEY", STORE_SECRET_KEY, 1);
@@ -129,6 +162,7 @@ int main(void) {
         cmocka_unit_test(test_a_temporary_redirect_is_followed),
         cmocka_unit_test(test_a_redirect_that_leads_nowhere_is_told),
         cmocka_unit_test(test_another_region_is_named),
+        cmocka_unit_test(test_rare_requests_are_signed_correctly),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     store_client_close(&client);
