@@ -23,7 +23,7 @@ run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl c
   libdpdk-dev libnuma-dev libbsd-dev libsodium-dev liburing-dev
   libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libprotobuf-dev tzdata
   libcurl4-openssl-dev libjansson-dev libmicrohttpd-dev libwslay-dev libmimalloc-dev libexpat1-dev libmd-dev libzstd-dev
-  libnghttp2-dev libgnutls28-dev zlib1g-dev libcjose-dev libcsv-dev libsqlite3-dev"
+  libnghttp2-dev libgnutls28-dev zlib1g-dev libcjose-dev libcsv-dev libsqlite3-dev libsystemd-dev"
 [ "$(uname -m)" != x86_64 ] || run_packages="$run_packages libipsec-mb-dev"
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format-22 clang-tidy-22 clang-tools-22 libcmocka-dev valgrind jq util-linux procps

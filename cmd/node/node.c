@@ -230,8 +230,7 @@ static void wait_empty(void *context) {
     node->empty_beat_ns = now_ns;
     notify_open(&node->notify);
     (void)notify_beat(&node->notify, now_ns, now_ns, "waiting without data; see maroonctl status");
-    notify_extend_timeout(&node->notify, ENTER_TIMEOUT_US);
-    notify_close(&node->notify);
+    notify_extend_timeout(ENTER_TIMEOUT_US);
 }
 
 static bool has_moved(void *context, char ret_address[CONTROL_ADDRESS_MAX]) {
@@ -530,8 +529,7 @@ static int start_notify(void *context) {
 static void stop_notify(void *context) {
     struct node *node = context;
     if (node->end != END_RESTART)
-        notify_stopping(&node->notify);
-    notify_close(&node->notify);
+        notify_stopping();
 }
 
 /* ---- all of it ---- */
@@ -591,8 +589,7 @@ static enum end wait_for_end(struct node *node) {
                  facts.node_index, (unsigned long long)facts.term);
         uint32_t wait_ms = notify_beat(&node->notify, clock_read_ns(CLOCK_MONOTONIC),
                                        stage_pass_ns(node->stage), status);
-        if (poll(&woken, 1, wait_ms == NOTIFY_NEVER ? -1 : (int)wait_ms) > 0 &&
-            read(wake_pipe[0], &why, 1) == 1)
+        if (poll(&woken, 1, (int)wait_ms) > 0 && read(wake_pipe[0], &why, 1) == 1)
             return (enum end)why;
     }
 }

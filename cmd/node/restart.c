@@ -25,9 +25,7 @@ void restart_prepare(char **argv) {
 _Noreturn void restart_now(void) {
     /* Through /proc/self/exe, the process would be named "exe". */
     const char *path = (const char *)getauxval(AT_EXECFN); // NOLINT(performance-no-int-to-ptr)
-    struct notify notify;
-    notify_open(&notify);
-    notify_extend_timeout(&notify, START_TIMEOUT_US); /* the watchdog stays armed */
+    notify_extend_timeout(START_TIMEOUT_US);               /* the watchdog stays armed */
     mrn_log_info("restarting", "program=%s", mrn_log_quote(path));
     log_relay_stop();
 

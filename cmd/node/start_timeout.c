@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include "common/clock.h"
+#include "node/notify.h"
 
 #define INTERVAL_US UINT64_C(1000000)
 #define EXTENSION_US UINT64_C(60000000)
@@ -29,17 +30,15 @@ static void *watch(void *context) {
         const struct work now = work_so_far();
         if (now.cpu_us - before.cpu_us >= BUSY_US || now.blocks != before.blocks ||
             timeout->is_unlimited)
-            notify_extend_timeout(&timeout->notify, EXTENSION_US);
+            notify_extend_timeout(EXTENSION_US);
         before = now;
     }
 }
 
 void start_timeout_begin(struct start_timeout *ret_timeout) {
     ret_timeout->is_unlimited = false;
-    notify_open(&ret_timeout->notify);
     (void)sem_init(&ret_timeout->stop, 0, 0);
-    ret_timeout->is_running = ret_timeout->notify.fd >= 0 &&
-                              pthread_create(&ret_timeout->thread, NULL, watch, ret_timeout) == 0;
+    ret_timeout->is_running = pthread_create(&ret_timeout->thread, NULL, watch, ret_timeout) == 0;
 }
 
 void start_timeout_end(struct start_timeout *timeout) {
@@ -47,5 +46,4 @@ void start_timeout_end(struct start_timeout *timeout) {
     if (timeout->is_running)
         (void)pthread_join(timeout->thread, NULL);
     (void)sem_destroy(&timeout->stop);
-    notify_close(&timeout->notify);
 }

@@ -12,10 +12,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 
-#include "node/notify.h"
-
 struct start_timeout {
-    struct notify notify;
     pthread_t thread;
     sem_t stop;
     bool is_running;
