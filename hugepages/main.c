@@ -1,5 +1,6 @@
 /* maroon-hugepages: what a config needs in hugepages; reserves it and gives it back. */
 #include <errno.h>
+#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -297,49 +298,51 @@ static bool number(const char *text, uint32_t least, uint32_t most, uint32_t *re
     return true;
 }
 
-/* Takes an option of ours. Returns OK (taken), USAGE, or -1: it is one of the config's. */
-static int own_option(struct options *o, const char *name, const char *value,
-                      enum config_program *program) {
-    static const char *const names[] = {"--root", "--mount",     "--for",
-                                        "--page", "--processes", "--numa-node"};
-    bool known = false;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        known |= !strcmp(name, names[i]);
-    if (!known)
-        return -1;
-    if (!value)
-        return refuse("%s needs a value", name);
-    if (!strcmp(name, "--root"))
-        o->system.root = value;
-    else if (!strcmp(name, "--mount") && value[0] == '/' && strlen(value) < 256)
-        o->mount = value;
-    else if (!strcmp(name, "--for") && (!strcmp(value, "node") || !strcmp(value, "gateway")))
+/* Takes an option of ours. Returns false if its value is not allowed. */
+static bool own_option(struct options *o, int flag, const char *value,
+                       enum config_program *program) {
+    switch (flag) {
+    case 'r': o->system.root = value; return true;
+    case 'm': o->mount = value; return value[0] == '/' && strlen(value) < 256;
+    case 'f':
         *program = !strcmp(value, "node") ? CONFIG_NODE : CONFIG_GATEWAY;
-    else if (!strcmp(name, "--page") && (!strcmp(value, "2M") || !strcmp(value, "1G")))
+        return !strcmp(value, "node") || !strcmp(value, "gateway");
+    case 'p':
         o->size_kb = !strcmp(value, "2M") ? HUGEPAGES_2M_KB : HUGEPAGES_1G_KB;
-    else if (!strcmp(name, "--processes") && number(value, 1, 1024, &o->processes))
-        ;
-    else if (!strcmp(name, "--numa-node") && number(value, 0, NODES_MAX - 1, &o->node))
+        return !strcmp(value, "2M") || !strcmp(value, "1G");
+    case 'c': return number(value, 1, 1024, &o->processes);
+    default: /* --numa-node */
         o->node_given = true;
-    else
-        return refuse("%s has a value that is not allowed", name);
-    return OK;
+        return number(value, 0, NODES_MAX - 1, &o->node);
+    }
 }
 
 static int read_options(struct options *o, int argc, char **argv) {
+    static const struct option flags[] = {{"root", required_argument, NULL, 'r'},
+                                          {"mount", required_argument, NULL, 'm'},
+                                          {"for", required_argument, NULL, 'f'},
+                                          {"page", required_argument, NULL, 'p'},
+                                          {"processes", required_argument, NULL, 'c'},
+                                          {"numa-node", required_argument, NULL, 'n'},
+                                          {0}};
     enum config_program program = CONFIG_NODE;
     char *words[WORDS_MAX] = {argv[0]}, text[CONFIG_ERROR_BYTES];
-    int count = 1;
+    int count = 1, flag, index;
     _Static_assert(CONFIG_ERROR_BYTES >= NET_TEXT_BYTES, "one text for both");
-    for (int i = 2; i < argc; i++) {
-        int taken = own_option(o, argv[i], i + 1 < argc ? argv[i + 1] : NULL, &program);
-        if (taken == USAGE)
-            return USAGE;
-        if (taken == OK)
-            i++;
-        else if (count < WORDS_MAX - 1)
-            words[count++] = argv[i];
+    /* All other words are the config's, in their order. getopt_long stays at a word such as -l0 until its end. */
+    for (int at = optind = 2; (flag = getopt_long(argc, argv, "-:", flags, &index)) != -1;
+         at = optind) {
+        if (flag == ':')
+            return refuse("%s needs a value", argv[at]);
+        if (flag != 1 && flag != '?') {
+            if (!own_option(o, flag, optarg, &program))
+                return refuse("--%s has a value that is not allowed", flags[index].name);
+        } else if (optind > at && count < WORDS_MAX - 1) {
+            words[count++] = argv[at];
+        }
     }
+    if (optind < argc)
+        return refuse("%s is not an option", argv[optind]);
     if (config_load(&o->config, program, count, words, environ, text) ||
         hugepages_need(&o->config, &o->need, text)) {
         fprintf(stderr, "maroon-hugepages: %s\n", text);

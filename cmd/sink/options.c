@@ -1,6 +1,7 @@
 #include "sink/options.h"
 
 #include <ctype.h>
+#include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,8 @@
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define LIST_MAX_BYTES 4096
 #define FILE_MAX_BYTES 65536
+#define NO_TARGET "the first argument must be `postgres`, the only kind of sink"
+#define FIRST_KEY_FLAG 256 /* above all short options */
 
 enum key {
     KEY_FROM,
@@ -88,10 +91,9 @@ static _Noreturn __attribute__((format(printf, 1, 2))) void refuse(const char *f
     exit(SINK_EXIT_USAGE);
 }
 
-static enum key find_key(const char *name, size_t length) {
+static enum key find_key(const char *name) {
     enum key key = KEY_FROM;
-    while (key < KEY_COUNT &&
-           (strlen(keys[key].name) != length || memcmp(keys[key].name, name, length) != 0))
+    while (key < KEY_COUNT && strcmp(keys[key].name, name) != 0)
         key++;
     return key;
 }
@@ -130,7 +132,7 @@ static void read_config(const char *path) {
         char *value = config_lines_split(name);
         if (value == NULL)
             refuse("%s:%u: expected `name = value`", path, number);
-        enum key key = find_key(name, strlen(name));
+        enum key key = find_key(name);
         if (key >= KEY_CONFIG)
             refuse("%s:%u: unknown option", path, number);
         if (seen[key])
@@ -234,52 +236,54 @@ static void get_all(struct sink_options *options) {
     options->buffer_bytes = get_number(KEY_BUFFER_BYTES, 1024, 1ULL << 30);
 }
 
-/* Reads --name VALUE or --name=VALUE, and returns the index of its last argument. */
-static int read_flag(int argc, char **argv, int index) {
-    char *name = argv[index] + 2;
-    size_t length = strcspn(name, "=");
-    enum key key = find_key(name, length);
-    if (key == KEY_COUNT)
-        refuse("unknown option --%.*s", (int)length, name);
-    if (name[length] == '\0' && ++index == argc)
-        refuse("--%s needs a value", name);
-    char *value = name[length] == '=' ? name + length + 1 : argv[index];
-    set(key, value);
-    if (key == KEY_TO)
-        memset(value, '*', strlen(value));
-    return index;
+/* Returns whether --check-config is among the flags. Messages quote no value, because it may be a password. */
+static bool read_flags(int argc, char **argv, struct sink_options *options) {
+    struct option flags[KEY_COUNT + 7] = {[KEY_COUNT] = {"help", no_argument, NULL, 'h'},
+                                          {"version", no_argument, NULL, 'v'},
+                                          {"resync", no_argument, NULL, 'r'},
+                                          {"take-over", no_argument, NULL, 't'},
+                                          {"once", no_argument, NULL, 'o'},
+                                          {"check-config", no_argument, NULL, 'c'}};
+    /* getopt_long rejects an ambiguous abbreviation only if the options differ in `val`. */
+    for (int key = 0; key < KEY_COUNT; key++)
+        flags[key] = (struct option){keys[key].name, required_argument, NULL, FIRST_KEY_FLAG + key};
+
+    bool has_target = false, check_only = false;
+    for (int at = 1, flag; (flag = getopt_long(argc, argv, "-:h", flags, NULL)) != -1;
+         at = optind) {
+        switch (flag) {
+        case 'h': print_help(); exit(SINK_EXIT_OK);
+        case 'v': puts("maroon-sink " MAROON_VERSION); exit(SINK_EXIT_OK);
+        case 'r': options->resync = true; break;
+        case 't': options->take_over = true; break;
+        case 'o': options->once = true; break;
+        case 'c': check_only = true; break;
+        case ':': refuse("%s needs a value", argv[at]);
+        case '?': refuse("unknown option %.*s", (int)strcspn(argv[at], "="), argv[at]);
+        case 1:
+            if (has_target)
+                refuse("argument %d is not an option; quote a connection string that has blanks",
+                       at);
+            has_target = strcmp(optarg, "postgres") == 0;
+            if (!has_target)
+                refuse(NO_TARGET);
+            break;
+        default: /* the flag of a key */
+            set((enum key)(flag - FIRST_KEY_FLAG), optarg);
+            if (flag == FIRST_KEY_FLAG + KEY_TO)
+                memset(optarg, '*', strlen(optarg));
+        }
+    }
+    if (!has_target)
+        refuse(NO_TARGET);
+    if (optind < argc)
+        refuse("unknown option --");
+    return check_only;
 }
 
 void options_parse(int argc, char **argv, struct sink_options *ret_options) {
     *ret_options = (struct sink_options){0};
-    bool has_target = false, check_only = false;
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-            print_help();
-            exit(SINK_EXIT_OK);
-        } else if (strcmp(argv[i], "--version") == 0) {
-            puts("maroon-sink " MAROON_VERSION);
-            exit(SINK_EXIT_OK);
-        } else if (strcmp(argv[i], "--resync") == 0) {
-            ret_options->resync = true;
-        } else if (strcmp(argv[i], "--take-over") == 0) {
-            ret_options->take_over = true;
-        } else if (strcmp(argv[i], "--once") == 0) {
-            ret_options->once = true;
-        } else if (strcmp(argv[i], "--check-config") == 0) {
-            check_only = true;
-        } else if (strncmp(argv[i], "--", 2) == 0) {
-            i = read_flag(argc, argv, i);
-        } else if (!has_target && strcmp(argv[i], "postgres") == 0) {
-            has_target = true;
-        } else if (has_target) {
-            refuse("argument %d is not an option; quote a connection string that has blanks", i);
-        } else {
-            break;
-        }
-    }
-    if (!has_target)
-        refuse("the first argument must be `postgres`, the only kind of sink");
+    const bool check_only = read_flags(argc, argv, ret_options);
     if (values[KEY_CONFIG] != NULL)
         read_config(values[KEY_CONFIG]);
     get_all(ret_options);

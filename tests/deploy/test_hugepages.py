@@ -178,7 +178,7 @@ def refusals(tree):
     machine(tree, nodes=1)
     assert "node 1 has no pages" in tool(tree, "reserve", "--numa-node", "1", status=1).lower().replace("numa ", "")
     for wrong in (["--page", "4K"], ["--processes", "0"], ["--no-such-key", "1"], ["--mount", "relative"], ["--page"],
-                  ["--fabric", "af_packet"]):
+                  ["--fabric", "af_packet"], ["-xy"], ["--", "word"], ["--for", "reader"]):
         tool(tree, "plan", *wrong, status=2)
     fake.run([TOOL], 2)
     fake.run([TOOL, "nonsense"], 2)
