@@ -1,7 +1,6 @@
 #include "reader/follower.h"
 
 #include <assert.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +8,6 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/files.h"
 #include "common/log.h"
 #include "config/config.h"
 #include "maroon/error.h"
@@ -56,7 +54,6 @@ struct follower {
     bool done;
     long status; /* 0: the transfer failed */
     char failure[256];
-    int download_fd;
     struct dump_bytes partial; /* an incomplete record */
     uint64_t progress_ms;      /* when it last brought an epoch, or there was none to bring */
     int error;                 /* of the executor */
@@ -195,6 +192,7 @@ static void on_done(void *context, const struct http_answer *answer) {
     nodes_describe_failure(answer, f->failure, sizeof f->failure);
 }
 
+/* Without options.data, the response goes to download_path. */
 static void begin_request(struct follower *f, uint32_t node, const char *path,
                           struct http_options options) {
     options.done = on_done;
@@ -206,8 +204,13 @@ static void begin_request(struct follower *f, uint32_t node, const char *path,
     f->partial.count = 0;
     f->progress_ms = clock_now_ms();
     snprintf(f->failure, sizeof f->failure, "the node no longer responds");
-    f->done =
-        nodes_request(f->reader->nodes, f->address, f->http, path, &options, &f->request) != 0;
+    const struct peer_file file = {.path = options.data ? NULL : f->download_path};
+    const int error =
+        peer_request_download(&f->request, f->http, nodes_credentials(f->reader->nodes), f->address,
+                              path, &options, file);
+    if (error == MRN_ERR_IO)
+        snprintf(f->failure, sizeof f->failure, "cannot create a file in data-dir");
+    f->done = error != 0;
 }
 
 static bool request_goes_on(const struct follower *f) {
@@ -220,32 +223,17 @@ static void avoid_node(struct follower *f) {
 
 /* ---- loading ---- */
 
-static bool on_snapshot_data(void *context, const char *bytes, size_t count) {
-    struct follower *f = context;
-    return files_write_bulk(f->download_fd, bytes, count) ||
-           !files_failed(f->download_path, "write");
-}
-
 static bool download_snapshot(struct follower *f, uint32_t node) {
     char path[64];
     /* A node retains epochs only since it heard from us, so an older snapshot would leave a gap. */
     uint64_t epoch = f->view.node[node].newest_epoch;
     snprintf(path, sizeof path, "/v1/snapshot?poll=1&newer_than=%" PRIu64, epoch ? epoch - 1 : 0);
-    f->node = node;
-    f->download_fd = open(f->download_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (f->download_fd < 0) {
-        (void)files_failed(f->download_path, "create");
-        snprintf(f->failure, sizeof f->failure, "cannot create a file in data-dir");
-        return false;
-    }
     do { /* 202: the node is still writing it */
-        begin_request(f, node, path,
-                      (struct http_options){.data = on_snapshot_data, .stall_timeout_s = STALL_S});
+        begin_request(f, node, path, (struct http_options){.stall_timeout_s = STALL_S});
         while (request_goes_on(f))
             turn(f);
         peer_request_cancel(&f->request);
     } while (f->status == 202 && !reader_is_stopping(f->reader));
-    close(f->download_fd);
     return f->status == 200;
 }
 

@@ -40,7 +40,6 @@ struct probe {
     struct loop_timer timer;
     enum probe_question question;
     bool busy;
-    struct dump_bytes body;
     uint64_t started_round, started_ms;
     uint64_t members_due_ms;
     uint64_t revoked_fetched; /* names that the node had when we last fetched its list */
@@ -281,8 +280,8 @@ static bool take_state(struct probe *probe, const struct http_answer *answer, co
 
 static void on_done(void *context, const struct http_answer *answer) {
     struct probe *probe = context;
-    json_t *json = !answer->error && answer->status == 200 && probe->body.count
-                       ? json_loadb((const char *)probe->body.at, probe->body.count, 0, NULL)
+    json_t *json = !answer->error && answer->status == 200
+                       ? json_loadb(answer->body, answer->body_bytes, 0, NULL)
                        : NULL;
     if (probe->question == ASK_MEMBERS) {
         rest(probe);
@@ -298,29 +297,16 @@ static void on_done(void *context, const struct http_answer *answer) {
     json_decref(json);
 }
 
-static bool on_data(void *context, const char *bytes, size_t count) {
-    struct probe *probe = context;
-    return probe->body.count + count <= RESPONSE_MAX_BYTES &&
-           dump_bytes_add(&probe->body, bytes, count);
-}
-
 /* ---- requests ---- */
 
-int nodes_request(const struct nodes *nodes, const char *address, struct http_client *http,
-                  const char *path, const struct http_options *options,
-                  struct peer_request *ret_request) {
-    return peer_request_start(ret_request, http, &nodes->credentials, address, path, options);
+const struct control_config *nodes_credentials(const struct nodes *nodes) {
+    return &nodes->credentials;
 }
 
 struct command {
     bool is_done, is_accepted;
     char *error;
 };
-
-static bool ignore_body(void *context, const char *bytes, size_t count) {
-    (void)context, (void)bytes, (void)count;
-    return true;
-}
 
 static void on_command_done(void *context, const struct http_answer *answer) {
     struct command *command = context;
@@ -332,11 +318,8 @@ static void on_command_done(void *context, const struct http_answer *answer) {
 
 bool nodes_command(struct reader *reader, const char *path, char ret_error[READER_ERROR_BYTES]) {
     struct command command = {.error = ret_error};
-    const struct http_options options = {.body = "",
-                                         .timeout_ms = COMMAND_TIMEOUT_MS,
-                                         .data = ignore_body,
-                                         .done = on_command_done,
-                                         .context = &command};
+    const struct http_options options = {
+        .body = "", .timeout_ms = COMMAND_TIMEOUT_MS, .done = on_command_done, .context = &command};
     struct peer_request request = {0};
     struct nodes_view view;
     uint32_t slot = 0;
@@ -348,8 +331,8 @@ bool nodes_command(struct reader *reader, const char *path, char ret_error[READE
 
     struct loop *loop = slot < view.count ? loop_create() : NULL;
     struct http_client *http = loop ? http_client_create(loop) : NULL;
-    if (http &&
-        !nodes_request(reader->nodes, view.slot[slot].address, http, path, &options, &request))
+    if (http && !peer_request_start(&request, http, &reader->nodes->credentials,
+                                    view.slot[slot].address, path, &options))
         while (!command.is_done && !reader_is_stopping(reader))
             loop_run_once(loop, 100);
     peer_request_cancel(&request);
@@ -388,8 +371,10 @@ static void registration_path(struct nodes *nodes, char *ret_path, size_t path_b
 
 static void ask(struct probe *probe, enum probe_question question) {
     struct nodes *nodes = probe->nodes;
-    struct http_options options = {
-        .timeout_ms = TIMEOUT_MS, .data = on_data, .done = on_done, .context = probe};
+    struct http_options options = {.timeout_ms = TIMEOUT_MS,
+                                   .answer_max_bytes = RESPONSE_MAX_BYTES,
+                                   .done = on_done,
+                                   .context = probe};
     char path[sizeof probe->request.path];
     snprintf(path, sizeof path, "%s", question == ASK_MEMBERS ? "/v1/members" : "/v1/revoked");
     if (!probe->address[0])
@@ -404,8 +389,8 @@ static void ask(struct probe *probe, enum probe_question question) {
     loop_timer_clear(nodes->loop, &probe->timer);
     probe->question = question;
     probe->busy = true;
-    probe->body.count = 0;
-    if (nodes_request(nodes, probe->address, nodes->http, path, &options, &probe->request)) {
+    if (peer_request_start(&probe->request, nodes->http, &nodes->credentials, probe->address, path,
+                           &options)) {
         publish(probe, &(struct node_state){.error = "the request could not be made"});
         rest(probe);
     }
@@ -500,7 +485,6 @@ void nodes_close(struct nodes *nodes) {
     for (uint32_t i = 0; i < nodes->view.count; i++) {
         peer_request_cancel(&nodes->probes[i].request);
         loop_timer_clear(nodes->loop, &nodes->probes[i].timer);
-        dump_bytes_free(&nodes->probes[i].body);
     }
     http_client_destroy(nodes->http);
     if (nodes->wake_fd >= 0) {

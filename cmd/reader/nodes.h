@@ -32,10 +32,8 @@ bool nodes_refresh(struct nodes *nodes, const struct timespec *deadline,
 /* Makes nodes_refresh notice that the reader is stopping. */
 void nodes_wake(struct nodes *nodes);
 
-/* peer_request_start with the reader's credentials, on the caller's own HTTP client. */
-int nodes_request(const struct nodes *nodes, const char *address, struct http_client *http,
-                  const char *path, const struct http_options *options,
-                  struct peer_request *ret_request);
+/* The reader's credentials, for peer_request.h. */
+const struct control_config *nodes_credentials(const struct nodes *nodes);
 
 /* Sends a POST to the leader, and waits for its response. Returns whether that was 202. Not for the main thread. */
 bool nodes_command(struct reader *reader, const char *path, char ret_error[READER_ERROR_BYTES]);

@@ -50,37 +50,31 @@ struct peers {
 };
 
 struct download {
-    uint8_t *image;
-    size_t length_bytes, room_bytes;
+    struct key_file_repair *repair;
     bool is_done;
-    long status; /* 0: the response was incomplete */
+    int error;
 };
 
-static bool on_data(void *context, const char *bytes, size_t count) {
-    struct download *download = context;
-    if (count > download->room_bytes - download->length_bytes)
-        return false;
-    memcpy(download->image + download->length_bytes, bytes, count);
-    download->length_bytes += count;
-    return true;
-}
-
+/* A response that broke off may still have the missing blocks. */
 static void on_done(void *context, const struct http_answer *answer) {
     struct download *download = context;
+    const size_t length_bytes = answer->status == 200 ? answer->body_bytes : 0;
+    const bool has_responded = !answer->error && (answer->status == 200 || answer->status == 404);
     download->is_done = true;
-    download->status = answer->error ? 0 : answer->status;
+    if (!key_file_repair_add(download->repair, (const uint8_t *)answer->body, length_bytes) &&
+        has_responded)
+        download->error = 0;
 }
 
 /* Adds the peer's intact blocks. Returns 0 if it has sent all that it has, which may be nothing. */
 static int ask_peer(const struct peers *peers, const char *address,
                     struct key_file_repair *repair) {
     char path[sizeof KEY_FILE_ROUTE + KEY_FILE_TEXT_BYTES + 40], digits[KEY_FILE_TEXT_BYTES];
-    const size_t image_bytes = key_file_image_bytes(&repair->name);
-    struct download download = {.image = malloc(image_bytes), .room_bytes = image_bytes};
+    struct download download = {.repair = repair, .error = MRN_ERR_UNAVAILABLE};
     const struct http_options options = {.stall_timeout_s = STALL_TIMEOUT_S,
                                          .connect_timeout_ms = STALL_TIMEOUT_S * 1000,
                                          .bulk = true,
-                                         .data = on_data,
+                                         .answer_max_bytes = key_file_image_bytes(&repair->name),
                                          .done = on_done,
                                          .context = &download};
     struct peer_request request = {0};
@@ -89,7 +83,7 @@ static int ask_peer(const struct peers *peers, const char *address,
     if (peers->is_repair)
         snprintf(path + length, sizeof path - (size_t)length, "&epoch=%" PRIu64, peers->seq);
 
-    struct loop *loop = download.image != NULL ? loop_create() : NULL;
+    struct loop *loop = loop_create();
     struct http_client *http = loop != NULL ? http_client_create(loop) : NULL;
     int error = http != NULL
                     ? peer_request_start(&request, http, peers->config, address, path, &options)
@@ -100,12 +94,7 @@ static int ask_peer(const struct peers *peers, const char *address,
     http_client_destroy(http);
     if (loop != NULL)
         loop_destroy(loop);
-
-    if (!error)
-        error = key_file_repair_add(repair, download.image, download.length_bytes);
-    free(download.image);
-    const bool has_responded = download.status == 200 || download.status == 404;
-    return error || !has_responded ? MRN_ERR_UNAVAILABLE : 0;
+    return download.error;
 }
 
 static int fetch_from_peers(struct peers *peers, const struct key_file_name *name,

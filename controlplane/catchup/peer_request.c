@@ -1,11 +1,16 @@
 #include "controlplane/catchup/peer_request.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/files.h"
 #include "common/http/http_handle.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_access.h"
+#include "maroon/error.h"
 #include "security/certificate.h"
 #include "security/revocations.h"
 #include "security/security.h"
@@ -43,11 +48,20 @@ static bool check_server(void *context, const char *certificate_pem) {
     return !request->refusal && !peer_is_revoked(request);
 }
 
+static void note_write_error(struct peer_request *request) {
+    request->write_errno = errno;
+    (void)files_failed(request->file.path, "write");
+}
+
 static bool on_data(void *context, const char *bytes, size_t count) {
     struct peer_request *request = context;
     if (request->identity && peer_is_revoked(request))
         return false;
-    return request->options.data(request->options.context, bytes, count);
+    if (request->file.path && !files_write_bulk(request->fd, bytes, count)) {
+        note_write_error(request);
+        return false;
+    }
+    return !request->options.data || request->options.data(request->options.context, bytes, count);
 }
 
 static void finish(struct peer_request *request) {
@@ -56,8 +70,31 @@ static void finish(struct peer_request *request) {
     request->call = NULL;
 }
 
+static void close_file(struct peer_request *request) {
+    if (request->file.path)
+        close(request->fd);
+    request->file.path = NULL;
+}
+
+static void call_done(struct peer_request *request, struct http_answer answer) {
+    if (request->file.syncs && !answer.error && answer.status == 200 && fsync(request->fd) != 0)
+        note_write_error(request);
+    close_file(request);
+    if (request->write_errno) {
+        answer.error = MRN_ERR_IO;
+        answer.text = strerror(request->write_errno);
+    } else if (request->refusal &&
+               answer.body_bytes > 0) { /* its certificate was revoked meanwhile */
+        answer = (struct http_answer){
+            .error = MRN_ERR_DENIED, .body = "", .text = request->refusal, .call = answer.call};
+    }
+    request->options.done(request->options.context, &answer);
+}
+
 static void on_done(void *context, const struct http_answer *answer) {
     struct peer_request *request = context;
+    if (request->identity && answer->body_bytes > 0) /* on_data has not seen these */
+        (void)peer_is_revoked(request);
     bool tls_failed = request->identity && (answer->handshake_failed || answer->status == 401);
     bool falls_back = tls_failed && security_mode(request->config->security) == SECURITY_PERMISSIVE;
     const char *why = request->refusal ? request->refusal
@@ -74,7 +111,7 @@ static void on_done(void *context, const struct http_answer *answer) {
                         "address=%s why=%s do=\"check identity-file and security on both nodes\"",
                         mrn_log_quote(request->address), mrn_log_quote(why));
     }
-    request->options.done(request->options.context, answer);
+    call_done(request, *answer);
 }
 
 static int send_request(struct peer_request *request) {
@@ -84,7 +121,7 @@ static int send_request(struct peer_request *request) {
     struct http_identity tls;
     struct http_options options = request->options;
     options.url = url;
-    options.data = on_data;
+    options.data = options.data || request->file.path ? on_data : NULL;
     options.done = on_done;
     options.context = request;
     if (request->identity) {
@@ -110,20 +147,42 @@ static int send_request(struct peer_request *request) {
     return error;
 }
 
-int peer_request_start(struct peer_request *request, struct http_client *http,
-                       const struct control_config *config, const char *address, const char *path,
-                       const struct http_options *options) {
+int peer_request_download(struct peer_request *request, struct http_client *http,
+                          const struct control_config *config, const char *address,
+                          const char *path, const struct http_options *options,
+                          struct peer_file file) {
+    int fd = -1;
+    if (file.path) {
+        (void)unlink(file.path); /* another thread may still be reading it */
+        fd = open(file.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (fd < 0)
+            return files_failed(file.path, "create");
+    }
+
     *request = (struct peer_request){.http = http,
                                      .config = config,
                                      .options = *options,
-                                     .identity = security_identity(config->security)};
+                                     .identity = security_identity(config->security),
+                                     .file = file,
+                                     .fd = fd};
     snprintf(request->address, sizeof request->address, "%s", address);
     snprintf(request->path, sizeof request->path, "%s", path);
-    return send_request(request);
+    const int error = send_request(request);
+    if (error)
+        close_file(request);
+    return error;
+}
+
+int peer_request_start(struct peer_request *request, struct http_client *http,
+                       const struct control_config *config, const char *address, const char *path,
+                       const struct http_options *options) {
+    return peer_request_download(request, http, config, address, path, options,
+                                 (struct peer_file){0});
 }
 
 void peer_request_cancel(struct peer_request *request) {
     if (request->call)
         http_client_cancel(request->http, request->call);
     finish(request);
+    close_file(request);
 }

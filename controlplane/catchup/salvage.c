@@ -1,6 +1,5 @@
 #include "controlplane/catchup/salvage.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -12,12 +11,6 @@
 
 #define STALL_TIMEOUT_S 180 /* the peer reads its journal twice before it responds */
 
-static void close_file(struct salvage *salvage) {
-    if (salvage->is_fetching)
-        close(salvage->fd);
-    salvage->is_fetching = false;
-}
-
 void salvage_drop_file(struct salvage *salvage) {
     if (salvage->answer.checked && *salvage->answer.text)
         (void)unlink(salvage->answer.text);
@@ -25,14 +18,12 @@ void salvage_drop_file(struct salvage *salvage) {
 
 void salvage_end(struct salvage *salvage) {
     peer_request_cancel(&salvage->request);
-    close_file(salvage);
     if (*salvage->answer.text)
         (void)unlink(salvage->answer.text);
     *salvage->answer.text = '\0';
 }
 
 static void answer(struct salvage *salvage, int error) {
-    close_file(salvage);
     if (error)
         salvage_end(salvage);
     salvage->answer.checked = !error || error == MRN_ERR_NOT_FOUND;
@@ -49,11 +40,6 @@ static void on_read(void *context, int error, const char *path, uint64_t seq) {
     if (!error && rename(path, salvage->answer.text))
         error = files_failed(path, "replace");
     answer(salvage, error);
-}
-
-static bool on_data(void *context, const char *bytes, size_t count) {
-    const struct salvage *salvage = context;
-    return files_write_bulk(salvage->fd, bytes, count);
 }
 
 static void on_joined(void *context, int error, const char *path, uint64_t seq) {
@@ -76,22 +62,15 @@ static void on_done(void *context, const struct http_answer *response) {
 
 static int fetch(struct salvage *salvage, const struct mailbox_up *message) {
     char hash[2 * sizeof message->hash + 1], path[160];
-    const struct http_options options = {.stall_timeout_s = STALL_TIMEOUT_S,
-                                         .bulk = true,
-                                         .data = on_data,
-                                         .done = on_done,
-                                         .context = salvage};
+    const struct http_options options = {
+        .stall_timeout_s = STALL_TIMEOUT_S, .bulk = true, .done = on_done, .context = salvage};
     snprintf(path, sizeof path, "/v1/salvage?after=%" PRIu64 "&hash=%s", message->seq,
              sodium_bin2hex(hash, sizeof hash, message->hash.bytes, sizeof message->hash));
     const char *address = arbiter_members(salvage->arbiter)[message->peer].admin;
     if (!*address)
         return MRN_ERR_UNAVAILABLE;
-    salvage->fd = open(salvage->answer.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    salvage->is_fetching = salvage->fd >= 0;
-    if (salvage->fd < 0)
-        return files_failed(salvage->answer.text, "make");
-    return peer_request_start(&salvage->request, salvage->http, salvage->config, address, path,
-                              &options);
+    return peer_request_download(&salvage->request, salvage->http, salvage->config, address, path,
+                                 &options, (struct peer_file){.path = salvage->answer.text});
 }
 
 void salvage_begin(struct salvage *salvage, const struct mailbox_up *message) {

@@ -21,8 +21,6 @@ struct salvage {
     void *context;
 
     struct peer_request request;
-    bool is_fetching;
-    int fd;
     uint64_t after_seq;
     struct wire_hash after_hash;
     struct mailbox_down answer; /* its text is the path */

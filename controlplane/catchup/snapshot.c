@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -77,7 +76,6 @@ struct snapshot {
     uint8_t first_peer;
     uint32_t asked[FETCH_SOURCE_COUNT]; /* in this round, a bit for each peer */
     uint32_t attempts;
-    int fd;
     char fetch_path[PATH_BYTES];
     struct peer_request request;
     struct loop_timer fetch_timer;
@@ -107,7 +105,6 @@ struct snapshot *snapshot_create(const struct snapshot_setup *setup) {
     snapshot->setup = *setup;
     snapshot->setup.stall_ms = setup->stall_ms ? setup->stall_ms : TAKE_STALL_MS;
     snapshot->giver = WIRE_NODES_MAX;
-    snapshot->fd = -1;
     snprintf(snapshot->dir, sizeof snapshot->dir, "%s/tmp", setup->config->data_dir);
     if (empty_directory(snapshot->dir)) {
         free(snapshot);
@@ -324,9 +321,6 @@ static void take_ended(struct snapshot *snapshot, int error, uint64_t seq) {
 }
 
 static void fetch_file_drop(struct snapshot *snapshot) {
-    if (snapshot->fd >= 0)
-        close(snapshot->fd);
-    snapshot->fd = -1;
     if (snapshot->fetch_path[0])
         (void)unlink(snapshot->fetch_path);
     snapshot->fetch_path[0] = '\0';
@@ -402,12 +396,9 @@ static void restore_fetched(struct snapshot *snapshot) {
         pool_put(keys->pool, &keys->job);
 }
 
-static bool fetch_data(void *context, const char *bytes, size_t count) {
+static bool count_loaded(void *context, const char *bytes, size_t count) {
     struct snapshot *snapshot = context;
-    if (!files_write_bulk(snapshot->fd, bytes, count)) {
-        (void)files_failed(snapshot->fetch_path, "write");
-        return false; /* ends the call with an error */
-    }
+    (void)bytes;
     snapshot->bootstrap.loaded_bytes += count;
     struct fetch_costs *of = costs(snapshot);
     of->phases[FETCH_TRANSFER] =
@@ -431,8 +422,6 @@ static void fetch_done(void *context, const struct http_answer *answer) {
         fetch_begin(snapshot);
         return;
     }
-    close(snapshot->fd);
-    snapshot->fd = -1;
     mrn_log_info("snapshot_fetched", "peer=%u bytes=%" PRIu64, snapshot->peer,
                  snapshot->bootstrap.loaded_bytes);
     restore_fetched(snapshot);
@@ -592,8 +581,6 @@ void snapshot_use_store(struct snapshot *snapshot, struct dumper *dumper) {
 
 static void stretch_done(void *context, const struct http_answer *answer) {
     struct snapshot *snapshot = context;
-    close(snapshot->fd);
-    snapshot->fd = -1;
     if (answer->error || answer->status != 200 || snapshot->bootstrap.loaded_bytes == 0) {
         costs_failed(snapshot, answer->error);
         if (answer->status != 404) {
@@ -649,19 +636,17 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     snapshot->bootstrap.loaded_bytes = 0;
     snapshot->source = source;
     snapshot->source_since_ns = loop_now_ns(snapshot->setup.loop);
-    snapshot->fd = open(snapshot->fetch_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (snapshot->fd < 0)
-        (void)files_failed(snapshot->fetch_path, "make");
     const uint32_t read_s = READ_TIMEOUT_S << (snapshot->attempts < 5 ? snapshot->attempts : 5);
     struct http_options options = {.stall_timeout_s =
                                        STALL_TIMEOUT_S + (stretch ? read_s : TAKE_STALL_MS / 1000),
                                    .bulk = true,
-                                   .data = fetch_data,
+                                   .data = count_loaded,
                                    .done = stretch ? stretch_done : fetch_done,
                                    .context = snapshot};
-    if (snapshot->fd < 0 || strlen(snapshot->fetch_path) >= MAILBOX_PATH_MAX ||
-        peer_request_start(&snapshot->request, snapshot->setup.http, snapshot->setup.config,
-                           members[snapshot->peer].admin, path, &options)) {
+    if (strlen(snapshot->fetch_path) >= MAILBOX_PATH_MAX ||
+        peer_request_download(&snapshot->request, snapshot->setup.http, snapshot->setup.config,
+                              members[snapshot->peer].admin, path, &options,
+                              (struct peer_file){.path = snapshot->fetch_path})) {
         mrn_log_warning("snapshot_not_fetched", "peer=%u path=%s", snapshot->peer,
                         mrn_log_quote(snapshot->fetch_path));
         fetch_begin(snapshot);

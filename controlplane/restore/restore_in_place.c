@@ -1,7 +1,6 @@
 #include "controlplane/restore/restore_in_place.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -319,23 +318,24 @@ int restore_in_place_restore(struct restore_in_place *restore) {
 struct download {
     const struct restore_in_place *restore;
     const char *path;
-    int fd, error;
+    int error;
     bool is_done;
 };
 
 static bool on_data(void *context, const char *bytes, size_t count) {
     struct download *download = context;
     struct loss *loss = download->restore->loss;
+    (void)bytes;
     show(loss, "Copying the state", loss->done + count, 0, "bytes");
-    if (!files_write_bulk(download->fd, bytes, count))
-        download->error = fail(download->restore, MRN_ERR_IO, download->path, strerror(errno));
-    return !download->error;
+    return true;
 }
 
 static void on_done(void *context, const struct http_answer *answer) {
     struct download *download = context;
     struct loss *loss = download->restore->loss;
     download->is_done = true;
+    if (answer->error == MRN_ERR_IO)
+        download->error = fail(download->restore, MRN_ERR_IO, download->path, answer->text);
     if (download->error || (!answer->error && answer->status == 200))
         return;
     download->error = MRN_ERR_UNAVAILABLE;
@@ -351,25 +351,21 @@ static int download_state(const struct restore_in_place *restore, const char *pa
                                          .done = on_done,
                                          .context = &download};
     struct peer_request request;
-    download.fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (download.fd < 0)
-        return fail(restore, MRN_ERR_IO, path, strerror(errno));
     struct loop *loop = loop_create();
     struct http_client *http = loop ? http_client_create(loop) : NULL;
-    int error = http ? peer_request_start(&request, http, restore->config, restore->loss->source,
-                                          LOSS_STATE_PATH, &options)
+    int error = http ? peer_request_download(&request, http, restore->config, restore->loss->source,
+                                             LOSS_STATE_PATH, &options,
+                                             (struct peer_file){.path = path, .syncs = true})
                      : MRN_ERR_NO_MEMORY;
+    if (error == MRN_ERR_IO)
+        (void)fail(restore, error, path, strerror(errno));
+    else if (error)
+        (void)fail(restore, error, restore->loss->source, mrn_error_text(error));
     while (!error && !download.is_done)
         loop_run_once(loop, 1000);
     http_client_destroy(http);
     loop_destroy(loop);
-
-    error =
-        error ? fail(restore, error, restore->loss->source, mrn_error_text(error)) : download.error;
-    if (!error && fsync(download.fd))
-        error = fail(restore, MRN_ERR_IO, path, strerror(errno));
-    close(download.fd);
-    return error;
+    return error ? error : download.error;
 }
 
 /* Links those that this node has. */

@@ -211,8 +211,9 @@ static void ask_node(struct source *source, const char *address) {
     if (!address || strcmp(address, source->address) != 0)
         set_counters(source, NULL);
     snprintf(source->address, sizeof source->address, "%s", address ? address : "");
-    if (address && !nodes_request(history.reader->nodes, address, history.http, "/metrics",
-                                  &options, &source->request))
+    if (address && !peer_request_start(&source->request, history.http,
+                                       nodes_credentials(history.reader->nodes), address,
+                                       "/metrics", &options))
         history.pending_count++;
     else
         set_counters(source, NULL);
