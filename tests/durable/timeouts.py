@@ -107,9 +107,6 @@ def timeouts(cluster):
 
     assert http.request(solo.admin, "/v1/status").json()["durableCalls"]["lateAnswers"] == "0", "a dropped read is not late"
 
-    solo.write("old", PROTO.replace("(maroon.semantics)", "(maroon.abi)"), SOURCE.replace("NAME", "old"))
-    assert "add `option (maroon.semantics) = 2;`" in solo.ctl("app", "build", "old", check=False).stderr
-
 
 if __name__ == "__main__":
     scenario.main(timeouts, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

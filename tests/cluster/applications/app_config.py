@@ -9,7 +9,6 @@ from lib.solo import Solo
 SHOP = "shop.v1.Shop"
 PROTO = """import "google/protobuf/duration.proto";
 import "google/protobuf/struct.proto";
-option (maroon.semantics) = 2;
 enum Mode { MODE_UNSPECIFIED = 0; MODE_LIVE = 1; }
 message Limits { uint32 items = 1; uint32 cents = 2; }
 message Config {
@@ -208,10 +207,9 @@ def full_state(shop):
 
 
 def build_errors(shop):
-    config = "option (maroon.semantics) = 2; message N {} service S { rpc R(N) returns (N); } message C { option (maroon.config) = true; "
+    config = "message N {} service S { rpc R(N) returns (N); } message C { option (maroon.config) = true; "
     for proto, why in ((config + "uint32 fee = 1; }", "declare it `optional`"),
                        (config + "oneof o { N n = 1; } }", "outside any oneof"),
-                       (config.replace("= 2", "= 1") + "}", "needs `option (maroon.semantics) = 2;`"),
                        (config + "} message D { option (maroon.config) = true; }", "only one message"),
                        (config + 'option (maroon.table) = {key: "a"}; }', "may only have `was`"),
                        (config.replace("returns (N)", "returns (C)") + "}", "cannot be a request, a response")):

@@ -88,6 +88,7 @@ def app_dev(cluster, folder):
 
 
 def shared_object(cluster, folder):
+    maroonctl.run("app", "build", apps.drop_semantics(folder))
     port = local.free_port()
     admin = "127.0.0.1:9100"
     node = Process("node", [c.absolute(c.NODE), "--applications", folder / "probe.so", "--port", port, "--admin", admin], cluster.workdir)

@@ -12,7 +12,6 @@ VERSIONS = 132
 ROWS = 6000
 SERVICE = "trial.v1.Trial"
 PROTO = """import "google/api/annotations.proto";
-option (maroon.abi) = 2;
 message Note { uint32 version = 1 [json_name = "in001"]; }
 service Rest { option (maroon.external) = true; rpc Send(Note) returns (Note) { option (google.api.http) = {post: "/" body: "*"}; } }
 service Connect { option (maroon.external) = true; rpc Send(Note) returns (Note); }

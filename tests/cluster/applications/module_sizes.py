@@ -1,4 +1,4 @@
-"""Size sweeps of a module's limits, up to and just past each: call depth, local variables and saved calls across a restart; and of
+"""Size sweeps of the limits of ABI 1, up to and just past each: call depth, local variables and saved calls across a restart; and of
 the file. Each node has another compiler and another stack limit, and all must stay alive and agree.
 
     module_sizes.py [--all]"""
@@ -212,7 +212,7 @@ def run(cluster):
     folder = cluster.workdir / "sizes"
     shutil.copytree(c.ROOT / "tests/cluster/apps/module_sizes", folder)
     (folder / "Makefile").write_text(apps.makefile("sizes"))
-    maroonctl.run("app", "build", folder)
+    maroonctl.run("app", "build", apps.drop_semantics(folder))
     cluster.start(etcd=1, node_keys=c.CALM)
     deploy(cluster, folder / "sizes.wasm")
     wait_until(lambda: call(cluster, "Descend", 0).status == 200, 120, "the gateway knows the service")

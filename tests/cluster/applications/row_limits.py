@@ -4,7 +4,7 @@ An idle node returns the memory of deleted rows."""
 import pathlib
 import re
 
-from lib import local, scenario
+from lib import apps, local, scenario
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -166,7 +166,7 @@ class Table:
 def write(solo, tables):
     layouts = ", ".join(f"{{{table.key}, offsetof(struct sizes_t{i}, text), {table.text}}}" for i, table in enumerate(tables))
     messages = "".join(table.proto(i) for i, table in enumerate(tables))
-    return solo.write("sizes", f"option (maroon.abi) = 1;\n{messages}{PROTO}", SOURCE.replace("@TABLES@", layouts))
+    return apps.drop_semantics(solo.write("sizes", messages + PROTO, SOURCE.replace("@TABLES@", layouts)))
 
 
 def call(solo, method, **job):

@@ -1,5 +1,5 @@
 """Following the rows that a durable call moves does not use up the work limit of ABI 1, which allows about 9,000 rows without it."""
-from lib import local
+from lib import apps, local
 from lib.cases import SharedCluster
 from lib.solo import Solo
 
@@ -69,7 +69,7 @@ class ScanWork(SharedCluster):
     @classmethod
     def start(cls) -> None:
         cls.solo = Solo(cls.cluster, local.free_port())
-        cls.solo.deploy(cls.solo.write("sweep", PROTO, SOURCE))
+        cls.solo.deploy(apps.drop_semantics(cls.solo.write("sweep", PROTO, SOURCE)))
         for _ in range(ROWS // 1000):
             assert cls.solo.call(SERVICE, "Fill", {"rows": 1000}).status == 200
 

@@ -33,6 +33,8 @@ class Node:
         (folder / f"{name}.c").write_text(f'#include "{name}.h"\n' + "".join(
             f"enum mrn_code s_do{i}(const struct {name}_m *request, struct {name}_m *response) {{ {body} return MRN_CODE_OK; }}\n"
             for i, body in enumerate(bodies)))
+        if messages.startswith("// ABI 1"):
+            apps.drop_semantics(folder)
         return self.ctl("deploy", folder, "--yes")
 
     def accepts(self, name, messages, bodies):
@@ -53,7 +55,7 @@ class Node:
 def row(key=63, value=3064, indexes=16, indexed=193):
     """The row's last 8 bytes are its change number. These are the limits of ABI 1; expiry.py has those of ABI 2."""
     listed = "".join(f'index {{name: "by{i}" fields: ["a"]}}' for i in range(indexes))
-    return ("option (maroon.abi) = 1;"
+    return ("// ABI 1\n"
             f'message M {{ option (maroon.table) = {{key: "k" {listed}}}; string k = 1 [(maroon.max_bytes) = {key}];'
             f"string a = 2 [(maroon.max_bytes) = {indexed}]; string b = 3 [(maroon.max_bytes) = {value - indexed - 2}]; }}")
 

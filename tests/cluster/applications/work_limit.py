@@ -22,9 +22,9 @@ class WorkLimit(SharedCluster):
         text = schema.read_text()
         self.addCleanup(apps.build, schema.parent)
         self.addCleanup(schema.write_text, text)
-        schema.write_text(text.replace("150000000", "150", 1) + "option (maroon.abi) = 1;\n")
+        schema.write_text(text.replace("150000000", "150", 1))
         errors = maroonctl.output("app", "build", schema.parent, status=1)
-        assert "(maroon.work) is 150, but it must be at least" in errors and "(maroon.work) needs ABI 2" in errors, errors
+        assert "(maroon.work) is 150, but it must be at least" in errors, errors
 
     def test_app_test_warns_near_the_limit(self):
         far, warning, near, _ = self.cluster.ctl("app", "test", self.module.parent, admin=False).splitlines()

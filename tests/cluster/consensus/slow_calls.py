@@ -7,7 +7,7 @@ import sys
 import time
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, scenario
 from lib.process import wait_until
 from lib.reads import is_read
 
@@ -59,10 +59,11 @@ def dead_node(cluster):
 
 def run(cluster):
     folder = cluster.copy_application(c.ROOT / "tests/cluster/apps/slow")
-    if WASM:  # for its higher work limit; nodes load no native code of this ABI
+    if WASM:
         schema, longest = folder / "slow.proto", "Longest(Duration) returns (Duration)"
-        schema.write_text(schema.read_text().replace(f"{longest};", f"{longest} {{ option (maroon.work) = 1000000000; }}")
-                          + "option (maroon.abi) = 2;\n")
+        schema.write_text(schema.read_text().replace(f"{longest};", f"{longest} {{ option (maroon.work) = 1000000000; }}"))
+    else:  # only the key `applications` loads native code
+        apps.drop_semantics(folder)
     cluster.ctl("app", "build", folder, admin=False)
     keys = c.CALM | dict(word.split("=") for word in sys.argv[1:] if "=" in word)
     if WASM:

@@ -18,7 +18,6 @@ JSON = {"content-type": "application/json"}
 OPEN = 'option (maroon.allow) = "anyone";'
 
 PROTO = f"""import "google/api/annotations.proto";
-option (maroon.abi) = 2;
 message Item {{ uint32 size = 1; }}
 message List {{ repeated Item items = 1; string id = 2; double real = 3; }}
 service Api {{ option (maroon.external) = true; rpc Get(Item) returns (List) {{ option (google.api.http) = {{get: "/"}}; }} }}

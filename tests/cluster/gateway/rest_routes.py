@@ -18,7 +18,7 @@ from lib.solo import Solo
 
 PAGE = "https://app.example"
 JSON = {"content-type": "application/json"}
-IMPORT = 'import "google/api/annotations.proto";\noption (maroon.abi) = 2;\n'
+IMPORT = 'import "google/api/annotations.proto";\n'
 READ = "option idempotency_level = NO_SIDE_EFFECTS;"
 
 SHELF = IMPORT + f"""

@@ -35,7 +35,6 @@ require = amr=mfa, level=2
 sha256 = """ + hashlib.sha256(b"key-of-billing").hexdigest()
 
 PROTO = """
-option (maroon.abi) = 2;
 message Ask {}
 message Seen { string id = 1 [(maroon.max_bytes) = 63]; bool staff = 2; string org = 3 [(maroon.max_bytes) = 63]; }
 service Club { rpc Who(Ask) returns (Seen) { option idempotency_level = NO_SIDE_EFFECTS; } rpc Join(Ask) returns (Seen); }

@@ -110,13 +110,13 @@ ROUTES = {
 }
 
 
-def add_routes(proto, abi=2):
+def add_routes(proto):
     for service, routes in ROUTES.items():
         methods = "".join(f"  rpc {method}(Job) returns (Receipt) {{ option (google.api.http) = {{{route}}}; }}\n"
                           for method, route in routes.items())
         proto = re.sub(rf"(service {service} {{\n.*\n)(  rpc.*\n)+", lambda match: match[1] + methods, proto)
     proto = proto.replace("rpc Call(Job) returns (Report) {", 'rpc Call(Job) returns (Report) { option (google.api.http).post = "/call";')
-    return proto.replace("import ", 'import "google/api/annotations.proto";\nimport ', 1) + f"option (maroon.abi) = {abi};\n"
+    return proto.replace("import ", 'import "google/api/annotations.proto";\nimport ', 1)
 
 
 Request = collections.namedtuple("Request", "key reused time line")
@@ -410,12 +410,6 @@ def wrong_protocol(test):
     assert result["code"] == "unimplemented" and "google.api.http" in result["message"], result
 
 
-def deploy_abi_1(site):
-    proto = site.source / "courier.proto"
-    proto.write_text(proto.read_text().replace("(maroon.abi) = 2", "(maroon.abi) = 1"))
-    site.deploy()
-
-
 def routes_in_abi_1(test):
     """An application and a file that were written for an earlier release work as they did."""
     def route_status():
@@ -423,7 +417,7 @@ def routes_in_abi_1(test):
     test.site.configure(test.file())
     assert route_status() == 405
     apps.drop_semantics(test.site.source)
-    deploy_abi_1(test.site)
+    test.site.deploy()
     assert route_status() == 404
     assert test.outcome(test.begin("abi 1 as rest", [])) == "unimplemented" and not test.requests["abi 1 as rest"]
     test.site.configure(test.file(protocol=""))

@@ -3,7 +3,7 @@ their routes and keys, and compensations move. A call of ABI 1 gets a forced che
 import collections
 import json
 
-from lib import buggy, http, local, mock, scenario
+from lib import apps, buggy, http, local, mock, scenario
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -17,8 +17,7 @@ OLD_SOURCE = """enum mrn_code jobs_run(struct mrn_task *task, const struct old_j
     return MRN_CODE_OK;
 }
 """
-GONE_PROTO = """option (maroon.semantics) = 2;
-message Job { string name = 1; }
+GONE_PROTO = """message Job { string name = 1; }
 message Short { string name = 1 [(maroon.max_bytes) = 2]; }
 service Jobs {
   rpc Run(Job) returns (Job) { option (maroon.durable) = true; }
@@ -130,9 +129,9 @@ def repair_calls(site, bank, orders, queued):
 
 
 def older_application(site):
-    site.deploy(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "MRN_FOREVER")))
+    site.deploy(apps.drop_semantics(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "MRN_FOREVER"))))
     call = site.begin("Run", {"id": 7}, "old.v1.Jobs")
-    site.deploy(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "1000")))
+    site.deploy(apps.drop_semantics(site.write("old", OLD_PROTO, OLD_SOURCE.replace("DELAY", "1000"))))
     assert "lacks (maroon.semantics) = 2" in site.refused("repair", call)
     site.ctl("task", "pause", call)
     assert "task resume" in site.ctl("task", "repair", call, "--at", "old.v1.Jobs/Run", "--yes").stdout
@@ -165,7 +164,7 @@ def changed_target(site):
 def removed_field(site):
     """A repair drops no value of a request."""
     def deploy(fields, *flags):
-        proto = "option (maroon.semantics) = 2;\n" + OLD_PROTO.replace("uint32 id = 1;", fields)
+        proto = OLD_PROTO.replace("uint32 id = 1;", fields)
         site.deploy(site.write("dues", proto, OLD_SOURCE.replace("old_", "dues_").replace("DELAY", "3600000000")), *flags)
 
     deploy("uint32 id = 1; uint32 cents = 2;")

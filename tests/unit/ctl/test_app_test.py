@@ -391,8 +391,6 @@ def not_there(work):
     subprocess.run([CTL, "app", "new", "bare"], cwd=work, stdout=subprocess.DEVNULL, check=True)
     source = work / "bare/bare.c"
     first = source.read_text()
-    schema = source.with_suffix(".proto")
-    schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;\noption (maroon.strict) = true;", ""))
 
     def build(text):
         source.write_text(text)
@@ -401,7 +399,7 @@ def not_there(work):
     assert "mrn_time_us" in build(f"#include <time.h>\n{first}")
     head, body = first.split("{\n", 1)
     real = "#include <math.h>\n" + head + "{\n    if (%s((double)request->value) > 9.5)\n        return MRN_CODE_ABORTED;\n" + body
-    assert "add `option (maroon.abi) = 2;`" in build(real % "sqrt")
+    assert not build(real % "sqrt")
     assert "has no libm" in build(real % "exp")
     assert "use mrn_log" in build(f"#include <stdio.h>\n{head}{{\n    puts(request->name);\n{body}")
     assert not build(f"#ifndef __wasm__\n#include <stdio.h>\n#endif\n{head}{{\n#ifndef __wasm__\n    puts(request->name);\n#endif\n{body}")
@@ -591,8 +589,6 @@ MRN_TEST(vanishes) {
         (folder / "probe.proto").write_text(schema.replace(option, replacement))
         shown = str(app_test(folder, status))
         assert ("later calls overtake" in shown) == warns and (status == 0 or "mrn_paused" in shown), shown
-    (folder / "probe.proto").write_text(schema.replace("option (maroon.semantics) = 2;", ""))
-    assert "(maroon.strict) has no effect" in str(app_test(folder, 1))
 
 
 def names(work):

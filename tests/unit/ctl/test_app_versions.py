@@ -19,7 +19,6 @@ PACKAGES = typescript.download(CTL.parent) if "TypeScript" in sys.argv else None
 SCHEMA = (HERE / "depot/depot.proto").read_text()
 SCHEMAS = {"old": re.sub(r' index \{name: "by_shelf".*?\}|  string note = 3;\n', "", SCHEMA),
            "rekeyed": SCHEMA.replace("string sku = 1", "string sku = 9"),
-           "legacy": SCHEMA.replace("option (maroon.semantics) = 2;", "option (maroon.abi) = 2;"),
            "queued": SCHEMA.replace("true; }", "true; option (maroon.queue) = {concurrency: 1}; }", 1),
            "moved": SCHEMA.replace("package depot.v1", "package acme.depot.v1")}
 
@@ -33,7 +32,7 @@ class Case(unittest.TestCase):
         self.app("new", name, "--lang", language, directory=self.home)
 
     def prepare(self, language, source, correct, buggy):
-        """In the versions `old`, `legacy` and `queued`, the file `source` has `buggy` instead of `correct`."""
+        """In the versions `old` and `queued`, the file `source` has `buggy` instead of `correct`."""
         self.create("depot", language)
         shutil.copytree(HERE / "depot" / language, self.project, dirs_exist_ok=True)
         (self.project / "depot.proto").write_text(SCHEMA)
@@ -41,7 +40,7 @@ class Case(unittest.TestCase):
             self.write(f"versions/{name}/depot.proto", schema)
         text = (self.project / source).read_text()
         self.assertIn(correct, text)
-        for name in ("old", "legacy", "queued"):
+        for name in ("old", "queued"):
             self.write(f"versions/{name}/{source}", text.replace(correct, buggy))
         self.write(f"versions/broken/{source}", "this is not a program\n")
 
@@ -88,7 +87,7 @@ class TypeScript(Case):
         self.write("versions/lax/wallets.proto", (self.project / "wallets.proto").read_text().replace("option (maroon.strict) = true;", ""))
         self.assertRegex(self.app("test"), r"pass [1-9]")
 
-    def test_released_sources_still_compensate(self):
+    def test_released_sources(self):
         self.create("claims", "ts")
         released = HERE.parents[1] / "released/ec82abc2"
         shutil.copytree(released / "claims", self.project, dirs_exist_ok=True)
@@ -96,9 +95,7 @@ class TypeScript(Case):
         shutil.copy(HERE / "depot/claims.test.ts", self.project / "test")
         buggy = (self.project / "src/index.ts").read_text().replace('kept.get("text")', 'kept.get("txet")')
         self.write("versions/typo/src/index.ts", buggy)
-        self.write("versions/opted-in/src/index.ts", buggy)
-        self.write("versions/opted-in/claims.proto", (self.project / "claims.proto").read_text() + "option (maroon.semantics) = 2;")
-        self.assertIn("pass 3", self.app("test"))
+        self.assertIn("pass 2", self.app("test"))
 
 
 class Rust(Case):

@@ -71,8 +71,6 @@ class Sdk(Case):
         shutil.copytree(ROOT / "tests/unit/rust/checkpoints", self.home / "checkpoints", dirs_exist_ok=True)
         shutil.copy(ROOT / "tests/unit/typescript/checkpoints/checkpoints.proto", self.home / "checkpoints")
         self.check_and_test("checkpoints")
-        self.edit("checkpoints/checkpoints.proto", "option (maroon.semantics) = 2;", "")
-        self.assertIn("HasOptionMaroonSemantics2", self.app("build", "checkpoints", succeeds=False))
 
     def test_cleanup(self):
         self.app("new", "cleanup", "--lang", "rust")
@@ -81,10 +79,6 @@ class Sdk(Case):
         self.check_and_test("cleanup")
         self.edit("cleanup/cleanup.proto", "option (maroon.strict) = true;", "")
         self.assertIn("1 passed", self.app("test", "cleanup", "a_converted_error_fails_*"))
-        for option in ("option (maroon.semantics) = 2;", "option (maroon.queue) = {concurrency: 1};",
-                       'option (maroon.queue) = {key: "count" concurrency: 1};'):
-            self.edit("cleanup/cleanup.proto", option, "")
-        self.assertIn("HasOptionMaroonSemantics2", self.app("build", "cleanup", succeeds=False))
 
 
 class Examples(Case):

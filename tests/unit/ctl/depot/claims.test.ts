@@ -1,7 +1,7 @@
 // For the sources of the release ec82abc2. Their review adds to `reviews`, and its compensation subtracts again.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { Code, start } from "../gen/testing";
+import { start } from "../gen/testing";
 
 async function review(t: TestContext, version: string) {
   const { desk, sandbox } = await start(t, { version });
@@ -18,14 +18,8 @@ test("a call of the released module survives the deployment of its sources", asy
   assert.deepEqual([await call.result(), reviews], [{ text: "ann 0 40000" }, 1]);
 });
 
-test("a bug fails the call, which compensates", async (t) => {
-  const { call, reviews } = await review(t, "versions/typo");
-  await assert.rejects(call.result(), { code: Code.Internal, message: /TypeError/ });
-  assert.equal(reviews, 0);
-});
-
-test("with semantics 2, the same bug pauses it", async (t) => {
-  const { call, sandbox, reviews } = await review(t, "versions/opted-in");
+test("in a new build of these sources, a bug pauses the call", async (t) => {
+  const { call, sandbox, reviews } = await review(t, "versions/typo");
   assert.match((await sandbox.paused(call)) ?? "", /TypeError/);
   assert.equal(reviews, 1);
 });

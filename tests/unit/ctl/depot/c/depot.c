@@ -31,9 +31,7 @@ static void wait_in_between(struct mrn_task *task, uint32_t kind) {
     case 2: (void)depot_item_wait(task, &item, MRN_SECOND); break;
     case 3: (void)depot_find_call(task, &item, &item); break;
     case 4: (void)depot_find_answer(task, depot_find_ask(task, &item), &item); break;
-#ifndef MRN_SEMANTICS_1
     case 5: (void)mrn_timeout(task, depot_find_ask(task, &item), MRN_SECOND); break;
-#endif
     default: break;
     }
 }

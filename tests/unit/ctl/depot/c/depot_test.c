@@ -61,12 +61,6 @@ MRN_TEST(good_but_left_paused) {
     (void)pause_swap();
 }
 
-MRN_TEST(good_bugs_fail_without_semantics_2) {
-    struct depot_item left;
-    mrn_start_with("versions/legacy");
-    mrn_check_code(mrn_await(depot_ship, mrn_begin(depot_ship, &TEA), &left), MRN_CODE_INTERNAL);
-}
-
 /* A scan remembers 2,000 of these keys, and 222 of rows that left its range. */
 MRN_TEST(good_scans_return_moved_rows_once) {
     static const struct depot_sweep SWEEPS[] = {

@@ -42,11 +42,3 @@ export async function keepLosers(): Promise<Partial<Job>> {
   return { name: seen.join() };
 }
 
-export async function cleanUp(): Promise<Job> {
-  await sleep(1);
-  try {
-    throw new Failure(Code.Aborted, "as planned");
-  } finally {
-    cells.insert({ id: 7 });
-  }
-}

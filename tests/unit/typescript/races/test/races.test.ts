@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code, start } from "../gen/testing";
+import { start } from "../gen/testing";
 
 for (const name of ["sleep", "literal", "setTimeout", "changed", "until", "nested", "lasting"]) {
   test(`a loop frees the losers of its races: ${name}`, async (t) => {
@@ -13,10 +13,4 @@ for (const name of ["sleep", "literal", "setTimeout", "changed", "until", "neste
 test("a loser that the program can still notice keeps running", async (t) => {
   const { races } = await start(t, { crash: true });
   assert.equal((await races.keepLosers({})).name, "then,async,timer");
-});
-
-test("without semantics 2, lost cleanup is only a warning", async (t) => {
-  const { races, sandbox } = await start(t);
-  await assert.rejects(races.cleanUp({}), { code: Code.Aborted });
-  assert.match(await sandbox.log(), /warning races.v1.Races\/CleanUp .*a throw rolled back writes/);
 });

@@ -40,13 +40,6 @@ fn waiting_for_a_paused_call_panics() {
     let _ = Sandbox::new().starting_with("versions/old").call(depot::SHIP, &item("tea", 0, 0));
 }
 
-#[test]
-fn a_panic_fails_the_call_without_semantics_2() {
-    let mut app = Sandbox::new().starting_with("versions/legacy");
-    let failure = app.call(depot::SHIP, &item("tea", 0, 0)).unwrap_err();
-    assert_eq!(failure.code(), maroon::Code::Internal);
-}
-
 /// A scan remembers 2,000 of these keys, and 222 of rows that left its range.
 #[test]
 fn scans_return_moved_rows_once_or_pause() {
