@@ -51,11 +51,6 @@ int app_wasm(const char *output, const char *const *sources, uint32_t source_cou
 /* Whether this machine has what app_wasm needs; says so if not. */
 bool app_wasm_compiles(void);
 
-/* If the module uses ABI 2, prints why to stderr. */
-void app_wasm_explain_abi(const void *file, size_t file_bytes);
-/* For a cluster without declared streams: if the module has one, prints the error and returns true. */
-bool app_wasm_refuse_streams(const void *file, size_t file_bytes);
-
 /* The include directory, which holds maroon/app.h. The path is safe between single quotes. */
 void app_headers(char ret_path[APP_PATH_BYTES]);
 

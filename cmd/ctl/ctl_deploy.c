@@ -19,12 +19,9 @@
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_partitions.h"
 #include "ctl/ctl_progress.h"
-#include "proto/levels.h"
-#include "proto/minmax.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 #include "schema/changes/plan.h"
-#include "wasm/level.h"
 #include "wasm/wasm.h"
 
 #define READY_PAUSE_US 20000
@@ -74,24 +71,9 @@ static bool is_folder(const char *path) {
 /* `node` is the leader's list. It checks an uploaded file in the background. */
 static enum ctl_admin_state upload_state(const struct file *file, const json_t *node,
                                          const struct ctl_admin_attempt *attempt) {
-    const uint32_t level = (uint32_t)ctl_number(node, "level");
-    if (level < ctl_number(node, "targetLevel")) /* a new cluster is ready before its last step */
+    /* A new cluster is ready before its last step. */
+    if (ctl_number(node, "level") < ctl_number(node, "targetLevel"))
         return CTL_ADMIN_WAIT;
-    /* Checked here too, because a node of an earlier release cannot give this advice. */
-    if (!level_has(level, FEATURE_WATCH_STREAMS) &&
-        app_wasm_refuse_streams(file->bytes, file->count))
-        return CTL_ADMIN_FAILED;
-    if (wasm_needs_upgrade(file->bytes, file->count, level)) {
-        fprintf(stderr, "maroonctl: %s\n", wasm_upgrade_advice(file->bytes, file->count));
-        app_wasm_explain_abi(file->bytes, file->count);
-        return CTL_ADMIN_FAILED;
-    }
-    const char *advice = wasm_size_advice(file->count, level);
-    advice = advice ? advice : wasm_archive_advice(file->bytes, file->count, level);
-    if (advice) {
-        fprintf(stderr, "maroonctl: %s\n", advice);
-        return CTL_ADMIN_FAILED;
-    }
     const json_t *version = ctl_list_code(node, file->code);
     bool complete = ctl_list_complete(version);
     ctl_progress("Uploading", complete ? file->count : ctl_number(version, "receivedBytes"),
@@ -517,40 +499,11 @@ static int upload_and_review(const struct ctl_options *options, const char *path
     return status;
 }
 
-/* Returns the level that the cluster has or is about to reach, or 0 if no node responds. */
-static uint32_t target_level(const struct ctl_options *options) {
-    struct ctl_listed listed;
-    uint64_t level = 0;
-    ctl_list(options, &listed);
-    for (int i = 0; i < listed.count; i++)
-        level = max_of(level, max_of(ctl_number(listed.nodes[i], "level"),
-                                     ctl_number(listed.nodes[i], "targetLevel")));
-    ctl_list_free(&listed);
-    return (uint32_t)level;
-}
-
-/* All partitions get the same version, so the lowest level decides. */
-static void fit_to_level(const struct ctl_options *options, struct file *file) {
-    for (uint32_t i = 0; i < ctl_partitions_count(options); i++) {
-        const uint32_t level = target_level(ctl_partitions_select(options, i));
-        if (level == 0 || !wasm_fall_back(file->bytes, &file->count, level))
-            continue;
-
-        hash_file(file);
-        if (!wasm_needs_upgrade(file->bytes, file->count, level))
-            fprintf(stderr,
-                    "maroonctl: note: using the module's fallback for cluster level %" PRIu32
-                    "; deploy the module again after `maroonctl upgrade`\n",
-                    level);
-    }
-}
-
 static int deploy_file(const struct ctl_options *options, const char *path) {
     struct file file;
     struct rollout rollout = {0};
     if (!read_file(path, &file))
         return 1;
-    fit_to_level(options, &file);
     memcpy(rollout.code, file.code, sizeof rollout.code);
     int status = 0;
     for (uint32_t i = 0; !status && i < ctl_partitions_count(options); i++)

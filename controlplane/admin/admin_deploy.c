@@ -15,8 +15,6 @@
 #include "maroon/application.h"
 #include "maroon/error.h"
 #include "proto/reasons.h"
-#include "wasm/level.h"
-#include "wasm/wasm.h"
 
 #define WAITS_LONG_MS 10000
 
@@ -190,10 +188,6 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
                  awaits_partition(setup))) {
         why = "the cluster is still raising its level or applying its initial settings: retry";
         status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    }
-    if (!why && wasm_needs_upgrade(file, file_bytes, facts.level)) {
-        why = wasm_upgrade_advice(file, file_bytes);
-        status = MHD_HTTP_CONFLICT;
     }
     if (why) {
         free(file);

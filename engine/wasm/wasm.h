@@ -51,9 +51,6 @@ struct wasm_extent wasm_code_section(const void *file, size_t file_bytes);
  * section. */
 uint32_t wasm_abi(const void *file, size_t file_bytes);
 
-/* Returns why a cluster at this level would ignore the option `archive` of the file's schema, or NULL. */
-const char *wasm_archive_advice(const void *file, size_t file_bytes, uint32_t level);
-
 /* Opens the file's schema by the rules of its ABI. The caller closes it. NULL on failure. */
 struct schema *wasm_schema_open(const void *file, size_t file_bytes,
                                 struct schema_error *ret_error);
@@ -73,12 +70,8 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
 /* Whether the module has an import of ABI 3. In all other respects, such a module is of ABI 2. */
 bool wasm_uses_abi_3(const void *file, size_t file_bytes);
-bool wasm_uses_abi_4(const void *file, size_t file_bytes);
-bool wasm_uses_abi_5(const void *file, size_t file_bytes);
 /* Whether the module imports mrn_task_call. */
 bool wasm_calls_children(const void *file, size_t file_bytes);
-/* Returns the static error message for a file that wasm_needs_upgrade refuses. */
-const char *wasm_upgrade_advice(const void *file, size_t file_bytes);
 
 /* Compiles the module, or loads it from the cache in `directory`, which is created if necessary.
  * Several processes may share the directory. Returns NULL on failure, for example if the module

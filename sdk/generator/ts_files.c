@@ -123,7 +123,7 @@ static void write_manifest(struct ts *ts) {
     write_check_functions(ts);
     ts_print(ts, "\n  ],\n  \"actions\": [");
     write_functions(ts, ts->schema->outside, ts->schema->outside_count);
-    ts_print(ts, "\n  ],\n  \"semantics\": %u,\n  \"schema\": \"", ts->schema->semantics);
+    ts_print(ts, "\n  ],\n  \"schema\": \"");
     for (size_t i = 0; i < ts->set_bytes; i++)
         ts_print(ts, "%02x", ts->set[i]);
     ts_print(ts, "\"\n}\n");

@@ -127,10 +127,8 @@ static void write_methods(struct ts *ts, const struct schema_method *methods, ui
 
 void ts_write_layout(struct ts *ts) {
     const struct schema *schema = ts->deployed;
-    ts_print(ts,
-             "import type { Layout } from \"./maroon/layout\";\n\n"
-             "export const layout: Layout = {\n  semantics: %u,\n  messages: [\n",
-             schema->semantics);
+    ts_print(ts, "import type { Layout } from \"./maroon/layout\";\n\n"
+                 "export const layout: Layout = {\n  messages: [\n");
     for (uint32_t i = 0; i < schema->message_count; i++)
         write_message(ts, schema->messages[i]);
     ts_print(ts, "  ],\n  tables: [\n");

@@ -2,7 +2,6 @@
  * application is built with changes here, not there. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,15 +9,13 @@
 #include "ctl/app/app_process.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
-#include "schema/descriptors.h"
-#include "schema/schema.h"
 #include "wasm/wasm.h"
 
 /* sh -c COMPILE HEADERS OUTPUT SOURCE... Compiled and linked apart, as clang otherwise calls what
  * else is installed; without what names places of this machine. -mcpu=mvp turns off the features that
  * newer versions of clang use by default. The stack lies below everything else, so that what overflows
  * it is outside of the memory. The support library is compiled only for a module that does not link
- * without it. A module of ABI 2, recognized by the name of its entry point, gets 64 MiB. */
+ * without it. A module gets 64 MiB, unless its entry point is that of ABI 1, as in tests. */
 static char COMPILE[] =
     "set -e; output=$1; shift; objects=$(mktemp -d); trap 'rm -rf \"$objects\"' EXIT; "
     "number=10000\n"
@@ -49,72 +46,6 @@ static bool check(const char *path, const char *name) {
     if (!right)
         fprintf(stderr, "maroonctl: %s: %s\n", name, error);
     return right;
-}
-
-static const char *first_stream(const struct descriptors_service *service) {
-    for (unsigned i = 0; service->last && i < service->descriptor->n_methods; i++)
-        if (service->watches[i] != NULL)
-            return service->descriptor->methods[i].name;
-    return NULL;
-}
-
-bool app_wasm_refuse_streams(const void *file, size_t file_bytes) {
-    char error[WASM_ERROR_BYTES];
-    size_t set_bytes;
-    const void *set = wasm_schema(file, file_bytes, &set_bytes, error);
-    struct descriptors *all = set != NULL ? descriptors_open(set, set_bytes, NULL) : NULL;
-    if (all == NULL)
-        return false;
-    const char *stream = NULL;
-    for (uint32_t i = 0; stream == NULL && i < all->service_count; i++) {
-        stream = first_stream(&all->services[i]);
-        if (stream != NULL)
-            fprintf(stderr,
-                    "maroonctl: %s/%s is a declared stream, which needs cluster level 8; once all "
-                    "nodes run this release, run `maroonctl upgrade`, or remove the stream and "
-                    "watch its method with server-sent events\n",
-                    all->services[i].descriptor->name, stream);
-    }
-    descriptors_close(all);
-    return stream != NULL;
-}
-
-void app_wasm_explain_abi(const void *file, size_t file_bytes) {
-    static const char C_ENTRY[] = "mrn_call_method_v2"; /* in the section of function names */
-    struct schema_error error;
-    size_t set_bytes;
-    const void *set = wasm_schema(file, file_bytes, &set_bytes, error.text);
-    if (set == NULL || wasm_abi(file, file_bytes) != 2)
-        return;
-    if (wasm_uses_abi_5(file, file_bytes)) {
-        fputs("maroonctl: ABI 5 is used by named writes, takeovers and the checks of tables\n",
-              stderr);
-        return;
-    }
-    if (wasm_uses_abi_4(file, file_bytes)) {
-        fputs("maroonctl: ABI 4 is used by onFailureOf, on_failure_of and mrn_ignore\n", stderr);
-        return;
-    }
-    if (wasm_uses_abi_3(file, file_bytes)) {
-        fputs("maroonctl: ABI 3 is used by modules with `option (maroon.semantics) = 2;`\n",
-              stderr);
-        return;
-    }
-    if (memmem(file, file_bytes, C_ENTRY, sizeof C_ENTRY - 1) == NULL) {
-        fputs("maroonctl: the module uses ABI 2, as all modules in TypeScript and Rust do\n",
-              stderr);
-        return;
-    }
-    struct schema *schema = schema_open_abi(set, set_bytes, 1, &error);
-    fprintf(stderr,
-            "maroonctl: the module uses ABI 2, because %s%s\n"
-            "maroonctl: to deploy it below level 8, set `option (maroon.abi) = 1;` in the .proto "
-            "file; the build then lists what to change\n",
-            schema != NULL
-                ? "its .proto file has (maroon.abi) = 2, (maroon.allow), `ordered` or `expires`"
-                : "ABI 1 refuses its schema: ",
-            schema != NULL ? "" : error.text);
-    schema_close(schema);
 }
 
 bool app_wasm_compiles(void) {

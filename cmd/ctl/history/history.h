@@ -107,9 +107,8 @@ bool history_order(struct history *history, struct runtime *runtime, const void 
                    size_t length_bytes, struct runtime_order_outcome *ret_outcome);
 
 /* Between epochs: uploads the version to this runtime and activates it, as a deployment would. Fails if
- * its application is not deployed, or if a cluster would refuse it. The active version is accepted. A version
- * that needs a higher level becomes its fallback, if it has one. */
+ * its application is not deployed, or if a cluster would refuse it. The active version is accepted. */
 bool history_activate(struct history *history, struct runtime *runtime,
-                      struct history_version *version);
+                      const struct history_version *version);
 
 #endif

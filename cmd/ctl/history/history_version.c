@@ -13,7 +13,6 @@
 #include "proto/reasons.h"
 #include "runtime/observer.h"
 #include "schema/schema.h"
-#include "wasm/level.h"
 
 bool history_version_build(const char *path, struct history_version *ret_version) {
     char built[APP_PATH_BYTES];
@@ -79,10 +78,7 @@ struct runtime_version history_active_version(const struct runtime *runtime,
 }
 
 bool history_activate(struct history *history, struct runtime *runtime,
-                      struct history_version *version) {
-    if (wasm_fall_back(version->file, &version->file_bytes, runtime_level(runtime)))
-        version->hash = wire_hash_blake2b(version->file, version->file_bytes);
-
+                      const struct history_version *version) {
     const struct wire_order_offer offer = {
         {WIRE_ORDER_OFFER, ctl_nonce()}, version->hash, (uint32_t)version->file_bytes};
     const struct wire_order_piece piece = {{WIRE_ORDER_PIECE, ctl_nonce()}, version->hash, 0};

@@ -43,15 +43,6 @@ async function errorsOf(steps) {
 }
 
 /**
- * Adds the fix to an error about a function that only semantics 2 has.
- * @param {string} error
- */
-function explain(error) {
-  const isNewer = /(for import|exported member( named)?|Property) ['"](cancel|takeOver|withName|withTimeout|onEnd|onFailureOf|continueWith|inherited)['"]/.test(error);
-  return isNewer && readManifest().semantics < 2 ? `${error}\n  It needs \`option (maroon.semantics) = 2;\` in the .proto file.` : error;
-}
-
-/**
  * Returns the file that an error names, and those that would satisfy an import that it lacks.
  * @param {string} error
  */
@@ -76,7 +67,7 @@ async function run(command, argument) {
   if (command === "quick") {
     writeList("build/other-inputs.txt", errors.length > 0 ? [...bundled, ...errors.flatMap(filesOf)] : await listLinkedSources(readManifest()));
   }
-  if (errors.length > 0) throw new BuildError(errors.map(explain));
+  if (errors.length > 0) throw new BuildError(errors);
   const code = await worker;
   if (code !== undefined) writeWorker(code);
   writeList("build/inputs.txt", bundled.filter(existsSync));

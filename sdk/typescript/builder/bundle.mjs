@@ -119,13 +119,13 @@ export async function bundle(manifest) {
   const errors = [];
   const [plain, missing] = await Promise.all([build(manifest, [], {}, errors), checkExports(ENTRY, manifest.methods)]);
   errors.push(...missing);
-  const providers = plain ? chooseProviders(plain.code, plain.map, manifest.semantics) : [];
+  const providers = plain ? chooseProviders(plain.code, plain.map) : [];
   const data = providerData(providers, plain?.code ?? "");
   const result = providers.length > 0 && errors.length === 0 ? await build(manifest, providers, data, errors) : plain;
   if (result === undefined) throw new BuildError(errors);
   for (const warning of result.warnings) if (warning.detail !== MARK) console.error(formatMessage(warning, "warning"));
   const { map } = result;
-  const { code, warnings, errors: uses } = checkGlobals(result.code, map, providers, manifest.semantics);
+  const { code, warnings, errors: uses } = checkGlobals(result.code, map, providers);
   for (const warning of warnings) console.error(warning);
   errors.push(...uses);
   if (errors.length > 0) throw new BuildError(errors);

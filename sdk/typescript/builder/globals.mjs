@@ -6,7 +6,6 @@ import { findPackage } from "./project.mjs";
 import { readZones } from "./zones.mjs";
 
 export const USE_EXTERNAL = "declare a service with (maroon.actions) or (maroon.external) in the .proto file, and await its methods";
-const NEEDS_OPTION = "it needs `option (maroon.semantics) = 2;` in the .proto file";
 
 /** Globals that authors know from elsewhere, and their alternatives. Libraries may test for them. */
 const ADVICE = new Map([
@@ -44,7 +43,6 @@ const OTHERS = [
  * @property {RegExp[]} [mentions] a bundle gets the file if its code, with marks, matches all of these. Without this property, it
  *   must use one of the names and not test for it, so a library that has a fallback adds nothing
  * @property {string} [package] the project must have it
- * @property {boolean} [forOldDependencies] dependencies get it without semantics 2
  */
 
 /** @type {Provider[]} In the order of their installation. */
@@ -52,10 +50,10 @@ const PROVIDERS = [
   { file: "web-crypto", names: ["crypto"], mentions: [/crypto\b/] },
   { file: "web-subtle", names: ["crypto"], mentions: [/crypto\b/, /\bsubtle\b/] },
   // Validators take the error for a missing URL as proof that their input is invalid.
-  { file: "web-url", names: ["URL", "URLSearchParams"], mentions: [/__missing_(global_)?URL/], forOldDependencies: true },
+  { file: "web-url", names: ["URL", "URLSearchParams"], mentions: [/__missing_(global_)?URL/] },
   { file: "web-intl", names: ["Intl", "Intl.DateTimeFormat"], mentions: [/Intl\b/, /\bDateTimeFormat\b/] },
-  { file: "web-locale", names: [], mentions: [/\btoLocale[A-Z]/], forOldDependencies: true },
-  { file: "web-collation", names: [], mentions: [/\blocaleCompare\b/], forOldDependencies: true },
+  { file: "web-locale", names: [], mentions: [/\btoLocale[A-Z]/] },
+  { file: "web-collation", names: [], mentions: [/\blocaleCompare\b/] },
   { file: "web-abort", names: ["AbortController", "AbortSignal", "DOMException"] },
   { file: "web-headers", names: ["Headers"] },
   { file: "web-streams", names: ["ReadableStream", "TransformStream", "WritableStream"], package: "web-streams-polyfill" },
@@ -116,11 +114,10 @@ export const MARKS = Object.fromEntries(
  * Returns the providers of the globals that the code needs.
  * @param {string} code with marks
  * @param {import("./source-map.mjs").SourceMap} map
- * @param {number} semantics
  */
-export function chooseProviders(code, map, semantics) {
+export function chooseProviders(code, map) {
   const used = new Set(findUses(code, map).uses.map(({ name }) => name));
-  return PROVIDERS.filter((provider) => (semantics >= 2 || provider.forOldDependencies) && !lacksPackage(provider)).filter(
+  return PROVIDERS.filter((provider) => !lacksPackage(provider)).filter(
     ({ mentions, names }) => mentions?.every((text) => text.test(code)) ?? names.some((name) => used.has(name)),
   );
 }
@@ -156,11 +153,9 @@ function findUses(code, map) {
  * @param {string} marked
  * @param {import("./source-map.mjs").SourceMap} map
  * @param {Provider[]} providers those in the bundle
- * @param {number} semantics
  */
-export function checkGlobals(marked, map, providers, semantics) {
+export function checkGlobals(marked, map, providers) {
   const { uses, code } = findUses(marked, map);
-  const needsOption = (/** @type {string} */ name) => semantics < 2 && PROVIDERS.some(({ names }) => names.includes(name));
   /** @type {string[]} */
   const errors = [];
   /** @type {Map<string, {location: string, names: Set<string>}>} */
@@ -168,9 +163,8 @@ export function checkGlobals(marked, map, providers, semantics) {
   for (const { name, location } of uses) {
     const dependency = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(location)?.[1];
     const isProvided = providers.some(({ names }) => names.includes(name));
-    if (dependency === undefined && !OTHERS.includes(name) && (!isProvided || semantics < 2)) {
-      const advice = needsOption(name) ? NEEDS_OPTION : ADVICE.get(name.split(".")[0]);
-      errors.push(`${location}: error: ${name} is not available in an application; ${advice}`);
+    if (dependency === undefined && !OTHERS.includes(name) && !isProvided) {
+      errors.push(`${location}: error: ${name} is not available in an application; ${ADVICE.get(name.split(".")[0])}`);
     } else if (dependency !== undefined && !isProvided) {
       const found = dependencies.get(dependency) ?? { location: location.replace(/^.*(?=node_modules\/)/, ""), names: new Set() };
       dependencies.set(dependency, found);
@@ -178,12 +172,8 @@ export function checkGlobals(marked, map, providers, semantics) {
     }
   }
   const warnings = [...dependencies].map(([dependency, { location, names }]) => {
-    const optional = [...names].filter(needsOption);
     const installable = PROVIDERS.filter((provider) => lacksPackage(provider) && provider.names.some((name) => names.has(name)));
-    const advice = [
-      optional.length > 0 ? `; for ${optional.join(" and ")}, ${NEEDS_OPTION}` : "",
-      ...installable.map((provider) => `; for ${provider.names.join(", ")}, run \`npm install --save-dev ${provider.package}\``),
-    ].join("");
+    const advice = installable.map((provider) => `; for ${provider.names.join(", ")}, run \`npm install --save-dev ${provider.package}\``).join("");
     return `${location}: warning: ${dependency} uses ${[...names].sort().join(", ")}, which this application lacks, so some of its functions may fail or give wrong results${advice}`;
   });
   return { code, errors, warnings };

@@ -1,8 +1,7 @@
 // @ts-check
 // Runs a bundle's top level in the engine, and writes a module that starts from the resulting memory.
-// Only the data segments, the schema, the imports and the exports differ from the engine, so nodes can reuse its machine code.
+// Only the data segments and the schema differ from the engine, so nodes can reuse its machine code.
 import { isUtf8 } from "node:buffer";
-import { chooseAbis, fallbackSection, withAbis } from "./abis.mjs";
 import { BuildError } from "./project.mjs";
 import { customSection, leb128, SECTION, section, splitSections } from "./sections.mjs";
 import { MAPPING_LENGTH } from "./source-map.mjs";
@@ -175,7 +174,7 @@ function dataSection(memory, start, end) {
  * @param {{code: string, map: import("./source-map.mjs").SourceMap}} bundle
  * @param {import("./project.mjs").Manifest} manifest
  */
-export function createModule(engine, { code, map }, { schema, semantics }) {
+export function createModule(engine, { code, map }, { schema }) {
   const module = new WebAssembly.Module(new Uint8Array(engine));
   // A path outside the project would make the module depend on where it is built.
   const files = map.files.map((file) => (file.startsWith("gen/") ? SDK_NAME : file.replace(/^.*node_modules\//, "node_modules/")));
@@ -193,16 +192,10 @@ export function createModule(engine, { code, map }, { schema, semantics }) {
 
   const { header, sections } = splitSections(engine);
   const kept = sections.filter(({ id }) => ![SECTION.custom, SECTION.data, SECTION.dataCount].includes(id));
-  const partsFor = (/** @type {number[]} */ abis) => {
-    loader.memory[loader.exports.image_abis()] = abis.reduce((bits, abi) => bits | (1 << abi), 0);
-    return [
-      header,
-      ...kept.map(({ id, content }) => section(id, [withAbis(abis, id, content)])),
-      dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
-      customSection("maroon.schema", [Buffer.from(schema, "hex")]),
-    ];
-  };
-  const { wanted, needed } = chooseAbis(semantics, code, map);
-  const parts = partsFor(wanted);
-  return Buffer.concat(needed.length < wanted.length ? [...parts, fallbackSection(parts, partsFor(needed))] : parts);
+  return Buffer.concat([
+    header,
+    ...kept.map(({ id, content }) => section(id, [content])),
+    dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
+    customSection("maroon.schema", [Buffer.from(schema, "hex")]),
+  ]);
 }

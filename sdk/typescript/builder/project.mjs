@@ -17,7 +17,6 @@ const COMPILER_MANIFEST = resolve(COMPILER_FOLDER, "node_modules/typescript/pack
 /**
  * What the generator tells the builder.
  * @typedef {object} Manifest
- * @property {number} semantics the option (maroon.semantics)
  * @property {string} schema the descriptor set, in hexadecimal
  * @property {Declaration[]} methods
  * @property {Declaration[]} actions

@@ -1,7 +1,7 @@
 // @ts-check
 // The sections of a WebAssembly file.
 
-export const SECTION = { custom: 0, import: 2, export: 7, data: 11, dataCount: 12 };
+export const SECTION = { custom: 0, data: 11, dataCount: 12 };
 const HEADER_BYTES = 8;
 
 /**
@@ -15,7 +15,7 @@ export function leb128(value) {
 }
 
 /** @param {Uint8Array} bytes */
-export function withLength(bytes) {
+function withLength(bytes) {
   return Buffer.concat([leb128(bytes.length), bytes]);
 }
 

@@ -204,7 +204,7 @@ static void warn_of_lost_writes(JSValueConst error) {
 /* Takes the pending exception, and returns its code. */
 static uint32_t describe(bool unhandled, const char **ret_text, bool *ret_is_bug) {
     JSValue arguments[] = {JS_GetException(ctx), engine.method->function,
-                           JS_NewBool(ctx, unhandled), JS_NewBool(ctx, layout.semantics >= 2)};
+                           JS_NewBool(ctx, unhandled)};
     JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
     uint32_t code = MRN_CODE_INTERNAL;
     char *text = NULL;
@@ -300,7 +300,7 @@ static uint32_t settle(JSValue *result) {
     return MRN_CODE_OK;
 }
 
-/* The name asks for the rules of level 10, also in a module without imports of ABI 4. */
+/* As in C and Rust, the name asks for the rules of level 10. */
 uint64_t EXPORT(rules_10)(void) {
     return mrn_abi();
 }

@@ -42,13 +42,7 @@ extern struct engine {
     uint32_t unreceived_count; /* see outcomes.c */
     JSValueConst result;       /* the promise of the method */
     uint64_t latest_change;    /* of the row that this step read or wrote last */
-    uint8_t abis;              /* bit N: the module has the imports of ABI N; the builder sets it */
 } engine;
-
-/* The imports of an ABI that the module lacks are other functions, and must not be called (builder/abis.mjs). */
-static inline bool engine_has_abi(uint32_t abi) {
-    return engine.abis >> abi & 1;
-}
 
 /* ---- native.c ---- */
 

@@ -187,7 +187,6 @@ static struct method *read_methods(JSValueConst list, uint32_t *ret_count) {
 void layout_read(JSValueConst description) {
     JSValueConst messages = member(description, "messages"), tables = member(description, "tables");
     uint32_t count;
-    layout.semantics = number(description, "semantics", 1);
     layout.messages = new_array(messages, sizeof(struct message), &layout.message_count);
     for (uint32_t i = 0; i < layout.message_count; i++)
         read_message(element(messages, i), &layout.messages[i]);

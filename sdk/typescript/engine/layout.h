@@ -86,7 +86,6 @@ extern struct layout {
     struct table *tables;
     struct method *methods, *externals;
     uint32_t message_count, table_count, method_count;
-    uint32_t semantics; /* the option (maroon.semantics) */
 } layout;
 
 /* NULL if the message has no field of this name. */

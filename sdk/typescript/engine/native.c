@@ -20,10 +20,6 @@ void engine_define(JSValueConst object, const char *name, JSCFunctionMagic *func
 
 /* ---- setting up ---- */
 
-uint8_t *EXPORT(image_abis)(void) {
-    return &engine.abis;
-}
-
 static JSValue native_define(NATIVE_PARAMETERS) {
     layout_read(argv[0]);
     return JS_UNDEFINED;

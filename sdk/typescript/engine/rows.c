@@ -106,7 +106,7 @@ static void warn_of_changed_row(const struct table *table) {
 }
 
 /* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line.
- * The message omits the key, which may be a secret. With semantics 2, only the node can tell whether a change is
+ * The message omits the key, which may be a secret. Only the node can tell whether a change is
  * invisible to this version, so this function logs the line and returns false. */
 __attribute__((noinline)) static bool check_is_current(int position, const char *row) {
     const struct table *table = &layout.tables[position];
@@ -118,15 +118,12 @@ __attribute__((noinline)) static bool check_is_current(int position, const char 
     if (change == (found ? *(const uint64_t *)(stored + table->change_offset) : 0))
         return true;
 
-    if (layout.semantics >= 2 && found && change != 0) {
+    if (found && change != 0) {
         warn_of_changed_row(table);
         return false;
     }
     JS_ThrowTypeError(ctx, "%s.save: the row was %s after it was read; read it again after a wait",
-                      table->name,
-                      !found        ? "deleted"
-                      : change == 0 ? "created"
-                                    : "changed");
+                      table->name, found ? "created" : "deleted");
     call_stop(MRN_CODE_ABORTED);
 }
 

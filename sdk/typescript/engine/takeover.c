@@ -14,14 +14,12 @@ static bool find_external(JSValueConst promise, const char *operation, struct wa
     const bool is_valid = *ret_call != NULL
                               ? (*ret_call)->response != NULL
                               : is_promise && JS_PromiseState(ctx, promise) != JS_PROMISE_PENDING;
-    if (!engine_has_abi(5)) /* the build cannot see a computed name */
-        JS_ThrowTypeError(ctx, "takeOver must be imported by its name");
-    else if (!is_valid)
+    if (!is_valid)
         JS_ThrowTypeError(ctx,
                           "%s: expected the promise of an external call, not that of an async "
                           "function or of `then`",
                           operation);
-    return engine_has_abi(5) && is_valid;
+    return is_valid;
 }
 
 /* Returns whether the outcome is unknown, or a promise of that. */

@@ -182,8 +182,6 @@ static JSValue native_with_timeout(NATIVE_PARAMETERS) {
 static JSValue native_with_name(NATIVE_PARAMETERS) {
     if (!call_allows(NEED_DURABLE, "withName", NULL))
         return JS_EXCEPTION;
-    if (!engine_has_abi(5)) /* the build cannot see a computed name */
-        return JS_ThrowTypeError(ctx, "withName must be imported by its name");
     const struct waiter *call = qjs_class_of(argv[0]) == QJS_PROMISE ? *find_waiter(argv[0]) : NULL;
     if (call == NULL || call->response == NULL || !JS_IsString(argv[1]))
         return JS_ThrowTypeError(ctx,
@@ -342,9 +340,6 @@ static JSValue client_on_failure_of(NATIVE_PARAMETERS) {
     const struct method *method = method_of(magic);
     if (!call_allows(NEED_DURABLE, method->name, "onFailureOf"))
         return JS_EXCEPTION;
-    if (!engine_has_abi(4)) /* the build cannot see a computed name */
-        return JS_ThrowTypeError(ctx, "onFailureOf needs cluster level 10: run `maroonctl "
-                                      "upgrade`, and deploy the application again");
     const struct waiter *call = qjs_class_of(argv[0]) == QJS_PROMISE ? *find_waiter(argv[0]) : NULL;
     if (call == NULL || call->response == NULL)
         return JS_ThrowTypeError(ctx, "onFailureOf: expected the promise of a call that this step "
@@ -381,7 +376,7 @@ static JSValue client_continue_with(NATIVE_PARAMETERS) {
         !call_check_rejections(true))
         return JS_EXCEPTION;
     for (const struct waiter *w = waits.first; w != NULL; w = w->next)
-        if (w->response != NULL && w->due_us != NEVER && engine_has_abi(4))
+        if (w->response != NULL && w->due_us != NEVER)
             mrn_task_deadline(w->place, (uint32_t)w->due_us, (uint32_t)(w->due_us >> 32));
     return send(magic, ACTION_CONTINUE, argv[0], 0);
 }
@@ -417,15 +412,11 @@ static JSValue native_client(NATIVE_PARAMETERS) {
         engine_define(client, "begin", client_begin, 1, target);
         engine_define(client, "later", client_later, 2, target);
     }
-    bool compensates = magic == EXTERNAL || (!method->read_only && !method->durable);
-    if (compensates)
+    if (magic == EXTERNAL || (!method->read_only && !method->durable)) {
         engine_define(client, "onFailure", client_on_failure, 1, target);
-    if (compensates && layout.semantics >= 2)
         engine_define(client, "onEnd", client_on_end, 1, target);
-    if (layout.semantics < 2)
-        return client;
-    if (compensates)
         engine_define(client, "onFailureOf", client_on_failure_of, 3, target);
+    }
     engine_define(client, "inherited", client_inherited, 0, target);
     if (magic != EXTERNAL && method->durable)
         engine_define(client, "continueWith", client_continue_with, 1, target);
@@ -482,7 +473,7 @@ __attribute__((noinline)) static bool deliver_response(struct waiter *waiter) {
         (void)mrn_task_wait(waiter->deadline_us, MRN_WAIT_DEADLINE | MRN_WAIT_FOR(waiter->place));
 
     const bool was_postponed = has_fault(waiter);
-    const bool peeks = engine_has_abi(4) && (was_postponed || !is_awaited(waiter->target));
+    const bool peeks = was_postponed || !is_awaited(waiter->target);
     char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);
     void *mark = scratch_begin(waiter->response);
     uint32_t code =

@@ -1,4 +1,4 @@
-// The checks of tables. Only a schema that has one imports this file, which makes its module need ABI 5.
+// The checks of tables. Only a schema that has one imports this file.
 import { inspect } from "./inspect";
 import { native } from "./native";
 

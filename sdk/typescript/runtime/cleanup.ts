@@ -1,4 +1,4 @@
-// Cancellation, timeouts, named writes and takeovers. The generated index.ts exports them if the schema has (maroon.semantics) = 2.
+// Cancellation, timeouts, named writes and takeovers.
 import { Failure, type Init } from "./common";
 import { native } from "./native";
 

@@ -24,7 +24,7 @@ export enum Code {
 export const hooks: { onFailure?: (failure: Failure) => void } = {};
 
 export interface FailureOptions extends ErrorOptions {
-  /** The HTTP status on REST routes, from 400 to 599. Needs `(maroon.semantics) = 2`. */
+  /** The HTTP status on REST routes, from 400 to 599. */
   status?: number | undefined;
   /** The JSON body on REST routes, of up to 56 KiB. The node logs a longer one as an error, and leaves it out. */
   body?: unknown;

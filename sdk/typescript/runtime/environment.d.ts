@@ -29,7 +29,7 @@ type TextDecoder = import("./encoding").TextDecoder;
 declare function atob(base64: string): string;
 declare function btoa(binary: string): string;
 
-// The rest needs `option (maroon.semantics) = 2;`. Interfaces merge with those of Node.js, which actions use.
+// These interfaces merge with those of Node.js, which actions use.
 
 declare var crypto: Crypto;
 interface Crypto {

@@ -88,8 +88,6 @@ export interface Method {
 }
 
 export interface Layout {
-  /** The option (maroon.semantics). */
-  semantics: number;
   messages: Message[];
   tables: Table[];
   methods: Method[];

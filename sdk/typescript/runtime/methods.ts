@@ -121,11 +121,10 @@ function markedText(failure: Failure & { [privateMark]?: string }): string | und
   return `${MARK_LONG}${status} \n${message.split("\0")[0]}\0${body}\0`;
 }
 
-function describeFailure(failure: Failure, hasMarks: boolean): [number, string, isBug: boolean] {
+function describeFailure(failure: Failure): [number, string, isBug: boolean] {
   const text = markedText(failure);
   if (text === undefined) return [failure.code, failure.message, false];
-  if (hasMarks) return [failure.code | MARKED, text, false];
-  return [Code.Internal, "the status and body of a Failure need `option (maroon.semantics) = 2;` in the .proto file", true];
+  return [failure.code | MARKED, text, false];
 }
 
 /** Finds the error of a crashed read, also within that of `Promise.any` or as a cause. The node retries that read. */
@@ -138,17 +137,17 @@ function faultIn(error: unknown, depth = 0): Failure | undefined {
 
 const isValidFailure = (error: unknown): error is Failure => error instanceof Failure && typeof error.code === "number" && error.code in Code;
 
-function describe(error: unknown, method: Function, unhandled: boolean, hasMarks: boolean): [number, string, isBug: boolean] {
+function describe(error: unknown, method: Function, unhandled: boolean): [number, string, isBug: boolean] {
   const isFailure = isValidFailure(error);
-  if (isFailure && !unhandled) return describeFailure(error, hasMarks);
+  if (isFailure && !unhandled) return describeFailure(error);
   const fault = faultIn(error);
-  if (fault !== undefined) return describeFailure(fault, hasMarks);
-  const parts: unknown[] = error instanceof AggregateError && hasMarks && !unhandled ? error.errors : [];
-  if (parts.length > 0 && parts.every(isValidFailure)) return describeFailure(parts[0]!, hasMarks);
+  if (fault !== undefined) return describeFailure(fault);
+  const parts: unknown[] = error instanceof AggregateError && !unhandled ? error.errors : [];
+  if (parts.length > 0 && parts.every(isValidFailure)) return describeFailure(parts[0]!);
   const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
   const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
   const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;
-  if (isFailure && hasMarks) return [Code.Internal | MARKED, MARK_HIDDEN + text, false];
+  if (isFailure) return [Code.Internal | MARKED, MARK_HIDDEN + text, false];
   return [code ?? Code.Internal, text, !isFailure];
 }
 

@@ -24,7 +24,7 @@ interface Native {
   serve(
     methods: readonly unknown[],
     newFailure: (code: number, message: string) => Error,
-    describe: (error: unknown, method: Function, unhandled: boolean, hasMarks: boolean) => [code: number, message: string, isBug: boolean],
+    describe: (error: unknown, method: Function, unhandled: boolean) => [code: number, message: string, isBug: boolean],
   ): void;
 
   id(): bigint;
@@ -32,7 +32,6 @@ interface Native {
   caller(): string;
   noteFailure(failure: Error): void;
   random(): number;
-  /** These two need semantics 2. */
   fillRandom(bytes: Uint8Array): void;
   randomUUID(): string;
   log(level: number, text: string): void;

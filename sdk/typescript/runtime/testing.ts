@@ -139,7 +139,7 @@ class Session {
     this.ended = true;
     for (const line of log.split("\n")) if (line !== "") print(line);
     idle.push(this.connection);
-    if (this.lostWrites !== undefined && this.layout.semantics >= 2) throw new Error(this.lostWrites);
+    if (this.lostWrites !== undefined) throw new Error(this.lostWrites);
   }
 
   readonly sandbox: Sandbox<Record<string, object>> = {

@@ -1,4 +1,4 @@
-// Installs `crypto`, for schemas with semantics 2. builder/globals.mjs decides which web-*.ts files a bundle gets.
+// Installs `crypto`. builder/globals.mjs decides which web-*.ts files a bundle gets.
 import { native } from "./native";
 
 const MAX_BYTES = 65536;

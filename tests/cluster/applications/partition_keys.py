@@ -49,8 +49,6 @@ def build(cluster):
     errors = maroonctl.output("app", "build", folder, status=1)
     for words in ("Place.partition: a partition key must be", "Entry.other: a message can have only one", "Relay runs in any partition"):
         assert words in errors, errors
-    schema.write_text(text.replace("option (maroon.semantics) = 2;", ""))
-    assert "(maroon.partition_key) needs `option (maroon.semantics) = 2;`" in maroonctl.output("app", "build", folder, status=1)
     schema.write_text(text)
     return folder
 

@@ -36,7 +36,6 @@ enum mrn_code APP_await(struct mrn_task *task, const struct APP_note *request, s
     return MRN_CODE_OK;
 }
 """
-# Released gateways can serve `plain`, which has no rules and so uses ABI 1.
 PLAIN = """service Plain {
   rpc Count(Note) returns (Note);
   rpc Await(Note) returns (Note) { option (maroon.durable) = true; }

@@ -1,25 +1,25 @@
 """An application with one method and an optional access rule, and ways to load it without maroonctl's checks."""
 import itertools
-import re
+import shutil
 import subprocess
 
 from . import cluster as c
-from . import http, local
+from . import apps, http, local
 from .process import wait_until
 
 SOURCE = """enum mrn_code vault_open(const struct vault_note *request, struct vault_note *response) {
-    response->number = request->number + %s;
+    response->number = request->number + 1;
     return MRN_CODE_OK;
 }
 """
 NONCES = itertools.count(1)
 
 
-def write(solo, rule, addend="1", read_only=False):
+def write(solo, rule, read_only=False):
     option = f'option (maroon.allow) = "{rule}";' if rule else ""
     option += " option idempotency_level = NO_SIDE_EFFECTS;" if read_only else ""
     proto = f"message Note {{ uint32 number = 1; }}\nservice Vault {{ rpc Open(Note) returns (Note) {{ {option} }} }}\n"
-    return solo.write("vault", proto, SOURCE % addend)
+    return solo.write("vault", proto, SOURCE)
 
 
 def build(solo, name, rule, read_only=False):
@@ -29,12 +29,11 @@ def build(solo, name, rule, read_only=False):
     return module
 
 
-def rebuild(solo, name, edit):
-    """Builds the latest version again, after a change to its generated source."""
-    folder, module = solo.workdir / "vault", solo.workdir / f"{name}.wasm"
-    (folder / "edited.c").write_text(edit((folder / "vault_main.c").read_text()))
-    solo.ctl("app", "wasm", module, folder / "vault.c", folder / "edited.c")
-    return module
+def build_legacy(solo, rule):
+    """Returns a module of ABI 1, as from a plug-in that passed unknown options on."""
+    folder = apps.drop_semantics(shutil.copytree(write(solo, rule), solo.workdir / "legacy"))
+    solo.ctl("app", "build", folder)
+    return folder / "vault.wasm"
 
 
 def build_native(solo):
@@ -43,18 +42,6 @@ def build_native(solo):
     subprocess.run(["cc", "-fPIC", "-shared", f"-I{c.ROOT}/include", "-o", shared_object, "vault.c", "vault_main.c"],
                    cwd=solo.workdir / "vault", check=True)
     return shared_object
-
-
-def as_abi_1(source):
-    """Returns what a plug-in writes that passes unknown options on."""
-    source, marks = re.subn("".join(rf",[\s\\]*{byte}" for byte in (232, 224, 24, 2)) + "\n", "\n", source)
-    assert marks == 1, "SCHEMA_ABI_2_MARK ends the schema"
-    return source.replace("_v2", "")
-
-
-def with_small_memory(source):
-    """A released node refuses the usual 64 MiB before it looks at the ABI. `app wasm` chooses the size by this name."""
-    return source.replace("mrn_call_method_v2", "mrn_call_method")
 
 
 def listing(solo):

@@ -14,8 +14,8 @@ class AccessRules(SharedCluster):
         cls.solo = Solo(cls.cluster, local.free_port())
         cls.unprotected = vault.build(cls.solo, "unprotected", None)
         cls.protected = vault.build(cls.solo, "protected", "staff")
-        cls.legacy = vault.rebuild(cls.solo, "legacy", vault.as_abi_1)
         cls.shared_object = vault.build_native(cls.solo)
+        cls.legacy = vault.build_legacy(cls.solo, "staff")
 
     def deploy(self, module, status):
         """Waits until an anonymous call gets this status."""
@@ -23,9 +23,8 @@ class AccessRules(SharedCluster):
         vault.wait_for_status(self.solo, status)
         return done
 
-    def test_reading_the_caller_needs_abi_2(self):
-        failed = self.solo.ctl("app", "build", vault.write(self.solo, None, 'mrn_caller_has("staff")'), check=False)
-        assert failed.returncode != 0 and "add `option (maroon.abi) = 2;`" in failed.stderr, failed
+    def test_applications_key_explains_a_rebuilt_file(self):
+        vault.refused_by_key(c.NODE, self.unprotected, "put the earlier file back or build it with release 0.5.0")
 
     def test_applications_key_refuses_rules(self):
         for application in (self.protected, self.legacy, self.shared_object):

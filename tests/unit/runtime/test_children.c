@@ -61,11 +61,9 @@ static void test_needs_level_8(void **state) {
     assert_int_equal(wasm_abi(module->file, module->file_bytes), 1);
     assert_true(wasm_needs_upgrade(module->file, module->file_bytes, 7));
     assert_false(wasm_needs_upgrade(module->file, module->file_bytes, 8));
-    assert_non_null(strstr(wasm_upgrade_advice(module->file, module->file_bytes), "level 8"));
 
     static const char ABI_3[] = "\0asm\1\0\0\0\2\25\1\11maroon_v3\7mrn_abi\0\0"; /* one import */
     assert_true(wasm_needs_upgrade(ABI_3, sizeof ABI_3 - 1, 8));
-    assert_non_null(strstr(wasm_upgrade_advice(ABI_3, sizeof ABI_3 - 1), "level 9"));
 }
 
 static void test_a_tree_is_joined(void **state) {

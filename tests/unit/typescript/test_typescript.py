@@ -88,12 +88,7 @@ class Sdk(Case):
         self.run_project("races")
 
     def test_checkpoints(self):
-        project = self.run_project("checkpoints")
-        schema = project / "checkpoints.proto"
-        schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
-        output = self.check(project, CTL, "app", "build", status=1)
-        for name in ("continueWith", "inherited"):
-            self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
+        self.run_project("checkpoints")
 
     def check_outage(self, module):
         """A timeout of 100 s has 40 s left after an outage, also with a timer, and after a write that fails its test."""
@@ -118,12 +113,6 @@ class Sdk(Case):
         self.check_outage(project / "cleanup.wasm")
         output = self.check(project, "env", "LOSE_WRITES=1", CTL, "app", "test", ".", "cleanup in finally", status=1)
         self.assertRegex(output, r"Error: .*a throw rolled back writes .* clean up with onEnd")
-
-        schema = project / "cleanup.proto"
-        schema.write_text(re.sub(r"option \(maroon.(semantics|queue)\).*", "", schema.read_text()))
-        output = self.check(project, CTL, "app", "build", status=1)
-        for name in ("cancel", "withTimeout", "onEnd"):
-            self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
 
     def test_actions(self):
         self.run_project("acting", HERE.parent / "common/secrets.tsv")
@@ -206,7 +195,7 @@ class Project(Case):
         self.assertLess(len(sections(project / "notes.wasm")[data]), 300_000)
 
     def test_library_with_a_fallback_gets_no_globals(self):
-        project = self.project("option (maroon.semantics) = 2; message M {} service App { rpc Run(M) returns (M); }",
+        project = self.project("message M {} service App { rpc Run(M) returns (M); }",
                                'import { make } from "careful";\nexport const run = () => make();')
         (package := project / "node_modules/careful").mkdir(parents=True)
         (package / "index.d.ts").write_text("export function make(): void;")
@@ -287,8 +276,6 @@ class Errors(Case):
               rpc Missing(M) returns (M);
             }"""
         project = self.project(services, 'export { wrong as add } from "./actions";')
-        self.assert_lines(self.check(project, CTL, "app", "build", status=1), r"app.proto:6:.*needs `option \(maroon.semantics\) = 2;`")
-        (project / "app.proto").write_text(f"{SCHEMA}option (maroon.semantics) = 2;{services}")
         (project / "src/actions.ts").write_text("""import { actions } from "../gen";
             export const wrong = () => ({ n: process.pid });
             export const stray = actions;""")
@@ -300,7 +287,7 @@ class Errors(Case):
         self.assertFalse((project / "dist").exists())
 
     def test_patch_beside_another_route(self):
-        services = """import "google/api/annotations.proto"; option (maroon.semantics) = 2; option (maroon.strict) = true;
+        services = """import "google/api/annotations.proto"; option (maroon.strict) = true;
             message M { uint32 id = 1; string note = 2; }
             service App { rpc Edit(M) returns (M) {
               option (google.api.http) = {patch: "/m/{id}" body: "*" additional_bindings {put: "/m/{id}" body: "*"}};
@@ -313,7 +300,7 @@ class Errors(Case):
         self.assertNotIn("maroon.strict", self.check(project, CTL, "app", "build"))
 
     def test_unknown_fields(self):
-        project = self.project("""option (maroon.semantics) = 2;
+        project = self.project("""
             message Line { string sku = 1; uint32 count = 2; }
             message Order {
               option (maroon.table) = {key: "id" ordered: true};
@@ -390,14 +377,8 @@ class Errors(Case):
             (package / "index.js").write_text(f"export const {name} = () => {code};")
             (package / "index.d.ts").write_text(f"export function {name}(): string;")
         warning = r"node_modules/needy/index.js:1:\d+: warning: needy uses Blob, Buffer, Intl.NumberFormat, "
-        self.assert_lines(self.check(project, CTL, "app", "build"),
-                          warning + r"crypto, which .*; for crypto, it needs `option \(maroon.sem")
         source = (project / "src/index.ts").read_text()
         (project / "src/index.ts").write_text(f"{source}\nnew URL(crypto.randomUUID());")
-        self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning,
-                          *(rf"src/index.ts:4:\d+: error: {name} is not available .* it needs `option" for name in ("URL", "crypto")))
-
-        (project / "app.proto").write_text(f"{SCHEMA}option (maroon.semantics) = 2;{service}")
         self.assert_lines(self.check(project, CTL, "app", "build", status=1), warning + "which .* results$",
                           r"src/index.ts:4:\d+: error: TypeError: crypto.randomUUID cannot be used at the top level")
         (project / "src/index.ts").write_text(f"{source}\nnew Intl.DateTimeFormat();\nnew Intl.Collator();")
@@ -405,7 +386,7 @@ class Errors(Case):
                           r"src/index.ts:5:\d+: error: Intl.Collator is not available")
 
     def test_missing_streams(self):
-        project = self.project("option (maroon.semantics) = 2; message M {} service App { rpc Run(M) returns (M); }",
+        project = self.project("message M {} service App { rpc Run(M) returns (M); }",
                                'import { pipe } from "needy";\nexport const run = () => pipe();')
         (package := project / "node_modules/needy").mkdir(parents=True)
         (package / "index.js").write_text("export const pipe = () => void new TransformStream();")
@@ -422,7 +403,7 @@ class Errors(Case):
 
     def test_errors_of_route_actions(self):
         def build(method, actions):
-            (project / "app.proto").write_text(f"""{SCHEMA}import "google/api/annotations.proto"; option (maroon.semantics) = 2;
+            (project / "app.proto").write_text(f"""{SCHEMA}import "google/api/annotations.proto";
                 message M {{ string n = 1; }} service App {{ rpc Add(M) returns (M) {{ option (maroon.durable) = true; {method} }} }}
                 service Actions {{ option (maroon.actions) = true;
                 """ + "".join(f"rpc {name}(M) returns (M) {{ {options} }}\n" for name, options in actions.items()) + "}")
@@ -452,7 +433,7 @@ class Errors(Case):
         self.assert_lines(output, r"src/index.ts:4:\d+: error: TypeError: rows.count cannot be used at the top level")
 
     def test_time_and_random_numbers_at_the_top_level(self):
-        schema = "option (maroon.semantics) = 2; message M { double n = 1; } service App { rpc Add(M) returns (M); }"
+        schema = "message M { double n = 1; } service App { rpc Add(M) returns (M); }"
         project = self.project(schema, """import { stamp } from "seeded";
             const latest = new Date(), fixed = new Date(0);
             const draws = Array.from({ length: 100_000 }, () => Math.random());

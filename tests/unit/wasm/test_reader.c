@@ -8,7 +8,6 @@
 
 #include <cmocka.h>
 
-#include "wasm/level.h"
 #include "wasm/reader.h"
 #include "wasm/wasm.h"
 
@@ -108,39 +107,8 @@ static void schema(void **state) {
     check_schema(TWICE, sizeof TWICE, "two sections");
 }
 
-#define IMPORT(abi) HEAD, 2, 15, 1, 9, 'm', 'a', 'r', 'o', 'o', 'n', '_', 'v', abi, 1, 'f', 0, 0
-#define FALLBACK(offset, old)                                                                     \
-    0, 21, 15, 'm', 'a', 'r', 'o', 'o', 'n', '.', 'f', 'a', 'l', 'l', 'b', 'a', 'c', 'k', offset, \
-        1, old, 1, '3'
-
-static bool falls_back(const uint8_t *file, size_t file_bytes, uint32_t level) {
-    static const uint8_t LOWERED[] = {IMPORT('3')};
-    uint8_t *copy = malloc(file_bytes); /* for ASan */
-    size_t copy_bytes = file_bytes;
-    assert_non_null(copy);
-    memcpy(copy, file, file_bytes);
-    const bool has_changed = wasm_fall_back(copy, &copy_bytes, level);
-    assert_int_equal(copy_bytes, has_changed ? sizeof LOWERED : file_bytes);
-    assert_memory_equal(copy, has_changed ? LOWERED : file, copy_bytes);
-    free(copy);
-    return has_changed;
-}
-
-static void fallback(void **state) {
-    (void)state;
-    static const uint8_t RIGHT[] = {IMPORT('4'), FALLBACK(20, '4')};
-    static const uint8_t OTHER_BYTES[] = {IMPORT('4'), FALLBACK(19, '4')};
-    static const uint8_t BEYOND_THE_MODULE[] = {IMPORT('4'), FALLBACK(25, 0)};
-    assert_true(falls_back(RIGHT, sizeof RIGHT, 9));
-    assert_false(falls_back(RIGHT, sizeof RIGHT, 10));
-    assert_false(falls_back(OTHER_BYTES, sizeof OTHER_BYTES, 9));
-    assert_false(falls_back(BEYOND_THE_MODULE, sizeof BEYOND_THE_MODULE, 9));
-    for (size_t i = 1; i < sizeof RIGHT; i++)
-        assert_false(falls_back(RIGHT, i, 9));
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(numbers), cmocka_unit_test(names),
-                                       cmocka_unit_test(schema), cmocka_unit_test(fallback)};
+                                       cmocka_unit_test(schema)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-import { type Cell, cells, Code, Failure, type Job, races, sleep } from "../gen";
+import { type Cell, cells, type Job, races, sleep } from "../gen";
 
 const YEAR_MS = 365 * 24 * 3600_000;
 
@@ -41,4 +41,3 @@ export async function keepLosers(): Promise<Partial<Job>> {
   await outer.race;
   return { name: seen.join() };
 }
-
