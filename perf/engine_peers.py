@@ -210,7 +210,8 @@ def maroon(between: str, durability: str, seconds: int) -> Results:
             found[f"{cluster.TRIPS}, {between}"] = running.echo(host, servers, count=5000)
         elif between == LOCAL:
             found[cluster.SYNC] = bench.probe(bench.PROBE, "sync", count=300, directory=str(running.workdir))
-        nodes = start_nodes(running, durability=durability, applications=f"bank,{apps.build('perf/store', running.workdir)}")
+        nodes = start_nodes(running, durability=durability, applications="bank")
+        running.deploy(apps.build("perf/store", running.workdir, ".wasm"))
         for name, plan in places().items():
             with placed(nodes, plan):
                 found[f"{own}, {ALONE}{name}"] = running.client(host, flight=1, seconds=seconds)

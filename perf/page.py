@@ -58,7 +58,7 @@ def start_engine(section: str) -> tuple[cluster.Bench, str]:
 
 @functools.cache
 def store_application() -> pathlib.Path:
-    return pathlib.Path(apps.build("perf/store", apps.scratch()))
+    return pathlib.Path(apps.build("perf/store", apps.scratch(), ".wasm"))
 
 
 def engine(section: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
@@ -66,7 +66,8 @@ def engine(section: str, seconds: float, secure: bool, quick: bool, repeat: int)
     with running:
         running.start_network()
         client = functools.partial(running.client, running.host(), seconds=seconds)
-        engine_peers.start_nodes(running, durability=durability, applications=f"bank,{store_application()}")
+        engine_peers.start_nodes(running, durability=durability, applications="bank")
+        running.deploy(store_application())
         for _ in range(repeat):
             yield ALONE, checked(client(flight=1, warm_up=500))
         for _ in range(repeat):
