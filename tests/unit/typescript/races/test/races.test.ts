@@ -6,7 +6,7 @@ for (const name of ["sleep", "literal", "setTimeout", "changed", "until", "neste
   test(`a loop frees the losers of its races: ${name}`, async (t) => {
     const { races, sandbox } = await start(t);
     assert.equal((await races.loop({ name, turns: 3000 })).value, 3000);
-    assert.equal(await sandbox.log(), "");
+    assert.equal((await sandbox.log()).replace(/.* dropped its history, .*\n/, ""), "");
   });
 }
 

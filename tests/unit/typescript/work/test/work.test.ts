@@ -39,7 +39,7 @@ test("the error names the innermost line of the application", async (t) => {
   await assert.rejects(work.run({ name: "sort", size: 10_000 }), stoppedAt("sort"));
   await assert.rejects(work.run({ name: "inBuiltIn", size: 40 }), stoppedAt("built-in"));
   await assert.rejects(work.run({ name: "inSdk", size: 1e6 }), stoppedAt("sdk"));
-  await assert.rejects(work.runAndWait({ name: "loop", size: 1e9 }), stoppedAt("loop"));
+  await assert.rejects(work.runAndWait({ name: "loop", size: 1e9 }), stoppedAt("loop", "call .* is paused: the call takes too long"));
   await sandbox.log();
 });
 
