@@ -34,7 +34,7 @@ class Bank(mock.Server):
 
 
 class Desk:
-    def __init__(self, cluster, node_keys, legacy=False, sample=None):
+    def __init__(self, cluster, node_keys, sample=None):
         """Starts one node, or opens and upgrades the cluster in `sample`, which has the application already."""
         self.cluster = cluster
         cluster.start_network()
@@ -49,8 +49,6 @@ class Desk:
             return
         cluster.start_rest(nodes=1, etcd=1, node_keys=node_keys, gateway_keys={"outside-file": services})
         self.folder = cluster.copy_application(apps.SOURCES / "desk")
-        if legacy:
-            apps.drop_semantics(self.folder)
         self.deploy()
 
     def deploy(self, *flags):

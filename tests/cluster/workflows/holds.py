@@ -1,15 +1,13 @@
 """An operator finds, retries and resolves held external calls, across a restart and a restore, and selects calls by name.
-With --upgrade the cluster starts at level 7 and steps to the newest, and the released gateway serves it afterwards."""
+With --upgrade the calls are those that a cluster held at level 7."""
 import argparse
 import json
 import shutil
 
-from lib import cluster as c
-from lib import http, released, scenario
+from lib import http, samples, scenario
 from lib.desk import DESK, Desk
 from lib.process import wait_until
 
-RELEASE = "6cfbd354"
 ALARM = "external calls are held"
 CROWD = 150  # more than one page of /v1/tasks
 
@@ -44,17 +42,15 @@ def no_alarm(desk):
     assert not held_keys(desk)
 
 
-def retried(desk):
-    call, key = hold(desk, "retry")
+def retried(desk, call, key, wish):
     is_visible(desk, call, key)
     assert f"maroonctl task resolve {call} --key {key}" in desk.ctl("task", "show", call)
     desk.ctl("task", "retry", call)
-    wait_until(lambda: len(desk.bank.keys("Charge", "retry")) == 2 and key in held_keys(desk), 60, "it is sent once, and held again")
-    desk.bank.too_long.remove("retry")
+    wait_until(lambda: len(desk.bank.keys("Charge", wish)) == 2 and key in held_keys(desk), 60, "it is sent once, and held again")
+    desk.bank.too_long.remove(wish)
     desk.ctl("task", "retry", call)
     assert desk.ended(call)["result"]["receiptText"] == "paid"
-    assert desk.bank.keys("Charge", "retry") == [key] * 3 and not desk.bank.keys("Refund", "retry")
-    no_alarm(desk)
+    assert desk.bank.keys("Charge", wish) == [key] * 3 and not desk.bank.keys("Refund", wish)
 
 
 def resolved_in_its_version(desk):
@@ -87,21 +83,20 @@ def refused_by_hand(desk, call, key, wish):
     assert desk.bank.keys("Charge", wish) == [key] and len(desk.bank.keys("Refund", wish)) == 1
 
 
-def skipped(desk):
-    call, key = hold(desk, "skip")
+def skipped(desk, call, key, wish):
     desk.ctl("task", "cancel", call)
     wait_until(lambda: shown(desk, call)["stage"] == "undoing", 60, "it is canceled")
-    assert not desk.bank.keys("Refund", "skip"), "compensations wait for the hold"
+    assert not desk.bank.keys("Refund", wish), "compensations wait for the hold"
     said = desk.ctl("task", "skip", call, "--yes")
     assert "will compensate and fail, although the work may be done" in said and key in said, said
-    assert desk.ended(call)["code"] == "canceled" and len(desk.bank.keys("Refund", "skip")) == 1
+    assert desk.ended(call)["code"] == "canceled" and len(desk.bank.keys("Refund", wish)) == 1
 
 
 def change(desk, query):
     return http.request(desk.cluster.admin(0), f"/v1/tasks/change?change=cancel&nonce=77&{query}", "POST")
 
 
-def selects_exactly(desk, level):
+def selects_exactly(desk):
     """The call of Pay comes after more than a page of calls of Payout."""
     assert desk.call("Crowd", {"count": CROWD}).status == 200
     call, _ = hold(desk, "select")
@@ -119,8 +114,6 @@ def selects_exactly(desk, level):
                   f"after={2 ** 64 - 1}"):
         assert change(desk, query).status == 400, query
     assert change(desk, f"method={DESK}/Pa").status == 404
-    if level < 8:
-        assert change(desk, f"method={DESK}/Pay").status == 409
     assert desk.ctl("task", "pause", f"{DESK}/Pay", "--yes") == "pause: 1 call\n"
     assert desk.ctl("task", "resume", DESK, "--yes") == "resume: 1 call\n"
     assert desk.ctl("task", "cancel", f"{DESK}/Pay", "--yes") == "cancel: 1 call\n"
@@ -131,14 +124,12 @@ def selects_exactly(desk, level):
     wait_until(lambda: not desk.json("task", "list"), 60, "all have ended")
 
 
-def restart(cluster, keys, node=c.NODE, gateway=c.GATEWAY, meanwhile=lambda: None):
+def restart(cluster, keys, meanwhile=lambda: None):
     for process in cluster.nodes + cluster.gateways:
         process.kill()
     meanwhile()
-    cluster.node_programs[0] = node
     cluster.nodes[0] = cluster._node(0, keys).start()
     cluster.wait_executed(0)
-    cluster.gateways[0].command[0] = str(c.absolute(gateway))
     cluster.gateways[0].start()
     wait_until(lambda: http.call(cluster.gateway_addresses[0], DESK, "Count", {}).status == 200, 120, "the gateway serves")
 
@@ -161,9 +152,10 @@ def at_newest_level(cluster):
     (cluster.workdir / "store").mkdir()
     keys = {"dump-interval-s": 0, "store-url": f"dir:{cluster.workdir / 'store'}"}
     desk = Desk(cluster, keys)
-    retried(desk)
-    skipped(desk)
-    selects_exactly(desk, 8)
+    retried(desk, *hold(desk, "retry"), "retry")
+    no_alarm(desk)
+    skipped(desk, *hold(desk, "skip"), "skip")
+    selects_exactly(desk)
     first, second = hold(desk, "restart"), hold(desk, "restore")
     restart(cluster, keys)
     is_visible(desk, *first)
@@ -176,35 +168,20 @@ def at_newest_level(cluster):
 
 
 def across_the_upgrade(cluster):
-    old_node, old_gateway = released.programs(RELEASE)
-    keys = {"durability": "disk"}
-    cluster.secure = False  # that release has no identities
-    cluster.node_programs[0] = old_node
-    desk = Desk(cluster, keys, legacy=True)
-    call, key = hold(desk, "old node")  # by this release's gateway
-    assert f"key     {key}" in desk.ctl("task", "show", call)
-    assert "no call matches" in desk.ctl("task", "cancel", f"{DESK}/Pa", "--yes", status=1)
-    restart(cluster, keys)
-    cluster.wait_level(0, 7)
-    is_visible(desk, call, key)
-    assert "needs cluster level 8" in desk.ctl("task", "resolve", call, "--key", key, "--response", "{}", "--yes", status=1)
-    desk.ctl("upgrade", "--check")
-    desk.ctl("task", "cancel", call)
-    wait_until(lambda: shown(desk, call)["stage"] == "undoing", 60, "it is canceled")
-    desk.ctl("task", "skip", call, "--yes")
-    desk.ended(call)
-    selects_exactly(desk, 7)
-
-    call, key = hold(desk, "level 7")
-    desk.ctl("upgrade")
-    # Level 7 keeps handing a held call to the gateway. If the gateway died while it had the call, the call would be sent again.
-    wait_until(lambda: any(external["held"] and external["resolvable"] for external in shown(desk, call)["outside"]), 60,
-               "the node keeps the hold")
-    restart(cluster, keys, gateway=old_gateway)  # which would send any call that it gets
-    assert desk.call("Pay", {"wish": "old gateway"}).json()["receiptText"] == "paid"
-    is_visible(desk, call, key)
-    refused_by_hand(desk, call, key, "level 7")
-    retried(desk)
+    """At level 7, only the gateway knew that a call was held. The nodes must adopt the holds, or a new gateway would send the calls."""
+    desk = Desk(cluster, {}, sample=samples.SAMPLES / "6cfbd354/holds.tar.xz")
+    stored = samples.expected(cluster)
+    desk.bank.too_long.update(stored)
+    desk.bank.requests += [("Charge", {"wish": wish}, key) for wish, (_, key) in stored.items()]  # the released gateway sent these
+    assert desk.call("Pay", {"wish": "new"}).json()["receiptText"] == "paid"
+    assert held_keys(desk) == {key for _, key in stored.values()}
+    for wish, finish in (("stored retry", retried), ("stored refusal", refused_by_hand), ("stored skip", skipped)):
+        call, key = stored[wish]
+        is_visible(desk, call, key)
+        assert desk.bank.keys("Charge", wish) == [key]
+        finish(desk, call, key, wish)
+    no_alarm(desk)
+    cluster.wait_equal()
 
 
 if __name__ == "__main__":
