@@ -82,6 +82,8 @@ function checkFields(report, api, program) {
 function check() {
   // Otherwise the paths of declarations could be in lower case, and fields.mjs would not recognize them.
   using api = new ts.API({ useCaseSensitiveFileNames: true, fs: isFollowing ? RECORDING_FS : undefined });
+  const { error } = api.readConfigFile(config);
+  if (error !== undefined) return { lines: [ts.formatDiagnostics([error], api).trimEnd()], failed: true, files: [] };
   const { fileNames, options, projectReferences, errors } = api.parseConfigFile(resolve(config));
   const program = api.createProgram(fileNames, { ...options, noEmit: true }, { projectReferences });
 
