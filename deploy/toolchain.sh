@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes sure that GCC 16 and Node.js 26 are at hand. Debian 12 and 13 have older versions, so micromamba installs a missing tool from
 # conda-forge, without root privileges. A tool on PATH that is recent enough is left alone.
-#   toolchain.sh TOOL...  TOOL is gcc, node, or arm64 for the cross compiler `arm64-cc`
+#   toolchain.sh TOOL...  TOOL is gcc, node, arm64 for the cross compiler `arm64-cc`, or rust for a current Rust
 #   toolchain.sh --bin    prints the directory of the installed commands, which the Makefile puts first on PATH
 # MAROON_TOOLCHAIN is the prefix to install into. The default is toolchain/ in maroon's cache.
 set -eu
@@ -62,12 +62,19 @@ install_arm64() {
     wrap arm64-cc aarch64-conda-linux-gnu-gcc
 }
 
+# Only tests use it, through the link rust-bin/. It stays off PATH, so that the other tests use the oldest supported version.
+install_rust() {
+    fetch "a current Rust" --no-deps "rust>=1.85" "rust-std-$(uname -m)-unknown-linux-gnu" rust-std-wasm32-unknown-unknown
+    ln -sfn "$home/bin" "$prefix/rust-bin"
+}
+
 for tool; do
     case $tool in
     --bin) echo "$prefix/bin" ;;
     gcc) [ -n "${CC:-}" ] || is_recent $GCC_VERSION cc -dumpversion || install_gcc ;; # meson checks a compiler that CC names
     node) { is_recent $NODE_VERSION node --version && command -v npm >/dev/null; } || install_node ;;
     arm64) command -v arm64-cc >/dev/null || install_arm64 ;;
-    *) echo "usage: $0 --bin | gcc|node|arm64..." >&2 && exit 2 ;;
+    rust) [ -x "$prefix/rust-bin/cargo" ] || install_rust ;;
+    *) echo "usage: $0 --bin | gcc|node|arm64|rust..." >&2 && exit 2 ;;
     esac
 done

@@ -61,7 +61,8 @@ static bool needs_expiry_index(const Schema__Message *message, const char *name)
         if (table->index[i]->n_fields == 1 && strcmp(table->index[i]->fields[0], name) == 0)
             return false;
     return field != NULL && field->label != LABEL_REPEATED && field->type_name != NULL &&
-           strcmp(field->type_name, ".google.protobuf.Timestamp") == 0;
+           field->type_name[0] == '.' &&
+           well_known_of(field->type_name + 1) == WELL_KNOWN_TIMESTAMP;
 }
 
 static void expand_table(struct plugin_report *report, const char *name,

@@ -22,6 +22,16 @@ const char *plugin_last(const char *full) {
     return dot != NULL ? dot + 1 : full;
 }
 
+enum well_known plugin_well_known(const struct schema_message *message) {
+    const bool fits = message->field_count == well_known_find(message->name)->field_count;
+    return fits ? message->well_known : WELL_KNOWN_NONE;
+}
+
+bool plugin_is_map_entry(const struct schema_message *message) {
+    const Schema__Message *declared = message->declared;
+    return declared != NULL && declared->options != NULL && declared->options->map_entry;
+}
+
 bool plugin_is_taken(const struct plugin_names *names, const char *name) {
     for (size_t i = 0; i < names->count; i++)
         if (strcmp(names->taken[i].name, name) == 0)

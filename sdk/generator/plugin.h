@@ -149,6 +149,9 @@ bool plugin_fits_identifier(const char *text);
 void plugin_type_name(const struct schema *schema, const char *full,
                       char ret_name[PLUGIN_NAME_BYTES]);
 const char *plugin_last(const char *full);
+/* The message's well-known type, provided that it has as many fields as Google's. */
+enum well_known plugin_well_known(const struct schema_message *message);
+bool plugin_is_map_entry(const struct schema_message *message);
 
 /* The names in one scope. plugin_take reports a name that is taken, reserved or too long. `by` is the
  * full name of the declaration that needs it, after "table " for the functions of a table. */

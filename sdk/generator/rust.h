@@ -56,17 +56,8 @@ const char *rust_oneof_name(struct rust *rust, const struct schema_message *mess
 
 /* ---- rust_fields.c: the type and the conversions of one field ---- */
 
-/* How a message appears in Rust. Only RUST_STRUCT gets a type of its own. */
-enum rust_form {
-    RUST_STRUCT,
-    RUST_MAP_ENTRY,
-    RUST_EMPTY,
-    RUST_TIMESTAMP,
-    RUST_DURATION,
-    RUST_VALUE,
-    RUST_WRAPPER /* the type of its only field: the wrappers, Struct and ListValue */
-};
-enum rust_form rust_form_of(const struct schema_message *message);
+/* Whether the message gets a type of its own. Map entries and most well-known types don't. */
+bool rust_has_struct(const struct schema_message *message);
 /* 0 is the key of a map, and 1 its value. */
 const struct schema_field *rust_entry_field(const struct schema_field *map, uint32_t position);
 const char *rust_message_type(struct rust *rust, const struct schema_message *message);
@@ -95,7 +86,7 @@ const char *rust_member_name(struct rust *rust, const struct schema_message *mes
                              const struct schema_field *field);
 const char *rust_oneof_type(struct rust *rust, const struct schema_message *message,
                             const struct schema_field *field);
-/* Writes a client's implementation of maroon::Message for a RUST_STRUCT. */
+/* Writes a client's implementation of maroon::Message for a message that has a struct. */
 void rust_write_codec(struct rust *rust, const struct schema_message *message);
 void rust_write_client_method(struct rust *rust, const struct schema_method *method,
                               const char *constant);

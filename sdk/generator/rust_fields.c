@@ -6,32 +6,11 @@
 
 #include "sdk/generator/rust.h"
 
-enum rust_form rust_form_of(const struct schema_message *message) {
-    static const struct {
-        const char *name;
-        uint32_t field_count;
-        enum rust_form form;
-    } KNOWN[] = {{"Empty", 0, RUST_EMPTY},         {"Timestamp", 2, RUST_TIMESTAMP},
-                 {"Duration", 2, RUST_DURATION},   {"Value", 6, RUST_VALUE},
-                 {"Struct", 1, RUST_WRAPPER},      {"ListValue", 1, RUST_WRAPPER},
-                 {"BoolValue", 1, RUST_WRAPPER},   {"BytesValue", 1, RUST_WRAPPER},
-                 {"DoubleValue", 1, RUST_WRAPPER}, {"FloatValue", 1, RUST_WRAPPER},
-                 {"Int32Value", 1, RUST_WRAPPER},  {"Int64Value", 1, RUST_WRAPPER},
-                 {"StringValue", 1, RUST_WRAPPER}, {"UInt32Value", 1, RUST_WRAPPER},
-                 {"UInt64Value", 1, RUST_WRAPPER}};
-    static const char PACKAGE[] = "google.protobuf.";
-    const Schema__Message *declared = message->declared;
-    if (declared == NULL) /* the placeholder after an error */
-        return RUST_EMPTY;
-    if (declared->options != NULL && declared->options->map_entry)
-        return RUST_MAP_ENTRY;
-    if (strncmp(message->name, PACKAGE, strlen(PACKAGE)) != 0)
-        return RUST_STRUCT;
-    for (size_t i = 0; i < sizeof KNOWN / sizeof KNOWN[0]; i++)
-        if (strcmp(message->name + strlen(PACKAGE), KNOWN[i].name) == 0 &&
-            message->field_count == KNOWN[i].field_count)
-            return KNOWN[i].form;
-    return RUST_STRUCT;
+bool rust_has_struct(const struct schema_message *message) {
+    const enum well_known known = plugin_well_known(message);
+    const bool is_placeholder = message->declared == NULL; /* after an error */
+    return !is_placeholder && !plugin_is_map_entry(message) &&
+           (known == WELL_KNOWN_NONE || known == WELL_KNOWN_ANY || known == WELL_KNOWN_FIELD_MASK);
 }
 
 const struct schema_field *rust_entry_field(const struct schema_field *map, uint32_t position) {
@@ -60,16 +39,21 @@ static struct schema_field array_element(const struct schema_field *field) {
 /* ---- types ---- */
 
 const char *rust_message_type(struct rust *rust, const struct schema_message *message) {
-    switch (message != NULL ? rust_form_of(message) : RUST_EMPTY) {
-    case RUST_STRUCT: return rust_type_name(rust, message->name);
-    case RUST_TIMESTAMP: return "maroon::Timestamp";
-    case RUST_DURATION: return "std::time::Duration";
-    case RUST_VALUE: return "maroon::Value";
-    case RUST_WRAPPER: return rust_value_type(rust, &message->fields[0]);
-    case RUST_MAP_ENTRY:
-    case RUST_EMPTY: break;
+    if (message == NULL)
+        return "()";
+    switch (plugin_well_known(message)) {
+    case WELL_KNOWN_TIMESTAMP: return "maroon::Timestamp";
+    case WELL_KNOWN_DURATION: return "std::time::Duration";
+    case WELL_KNOWN_VALUE: return "maroon::Value";
+    case WELL_KNOWN_STRUCT:
+    case WELL_KNOWN_LIST_VALUE:
+    case WELL_KNOWN_WRAPPER: return rust_value_type(rust, &message->fields[0]);
+    case WELL_KNOWN_NONE:
+    case WELL_KNOWN_EMPTY:
+    case WELL_KNOWN_ANY:
+    case WELL_KNOWN_FIELD_MASK: break;
     }
-    return "()";
+    return rust_has_struct(message) ? rust_type_name(rust, message->name) : "()";
 }
 
 static const char *span_type(struct rust *rust, const struct schema_field *field) {
@@ -117,10 +101,10 @@ const char *rust_field_type(struct rust *rust, const struct schema_field *field)
 }
 
 /* Errors about a Duration or a Timestamp name the field that holds it, so its conversion is written
- * in place. Returns NULL if the field has another form. */
+ * in place. Returns NULL if the field has another type. */
 static const char *time_parts(struct rust *rust, const struct schema_field *field,
-                              enum rust_form form) {
-    if (field->message == NULL || rust_form_of(field->message) != form)
+                              enum well_known type) {
+    if (field->message == NULL || plugin_well_known(field->message) != type)
         return NULL;
     return rust_format(rust, "%s, %s",
                        rust_at(rust, field->offset + field->message->fields[0].offset),
@@ -152,7 +136,7 @@ static const char *load_span(struct rust *rust, const struct schema_field *field
 const char *rust_load_value(struct rust *rust, const struct schema_field *field,
                             const char *label) {
     const char *at = rust_at(rust, field->offset);
-    const char *duration = time_parts(rust, field, RUST_DURATION);
+    const char *duration = time_parts(rust, field, WELL_KNOWN_DURATION);
     if (field->max_count > 0) {
         struct schema_field element = array_element(field);
         return rust_format(rust, "flat::array(%s, %s, %u, |at| %s)", at,
@@ -212,7 +196,7 @@ static const char *store_span(struct rust *rust, const struct schema_field *fiel
 static const char *store_content(struct rust *rust, const struct schema_field *field,
                                  const char *value, const char *label) {
     const char *at = rust_at(rust, field->offset);
-    const char *duration = time_parts(rust, field, RUST_DURATION);
+    const char *duration = time_parts(rust, field, WELL_KNOWN_DURATION);
     if (field->max_count > 0) {
         struct schema_field element = array_element(field);
         return rust_format(rust, "flat::put_array(%s, %s, %s, %u, %u, %s, |at, value| { %s });", at,
@@ -221,7 +205,7 @@ static const char *store_content(struct rust *rust, const struct schema_field *f
     }
     if (duration != NULL)
         return rust_format(rust, "flat::put_duration(%s, %s, %s);", duration, value, label);
-    const char *timestamp = time_parts(rust, field, RUST_TIMESTAMP);
+    const char *timestamp = time_parts(rust, field, WELL_KNOWN_TIMESTAMP);
     if (timestamp != NULL)
         return rust_format(rust, "flat::put_timestamp(%s, %s, %s);", timestamp, value, label);
     if (field->kind == SCHEMA_SPAN)

@@ -26,7 +26,8 @@ static const char SCHEMA_ATTRIBUTES[] =
 
 static void write_schema_section(struct rust *rust, const struct plugin_output *output) {
     rust_print(rust,
-               "#[cfg(target_arch = \"wasm32\")]\n#[link_section = \"maroon.schema\"]\n"
+               "#[cfg(target_arch = \"wasm32\")]\n"
+               "maroon::internal::for_linker! { _,\n#[link_section = \"maroon.schema\"]\n"
                "static SCHEMA: [u8; %zu] = *b\"",
                output->set_bytes);
     for (size_t i = 0; i < output->set_bytes; i++) {
@@ -38,19 +39,23 @@ static void write_schema_section(struct rust *rust, const struct plugin_output *
         else
             rust_print(rust, "\\x%02x", byte);
     }
-    rust_print(rust, "\";\n");
+    rust_print(rust, "\";\n}\n");
 }
 
 static void write_root(struct rust *rust, const struct plugin_output *output) {
     rust_print(rust,
-               "#![allow(dead_code, unused_imports, unused_macros, unknown_lints)]\n\n"
+               "#![allow(dead_code, unused_imports, unused_macros, unknown_lints)]\n"
+               "#![allow(unsafe_op_in_unsafe_fn)]\n\n"
+               /* These lints advise what Rust 1.63 lacks. */
+               "#[allow(clippy::collapsible_if, clippy::manual_div_ceil)]\n#[rustfmt::skip]\n"
                "pub mod maroon;\n\npub use schema::*;\n\n%smod schema;\n\n",
                SCHEMA_ATTRIBUTES);
     rust_print(rust, "impl maroon::App {\n    const MAROON_STRICT: bool = %s;\n}\n\n",
                rust->schema->is_strict ? "true" : "false");
-    rust_print(rust, "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"rules_10\"]\n"
+    rust_print(rust, "#[cfg(target_arch = \"wasm32\")]\n"
+                     "maroon::internal::for_linker! { _,\n#[export_name = \"rules_10\"]\n"
                      "extern \"C\" fn module_abi() -> u64 {\n"
-                     "    unsafe { maroon::internal::mrn_abi() }\n}\n\n");
+                     "    unsafe { maroon::internal::mrn_abi() }\n}\n}\n\n");
     write_schema_section(rust, output);
 }
 

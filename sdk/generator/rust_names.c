@@ -132,7 +132,7 @@ void rust_name_types(struct rust *rust) {
     const struct schema *schema = rust->schema;
     for (int round = 0; round < 2; round++) {
         for (uint32_t i = 0; i < schema->message_count; i++)
-            if (rust_form_of(schema->messages[i]) == RUST_STRUCT)
+            if (rust_has_struct(schema->messages[i]))
                 name_type(rust, schema->messages[i]->name, round == 0);
         for (uint32_t i = 0; i < schema->enum_count; i++)
             name_type(rust, schema->enums[i]->name, round == 0);
@@ -140,6 +140,6 @@ void rust_name_types(struct rust *rust) {
             name_type(rust, schema->methods[i].service, round == 0);
     }
     for (uint32_t i = 0; i < schema->message_count; i++)
-        if (rust_form_of(schema->messages[i]) == RUST_STRUCT)
+        if (rust_has_struct(schema->messages[i]))
             name_oneofs(rust, schema->messages[i]);
 }

@@ -202,7 +202,7 @@ static void write_dispatch(struct rust *rust, uint32_t group) {
     if (group == 0)
         rust_print(
             rust,
-            "#[cfg_attr(target_arch = \"wasm32\", no_mangle)]\n"
+            "internal::for_linker! { _,\n#[no_mangle]\n"
             "unsafe extern \"C\" fn call_v2%s {\n    internal::enter(method, &METHOD_NAMES);\n",
             SIGNATURE);
     else
@@ -219,7 +219,7 @@ static void write_dispatch(struct rust *rust, uint32_t group) {
         rust_print(rust, "        _ => call_group_%u(method, request, response),\n", group + 1);
     else
         rust_print(rust, "        _ => maroon::Code::Unimplemented as u32,\n");
-    rust_print(rust, "    }\n}\n\n");
+    rust_print(rust, "    }\n}\n%s\n", group == 0 ? "}\n" : "");
 }
 
 static void write_list(struct rust *rust, const struct schema_method *methods, uint32_t count,

@@ -256,24 +256,25 @@ static void write_value_store(struct rust *rust, const struct schema_message *me
 }
 
 static void write_body(struct rust *rust, const struct schema_message *message, bool loads) {
-    enum rust_form form = rust_form_of(message);
+    const enum well_known known = plugin_well_known(message);
     const char *label = rust_format(rust, "\"%s\"", message->name);
     const struct schema_field *fields = message->fields;
-    if (form == RUST_STRUCT) {
+    if (rust_has_struct(message)) {
         (loads ? write_struct_load : write_struct_store)(rust, message);
-    } else if (form == RUST_VALUE) {
+    } else if (known == WELL_KNOWN_VALUE) {
         (loads ? write_value_load : write_value_store)(rust, message);
-    } else if (form == RUST_WRAPPER) {
+    } else if (known == WELL_KNOWN_WRAPPER || known == WELL_KNOWN_STRUCT ||
+               known == WELL_KNOWN_LIST_VALUE) {
         rust_print(rust, "        %s\n",
                    loads ? rust_load_value(rust, fields, label)
                          : rust_store_value(rust, fields, "self", label));
-    } else if (form != RUST_EMPTY) {
+    } else if (well_known_is_time(known)) {
         const char *timestamp_label = loads ? "" : ", \"a Timestamp\"";
         rust_print(rust, "        flat::%s%s(%s, %s%s%s)\n", loads ? "" : "put_",
-                   form == RUST_DURATION ? "duration" : "timestamp",
+                   known == WELL_KNOWN_DURATION ? "duration" : "timestamp",
                    rust_at(rust, fields[0].offset), rust_at(rust, fields[1].offset),
                    loads ? "" : ", self",
-                   form == RUST_DURATION ? ", \"a Duration\"" : timestamp_label);
+                   known == WELL_KNOWN_DURATION ? ", \"a Duration\"" : timestamp_label);
     }
 }
 
@@ -320,7 +321,7 @@ static bool is_attachable(const struct schema *schema, const struct schema_messa
 }
 
 static void write_attachable(struct rust *rust, const struct schema_message *message) {
-    if (rust_form_of(message) == RUST_STRUCT && message->field_count > 0)
+    if (rust_has_struct(message) && message->field_count > 0)
         write_field_names(rust, message);
     if (is_attachable(rust->schema, message))
         rust_print(rust, "impl internal::NotFromDurableChild for %s {}\n\n",
@@ -332,14 +333,14 @@ void rust_write_types(struct rust *rust) {
     for (uint32_t i = 0; i < schema->enum_count; i++)
         write_enum(rust, schema->enums[i]);
     for (uint32_t i = 0; i < schema->message_count; i++) {
-        enum rust_form form = rust_form_of(schema->messages[i]);
-        if (form == RUST_STRUCT)
+        const bool has_struct = rust_has_struct(schema->messages[i]);
+        if (has_struct)
             write_struct(rust, schema->messages[i]);
-        if (form == RUST_STRUCT && rust->is_client)
+        if (has_struct && rust->is_client)
             rust_write_codec(rust, schema->messages[i]);
         if (rust->is_client)
             continue;
-        if (form != RUST_MAP_ENTRY)
+        if (!plugin_is_map_entry(schema->messages[i]))
             write_conversions(rust, schema->messages[i]);
         if (plugin_waits(schema))
             write_attachable(rust, schema->messages[i]);

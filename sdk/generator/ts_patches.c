@@ -135,7 +135,6 @@ static const char *scope_of(struct ts *ts, const Schema__File *file) {
 
 /* Returns whether any method has changed. */
 static bool replace_requests(struct ts *ts, Schema__FileSet *set, const Schema__Service *service) {
-    static const char WELL_KNOWN[] = ".google.protobuf.";
     const char *name =
         ts_format(ts, "%s.%s", scope_of(ts, set->file[set->n_file - 1]), service->name) + 1;
     bool changed = false;
@@ -144,7 +143,7 @@ static bool replace_requests(struct ts *ts, Schema__FileSet *set, const Schema__
         const bool is_scheduled = method->options != NULL && method->options->every != NULL;
         if (is_scheduled || method->server_streaming ||
             find_receiver(ts, name, method->name).role == ROLE_NONE ||
-            strncmp(method->input_type, WELL_KNOWN, strlen(WELL_KNOWN)) == 0)
+            well_known_is_in_package(method->input_type + 1))
             continue;
 
         for (size_t f = 0; f < set->n_file; f++)

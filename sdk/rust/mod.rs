@@ -45,6 +45,7 @@ pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
     pub use super::ext::{Shape, TextPart};
     pub use super::moves::Index;
+    pub(crate) use super::sys::for_linker;
     pub use super::sys::mrn_abi;
     pub use super::table::{
         count, delete, enforce_check, get, insert, overwrite, save, Bound, Row,

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::fmt;
 
-
 /// The result of a method.
 pub type Result<T, E = Status> = std::result::Result<T, E>;
 

@@ -1,10 +1,37 @@
 //! The node's functions, as `maroon/module.h` declares them. In a native build they panic.
 
+// Edition 2024 requires `unsafe` in places where Rust before 1.82 rejects it. Callers pass `_` to
+// these two macros, and that matches an `expr` only from edition 2024 on.
+
+/// Gives an item an attribute for the linker, in the module only.
+macro_rules! for_linker {
+    ($edition_2024:expr, #[$($attribute:tt)*] $item:item) => {
+        #[cfg_attr(target_arch = "wasm32", unsafe($($attribute)*))]
+        $item
+    };
+    (_, #[$($attribute:tt)*] $item:item) => {
+        #[cfg_attr(target_arch = "wasm32", $($attribute)*)]
+        $item
+    };
+}
+pub(crate) use for_linker;
+
+macro_rules! extern_block {
+    ($edition_2024:expr, $module:literal, $($functions:tt)*) => {
+        #[link(wasm_import_module = $module)]
+        unsafe extern "C" { $($functions)* }
+    };
+    (_, $module:literal, $($functions:tt)*) => {
+        #[link(wasm_import_module = $module)]
+        extern "C" { $($functions)* }
+    };
+}
+
 macro_rules! imports {
     ($module:literal: $(fn $name:ident($($parameter:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         #[cfg(target_arch = "wasm32")]
-        #[link(wasm_import_module = $module)]
-        extern "C" {
+        extern_block! {
+            _, $module,
             $(pub fn $name($($parameter: $type),*) $(-> $result)?;)*
         }
         $(

@@ -33,6 +33,9 @@ struct app_language {
      * generates code. */
     const char *generated;
 
+    /* Adapts a new project to the installed toolchain. May be NULL. */
+    void (*adapt)(const char *directory);
+
     /* Generates code and builds the module. Returns its path, which starts with `directory`. Must notice
      * every change, and must not print on stdout. */
     bool (*build)(const char *directory, char ret_module[APP_PATH_BYTES]);

@@ -129,6 +129,9 @@ static int write_all(const struct app_example *example, const char *name) {
     const struct app_example_file data = {APP_DEV_DATA "/.gitignore", "/node/\n", TEMPLATE};
     if (!write_file(&data, name))
         return 1;
+    const struct app_language *language = app_language_named(example->language);
+    if (language->adapt)
+        language->adapt(name);
     print_files(example, name);
     return 0;
 }

@@ -18,7 +18,7 @@
 /* Puts first on $PATH a toolchain that has the target. The first cargo on $PATH is often rustup's, while
  * the target came with the distribution's. deploy/rust.sh searches in the same way. Scripts run in the
  * project, because rustup chooses a toolchain by directory. */
-#define CHOOSE_TOOLCHAIN                                                                        \
+#define DEFINE_CHOOSE                                                                           \
     "choose() {\n"                                                                              \
     "  local IFS=:\n"                                                                           \
     "  for bin in $PATH ${CARGO_HOME:-$HOME/.cargo}/bin /usr/bin; do\n"                         \
@@ -30,8 +30,8 @@
     "target add " TARGET "`, or `sudo apt install cargo libstd-rust-dev-wasm32 lld`, or `make " \
     "rust` in a checkout of maroon' >&2\n"                                                      \
     "  exit 1\n"                                                                                \
-    "}\n"                                                                                       \
-    "usual=$(command -v cargo); choose; mkdir -p target\n"
+    "}\n"
+#define CHOOSE_TOOLCHAIN DEFINE_CHOOSE "usual=$(command -v cargo); choose; mkdir -p target\n"
 
 /* Follows a command that compiles. Its errors are confusing if the user's own cargo has none. */
 #define OR_NAME_TOOLCHAIN                                                                       \
@@ -81,6 +81,17 @@ static const char BUILD_QUICKLY[] =
 static const char LIST_TESTS[] =
     CHOOSE_TOOLCHAIN "cargo test --quiet -- --list --format=terse >" OUTPUT OR_NAME_TOOLCHAIN;
 static const char RUN_TESTS[] = CHOOSE_TOOLCHAIN "exec cargo test -- \"$@\"";
+/* The examples have the edition of the oldest supported Rust. Without a toolchain they keep it, and
+ * the first build reports what is missing. */
+static const char USE_NEWEST_EDITION[] = DEFINE_CHOOSE
+    "(choose; [ \"$(\"$RUSTC\" --version | cut -d. -f2)\" -ge 85 ]) 2>/dev/null || exit 0\n"
+    "find . -name Cargo.toml -exec sed -i 's/^edition = .*/edition = \"2024\"/; "
+    "s/^rust-version = .*/rust-version = \"1.85\"/' {} +";
+
+static void adapt(const char *directory) {
+    const char *arguments[] = {"sh", "-c", USE_NEWEST_EDITION, NULL};
+    (void)app_run_in(directory, (char *const *)(uintptr_t)arguments);
+}
 
 /* Returns what the script wrote to OUTPUT, which the caller frees; NULL if it failed. Needs the lock of
  * app_lock_builds. */
@@ -202,6 +213,7 @@ const struct app_language app_language_rust = {
     .ignored = (const char *const[]){"target", "*/target", GENERATED, NULL},
     .input_lists = (const char *const[]){INPUTS, NULL},
     .generated = GENERATED,
+    .adapt = adapt,
     .build = build,
     .build_quickly = build_quickly,
     .test = test,

@@ -1,4 +1,5 @@
 //! Checks that run inside the module. A failed assertion reaches the test as an error.
+#![allow(unsafe_op_in_unsafe_fn)]
 
 use std::alloc::{alloc_zeroed, dealloc, realloc, Layout};
 use std::collections::HashMap;
