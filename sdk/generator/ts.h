@@ -67,9 +67,8 @@ const char *ts_global(struct ts *ts, const char *name);
 
 /* ---- ts_types.c ---- */
 
-/* How a message appears in TypeScript. Only TS_PLAIN has an interface. */
-enum ts_form { TS_PLAIN, TS_TIMESTAMP, TS_DURATION, TS_WRAPPER, TS_STRUCT, TS_VALUE, TS_MAP_ENTRY };
-enum ts_form ts_form_of(const struct schema_message *message);
+/* Map entries and most well-known types have no interface. */
+bool ts_has_interface(const struct schema_message *message);
 const char *ts_message_type(struct ts *ts, const struct schema_message *message);
 /* Includes `undefined` for a field that can be absent. */
 const char *ts_field_type(struct ts *ts, const struct schema_field *field);

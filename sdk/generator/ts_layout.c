@@ -75,17 +75,18 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
 }
 
 static void write_message(struct ts *ts, const struct schema_message *message) {
-    static const char *const FORMS[] = {[TS_PLAIN] = "plain",       [TS_TIMESTAMP] = "timestamp",
-                                        [TS_DURATION] = "duration", [TS_WRAPPER] = "wrapper",
-                                        [TS_STRUCT] = "struct",     [TS_VALUE] = "value",
-                                        [TS_MAP_ENTRY] = "plain"};
-    enum ts_form form = ts_form_of(message);
+    static const char *const FORMS[] = {
+        [WELL_KNOWN_NONE] = "plain",         [WELL_KNOWN_EMPTY] = "plain",
+        [WELL_KNOWN_ANY] = "plain",          [WELL_KNOWN_TIMESTAMP] = "timestamp",
+        [WELL_KNOWN_DURATION] = "duration",  [WELL_KNOWN_FIELD_MASK] = "wrapper",
+        [WELL_KNOWN_VALUE] = "value",        [WELL_KNOWN_STRUCT] = "struct",
+        [WELL_KNOWN_LIST_VALUE] = "wrapper", [WELL_KNOWN_WRAPPER] = "wrapper"};
     const char *name = message->name;
     if (patch_is_copy(name, strlen(name)))
         name = ts_format(ts, "%.*s", (int)(strlen(name) - strlen(PATCH_COPY_SUFFIX)), name);
     ts_print(ts, "    { name: \"%s\", form: \"%s\", bytes: %u, spans: %s, fields: [\n",
-             form == TS_PLAIN ? ts_name_of(ts, name) : plugin_last(name), FORMS[form],
-             message->bytes, message->spans ? "true" : "false");
+             ts_has_interface(message) ? ts_name_of(ts, name) : plugin_last(name),
+             FORMS[plugin_well_known(message)], message->bytes, message->spans ? "true" : "false");
     for (uint32_t i = 0; i < message->field_count; i++) {
         ts_print(ts, "      ");
         write_field(ts, &message->fields[i]);

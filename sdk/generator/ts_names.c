@@ -169,8 +169,7 @@ static void name_types(struct ts *ts, bool own) {
         if (is_own(ts, schema->enums[i]->name) == own)
             name_type(ts, schema->enums[i]->name);
     for (uint32_t i = 0; i < schema->message_count; i++)
-        if (ts_form_of(schema->messages[i]) == TS_PLAIN &&
-            is_own(ts, schema->messages[i]->name) == own)
+        if (ts_has_interface(schema->messages[i]) && is_own(ts, schema->messages[i]->name) == own)
             name_type(ts, schema->messages[i]->name);
 }
 

@@ -7,33 +7,12 @@
 #include "schema/build/build.h"
 #include "sdk/generator/ts.h"
 
-#define WELL_KNOWN "google.protobuf."
 enum { LEADING_COMMENT = 3, TRAILING_COMMENT = 4 }; /* in SourceCodeInfo.Location */
 
-enum ts_form ts_form_of(const struct schema_message *message) {
-    static const struct {
-        const char *names;
-        uint32_t field_count;
-        enum ts_form form;
-    } FORMS[] = {
-        {"Timestamp", 2, TS_TIMESTAMP},
-        {"Duration", 2, TS_DURATION},
-        {"Struct", 1, TS_STRUCT},
-        {"Value", 6, TS_VALUE},
-        {"BoolValue BytesValue DoubleValue FieldMask FloatValue Int32Value Int64Value ListValue "
-         "StringValue UInt32Value UInt64Value",
-         1, TS_WRAPPER},
-    };
-    const Schema__Message *declared = message->declared;
-    if (declared != NULL && declared->options != NULL && declared->options->map_entry)
-        return TS_MAP_ENTRY;
-    if (strncmp(message->name, WELL_KNOWN, strlen(WELL_KNOWN)) != 0)
-        return TS_PLAIN;
-    for (size_t i = 0; i < sizeof FORMS / sizeof FORMS[0]; i++)
-        if (message->field_count == FORMS[i].field_count &&
-            ts_is_among(message->name + strlen(WELL_KNOWN), FORMS[i].names))
-            return FORMS[i].form;
-    return TS_PLAIN;
+bool ts_has_interface(const struct schema_message *message) {
+    const enum well_known known = plugin_well_known(message);
+    return !plugin_is_map_entry(message) &&
+           (known == WELL_KNOWN_NONE || known == WELL_KNOWN_EMPTY || known == WELL_KNOWN_ANY);
 }
 
 /* ---- type expressions ---- */
@@ -77,14 +56,17 @@ static const char *value_type(struct ts *ts, const struct schema_field *field) {
 }
 
 const char *ts_message_type(struct ts *ts, const struct schema_message *message) {
-    switch (ts_form_of(message)) {
-    case TS_TIMESTAMP: return ts_global(ts, "Date");
-    case TS_DURATION: return "number";
-    case TS_WRAPPER: return value_type(ts, message->fields);
-    case TS_STRUCT: return "$.JsonObject";
-    case TS_VALUE: return "$.JsonValue";
-    case TS_PLAIN:
-    case TS_MAP_ENTRY: break;
+    switch (plugin_well_known(message)) {
+    case WELL_KNOWN_TIMESTAMP: return ts_global(ts, "Date");
+    case WELL_KNOWN_DURATION: return "number";
+    case WELL_KNOWN_FIELD_MASK:
+    case WELL_KNOWN_LIST_VALUE:
+    case WELL_KNOWN_WRAPPER: return value_type(ts, message->fields);
+    case WELL_KNOWN_STRUCT: return "$.JsonObject";
+    case WELL_KNOWN_VALUE: return "$.JsonValue";
+    case WELL_KNOWN_NONE:
+    case WELL_KNOWN_EMPTY:
+    case WELL_KNOWN_ANY: break;
     }
     return ts_name_of(ts, message->name);
 }
@@ -151,7 +133,7 @@ static const char *field_note(struct ts *ts, const struct schema_message *messag
     uint32_t max_count = is_list ? field->limit : field->max_count;
     uint32_t max_bytes = single->kind == SCHEMA_SPAN ? single->limit : single->max_bytes;
     const char *note = "", *separator = " Excludes ";
-    if (single->kind == SCHEMA_MESSAGE && ts_form_of(single->message) == TS_DURATION)
+    if (single->kind == SCHEMA_MESSAGE && plugin_well_known(single->message) == WELL_KNOWN_DURATION)
         note = " In milliseconds.";
     if (max_count > 0)
         note = ts_format(ts, "%s At most %u elements.", note, max_count);
@@ -236,7 +218,7 @@ void ts_write_types(struct ts *ts) {
     for (uint32_t i = 0; i < schema->enum_count; i++)
         write_enum(ts, schema->enums[i]);
     for (uint32_t i = 0; i < schema->message_count; i++)
-        if (ts_form_of(schema->messages[i]) == TS_PLAIN)
+        if (ts_has_interface(schema->messages[i]))
             write_message(ts, schema->messages[i]);
 }
 
@@ -245,7 +227,7 @@ static void write_type_list(struct ts *ts) {
     for (uint32_t i = 0; i < schema->enum_count; i++)
         ts_print(ts, "  %s,\n", ts_name_of(ts, schema->enums[i]->name));
     for (uint32_t i = 0; i < schema->message_count; i++)
-        if (ts_form_of(schema->messages[i]) == TS_PLAIN)
+        if (ts_has_interface(schema->messages[i]))
             ts_print(ts, "  type %s,\n", ts_name_of(ts, schema->messages[i]->name));
 }
 
