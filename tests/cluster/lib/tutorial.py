@@ -26,6 +26,9 @@ PAGES = pathlib.Path(__file__).resolve().parents[3] / "docs/tutorial"
 VARIES = re.compile(r'\b[0-9.]+(?= s$)|(?<=\.h:)[0-9]+|\b[0-9a-f]{12}\b|[0-9.]+(?= KiB)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d'
                     r'|(?<=iB of )[0-9.]+ [MGT]iB|(?<=\S) {2,}|(?<=finished in )[0-9.]+|(?<="pi_)[0-9a-f]+|(?<="created":")[^"]+'
                     r'|(?<=, first )[0-9]+|(?<="epoch":")[0-9]+', re.M)
+RELEASED_DOCS = os.environ.get("RELEASED_DOCS") == "1"
+if RELEASED_DOCS:  # their edits apply to today's templates, whose lines may have moved
+    VARIES = re.compile(rf"{VARIES.pattern}|(?<=\.proto:)[0-9]+", re.M)
 DECLARED = re.compile(r"^(?:message|service) \w+ \{(?:\}|.*?^\})$", re.M | re.S)
 CALL_ID = re.compile(r'^\{"id":"([0-9]+)"')
 SERVER = re.compile(r" app dev |^python3 |^node ")  # the reader gives these a terminal of their own
@@ -36,7 +39,7 @@ END = "-- end of a command --"
 
 
 def page_text(page):
-    if os.environ.get("RELEASED_DOCS") != "1":
+    if not RELEASED_DOCS:
         return (PAGES / page).read_text()
     if released.git("cat-file", "-e", released.RELEASE).returncode != 0:
         scenario.skip(f"git does not know commit {released.RELEASE} here (a clone without its history?)")
