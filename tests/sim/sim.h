@@ -692,6 +692,8 @@ void sim_fault_upgrade(struct sim *sim, struct sim_random *random);
 void sim_level_seen(struct sim *sim, const struct sim_node *node);
 void sim_level_started(struct sim *sim, struct sim_node *node);
 /* Does the event bring it what its program does not know? */
+bool sim_level_serves(const struct sim_node *node);
+void sim_level_heal(struct sim *sim);
 void sim_level_check(struct sim *sim, const struct sim_node *node,
                      const struct replica_event *event);
 

@@ -305,4 +305,5 @@ void sim_heal(struct sim *sim) {
     }
     for (uint32_t i = 0; i < SIM_GATEWAYS_MAX; i++)
         sim->gateways[i].narrow = REPLICA_NODE_NONE;
+    sim_level_heal(sim);
 }

@@ -1,7 +1,8 @@
 /* Programs of two levels in one cluster. An operator replaces them node by node, back and forth, looks
  * at what the registrations say, and shuts the older program out: only then the leader may order the
  * steps (protocol.md §14). The older program is this one, told nothing of the fence; that it gets
- * what it does not know is a failure. */
+ * what it does not know is a failure. Only the older program serves gateways below LEVEL_SERVED_MIN.
+ * Real nodes wait until older ones have stopped, but a rollback can still mix them. */
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 #include "tests/sim/sim.h"
@@ -96,6 +97,19 @@ void sim_level_started(struct sim *sim, struct sim_node *node) {
     }
     level->registered[node->index] = node->program;
     level->changed |= 1u << node->index;
+}
+
+bool sim_level_serves(const struct sim_node *node) {
+    return node->program != wire_level_newest || level_is_served(node->seen.facts.level);
+}
+
+/* Calls can finish only after the upgrade, if a node runs the newest program. */
+void sim_level_heal(struct sim *sim) {
+    if (!(sim->config.faults >> SIM_FAULT_UPGRADE & 1))
+        return;
+    for (uint32_t i = 0; i < sim_nodes(sim); i++)
+        sim->nodes[i].program = wire_level_newest;
+    sim->level.fence = wire_level_newest;
 }
 
 static const uint8_t *epoch_of(const struct replica_event *event) {

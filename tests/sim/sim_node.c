@@ -254,6 +254,8 @@ static void gateway_frame(struct sim *sim, struct sim_node *node, const struct s
         struct wire_hello h;
         memcpy(&h, frame->payload, sizeof h);
         hello(node, gateway, packet->life, &h);
+    } else if (!sim_level_serves(node)) {
+        sim->drops[WIRE_DROP_VERSION]++;
     } else if (frame->kind == WIRE_RANGE_REQUEST) {
         if (node->seen.facts.role != REPLICA_ROLE_QUARANTINED) /* another node answers */
             gateway_range(sim, node, gateway, frame);
